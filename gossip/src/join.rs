@@ -9,11 +9,11 @@ use bytes::Bytes;
 use quorate_machine::{NodeId, OutboxOf, Rng, Time};
 
 use crate::{
-    agenda::Task,
     claim::{Claim, Status},
     config::ADDRESS_BYTES_MAX,
     event::{Event, Refusal, Why},
     node::{Gossip, Presence},
+    task::Task,
 };
 
 /// The ids from here on stand for addresses whose node is not known yet.

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{
-    agenda::Task,
     event::{Event, Refusal},
     message::{Body, Entry},
     node::Gossip,
+    task::Task,
 };
 
 /// The keys and values of one node.

@@ -5,11 +5,11 @@ use alloc::vec::Vec;
 use quorate_machine::{OutboxOf, Tag, Time};
 
 use crate::{
-    agenda::Task,
     claim::Status,
     event::Event,
     message::Body,
     node::{Gossip, Presence},
+    task::Task,
 };
 
 /// How many others must confirm the goodbye, if there are as many.

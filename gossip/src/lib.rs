@@ -6,7 +6,6 @@
 
 extern crate alloc;
 
-mod agenda;
 mod claim;
 mod compare;
 mod config;
@@ -22,6 +21,7 @@ mod status;
 mod step;
 mod suspicion;
 mod table;
+mod task;
 mod tell;
 mod twin;
 

@@ -2,10 +2,9 @@ use alloc::{collections::BTreeMap, vec::Vec};
 use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::{Aside, Clock, Durable, NodeId, OutboxOf, Rng, Time};
+use quorate_machine::{Agenda, Aside, Clock, Durable, NodeId, OutboxOf, Rng, Time};
 
 use crate::{
-    agenda::{Agenda, Task},
     claim::{Claim, Status, Version},
     config::{Config, ConfigError},
     event::Event,
@@ -18,6 +17,7 @@ use crate::{
     status::Counters,
     suspicion::Suspicion,
     table::Table,
+    task::Task,
     tell::{Broadcast, Errand, Heard},
 };
 
@@ -27,7 +27,7 @@ pub struct Gossip {
     pub(crate) config: Config,
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
-    pub(crate) agenda: Agenda,
+    pub(crate) agenda: Agenda<Task>,
     /// All that is known of the group, this node included.
     pub(crate) table: Table,
     pub(crate) rumours: Rumours,

@@ -6,10 +6,10 @@
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{
-    agenda::Task,
     claim::{Claim, Status, Version},
     message::Body,
     node::Gossip,
+    task::Task,
 };
 
 /// How many others are asked to probe a node that does not answer.

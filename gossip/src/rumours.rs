@@ -8,7 +8,7 @@ use core::hash::{Hash, Hasher};
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
-use crate::{agenda::Task, claim::Claim, message::Body, node::Gossip};
+use crate::{claim::Claim, message::Body, node::Gossip, task::Task};
 
 /// To how many nodes news is passed on at once.
 const FANOUT: usize = 3;

@@ -3,11 +3,11 @@ use core::hash::{Hash, Hasher};
 use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 
 use crate::{
-    agenda::Task,
     event::{Command, Event, Refusal},
     message::{Body, Message},
     node::{Gossip, Presence},
     table::Row,
+    task::Task,
 };
 
 impl Machine for Gossip {
@@ -35,7 +35,7 @@ impl Machine for Gossip {
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.agenda.next()
+        self.agenda.deadline()
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {

@@ -6,10 +6,10 @@ use core::time::Duration;
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{
-    agenda::Task,
     claim::{Claim, Status},
     message::Body,
     node::Gossip,
+    task::Task,
 };
 
 /// How many more nodes must accuse a suspect for the shortest wait.

@@ -9,12 +9,12 @@ use bytes::Bytes;
 use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 
 use crate::{
-    agenda::Task,
     claim::varint,
     event::{Event, Refusal},
     message::Body,
     node::Gossip,
     table::position,
+    task::Task,
 };
 
 /// How many members have shares of their own. In a group of up to so many others, each member confirms for itself.

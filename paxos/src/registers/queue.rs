@@ -1,11 +1,11 @@
 use alloc::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, VecDeque},
     vec::Vec,
 };
 use core::hash::{Hash, Hasher};
 
 use bytes::Bytes;
-use quorate_machine::{Tag, Time};
+use quorate_machine::{Agenda, Tag, Time};
 
 use super::{
     attempt::{Call, Run},
@@ -17,7 +17,7 @@ use super::{
 pub(crate) struct Queues {
     by_key: BTreeMap<Bytes, Queue>,
     /// When each register is due.
-    agenda: BTreeSet<(Time, Bytes)>,
+    agenda: Agenda<Bytes>,
     commands: usize,
 }
 
@@ -49,7 +49,7 @@ impl Queues {
     }
 
     fn insert(&mut self, key: Bytes, call: Call, waiting: VecDeque<Call>, due: Time) {
-        self.agenda.insert((due, key.clone()));
+        self.agenda.add(due, key.clone());
         self.by_key.insert(key, Queue { run: Run::new(call), due, waiting, sharing: 0 });
     }
 
@@ -57,7 +57,7 @@ impl Queues {
     pub(crate) fn finish(&mut self, key: &Bytes, now: Time) {
         let Some(Queue { due, mut waiting, .. }) = self.by_key.remove(key) else { return };
         self.commands -= 1;
-        self.agenda.remove(&(due, key.clone()));
+        self.agenda.cancel(due, key.clone());
         if let Some(call) = waiting.pop_front() {
             self.insert(key.clone(), call, waiting, now);
         }
@@ -82,8 +82,8 @@ impl Queues {
 
     pub(crate) fn set_due(&mut self, key: &Bytes, due: Time) {
         let Some(queue) = self.by_key.get_mut(key) else { return };
-        self.agenda.remove(&(queue.due, key.clone()));
-        self.agenda.insert((due, key.clone()));
+        self.agenda.cancel(queue.due, key.clone());
+        self.agenda.add(due, key.clone());
         queue.due = due;
     }
 
@@ -95,9 +95,8 @@ impl Queues {
         }
     }
 
-    /// The register that is due first, and when.
-    pub(crate) fn first_due(&self) -> Option<&(Time, Bytes)> {
-        self.agenda.first()
+    pub(crate) fn agenda(&self) -> &Agenda<Bytes> {
+        &self.agenda
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {

@@ -31,7 +31,7 @@ impl Machine for Registers {
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.starts_at.or_else(|| self.queues.first_due().map(|(due, _)| *due))
+        self.starts_at.or_else(|| self.queues.agenda().deadline())
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
@@ -84,7 +84,7 @@ impl Registers {
             self.start(out);
         }
         // At the end of time nothing can be due later.
-        while let Some((_, key)) = self.queues.first_due().filter(|(due, _)| *due <= now && now < Time::MAX) {
+        while let Some(key) = self.queues.agenda().peek_due(now).filter(|_| now < Time::MAX) {
             self.on_due(now, &key.clone(), out);
         }
     }

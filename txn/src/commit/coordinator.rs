@@ -7,11 +7,11 @@ use bytes::Bytes;
 use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 
 use super::{
-    agenda::Task,
     event::{Event, Refusal},
     message::{Body, Outcome, Txn, Vote},
     node::{Commit, Then},
     record::Record,
+    task::Task,
 };
 
 /// A transaction that this node has begun and that is not decided.

@@ -9,7 +9,6 @@
 //! An abort is presumed: a coordinator writes down only what it commits, so whatever it does not know was aborted (C. Mohan, B. Lindsay,
 //! R. Obermarck, *Transaction Management in the R\* Distributed Database Management System*, 1986).
 
-mod agenda;
 mod config;
 mod coordinator;
 mod event;
@@ -18,6 +17,7 @@ mod node;
 mod participant;
 mod record;
 mod step;
+mod task;
 
 pub use self::{
     config::{Config, ConfigError},

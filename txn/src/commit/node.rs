@@ -5,16 +5,16 @@ use alloc::{
 use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::{Aside, Clock, Durable, NodeId, OutboxOf, Ticket, Time};
+use quorate_machine::{Agenda, Aside, Clock, Durable, NodeId, OutboxOf, Ticket, Time};
 use thiserror::Error;
 
 use super::{
-    agenda::{Agenda, Task},
     config::{Config, ConfigError},
     coordinator::Own,
     message::{Body, Message, Outcome, Txn},
     participant::Part,
     record::{Image, Record, RecordError},
+    task::Task,
 };
 
 /// One node of two-phase commit, as a [`Machine`](quorate_machine::Machine). It coordinates the transactions that it begins, and takes part in those of others.
@@ -22,7 +22,7 @@ use super::{
 pub struct Commit {
     pub(super) config: Config,
     pub(super) clock: Clock,
-    pub(super) agenda: Agenda,
+    pub(super) agenda: Agenda<Task>,
     /// When to start, until the node has started.
     pub(super) starts_at: Option<Time>,
     /// The sum of all records that were issued.

@@ -10,11 +10,11 @@ use bytes::Bytes;
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use super::{
-    agenda::Task,
     event::{Event, Refusal},
     message::{Body, Outcome, Txn, Vote},
     node::{Commit, Then},
     record::{Held, Record},
+    task::Task,
 };
 
 /// A transaction in which this node takes part.

@@ -4,11 +4,11 @@ use core::hash::{Hash, Hasher};
 use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
 
 use super::{
-    agenda::Task,
     event::{Command, Event},
     message::{Body, Message, Txn},
     node::{Commit, Then},
     record::Record,
+    task::Task,
 };
 
 /// How many transactions a participant remembers before it forgets those that are over everywhere.
@@ -40,7 +40,7 @@ impl Machine for Commit {
 
     fn deadline(&self) -> Option<Time> {
         let speaks_at = self.local.front().map(|_| self.clock.latest());
-        self.starts_at.or(speaks_at).or_else(|| self.agenda.next())
+        self.starts_at.or(speaks_at).or_else(|| self.agenda.deadline())
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {

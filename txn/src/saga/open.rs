@@ -1,13 +1,10 @@
 //! One open saga, and how it goes forward.
 
-use alloc::{
-    collections::{BTreeSet, VecDeque},
-    vec::Vec,
-};
+use alloc::{collections::VecDeque, vec::Vec};
 use core::mem;
 
 use bytes::Bytes;
-use quorate_machine::{Aside, Clock, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{Agenda, Aside, Clock, OutboxOf, Tag, Ticket, Time};
 
 use super::{
     config::Config,
@@ -56,7 +53,7 @@ pub(super) struct Shared {
     pub(super) waits: VecDeque<(Ticket, u64, Then)>,
     pub(super) places: Places,
     /// When to look for calls that are due, and in which saga.
-    pub(super) agenda: BTreeSet<(Time, u64)>,
+    pub(super) agenda: Agenda<u64>,
 }
 
 /// What happens once a record is durable.

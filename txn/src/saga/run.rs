@@ -104,14 +104,14 @@ impl Open {
     fn look_at(&mut self, at: Time, shared: &mut Shared) {
         if self.due.is_none_or(|due| at < due) {
             self.leave_agenda(shared);
-            shared.agenda.insert((at, self.name.number));
+            shared.agenda.add(at, self.name.number);
             *self.due = Some(at);
         }
     }
 
     pub(super) fn leave_agenda(&mut self, shared: &mut Shared) {
         if let Some(due) = self.due.take() {
-            shared.agenda.remove(&(due, self.name.number));
+            shared.agenda.cancel(due, self.name.number);
         }
     }
 

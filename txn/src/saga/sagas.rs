@@ -1,14 +1,10 @@
-use alloc::{
-    collections::{BTreeSet, VecDeque},
-    string::String,
-    vec::Vec,
-};
+use alloc::{collections::VecDeque, string::String, vec::Vec};
 use core::hash::{Hash, Hasher};
 
 use bytes::Bytes;
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
-use quorate_machine::{Clock, Durable, Input, InputOf, Machine, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{Agenda, Clock, Durable, Input, InputOf, Machine, OutboxOf, Tag, Ticket, Time};
 use thiserror::Error;
 
 use super::{
@@ -84,7 +80,7 @@ impl Durable for Sagas {
             clock: Clock::starting(now),
             waits: VecDeque::new(),
             places: Places::default(),
-            agenda: BTreeSet::new(),
+            agenda: Agenda::new(),
         };
         Ok(Self { starts_at: Some(now), begun: image.begun, open, shared })
     }
@@ -128,7 +124,7 @@ impl Machine for Sagas {
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.starts_at.or_else(|| self.shared.agenda.first().map(|(at, _)| *at))
+        self.starts_at.or_else(|| self.shared.agenda.deadline())
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
@@ -253,8 +249,10 @@ impl Sagas {
     fn on_wake(&mut self, out: &mut OutboxOf<Self>) {
         let now = self.shared.clock.latest();
         // At the end of time nothing could be due later.
-        while now < Time::MAX && self.shared.agenda.first().is_some_and(|(at, _)| *at <= now) {
-            let Some((_, number)) = self.shared.agenda.pop_first() else { return };
+        if now == Time::MAX {
+            return;
+        }
+        while let Some(number) = self.shared.agenda.pop_due(now) {
             if let Some(saga) = self.open.get_mut(&number) {
                 saga.on_time(&mut self.shared, out);
             }
