@@ -14,6 +14,8 @@ use crate::{
 #[derive(Clone, Debug)]
 pub(crate) struct HandOver {
     until: Time,
+    /// The only successor that will do. `None` if any voter will.
+    to: Option<NodeId>,
     /// The batches of proposals that have arrived since: the sender, its incarnation, and the batch's number. They are for the
     /// next leader.
     withheld: BTreeSet<(NodeId, u64, u64)>,
@@ -29,13 +31,23 @@ impl Raft {
     /// If this node leads, makes another member lead as soon as one has the whole log. New proposals wait for that one.
     /// After an election timeout without a successor, this node goes on leading. Use it before you stop a node.
     pub fn hand_over(&mut self, now: Time) {
-        if self.peers().next().is_none() {
+        self.look_for_successor(now, None);
+    }
+
+    /// Like [`hand_over`](Self::hand_over), but only to this voter. Does nothing if it is none, or this node itself. Use it to spread the leaders of
+    /// many groups.
+    pub fn hand_over_to(&mut self, now: Time, successor: NodeId) {
+        self.look_for_successor(now, Some(successor));
+    }
+
+    fn look_for_successor(&mut self, now: Time, to: Option<NodeId>) {
+        if !self.peers().any(|peer| to.is_none_or(|to| to == peer)) {
             return; // there is nobody else
         }
         let until = now + self.config.election_timeout;
         if let Some(leading) = self.leading_mut() {
             let withheld = leading.hand_over.take().map(|before| before.withheld).unwrap_or_default();
-            leading.hand_over = Some(HandOver { until, withheld });
+            leading.hand_over = Some(HandOver { until, to, withheld });
             self.flush_soon(now);
         }
     }
@@ -80,12 +92,13 @@ impl Raft {
     /// A voter that has the whole log and answers.
     fn successor(&self, now: Time) -> Option<NodeId> {
         let (leading, last) = (self.leading()?, self.log.last_index());
-        let mut voters = leading.peers.iter().zip(self.roster.voters().ids());
+        let to = leading.hand_over.as_ref()?.to;
+        let voters = leading.peers.iter().zip(self.roster.voters().ids());
         let is_ready = |(peer, id): &(&crate::progress::Progress, &NodeId)| {
             let answers = now.since(peer.heard_at) <= self.config.heartbeat.saturating_mul(2);
             **id != self.config.id && peer.matched == last && answers
         };
-        voters.find(is_ready).map(|(_, id)| *id)
+        voters.filter(is_ready).map(|(_, id)| *id).find(|id| to.is_none_or(|to| to == *id))
     }
 
     /// Steps down, invites the successor to begin an election, and tells the others to vote.

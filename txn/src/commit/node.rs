@@ -17,6 +17,9 @@ use super::{
     task::Task,
 };
 
+/// How many transactions a participant remembers before it forgets those that are over everywhere.
+const FORGET_AT: usize = 64;
+
 /// One node of two-phase commit, as a [`Machine`](quorate_machine::Machine). It coordinates the transactions that it begins, and takes part in those of others.
 #[derive(Clone, Debug)]
 pub struct Commit {
@@ -44,6 +47,7 @@ pub struct Commit {
     pub(super) reads: BTreeSet<Txn>,
     /// The outcomes that this node has heard lately.
     pub(super) heard: BTreeMap<Txn, Outcome>,
+    pub(super) forget_at: usize,
     pub(super) counters: Aside<Counters>,
 }
 
@@ -108,6 +112,7 @@ impl Durable for Commit {
             parts: parts.collect(),
             reads: BTreeSet::new(),
             heard: BTreeMap::new(),
+            forget_at: FORGET_AT,
             counters: Aside::new(Counters::default()),
             image,
         })
@@ -129,6 +134,12 @@ impl Commit {
     /// How many transactions this node coordinates that are not over.
     pub fn open(&self) -> usize {
         self.own.len() + self.unconfirmed.len()
+    }
+
+    /// Forgets each transaction as soon as it is known to be over everywhere, which takes one more record. Otherwise a participant remembers some dozens for
+    /// each coordinator: too many if there are thousands of coordinators.
+    pub const fn forget_at_once(&mut self) {
+        self.forget_at = 1;
     }
 
     /// Event counts since this instance was made.
@@ -164,7 +175,7 @@ impl Commit {
     }
 
     /// All transactions that this node coordinates and that have lower numbers are over.
-    pub(super) fn oldest(&self) -> u64 {
+    pub fn oldest(&self) -> u64 {
         let next = self.number(self.begun + 1);
         let open = self.own.keys().next().into_iter().chain(self.unconfirmed.keys().next());
         open.copied().fold(next, u64::min)

@@ -11,9 +11,6 @@ use super::{
     task::Task,
 };
 
-/// How many transactions a participant remembers before it forgets those that are over everywhere.
-const FORGET_AT: usize = 64;
-
 impl Machine for Commit {
     type Message = Message;
     type Command = Command;
@@ -79,10 +76,11 @@ impl Commit {
         self.on_body(from, message, out);
     }
 
-    /// Forgets transactions that are over everywhere, many at once.
-    pub(super) fn forget(&mut self, node: NodeId, below: u64, out: &mut OutboxOf<Self>) {
+    /// Forgets the transactions of `node` that are over everywhere, if there are many. `below` must be what [`oldest`](Self::oldest) has returned on
+    /// that node. Every message does this, so you need it only to free the memory of the last transactions before a long pause.
+    pub fn forget(&mut self, node: NodeId, below: u64, out: &mut OutboxOf<Self>) {
         let over = Txn { node, number: 0 }..Txn { node, number: below };
-        let forget_at = FORGET_AT.min(self.config.open_max);
+        let forget_at = self.forget_at.min(self.config.open_max);
         if self.image.ended.len() >= forget_at
             && self.image.ended.range(over.clone()).nth(forget_at / 2).is_some()
         {

@@ -1,0 +1,69 @@
+//! Accounts with transfers, in 64 parts on three nodes. Run it with 1, 2 and 3 in three terminals.
+#![allow(clippy::print_stdout, reason = "an example")]
+
+use std::collections::BTreeMap;
+
+use quorate_shards::{
+    Config, Part, Shards, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, block_on,
+};
+
+#[derive(Clone, Default)]
+struct Accounts(BTreeMap<String, i64>);
+
+impl StateMachine for Accounts {
+    type Command = (String, i64);
+    type Reply = i64;
+
+    fn apply(&mut self, (name, amount): (String, i64)) -> i64 {
+        *self.0.entry(name).and_modify(|balance| *balance += amount).or_insert(amount)
+    }
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
+impl Part for Accounts {
+    type Key = String;
+    type Change = i64;
+    type Query = ();
+    type Answer = i64;
+
+    fn read(&self, name: &String, (): ()) -> i64 {
+        self.0.get(name).copied().unwrap_or(0)
+    }
+    fn check(&self, name: &String, amount: &i64) -> Result<(), String> {
+        let balance = self.read(name, ());
+        if balance.checked_add(*amount) >= Some(0) { Ok(()) } else { Err(format!("{name:?} has {balance}")) }
+    }
+}
+
+type Failure = Box<dyn std::error::Error>;
+
+async fn run(bank: &Shards<Accounts>, line: &str) -> Result<Vec<i64>, Failure> {
+    Ok(match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [name] => vec![bank.read(name.into(), ()).await?],
+        [name, amount] => vec![bank.write(name.into(), amount.parse()?).await?],
+        [from, to, amount] => {
+            let amount = i64::from(amount.parse::<u32>()?);
+            bank.transact([(from.into(), -amount), (to.into(), amount)]).await?
+        }
+        _ => return Err("type NAME, NAME AMOUNT, or FROM TO AMOUNT".into()),
+    })
+}
+
+fn main() -> Result<(), Failure> {
+    let nodes = [(1, "127.0.0.1:9301"), (2, "127.0.0.1:9302"), (3, "127.0.0.1:9303")];
+    let id = std::env::args().nth(1).ok_or("which node? Run it with 1, 2 or 3")?.parse()?;
+    let bank = Shards::start(Config::new("bank", id, format!("quorate-data/bank-{id}"), nodes)?)?;
+    println!("Node {id} is running. `cash 100` pays in, `cash rent 30` transfers, `rent` reads.");
+    for line in std::io::stdin().lines() {
+        match block_on(run(&bank, &line?)) {
+            Ok(balances) => println!("{balances:?}"),
+            Err(error) => println!("{error}"),
+        }
+    }
+    Ok(block_on(bank.stop())?)
+}

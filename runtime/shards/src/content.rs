@@ -1,0 +1,201 @@
+//! What the log of a group adds up to. It is the same on all copies, so it depends on nothing but the entries.
+//!
+//! Begin here: [`Content::judge`] has the rules that make calls linearizable.
+
+mod locks;
+mod sessions;
+mod split;
+
+use bytes::Bytes;
+use quorate_machine::Durable as _;
+use quorate_replica::Unreadable;
+use quorate_txn::commit::{self, Commit, Held, Outcome as Decision, Txn};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::split::{Fetch, Piece};
+use self::{locks::Locks, sessions::Sessions, split::Range};
+use crate::{
+    Error,
+    id::{CallId, GroupId, Member},
+    request::{Change, Outcome, Share},
+    state::{State, decode, encode},
+};
+
+/// An entry of a group's log.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Entry {
+    /// Checks changes and applies them.
+    Write(Share),
+    /// Checks changes, and locks their keys until the transaction ends.
+    Lock(Txn, Share),
+    /// A record of two-phase commit.
+    Commit(commit::Record),
+    /// An edit of the directory that has no caller.
+    Edit(Bytes),
+    /// The copies that the group is to have, with the number of the move.
+    Move(u32, Vec<Member>),
+    /// Sets the keys from this one on aside for a new part.
+    Cut(GroupId, Bytes),
+    /// A piece of a new part's keys.
+    Load(Piece),
+    /// The new part has what was set aside for it.
+    Release(GroupId),
+    /// The oldest call that waits on each node.
+    Forget(Vec<CallId>),
+}
+
+/// What an entry has done, as far as the leader must act on it.
+pub(crate) enum Applied {
+    Outcome(CallId, usize, Outcome),
+    Judged(Option<Txn>, Share, Verdict),
+    Recorded,
+    Unlocked,
+    Loaded,
+}
+
+/// Whether changes may be applied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Granted,
+    /// The call has its outcome, or nobody waits for one.
+    Over,
+    /// A key is in another part, or on its way there.
+    Elsewhere,
+    Locked,
+}
+
+#[derive(Clone)]
+pub(crate) struct Content {
+    pub(crate) state: Box<dyn State>,
+    pub(crate) sessions: Sessions,
+    pub(crate) locks: Locks,
+    pub(crate) range: Range,
+    /// The latest [`Entry::Move`].
+    pub(crate) target: (u32, Vec<Member>),
+    /// The disk of two-phase commit.
+    pub(crate) commits: commit::Image,
+}
+
+impl Content {
+    pub(crate) fn new(state: Box<dyn State>) -> Self {
+        let (sessions, locks, range, target, commits) = Default::default();
+        Self { state, sessions, locks, range, target, commits }
+    }
+
+    pub(crate) fn apply(&mut self, entry: Entry, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
+        match entry {
+            Entry::Write(share) => {
+                let verdict = self.judge(&share, done)?;
+                if verdict == Verdict::Granted {
+                    self.change(&share, done)?;
+                }
+                done.push(Applied::Judged(None, share, verdict));
+            }
+            Entry::Lock(txn, share) => self.lock(txn, share, done)?,
+            Entry::Commit(record) => self.record(record, done)?,
+            Entry::Edit(edit) => drop(self.state.apply(&[], &edit)?),
+            Entry::Move(generation, copies) if generation > self.target.0 => {
+                self.target = (generation, copies);
+            }
+            Entry::Move(..) => {}
+            Entry::Cut(new, at) => self.range.begin_cut(new, at),
+            Entry::Load(piece) => self.load(&piece, done)?,
+            Entry::Release(new) => self.range.release(new),
+            Entry::Forget(oldest) => oldest.into_iter().for_each(|call| self.sessions.forget_before(call)),
+        }
+        self.cut_when_unlocked()
+    }
+
+    /// A new leader knows only of transactions with a recorded vote. Nobody would ever end the others.
+    pub(crate) fn begin_term(&mut self) -> Result<(), Unreadable> {
+        self.locks.retain(|txn| self.commits.held.contains_key(&txn));
+        self.cut_when_unlocked()
+    }
+
+    fn judge(&mut self, share: &Share, done: &mut Vec<Applied>) -> Result<Verdict, Unreadable> {
+        let call = share.call;
+        self.sessions.forget_before(CallId { number: share.oldest, ..call });
+        // 1. A call is applied once, however often it is sent.
+        if self.sessions.is_forgotten(call) || self.repeat_outcomes(share, done) {
+            return Ok(Verdict::Over);
+        }
+        // 2. Only one part changes a key.
+        if !share.keys().all(|key| self.range.has(key)) {
+            return Ok(Verdict::Elsewhere);
+        }
+        // 3. Nothing changes a key between a transaction's check and its end.
+        if self.locks.holders(share).next().is_some() {
+            return Ok(Verdict::Locked);
+        }
+        // 4. A rejection is final: a later attempt must not apply what the caller takes for rejected.
+        for Change { index, key, encoded } in &share.changes {
+            if let Err(reason) = self.state.check(key, encoded)? {
+                self.conclude(call, *index, Err(Error::Rejected { index: *index, reason }), done);
+                return Ok(Verdict::Over);
+            }
+        }
+        Ok(Verdict::Granted)
+    }
+
+    /// Returns whether there are any.
+    fn repeat_outcomes(&self, share: &Share, done: &mut Vec<Applied>) -> bool {
+        let before = done.len();
+        for Change { index, .. } in &share.changes {
+            let known = self.sessions.outcome(share.call, *index).cloned();
+            done.extend(known.map(|outcome| Applied::Outcome(share.call, *index, outcome)));
+        }
+        done.len() > before
+    }
+
+    fn change(&mut self, share: &Share, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
+        for Change { index, key, encoded } in &share.changes {
+            let outcome = self.state.apply(key, encoded)?;
+            self.conclude(share.call, *index, outcome, done);
+        }
+        Ok(())
+    }
+
+    fn conclude(&mut self, call: CallId, index: usize, outcome: Outcome, done: &mut Vec<Applied>) {
+        self.sessions.remember(call, index, outcome.clone());
+        done.push(Applied::Outcome(call, index, outcome));
+    }
+
+    fn lock(&mut self, txn: Txn, share: Share, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
+        let verdict = self.judge(&share, done)?;
+        if verdict == Verdict::Granted {
+            self.locks.lock(txn, share.clone());
+        }
+        done.push(Applied::Judged(Some(txn), share, verdict));
+        Ok(())
+    }
+
+    /// The entry that ends a transaction also applies its changes, so no crash can separate the two.
+    fn record(&mut self, record: commit::Record, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
+        if let commit::Record::Finished { txn, outcome } = record {
+            if let Some(share) = self.locks.unlock(txn) {
+                if outcome == Decision::Commit {
+                    self.change(&share, done)?;
+                }
+                done.push(Applied::Unlocked);
+            }
+        }
+        done.push(Applied::Recorded);
+        Ok(Commit::absorb(&mut self.commits, record)?)
+    }
+
+    pub(crate) fn snapshot(&mut self) -> Result<Bytes, Unreadable> {
+        let commit::Image { starts, committed, held, ended, forgotten } = &self.commits;
+        let held: Vec<_> = held.iter().map(|(txn, held)| (txn, &held.share, &held.others)).collect();
+        let commits = (starts, committed, held, ended, forgotten);
+        Ok(encode(&(self.state.snapshot()?, &self.sessions, &self.locks, &self.range, &self.target, commits)))
+    }
+
+    pub(crate) fn restore(&mut self, snapshot: &[u8]) -> Result<(), Unreadable> {
+        let (state, commits): (Vec<Bytes>, (_, _, Vec<(_, _, _)>, _, _));
+        (state, self.sessions, self.locks, self.range, self.target, commits) = decode(snapshot)?;
+        let (starts, committed, held, ended, forgotten) = commits;
+        let held = held.into_iter().map(|(txn, share, others)| (txn, Held { share, others })).collect();
+        self.commits = commit::Image { starts, committed, held, ended, forgotten };
+        self.state.restore(&state)
+    }
+}

@@ -1,0 +1,46 @@
+use std::collections::BTreeMap;
+
+use quorate_machine::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::{id::CallId, request::Outcome};
+
+/// The outcomes of calls that their node may send again (D. Ongaro's thesis, §6.3). The clients are the nodes, so sessions never expire.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Sessions {
+    /// For each node, the oldest call that may still wait.
+    oldest: BTreeMap<NodeId, CallId>,
+    outcomes: BTreeMap<(CallId, usize), Outcome>,
+}
+
+impl Sessions {
+    pub(super) fn is_forgotten(&self, call: CallId) -> bool {
+        self.oldest.get(&call.node).is_some_and(|oldest| call < *oldest)
+    }
+
+    pub(super) fn outcome(&self, call: CallId, index: usize) -> Option<&Outcome> {
+        self.outcomes.get(&(call, index))
+    }
+
+    /// Whether it is worth an entry to forget outcomes before the next call does.
+    pub(crate) fn are_large(&self) -> bool {
+        self.outcomes.len() > 8 || self.outcomes.values().flatten().any(|reply| reply.len() > 64)
+    }
+
+    pub(super) fn remember(&mut self, call: CallId, index: usize, outcome: Outcome) {
+        if !self.is_forgotten(call) {
+            self.outcomes.insert((call, index), outcome);
+        }
+    }
+
+    pub(super) fn forget_before(&mut self, call: CallId) {
+        let oldest = self.oldest.entry(call.node).or_insert(call);
+        if *oldest >= call {
+            return;
+        }
+        let before = (std::mem::replace(oldest, call), 0)..(call, 0);
+        while let Some(key) = self.outcomes.range(before.clone()).next().map(|(key, _)| *key) {
+            self.outcomes.remove(&key);
+        }
+    }
+}

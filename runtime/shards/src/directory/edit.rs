@@ -1,0 +1,233 @@
+//! How the table changes. All nodes apply the same edits, so a later version must come to the same results.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use quorate_machine::NodeId;
+use quorate_replica::{SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
+use serde::{Deserialize, Serialize};
+
+use super::{Listed, Placement, Stage, Table};
+use crate::{
+    Layout, Part,
+    id::{GroupId, Member},
+    settings::{NODES_MAX, PARTS_MAX},
+};
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Edit {
+    // From operators.
+    Add(NodeId, String),
+    Remove(NodeId),
+    Split(Bytes),
+    // From the directory's leader.
+    Found { layout: Layout, copies: u32, nodes: BTreeMap<NodeId, String>, parts: Vec<Vec<NodeId>> },
+    Joined(NodeId),
+    Left(NodeId),
+    Plan { version: u64, moves_max: u32, moves: BTreeMap<GroupId, Vec<NodeId>> },
+    // From the leaders of parts.
+    Moved { part: GroupId, generation: u32 },
+    Loaded(GroupId),
+}
+
+/// The table as a part with a single key. An edit replies with the new version.
+#[derive(Clone, Default)]
+pub(crate) struct Directory(pub(crate) Arc<Table>);
+
+impl StateMachine for Directory {
+    type Command = (Vec<u8>, Edit);
+    type Reply = u64;
+
+    fn apply(&mut self, (_, edit): Self::Command) -> u64 {
+        if self.0.is_news(&edit) {
+            Arc::make_mut(&mut self.0).edit(edit);
+        }
+        self.0.version
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
+impl Part for Directory {
+    type Key = Vec<u8>;
+    type Change = Edit;
+    type Query = ();
+    type Answer = u64;
+
+    fn read(&self, _: &Vec<u8>, (): ()) -> u64 {
+        self.0.version
+    }
+
+    fn check(&self, _: &Vec<u8>, edit: &Edit) -> Result<(), String> {
+        match edit {
+            Edit::Add(node, address) => self.0.may_add(*node, address),
+            Edit::Remove(node) => self.0.may_remove(*node),
+            Edit::Split(at) => self.0.may_split(at),
+            Edit::Found { .. }
+            | Edit::Joined(_)
+            | Edit::Left(_)
+            | Edit::Plan { .. }
+            | Edit::Moved { .. }
+            | Edit::Loaded(_) => Ok(()),
+        }
+    }
+}
+
+impl Table {
+    fn may_add(&self, node: NodeId, address: &str) -> Result<(), String> {
+        let has_address = |listed: &Listed| !address.is_empty() && listed.address == address;
+        if node.0 > Member::NODE_MAX {
+            Err(format!("the highest id of a node is {}", Member::NODE_MAX))
+        } else if self.is_leaving(node) {
+            Err(format!("node {} was removed; give the new node another id", node.0))
+        } else if !self.nodes.contains_key(&node) && self.nodes.len() >= NODES_MAX {
+            Err(format!("a cluster has at most {NODES_MAX} nodes"))
+        } else if let Some((other, _)) = self.nodes.iter().find(|(id, it)| **id != node && has_address(it)) {
+            Err(format!("that is the address of node {}", other.0))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn may_remove(&self, node: NodeId) -> Result<(), String> {
+        if !self.nodes.contains_key(&node) && !self.removed.contains(&node) {
+            Err(format!("there is no node {}", node.0))
+        } else if self.nodes_in(Stage::Active).all(|active| active == node) {
+            Err("the last node cannot be removed".to_owned())
+        } else {
+            Ok(())
+        }
+    }
+
+    fn may_split(&self, at: &Bytes) -> Result<(), String> {
+        if self.layout != Some(Layout::Ranges) {
+            Err("this cluster divides its keys by hash; only ranges split".to_owned())
+        } else if self.is_new_split(at) && self.ranges.len() + self.splits.len() >= PARTS_MAX as usize {
+            Err(format!("a cluster has at most {PARTS_MAX} parts"))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Leaders repeat their edits, and some arrive after the next change has begun. Those have no effect.
+    fn is_news(&self, edit: &Edit) -> bool {
+        match edit {
+            Edit::Add(..) => true,
+            Edit::Remove(node) => !self.is_leaving(*node),
+            Edit::Left(node) => self.stage_of(*node) == Some(Stage::Drained),
+            Edit::Split(at) => self.is_new_split(at),
+            Edit::Found { .. } => self.layout.is_none(),
+            Edit::Joined(node) => self.stage_of(*node) == Some(Stage::Joining),
+            Edit::Plan { version, .. } => *version == self.version,
+            Edit::Moved { part, generation } => {
+                self.parts.get(part).is_some_and(|it| it.outgoing.is_some() && it.generation == *generation)
+            }
+            Edit::Loaded(part) => self.parts.get(part).is_some_and(|it| it.source.is_some()),
+        }
+    }
+
+    fn is_new_split(&self, at: &Bytes) -> bool {
+        !self.ranges.contains_key(at) && !self.splits.contains(at)
+    }
+
+    pub(crate) fn stage_of(&self, node: NodeId) -> Option<Stage> {
+        self.nodes.get(&node).map(|listed| listed.stage)
+    }
+
+    fn edit(&mut self, edit: Edit) {
+        self.version += 1;
+        match edit {
+            Edit::Add(node, address) => {
+                let stage = self.stage_of(node).unwrap_or(Stage::Joining);
+                self.nodes.insert(node, Listed { address, stage });
+            }
+            Edit::Joined(node) => self.set_stage(node, Stage::Active),
+            Edit::Remove(node) => self.set_stage(node, Stage::Leaving),
+            Edit::Left(node) => {
+                self.nodes.remove(&node);
+                self.removed.insert(node);
+            }
+            Edit::Split(at) => drop(self.splits.insert(at)),
+            Edit::Found { layout, copies, nodes, parts } => {
+                (self.layout, self.copies) = (Some(layout), copies);
+                let listed = |(id, address)| (id, Listed { address, stage: Stage::Active });
+                self.nodes = nodes.into_iter().map(listed).collect();
+                self.parts = (1..).zip(parts.into_iter().map(|nodes| Placement::new(nodes, None))).collect();
+                self.ranges.extend((layout == Layout::Ranges).then_some((Bytes::new(), 1)));
+            }
+            Edit::Plan { moves_max, moves, .. } => {
+                (self.planned, self.moves_max, self.needs_plan) = (moves, moves_max, false);
+            }
+            Edit::Moved { part, .. } => drop(self.parts.entry(part).and_modify(|it| it.outgoing = None)),
+            Edit::Loaded(part) => self.complete_split(part),
+        }
+        self.begin_moves();
+        self.begin_splits();
+        self.mark_drained();
+    }
+
+    fn set_stage(&mut self, node: NodeId, stage: Stage) {
+        self.nodes.entry(node).and_modify(|listed| listed.stage = stage);
+        self.drop_plan();
+    }
+
+    fn complete_split(&mut self, part: GroupId) {
+        let Some((_, at)) = self.parts.get_mut(&part).and_then(|it| it.source.take()) else { return };
+        self.splits.remove(&at);
+        self.ranges.insert(at, part);
+        self.drop_plan();
+    }
+
+    fn drop_plan(&mut self) {
+        self.planned.clear();
+        self.needs_plan = true;
+    }
+
+    /// A move in progress is redirected at once, because it may wait for a node that is lost.
+    fn begin_moves(&mut self) {
+        let mut moving = self.parts.values().filter(|part| part.outgoing.is_some()).count();
+        self.planned.retain(|id, nodes| {
+            let Some(part) = self.parts.get_mut(id) else { return false };
+            let is_new = part.outgoing.is_none() && !part.is_on(nodes);
+            let waits = is_new && moving >= self.moves_max as usize;
+            if !waits {
+                moving += usize::from(is_new);
+                part.aim(nodes);
+            }
+            waits
+        });
+    }
+
+    /// A part splits at one key at a time. The new part begins on the same nodes, so it waits until a move has shown which these are.
+    fn begin_splits(&mut self) {
+        let sources = self.parts.values().filter_map(|part| part.source.as_ref());
+        let mut splitting: BTreeSet<_> = sources.map(|(source, _)| *source).collect();
+        // From the last key down, so that each key travels once.
+        for at in self.splits.iter().rev() {
+            let Some((source, part)) = self.part_of(at).and_then(|id| self.parts.get_key_value(&id)) else {
+                continue;
+            };
+            if part.outgoing.is_none() && splitting.insert(*source) {
+                let new = Placement::new(part.nodes().collect(), Some((*source, at.clone())));
+                self.parts.insert(self.parts.keys().next_back().map_or(1, |last| last + 1), new);
+            }
+        }
+    }
+
+    fn mark_drained(&mut self) {
+        for node in self.nodes_in(Stage::Leaving).collect::<Vec<_>>() {
+            if self.parts.values().all(|part| part.copy_on(node).is_none()) {
+                self.nodes.entry(node).and_modify(|listed| listed.stage = Stage::Drained);
+            }
+        }
+    }
+}

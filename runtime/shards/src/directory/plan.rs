@@ -1,0 +1,51 @@
+//! Where parts should be. Only the directory's leader computes that, and puts the result into the log: so a later version may plan differently.
+
+use std::collections::BTreeMap;
+
+use quorate_hashring::{Node, Nodes, Place as _, SlotSpec, Slots};
+use quorate_machine::NodeId;
+
+use super::{Edit, Stage, Table};
+use crate::Settings;
+
+impl Table {
+    /// The edit that founds the cluster with these `nodes`, or plans the fewest moves that balance it. `None` if neither is needed.
+    pub(crate) fn plan(&self, settings: &Settings, nodes: &BTreeMap<NodeId, String>) -> Option<Edit> {
+        let Settings { layout, copies, moves_max, .. } = *settings;
+        if self.layout.is_none() {
+            let slots = balanced(layout.first_parts(), copies, nodes.keys().copied())?;
+            return Some(Edit::Found { layout, copies, nodes: nodes.clone(), parts: placements(&slots) });
+        }
+        if !self.needs_plan {
+            return None;
+        }
+        let wanted = placements(&self.as_slots()?.retargeted(&named(self.nodes_in(Stage::Active))?).ok()?);
+        let moves =
+            self.parts.iter().zip(wanted).filter(|((_, part), to)| !part.nodes().eq(to.iter().copied()));
+        let moves = moves.map(|((id, _), to)| (*id, to)).collect();
+        Some(Edit::Plan { version: self.version, moves_max, moves })
+    }
+
+    fn as_slots(&self) -> Option<Slots> {
+        let mut slots = balanced(self.parts.len().try_into().ok()?, self.copies, self.nodes.keys().copied())?;
+        for (slot, part) in (0..).zip(self.parts.values()) {
+            let nodes: Vec<_> =
+                part.nodes().filter_map(|node| slots.nodes().find(&node.0.to_string())).collect();
+            slots.assign(slots.epoch(), slot, &nodes).ok()?;
+        }
+        Some(slots)
+    }
+}
+
+fn balanced(count: u32, copies: u32, nodes: impl Iterator<Item = NodeId>) -> Option<Slots> {
+    Some(Slots::new(SlotSpec { count, copies, ..SlotSpec::default() }).ok()?.with_nodes(named(nodes)?))
+}
+
+fn named(nodes: impl Iterator<Item = NodeId>) -> Option<Nodes> {
+    Nodes::of(nodes.map(|node| Node::new(node.0.to_string()))).ok()
+}
+
+fn placements(slots: &Slots) -> Vec<Vec<NodeId>> {
+    let id = |index| slots.nodes().get(index)?.name().parse().ok().map(NodeId);
+    (0..slots.count()).map(|slot| slots.replicas(slot).iter().copied().filter_map(id).collect()).collect()
+}

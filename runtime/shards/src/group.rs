@@ -1,0 +1,166 @@
+//! One copy of one group: Raft, the content of its log, and what it does while it leads. A node runs thousands of these in a `Fleet`.
+
+mod commit;
+mod duties;
+mod leader;
+mod log;
+mod rest;
+
+use std::{
+    hash::{Hash, Hasher},
+    sync::Arc,
+};
+
+use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Time};
+use quorate_raft::{Index, LogId, Raft};
+use quorate_replica::Unreadable;
+use serde::{Deserialize, Serialize};
+
+use self::{leader::Leader, rest::Pace};
+use crate::{
+    content::{Content, Entry},
+    directory::{Directory, Table},
+    id::{CallId, DIRECTORY, GroupId, Member},
+    machine::view::View,
+    request::{Answer, Request},
+    state,
+};
+
+#[derive(Clone)]
+pub(crate) struct Group {
+    id: GroupId,
+    pub(crate) member: Member,
+    pub(crate) founders: Vec<NodeId>,
+    // Boxed, because the nodes of the fleet's map are half empty.
+    pub(crate) raft: Box<Raft>,
+    pub(crate) content: Box<Content>,
+    pub(crate) applied: Index,
+    /// The size of the entries since the latest snapshot, and of that snapshot.
+    log_bytes: usize,
+    snapshot_bytes: usize,
+    /// Set once this copy leads and has applied all entries of earlier terms.
+    leader: Option<Box<Leader>>,
+    /// Numbers the reads across terms, since Raft may still confirm one of an earlier term.
+    reads: u64,
+    pace: Pace,
+    view: Arc<View>,
+}
+
+/// A message between the copies of a group.
+#[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
+pub(crate) enum Message {
+    Raft(quorate_raft::Message),
+    /// The leader's log ends here, and it sends no more heartbeats.
+    Rest(LogId),
+}
+
+pub(crate) enum Command {
+    Request(Request),
+    /// What the node knows of its cluster has changed.
+    View(Arc<View>),
+    /// Answers [`Event::Untidy`] with the oldest call that waits on each node.
+    Forget(Vec<CallId>),
+}
+
+pub(crate) enum Event {
+    Request(GroupId, Request),
+    Answer(CallId, Answer),
+    /// The sessions take much memory, and the group is about to rest.
+    Untidy,
+    Broken(Unreadable),
+}
+
+type Out = OutboxOf<Group>;
+
+impl Group {
+    pub(crate) fn new(id: GroupId, founders: Vec<NodeId>, raft: Raft, view: Arc<View>, now: Time) -> Self {
+        let member = Member::from_raft(raft.status().id);
+        let state = if id == DIRECTORY { state::empty::<Directory>() } else { (view.config.empty)() };
+        let mut pace = Pace::new(now);
+        if founders.first() == Some(&member.in_raft()) {
+            pace.skip(view.config.settings.election_timeout); // it should lead, so its election timeout ends first
+        }
+        let (raft, content) = (Box::new(raft), Box::new(Content::new(state)));
+        let applied = Index::ZERO;
+        Self {
+            id,
+            member,
+            founders,
+            raft,
+            content,
+            applied,
+            log_bytes: 0,
+            snapshot_bytes: 0,
+            leader: None,
+            reads: 0,
+            pace,
+            view,
+        }
+    }
+
+    /// The node that leads, as far as this copy knows.
+    pub(crate) fn led_by(&self) -> Option<NodeId> {
+        self.raft.status().leader.map(|leader| Member::from_raft(leader).node)
+    }
+
+    /// The table, if this is the directory.
+    pub(crate) fn table(&self) -> Option<&Arc<Table>> {
+        self.content.state.as_any().downcast_ref().map(|Directory(table)| table)
+    }
+
+    /// All other copies that Raft knows.
+    pub(crate) fn others(&self) -> impl Iterator<Item = Member> {
+        let members = self.raft.members().addresses().keys();
+        members.copied().map(Member::from_raft).filter(|other| *other != self.member)
+    }
+
+    fn on_input(&mut self, input: InputOf<Self>, out: &mut Out) -> Result<(), Unreadable> {
+        match input {
+            Input::Receive { from, message: Message::Raft(message) } => {
+                self.resume_for(&message);
+                self.feed(Input::Receive { from, message }, out)?;
+            }
+            Input::Receive { message: Message::Rest(last), .. } => self.on_rest(last, out)?,
+            Input::Persisted(ticket) => self.feed(Input::Persisted(ticket), out)?,
+            Input::Submit { command: Command::Request(request), .. } => self.on_request(request, out)?,
+            Input::Submit { command: Command::View(view), .. } => self.on_view(view),
+            Input::Submit { command: Command::Forget(oldest), .. } => self.propose(&Entry::Forget(oldest)),
+            Input::Wake => {
+                self.wake_leader(out)?;
+                self.append_proposed();
+                self.feed(Input::Wake, out)?;
+            }
+        }
+        self.compact_if_due(out)?;
+        self.append_proposed();
+        Ok(())
+    }
+}
+
+impl Machine for Group {
+    type Message = Message;
+    type Command = Command;
+    type Record = quorate_raft::Record;
+    type Event = Event;
+
+    fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut Out) {
+        self.pace.advance(now);
+        if let Err(why) = self.on_input(input, out) {
+            self.pace.halt();
+            out.emit(Event::Broken(why));
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        let leader = self.leader.as_ref().map_or(Time::MAX, |leader| leader.deadline());
+        self.pace.on_node_clock(self.raft.deadline()?.min(leader))
+    }
+
+    fn digest(&self, mut hasher: &mut dyn Hasher) {
+        self.raft.digest(hasher);
+        (self.member, self.applied, self.is_resting()).hash(&mut hasher);
+        if let Some(leader) = &self.leader {
+            leader.digest(hasher);
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! Transactions across parts. Each part is one node of `quorate-txn`'s two-phase commit: it runs on the part's leader, and the part's log is its
+//! disk. So a new leader is a restart, and the loss of a coordinator's machine blocks nobody.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    hash::Hasher,
+};
+
+use quorate_machine::{
+    Durable as _, Effect, EffectOf, Input, InputOf, Machine as _, NodeId, OutboxOf, Tag, Ticket, Time,
+};
+use quorate_replica::Unreadable;
+use quorate_txn::commit::{self, Command, Commit, Outcome, Txn, Vote};
+
+use super::{Event, Group, Out};
+use crate::{
+    content::{Entry, Verdict},
+    id::{CallId, GroupId},
+    request::{Answer, BYTES_MAX, Request, Share},
+    state::{decode, encode},
+};
+
+#[derive(Clone)]
+pub(super) struct Transactions {
+    commit: Commit,
+    out: OutboxOf<Commit>,
+    /// One for each record that is not applied yet.
+    tickets: VecDeque<Option<Ticket>>,
+    /// The transactions that wait for this part's vote.
+    asked: BTreeSet<Txn>,
+    /// The calls that this part coordinates.
+    calls: BTreeMap<Tag, CallId>,
+    /// The parts that took part in them.
+    participants: BTreeSet<GroupId>,
+    last_tag: u64,
+}
+
+impl Transactions {
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.commit.deadline()
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.commit.open() == 0
+    }
+
+    pub(super) fn digest(&self, hasher: &mut dyn Hasher) {
+        self.commit.digest(hasher);
+    }
+}
+
+impl Group {
+    pub(super) fn coordinate(
+        &mut self,
+        shares: &[(GroupId, Share)],
+        out: &mut Out,
+    ) -> Result<(), Unreadable> {
+        let (Some(transactions), Some((_, first))) = (self.transactions(), shares.first()) else {
+            return Ok(());
+        };
+        transactions.last_tag += 1;
+        let tag = Tag(transactions.last_tag);
+        transactions.calls.insert(tag, first.call);
+        transactions.participants.extend(shares.iter().map(|(part, _)| *part));
+        let shares = shares.iter().map(|(part, share)| (NodeId((*part).into()), encode(share))).collect();
+        self.run(Input::Submit { tag, command: Command::Begin { shares } }, out)
+    }
+
+    pub(super) fn on_commit_message(
+        &mut self,
+        from: GroupId,
+        message: commit::Message,
+        out: &mut Out,
+    ) -> Result<(), Unreadable> {
+        self.run(Input::Receive { from: NodeId(from.into()), message }, out)
+    }
+
+    /// Lets the participants forget this idle part's transactions. Returns whether there were any.
+    pub(super) fn say_over(&mut self, out: &mut Out) -> bool {
+        let id = self.id;
+        let Some(transactions) = self.work().and_then(|work| work.transactions.as_mut()) else {
+            return false;
+        };
+        let participants = std::mem::take(&mut transactions.participants);
+        for part in &participants {
+            out.emit(Event::Request(*part, Request::Over(id, transactions.commit.oldest())));
+        }
+        !participants.is_empty()
+    }
+
+    pub(super) fn on_over(&mut self, from: GroupId, below: u64, out: &mut Out) -> Result<(), Unreadable> {
+        if let Some(transactions) = self.transactions() {
+            transactions.commit.forget(NodeId(from.into()), below, &mut transactions.out);
+        }
+        self.run(Input::Wake, out)
+    }
+
+    /// Also takes up what an earlier leader has left open.
+    pub(super) fn wake_transactions(&mut self, out: &mut Out) -> Result<(), Unreadable> {
+        let are_open = !self.content.commits.held.is_empty() || !self.content.commits.committed.is_empty();
+        if are_open || self.work().is_some_and(|work| work.transactions.is_some()) {
+            self.run(Input::Wake, out)?;
+        }
+        Ok(())
+    }
+
+    /// The log has judged the share of a transaction. If that was aborted meanwhile, the record of its end follows in the log.
+    pub(super) fn vote(
+        &mut self,
+        txn: Txn,
+        share: Share,
+        verdict: Verdict,
+        out: &mut Out,
+    ) -> Result<(), Unreadable> {
+        let waits = verdict == Verdict::Locked && self.may_wait(&share);
+        let Some(transactions) = self.transactions().filter(|it| it.asked.contains(&txn)) else {
+            return Ok(());
+        };
+        if waits {
+            self.block(Some(txn), share);
+            return Ok(());
+        }
+        transactions.asked.remove(&txn);
+        let vote = if verdict == Verdict::Granted { Vote::Yes } else { Vote::No };
+        self.run(Input::Submit { tag: Tag(0), command: Command::Vote { txn, vote } }, out)
+    }
+
+    /// Wait-die: a transaction waits only for those of a lower rank, so there is no deadlock. Otherwise it aborts, and its node sends it again.
+    pub(super) fn may_wait(&self, share: &Share) -> bool {
+        self.content.locks.holders(share).all(|holder| holder.rank() < share.rank())
+    }
+
+    /// The oldest record is applied, so a majority has it.
+    pub(super) fn on_recorded(&mut self, out: &mut Out) -> Result<(), Unreadable> {
+        let ticket = self.transactions().and_then(|it| it.tickets.pop_front()).flatten();
+        ticket.map_or(Ok(()), |ticket| self.run(Input::Persisted(ticket), out))
+    }
+
+    fn run(&mut self, input: InputOf<Commit>, out: &mut Out) -> Result<(), Unreadable> {
+        // Answers wait until all effects of a step are carried out, so that records keep their order.
+        let (now, mut inputs) = (self.pace.now(), VecDeque::from([input]));
+        while let (Some(input), Some(transactions)) = (inputs.pop_front(), self.transactions()) {
+            transactions.commit.step(now, input, &mut transactions.out);
+            for effect in transactions.out.drain().collect::<Vec<_>>() {
+                inputs.extend(
+                    self.carry_out(effect, out)?.map(|command| Input::Submit { tag: Tag(0), command }),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the answer, if the effect needs one at once.
+    fn carry_out(&mut self, effect: EffectOf<Commit>, out: &mut Out) -> Result<Option<Command>, Unreadable> {
+        let id = self.id;
+        let Some(work) = self.work() else { return Ok(None) };
+        let Some(transactions) = &mut work.transactions else { return Ok(None) };
+        match effect {
+            Effect::Send { to, message } => {
+                out.emit(Event::Request(to.0.try_into()?, Request::Commit(id, message)));
+            }
+            Effect::Persist { ticket, record } => {
+                transactions.tickets.push_back(ticket);
+                if let commit::Record::Finished { txn, .. } = record {
+                    // A lock after this record would never be released.
+                    transactions.asked.remove(&txn);
+                    work.blocked.retain(|(blocked, _)| *blocked != Some(txn));
+                }
+                self.propose(&Entry::Commit(record));
+            }
+            Effect::Emit(commit::Event::Prepare { txn, share }) => {
+                transactions.asked.insert(txn);
+                self.propose(&Entry::Lock(txn, decode(&share)?));
+            }
+            Effect::Emit(commit::Event::Finish { txn, .. }) => return Ok(Some(Command::Done { txn })),
+            // The participants send the replies.
+            Effect::Emit(commit::Event::Decided { tag, outcome: Outcome::Commit, .. }) => {
+                transactions.calls.remove(&tag).map(|call| work.calls.remove(&call));
+            }
+            Effect::Emit(commit::Event::Decided { tag, .. } | commit::Event::Refused { tag, .. }) => {
+                if let Some(call) = transactions.calls.remove(&tag) {
+                    self.answer(call, Answer::Again, out);
+                }
+            }
+            Effect::Emit(commit::Event::Recovered { .. } | commit::Event::Noted { .. }) => {}
+        }
+        Ok(None)
+    }
+
+    /// Recovers two-phase commit from the log when this leader first needs it.
+    fn transactions(&mut self) -> Option<&mut Transactions> {
+        let transactions = &mut self.leader.as_mut()?.work.transactions;
+        if transactions.is_none() {
+            let config = commit::Config {
+                vote_timeout: self.view.config.settings.election_timeout * 2,
+                resend_after: self.view.config.settings.heartbeat,
+                share_bytes_max: 2 * BYTES_MAX,
+                ..commit::Config::new(NodeId(self.id.into()))
+            };
+            let mut commit =
+                Commit::recover(config, self.content.commits.clone(), 0, self.pace.now()).ok()?;
+            commit.forget_at_once();
+            let (out, tickets, asked, calls, participants, last_tag) = Default::default();
+            *transactions =
+                Some(Box::new(Transactions { commit, out, tickets, asked, calls, participants, last_tag }));
+        }
+        transactions.as_deref_mut()
+    }
+}

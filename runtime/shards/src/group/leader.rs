@@ -1,0 +1,222 @@
+//! How a leader serves requests. All that it keeps for them ends with its term.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    hash::{Hash, Hasher},
+    mem,
+};
+
+use bytes::Bytes;
+use quorate_machine::{Tag, Time};
+use quorate_replica::Unreadable;
+use quorate_txn::commit::Txn;
+
+use super::{Event, Group, Out, commit::Transactions, duties::Schedule};
+use crate::{
+    Settings,
+    content::{Applied, Entry, Verdict},
+    id::{CallId, DIRECTORY},
+    request::{Answer, Read, Request, Share},
+    state::encode,
+};
+
+#[derive(Clone)]
+pub(super) struct Leader {
+    pub(super) schedule: Schedule,
+    pub(super) work: Work,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Work {
+    /// The calls in progress. Their repetitions are ignored.
+    pub(super) calls: BTreeSet<CallId>,
+    /// Entries that Raft has not taken yet.
+    proposed: VecDeque<Bytes>,
+    /// Reads that wait until a majority has confirmed this leader.
+    reads: BTreeMap<Tag, Read>,
+    /// Confirmed reads, and changes, that wait for a lock.
+    blocked_reads: Vec<Read>,
+    pub(super) blocked: Vec<(Option<Txn>, Share)>,
+    pub(super) transactions: Option<Box<Transactions>>,
+    has_served: bool,
+}
+
+impl Leader {
+    pub(super) fn new(now: Time, settings: &Settings) -> Self {
+        Self { schedule: Schedule::new(now, settings), work: Work { has_served: true, ..Work::default() } }
+    }
+
+    pub(super) fn deadline(&self) -> Time {
+        let transactions = self.work.transactions.as_ref().and_then(|it| it.deadline());
+        self.schedule.due_at.min(transactions.unwrap_or(Time::MAX))
+    }
+
+    pub(super) fn has_proposed(&self) -> bool {
+        !self.work.proposed.is_empty()
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        let Work { calls, transactions, .. } = &self.work;
+        calls.is_empty() && !self.has_proposed() && transactions.as_ref().is_none_or(|it| it.is_idle())
+    }
+
+    /// Frees the memory of an idle leader. Returns whether it has served anything since the last time.
+    pub(super) fn shrink(&mut self) -> bool {
+        mem::take(&mut self.work).has_served
+    }
+
+    pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
+        let Work { calls, proposed, blocked_reads, blocked, transactions, .. } = &self.work;
+        (calls, proposed, blocked_reads, blocked).hash(&mut hasher);
+        if let Some(transactions) = transactions {
+            transactions.digest(hasher);
+        }
+    }
+}
+
+impl Work {
+    /// Whether to begin with this call. If there is no room, those that wait for a lock make some: that may take long, and their nodes repeat them.
+    fn admit(&mut self, call: CallId, calls_max: usize) -> bool {
+        if self.calls.len() >= calls_max && !self.calls.contains(&call) {
+            self.blocked.retain(|(txn, share)| txn.is_some() || !self.calls.remove(&share.call));
+            for read in self.blocked_reads.drain(..) {
+                self.calls.remove(&read.call);
+            }
+        }
+        self.calls.len() < calls_max && self.calls.insert(call)
+    }
+}
+
+impl Group {
+    pub(super) fn work(&mut self) -> Option<&mut Work> {
+        self.leader.as_mut().map(|leader| &mut leader.work)
+    }
+
+    pub(super) fn on_request(&mut self, request: Request, out: &mut Out) -> Result<(), Unreadable> {
+        let Settings { calls_max, piece_bytes, .. } = self.view.config.settings;
+        let Some(work) = self.leader.as_mut().map(|leader| &mut leader.work) else { return Ok(()) };
+        // While Raft takes no entries, only what is in progress goes on.
+        if !work.proposed.is_empty() || request.call().is_some_and(|call| !work.admit(call, calls_max)) {
+            return Ok(());
+        }
+        work.has_served = true;
+        self.pace.resume();
+        match request {
+            Request::Read(read) => self.confirm(read, out),
+            Request::Write(share) => self.propose(&Entry::Write(share)),
+            Request::Transact(shares) => self.coordinate(&shares, out)?,
+            Request::Commit(from, message) => self.on_commit_message(from, message, out)?,
+            Request::Over(from, below) => self.on_over(from, below, out)?,
+            Request::Report(edit) if self.id == DIRECTORY => self.propose(&Entry::Edit(edit)),
+            Request::Fetch(fetch) if self.content.range.has(&fetch.at) => {
+                self.propose(&Entry::Cut(fetch.new, fetch.at));
+            }
+            Request::Fetch(fetch) => {
+                if let Some(piece) = self.content.range.piece(&fetch, piece_bytes) {
+                    out.emit(Event::Request(fetch.new, Request::Load(piece)));
+                }
+            }
+            Request::Load(piece) if self.content.range.lacks(&piece) => self.propose(&Entry::Load(piece)),
+            Request::Report(_) | Request::Load(_) => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn propose(&mut self, entry: &Entry) {
+        if let Some(work) = self.work() {
+            work.proposed.push_back(encode(entry));
+        }
+    }
+
+    /// While Raft hands over, it would pass entries on to the next leader. That must not happen: two-phase commit needs the records of a term
+    /// in order, without gaps, and before those of the next.
+    pub(super) fn append_proposed(&mut self) {
+        let Some(leader) = self.leader.as_mut().filter(|_| !self.raft.is_handing_over()) else { return };
+        while let Some(entry) = leader.work.proposed.front() {
+            if self.raft.propose(self.pace.now(), Tag(0), entry.clone()).is_err() {
+                return; // the log is full
+            }
+            leader.work.proposed.pop_front();
+        }
+    }
+
+    pub(super) fn on_applied(&mut self, applied: Applied, out: &mut Out) -> Result<(), Unreadable> {
+        let Some(work) = self.work() else { return Ok(()) };
+        match applied {
+            Applied::Outcome(call, index, outcome) => {
+                out.emit(Event::Answer(call, Answer::Outcome(index, outcome)));
+            }
+            Applied::Judged(Some(txn), share, verdict) => self.vote(txn, share, verdict, out)?,
+            Applied::Judged(None, share, Verdict::Locked) => work.blocked.push((None, share)),
+            Applied::Judged(None, share, Verdict::Elsewhere) => self.answer(share.call, Answer::Again, out),
+            Applied::Judged(None, share, Verdict::Granted | Verdict::Over) => {
+                work.calls.remove(&share.call);
+            }
+            Applied::Recorded => self.on_recorded(out)?,
+            Applied::Unlocked => self.unblock(out),
+            Applied::Loaded => self.load_duty().into_iter().for_each(|duty| self.perform(duty, out)),
+        }
+        Ok(())
+    }
+
+    /// Tries again what has waited for a lock. Plain writes go first, since they take none.
+    fn unblock(&mut self, out: &mut Out) {
+        let Some(work) = self.work() else { return };
+        let (reads, mut blocked) = (mem::take(&mut work.blocked_reads), mem::take(&mut work.blocked));
+        for read in reads {
+            self.read(read, out);
+        }
+        blocked.sort_by_key(|(txn, share)| (txn.is_none(), share.rank()));
+        for (txn, share) in blocked.into_iter().rev() {
+            let is_locked = self.content.locks.holders(&share).next().is_some();
+            match txn {
+                Some(txn) if !is_locked || !self.may_wait(&share) => self.propose(&Entry::Lock(txn, share)),
+                None if !is_locked => self.propose(&Entry::Write(share)),
+                _ => self.block(txn, share),
+            }
+        }
+    }
+
+    pub(super) fn block(&mut self, txn: Option<Txn>, share: Share) {
+        if let Some(work) = self.work() {
+            work.blocked.push((txn, share));
+        }
+    }
+
+    /// Asks a majority whether this copy still leads.
+    fn confirm(&mut self, read: Read, out: &mut Out) {
+        self.reads += 1;
+        let tag = Tag(self.reads);
+        let Some(work) = self.work() else { return };
+        work.reads.insert(tag, read);
+        if self.raft.read(self.pace.now(), tag).is_err() {
+            self.on_read_ended(tag, false, out);
+        }
+    }
+
+    pub(super) fn on_read_ended(&mut self, tag: Tag, is_confirmed: bool, out: &mut Out) {
+        match self.work().and_then(|work| work.reads.remove(&tag)) {
+            Some(read) if is_confirmed => self.read(read, out),
+            Some(read) => self.answer(read.call, Answer::Again, out),
+            None => {}
+        }
+    }
+
+    /// A locked key waits, because its transaction may already be visible in another part.
+    fn read(&mut self, read: Read, out: &mut Out) {
+        if !self.content.range.has(&read.key) {
+            self.answer(read.call, Answer::Again, out);
+        } else if !self.content.locks.has(&read.key) {
+            self.answer(read.call, Answer::Outcome(0, self.content.state.read(&read.key, &read.query)), out);
+        } else if let Some(work) = self.work() {
+            work.blocked_reads.push(read);
+        }
+    }
+
+    pub(super) fn answer(&mut self, call: CallId, answer: Answer, out: &mut Out) {
+        if let Some(work) = self.work() {
+            work.calls.remove(&call);
+        }
+        out.emit(Event::Answer(call, answer));
+    }
+}

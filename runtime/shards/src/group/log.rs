@@ -1,0 +1,111 @@
+//! Drives Raft: applies what it commits, and keeps its log short.
+
+use bytes::Bytes;
+use quorate_machine::{Effect, Input, InputOf, Machine as _, Outbox, Tag};
+use quorate_raft::{Command, Entries, Event, Payload, Raft, Role};
+use quorate_replica::Unreadable;
+
+use super::{Group, Leader, Message, Out};
+use crate::state::decode;
+
+/// The most log between two snapshots, in bytes: a quarter of what Raft holds.
+const LOG_BYTES_MAX: usize = 64 << 20;
+/// How much log a small group keeps while it rests, in bytes.
+const RESTING_LOG_BYTES: usize = 256;
+/// With more log than this, cloning Raft takes too long for what it frees.
+const CLONED_LOG_BYTES_MAX: usize = 16 << 10;
+
+impl Group {
+    pub(super) fn feed(&mut self, input: InputOf<Raft>, out: &mut Out) -> Result<(), Unreadable> {
+        let mut events = Vec::new();
+        out.embed(
+            &mut Outbox::new(),
+            |inner| self.raft.step(self.pace.now(), input, inner),
+            |effect, out| match effect {
+                Effect::Send { to, message } => out.send(to, Message::Raft(message)),
+                Effect::Persist { ticket, record } => out.place_record(ticket, record),
+                Effect::Emit(Event::Proposed { .. }) => {}
+                Effect::Emit(event) => events.push(event),
+            },
+        );
+        events.into_iter().try_for_each(|event| self.on_event(event, out))
+    }
+
+    fn on_event(&mut self, event: Event, out: &mut Out) -> Result<(), Unreadable> {
+        match event {
+            Event::Committed { entries, .. } => self.apply(&entries, out)?,
+            Event::Restore { snapshot } => {
+                self.content.restore(&snapshot.parts().concat())?;
+                (self.applied, self.log_bytes, self.snapshot_bytes) =
+                    (snapshot.last.index, 0, snapshot.bytes());
+            }
+            Event::Role { .. } => {
+                self.leader = None; // callers repeat what it had not done
+                self.pace.resume();
+            }
+            Event::Readable { tag, .. } => self.on_read_ended(tag, true, out),
+            Event::Refused { tag, command: Command::Read, .. } => self.on_read_ended(tag, false, out),
+            // A leader learns the outcome of its entries by applying them.
+            Event::Proposed { .. }
+            | Event::Refused { .. }
+            | Event::Unknown { .. }
+            | Event::Compacted { .. } => {}
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, entries: &Entries, out: &mut Out) -> Result<(), Unreadable> {
+        self.pace.resume();
+        self.log_bytes += entries.bytes_bound();
+        let mut done = Vec::new();
+        for entry in entries.iter() {
+            self.applied = self.applied.next();
+            if let Some(data) = entry.payload.data() {
+                self.content.apply(decode(data)?, &mut done)?;
+                done.drain(..).try_for_each(|applied| self.on_applied(applied, out))?;
+            } else if entry.payload == Payload::Noop {
+                self.content.begin_term()?;
+                if self.raft.role() == Role::Leader && self.raft.status().term == entry.term {
+                    self.leader = Some(Box::new(Leader::new(self.pace.now(), &self.view.config.settings)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A snapshot costs as much as the state is large, so it waits for as much log. A leader waits longer for a follower that would need it.
+    pub(super) fn compact_if_due(&mut self, out: &mut Out) -> Result<(), Unreadable> {
+        let enough =
+            self.view.config.settings.snapshot_log_bytes_min.max(self.snapshot_bytes).min(LOG_BYTES_MAX);
+        let may_wait = || self.log_bytes <= 2 * enough && self.leader.is_some() && !self.have_all_copied();
+        if (self.log_bytes > enough && !may_wait()) || (self.log_bytes > 0 && self.raft.needs_snapshot()) {
+            self.compact(out)?;
+        }
+        Ok(())
+    }
+
+    /// Frees what a group does not need while it rests.
+    pub(super) fn shrink(&mut self, out: &mut Out) -> Result<(), Unreadable> {
+        if self.log_bytes > RESTING_LOG_BYTES.max(self.snapshot_bytes / 2) {
+            self.compact(out)?;
+        }
+        if self.log_bytes <= CLONED_LOG_BYTES_MAX {
+            *self.raft = Raft::clone(&self.raft); // a clone's queues have no spare room
+        }
+        Ok(())
+    }
+
+    fn compact(&mut self, out: &mut Out) -> Result<(), Unreadable> {
+        let all = self.content.snapshot()?;
+        (self.log_bytes, self.snapshot_bytes) = (0, all.len());
+        let parts: Vec<Bytes> =
+            all.chunks(self.view.config.settings.piece_bytes).map(|it| all.slice_ref(it)).collect();
+        self.feed(Input::Submit { tag: Tag(0), command: Command::Compact { upto: self.applied, parts } }, out)
+    }
+
+    /// Whether every reachable follower has what this leader has applied.
+    pub(super) fn have_all_copied(&self) -> bool {
+        let mut reachable = self.others().filter(|other| self.view.reaches(other.node));
+        reachable.all(|other| self.raft.copied_by(other.in_raft()) >= Some(self.applied))
+    }
+}

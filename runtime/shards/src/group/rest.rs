@@ -1,0 +1,133 @@
+//! An idle group rests: its clock stands still, so it neither sends heartbeats nor misses them. The heartbeats between nodes take their place.
+//!
+//! Raft's safety does not depend on clocks, so a copy that rests at the wrong time only delays an election. And a copy that does not rest soon asks
+//! for votes, which resumes the others.
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_machine::Time;
+use quorate_raft::{Body, LogId, Role};
+use quorate_replica::Unreadable;
+
+use super::{Event, Group, Message, Out};
+use crate::{id::Member, machine::view::View};
+
+/// For how many heartbeats a leader is idle before it rests. By then its followers know what is committed.
+const IDLE_HEARTBEATS: u8 = 3;
+
+/// The clock of a group.
+#[derive(Clone)]
+pub(super) struct Pace {
+    now: Time,
+    /// The node's time at that moment.
+    node_now: Time,
+    is_resting: bool,
+    idle_heartbeats: u8,
+}
+
+impl Pace {
+    pub(super) const fn new(now: Time) -> Self {
+        Self { now, node_now: now, is_resting: false, idle_heartbeats: 0 }
+    }
+
+    pub(super) const fn now(&self) -> Time {
+        self.now
+    }
+
+    pub(super) fn on_node_clock(&self, at: Time) -> Option<Time> {
+        (!self.is_resting).then(|| self.node_now + at.since(self.now))
+    }
+
+    pub(super) fn advance(&mut self, node_now: Time) {
+        if !self.is_resting {
+            self.skip(node_now.since(self.node_now));
+        }
+        self.node_now = node_now;
+    }
+
+    pub(super) fn skip(&mut self, span: Duration) {
+        self.now = self.now + span;
+    }
+
+    pub(super) const fn halt(&mut self) {
+        self.is_resting = true;
+    }
+
+    pub(super) const fn resume(&mut self) {
+        (self.is_resting, self.idle_heartbeats) = (false, 0);
+    }
+}
+
+impl Group {
+    pub(crate) const fn is_resting(&self) -> bool {
+        self.pace.is_resting
+    }
+
+    /// Called at each heartbeat of a leader that has no duty.
+    pub(super) fn rest_if_idle(&mut self, out: &mut Out) -> Result<(), Unreadable> {
+        let is_idle = self.is_idle() && (self.pace.idle_heartbeats == 0 || !self.say_over(out));
+        let Some(leader) = self.leader.as_mut().filter(|_| is_idle) else {
+            self.pace.resume();
+            return Ok(());
+        };
+        self.pace.idle_heartbeats += 1;
+        if self.pace.idle_heartbeats < IDLE_HEARTBEATS {
+            return Ok(());
+        }
+        if leader.shrink() && self.content.sessions.are_large() {
+            out.emit(Event::Untidy);
+            return Ok(());
+        }
+        for other in self.others() {
+            out.send(other.in_raft(), Message::Rest(self.raft.status().last));
+        }
+        self.pace.halt();
+        self.shrink(out)
+    }
+
+    fn is_idle(&self) -> bool {
+        self.leader.as_ref().is_some_and(|leader| leader.is_idle())
+            && self.content.locks.is_empty()
+            && self.applied == self.raft.status().last.index
+            && self.raft.are_members_settled()
+            && !self.raft.is_handing_over()
+            && self.have_all_copied()
+            && self.raft.members().voters().has_quorum(|id| self.view.reaches(Member::from_raft(id).node))
+    }
+
+    pub(super) fn on_rest(&mut self, last: LogId, out: &mut Out) -> Result<(), Unreadable> {
+        let status = self.raft.status();
+        let has_all = (status.term, status.last, self.applied) == (last.term, last, last.index);
+        if has_all && status.role == Role::Follower && self.reaches_leader() {
+            self.pace.halt();
+            self.shrink(out)?;
+        }
+        Ok(())
+    }
+
+    /// Heartbeats and their answers resume nobody: the last ones may be overtaken by [`Message::Rest`].
+    pub(super) fn resume_for(&mut self, message: &quorate_raft::Message) {
+        let is_heartbeat = matches!(&message.body, Body::Append { entries, .. } if entries.is_empty());
+        if !is_heartbeat && !matches!(message.body, Body::Appended { .. }) {
+            self.pace.resume();
+        }
+    }
+
+    pub(super) fn on_view(&mut self, view: Arc<View>) {
+        self.view = view;
+        if !self.is_resting() {
+            return;
+        }
+        if !self.reaches_leader() {
+            // The leader's node has been silent for this long already.
+            self.pace.skip(self.view.config.settings.election_timeout);
+            self.pace.resume();
+        } else if self.leader.is_some() && (!self.is_idle() || !self.duties().is_empty()) {
+            self.pace.resume();
+        }
+    }
+
+    fn reaches_leader(&self) -> bool {
+        self.led_by().is_some_and(|leader| self.view.reaches(leader))
+    }
+}

@@ -1,0 +1,29 @@
+#![forbid(unsafe_code)]
+// The first definition of a link counts: on docs.rs those of `links.md`, in the repository those of the README.
+#![doc = include_str!("links.md")]
+#![doc = include_str!("../README.md")]
+
+mod content;
+mod directory;
+mod error;
+mod group;
+mod id;
+pub mod machine;
+mod part;
+mod request;
+mod running;
+mod settings;
+mod state;
+
+// Types of the public interface, so that users depend on this crate alone.
+pub use quorate_host::{Address, CertificateFiles, Limits};
+pub use quorate_replica::{SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
+pub use quorate_service::block_on;
+
+pub use crate::{
+    error::{Broken, Error},
+    machine::status::{PartStatus, Status},
+    part::{Key, Part},
+    running::{Config, Ended, Shards, StartError},
+    settings::{Layout, Settings},
+};

@@ -1,0 +1,27 @@
+//! One node as a machine without I/O. [`Shards`](crate::Shards) runs it on sockets and files; use this module to run it with a driver of your
+//! own, or to test your [`Part`](crate::Part) in a [`Lab`] or in `quorate-sim`.
+//!
+//! Make a [`Node`] from a [`Config`] with [`Durable::recover`]. Each [`Command`] ends in one [`Event::Done`]. Connect to the nodes of
+//! [`Node::addresses`]; messages and records take up to 3 MiB.
+
+mod calls;
+mod command;
+mod config;
+mod copies;
+mod message;
+mod node;
+mod peers;
+mod record;
+mod route;
+pub(crate) mod status;
+pub(crate) mod view;
+
+pub use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, Outbox, Tag, Time};
+
+pub use self::{
+    command::{Command, Event, Reply},
+    config::{Config, RecoverError},
+    message::Message,
+    node::Node,
+    record::{Image, Record},
+};

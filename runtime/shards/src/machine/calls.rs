@@ -1,0 +1,194 @@
+//! The calls of this node's caller. Each is sent again and again until it has its outcome; the sessions of the parts apply it once.
+
+use std::{
+    collections::BTreeMap,
+    hash::{Hash, Hasher},
+    mem,
+    time::Duration,
+};
+
+use bytes::Bytes;
+use quorate_machine::{Agenda, NodeId, OutboxOf, Rng, Tag, Time};
+
+use super::{Event, Node, Reply, command::Call, view::View};
+use crate::{
+    Error, Settings,
+    directory::Table,
+    id::{CallId, DIRECTORY, GroupId},
+    request::{Answer, Change, Outcome, Read, Request, Share},
+    state::decode,
+};
+
+#[derive(Clone)]
+pub(super) struct Calls {
+    node: NodeId,
+    /// The number of this start, once it is on disk. Before, a crash could have the same ids used again.
+    pub(super) start: Option<u64>,
+    next: u64,
+    waiting: BTreeMap<u64, Waiting>,
+    agenda: Agenda<u64>,
+    rng: Rng,
+}
+
+#[derive(Clone)]
+struct Waiting {
+    tag: Tag,
+    call: Call,
+    attempts: u32,
+    due_at: Time,
+    ends_at: Time,
+    outcomes: Vec<Option<Outcome>>,
+}
+
+impl Calls {
+    pub(super) const fn new(node: NodeId, rng: Rng) -> Self {
+        Self { node, start: None, next: 0, waiting: BTreeMap::new(), agenda: Agenda::new(), rng }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.waiting.len()
+    }
+
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.agenda.deadline()
+    }
+
+    pub(super) fn oldest(&self) -> Option<CallId> {
+        let number = self.waiting.keys().next().copied().unwrap_or(self.next);
+        Some(CallId { node: self.node, start: self.start?, number })
+    }
+
+    pub(super) fn begin(&mut self, now: Time, tag: Tag, call: Call, timeout: Duration) {
+        let outcomes = vec![None; if let Call::Write(changes) = &call { changes.len() } else { 1 }];
+        let waiting = Waiting { tag, call, attempts: 0, due_at: now, ends_at: now + timeout, outcomes };
+        self.waiting.insert(self.next, waiting);
+        self.agenda.add(now, self.next);
+        self.next += 1;
+    }
+
+    /// The next request to send. Ends the calls whose time is over.
+    pub(super) fn next_due(
+        &mut self,
+        now: Time,
+        view: &View,
+        out: &mut OutboxOf<Node>,
+    ) -> Option<(GroupId, Request)> {
+        let Settings { heartbeat, election_timeout, .. } = view.config.settings;
+        loop {
+            let (number, oldest) = (self.agenda.pop_due(now)?, self.oldest());
+            let waiting = self.waiting.get_mut(&number)?;
+            if waiting.ends_at <= now {
+                self.waiting.remove(&number)?.give_up(Error::Unavailable, out);
+                continue;
+            }
+            let request = oldest.and_then(|oldest| waiting.request(number, oldest, &view.table));
+            waiting.attempts = waiting.attempts.saturating_add(request.is_some().into());
+            let pause =
+                heartbeat.saturating_mul(waiting.attempts.saturating_add(1)).min(election_timeout / 2);
+            waiting.due_at = waiting.ends_at.min(now + pause);
+            self.agenda.add(waiting.due_at, number);
+            if request.is_some() {
+                return request;
+            }
+        }
+    }
+
+    pub(super) fn on_answer(
+        &mut self,
+        now: Time,
+        call: CallId,
+        answer: Answer,
+        view: &View,
+        out: &mut OutboxOf<Node>,
+    ) {
+        let is_own = (call.node, Some(call.start)) == (self.node, self.start);
+        let Some(waiting) = self.waiting.get_mut(&call.number).filter(|_| is_own) else { return };
+        match answer {
+            Answer::Outcome(index, outcome) if !waiting.is_ahead_of(&view.table, &outcome) => {
+                if let Some(result) = waiting.complete(index, outcome) {
+                    out.emit(Event::Done { tag: waiting.tag, result });
+                    self.agenda.cancel(waiting.due_at, call.number);
+                    self.waiting.remove(&call.number);
+                }
+            }
+            // After a random pause, so that transactions which want the same keys do not meet again.
+            Answer::Outcome(..) | Answer::Again => {
+                let pause = view.config.settings.heartbeat / 64 * (1 << waiting.attempts.min(8));
+                self.agenda.cancel(waiting.due_at, call.number);
+                waiting.due_at = waiting.due_at.min(now + self.rng.span(pause / 4..pause));
+                self.agenda.add(waiting.due_at, call.number);
+            }
+        }
+    }
+
+    pub(super) fn give_up(&mut self, out: &mut OutboxOf<Node>) {
+        self.agenda = Agenda::new();
+        for waiting in mem::take(&mut self.waiting).into_values() {
+            waiting.give_up(Error::Stopped, out);
+        }
+    }
+
+    pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
+        (self.start, self.next).hash(&mut hasher);
+        for (number, Waiting { call, attempts, outcomes, .. }) in &self.waiting {
+            (number, call, attempts, outcomes).hash(&mut hasher);
+        }
+    }
+}
+
+impl Waiting {
+    /// Looks the parts up anew for each attempt, since ranges split. `None` while this node has no table.
+    fn request(&self, number: u64, oldest: CallId, table: &Table) -> Option<(GroupId, Request)> {
+        table.layout?;
+        let call = CallId { number, ..oldest };
+        let share = |changes| Share { call, oldest: oldest.number, attempt: self.attempts, changes };
+        let read = |key, query| Request::Read(Read { call, key, query });
+        Some(match self.call.clone() {
+            Call::Read { key, query } => (table.part_of(&key)?, read(key, query)),
+            Call::Refresh => (DIRECTORY, read(Bytes::new(), Bytes::new())),
+            Call::Edit(encoded) => {
+                (DIRECTORY, Request::Write(share(vec![Change { index: 0, key: Bytes::new(), encoded }])))
+            }
+            Call::Write(changes) => {
+                let first = table.part_of(&changes.first()?.key)?;
+                if changes.iter().skip(1).all(|change| table.part_of(&change.key) == Some(first)) {
+                    return Some((first, Request::Write(share(changes))));
+                }
+                let mut parts = BTreeMap::<_, Vec<_>>::new();
+                for change in changes {
+                    parts.entry(table.part_of(&change.key)?).or_default().push(change);
+                }
+                (first, Request::Transact(parts.into_iter().map(|(part, it)| (part, share(it))).collect()))
+            }
+        })
+    }
+
+    /// The directory replies with its version. The call goes on until this node has that, so that its status shows the effect.
+    fn is_ahead_of(&self, table: &Table, outcome: &Outcome) -> bool {
+        let is_later = |reply: &Bytes| decode(reply).is_ok_and(|version: u64| version > table.version);
+        self.is_for_directory() && outcome.as_ref().is_ok_and(is_later)
+    }
+
+    const fn is_for_directory(&self) -> bool {
+        matches!(self.call, Call::Edit(_) | Call::Refresh)
+    }
+
+    /// Notes an outcome. Returns the result of the call if that was the last one, or a rejection.
+    fn complete(&mut self, index: usize, outcome: Outcome) -> Option<Result<Vec<Reply>, Error>> {
+        if self.is_for_directory() || matches!(outcome, Err(Error::Rejected { .. })) {
+            return Some(outcome.map(|_| Vec::new()));
+        }
+        *self.outcomes.get_mut(index)? = Some(outcome);
+        let is_complete = self.outcomes.iter().all(Option::is_some);
+        is_complete.then(|| self.outcomes.drain(..).flatten().map(|outcome| outcome.map(Reply)).collect())
+    }
+
+    /// A write that was sent may still arrive.
+    fn give_up(self, without_effect: Error, out: &mut OutboxOf<Node>) {
+        let may_apply = self.attempts > 0 && matches!(self.call, Call::Write(_) | Call::Edit(_));
+        out.emit(Event::Done {
+            tag: self.tag,
+            result: Err(if may_apply { Error::Unknown } else { without_effect }),
+        });
+    }
+}

@@ -1,0 +1,146 @@
+//! What the caller asks of a node, and what it gets back. The user's types become bytes here.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use quorate_machine::{NodeId, Tag};
+use quorate_replica::Unreadable;
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::{
+    Broken, Error, Key, Part,
+    directory::Edit,
+    request::{BYTES_MAX, Change, KEYS_MAX},
+    state::{decode, empty, encode, key_of},
+};
+
+/// The longest address or first key of a range, in bytes. Every node keeps all of them.
+const NAME_BYTES_MAX: usize = 1024;
+
+/// A call. It does what the method of [`Shards`](crate::Shards) with the same name does. `S` must be the type in the node's configuration.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Command(pub(super) Result<Call, Error>);
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Call {
+    Read {
+        key: Bytes,
+        query: Bytes,
+    },
+    Write(Vec<Change>),
+    Edit(Bytes),
+    /// Asks the directory for its version.
+    Refresh,
+}
+
+/// An event for the caller.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Event {
+    /// A command has ended.
+    Done {
+        /// The caller's tag.
+        tag: Tag,
+        /// One reply for a read or a write, one for each change of a transaction, and none for other commands.
+        result: Result<Vec<Reply>, Error>,
+    },
+    /// The node has stopped taking part.
+    Broken(Broken),
+}
+
+/// An encoded reply to a change, or answer to a query.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Reply(pub(super) Bytes);
+
+impl Reply {
+    /// The value.
+    ///
+    /// # Errors
+    /// [`Error::NoReply`] if it is no `T`.
+    pub fn decode<T: DeserializeOwned>(&self) -> Result<T, Error> {
+        decode(&self.0).map_err(|why| Error::NoReply(why.to_string()))
+    }
+}
+
+impl Command {
+    /// Reads a key.
+    pub fn read<S: Part>(key: &S::Key, query: &S::Query) -> Self {
+        Self::checked(|| {
+            let (key, query) = encoded(key, query)?;
+            within(key.len() + query.len(), BYTES_MAX, "bytes")?;
+            Ok(Call::Read { key, query })
+        })
+    }
+
+    /// Changes a key.
+    pub fn write<S: Part>(key: S::Key, change: S::Change) -> Self {
+        Self::transact::<S>([(key, change)])
+    }
+
+    /// Changes all of these keys, or none.
+    pub fn transact<S: Part>(changes: impl IntoIterator<Item = (S::Key, S::Change)>) -> Self {
+        Self::checked(|| {
+            let (mut all, mut bytes) = (Vec::new(), 0);
+            for (index, (key, change)) in changes.into_iter().enumerate() {
+                let (key, change) = encoded(&key, &change)?;
+                bytes += key.len() + change.len();
+                within(bytes, BYTES_MAX, "bytes").and(within(index + 1, KEYS_MAX, "keys"))?;
+                all.push(Change { index, key, encoded: change });
+            }
+            if all.len() > 1 && all.iter().map(|it| &it.key).collect::<BTreeSet<_>>().len() < all.len() {
+                return Err(Unreadable::because("a transaction may name each key only once"));
+            }
+            Ok(Call::Write(all))
+        })
+    }
+
+    /// Adds a node. Done means that the change has begun: [`Node::status`](super::Node::status) tells when it is complete.
+    pub fn add(node: NodeId, address: &str) -> Self {
+        Self::checked(|| {
+            within(address.len(), NAME_BYTES_MAX, "bytes")?;
+            Ok(Call::Edit(encode(&Edit::Add(node, address.to_owned()))))
+        })
+    }
+
+    /// Removes a node. Done means that the change has begun: keep the node running while the status of the others lists it.
+    pub fn remove(node: NodeId) -> Self {
+        Self(Ok(Call::Edit(encode(&Edit::Remove(node)))))
+    }
+
+    /// Lets a new range begin at this key. Done means that the split has begun.
+    pub fn split<S: Part>(at: &S::Key) -> Self {
+        Self::checked(|| {
+            let at = at.to_bytes();
+            within(at.len(), NAME_BYTES_MAX, "bytes")?;
+            empty::<S>().split_off(&at)?;
+            Ok(Call::Edit(encode(&Edit::Split(at.into()))))
+        })
+    }
+
+    /// Waits until this node's status includes every change of nodes and ranges that has begun, on any node.
+    pub const fn refresh() -> Self {
+        Self(Ok(Call::Refresh))
+    }
+
+    fn checked(make: impl FnOnce() -> Result<Call, Unreadable>) -> Self {
+        Self(make().map_err(|why| Error::Invalid(why.to_string())))
+    }
+}
+
+/// Reads both back, because a change in the log that cannot be read would stop every node that has its part.
+fn encoded<K: Key, T: Serialize + DeserializeOwned>(
+    key: &K,
+    value: &T,
+) -> Result<(Bytes, Bytes), Unreadable> {
+    let (key, value) = (key.to_bytes(), postcard::to_allocvec(value)?);
+    key_of::<K>(&key).and(decode::<T>(&value))?;
+    Ok((key.into(), value.into()))
+}
+
+fn within(count: usize, max: usize, unit: &str) -> Result<(), Unreadable> {
+    if count > max {
+        Err(Unreadable::because(format!("{count} {unit} exceed the limit of {max}")))
+    } else {
+        Ok(())
+    }
+}

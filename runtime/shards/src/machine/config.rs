@@ -1,0 +1,88 @@
+use std::collections::BTreeMap;
+
+use quorate_machine::NodeId;
+use quorate_raft::Voters;
+
+use crate::{
+    Part, Settings,
+    id::Member,
+    request::BYTES_MAX,
+    settings::NODES_MAX,
+    state::{self, State},
+};
+
+/// The configuration of a [`Node`](super::Node).
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// This node.
+    pub id: NodeId,
+    /// The founders of the cluster, the same on all of them. A node that joins later lists at least one member, and not itself. The machine passes the
+    /// addresses on without looking into them.
+    pub nodes: BTreeMap<NodeId, String>,
+    /// The shape of the cluster, timeouts and limits.
+    pub settings: Settings,
+    pub(crate) empty: fn() -> Box<dyn State>,
+}
+
+/// Why a node cannot be recovered.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum RecoverError {
+    /// The configuration breaks this rule.
+    #[error("{0}")]
+    Config(&'static str),
+    /// The empty state cannot be written as a snapshot and read back.
+    #[error("the state machine cannot be used: {0}")]
+    State(String),
+    /// A record is for a part that the node does not have.
+    #[error(
+        "the journal has a record of part {0}, which is not on this node; is it that of another program?"
+    )]
+    NoPart(u32),
+    /// The log of a part cannot be recovered.
+    #[error(transparent)]
+    Raft(#[from] quorate_raft::RecoverError),
+}
+
+impl Config {
+    /// Node `id` with parts of the type `S`, the default settings, and these [`nodes`](Self::nodes) without addresses.
+    pub fn new<S: Part>(id: NodeId, nodes: impl IntoIterator<Item = NodeId>) -> Self {
+        let nodes = nodes.into_iter().map(|node| (node, String::new())).collect();
+        Self { id, nodes, settings: Settings::default(), empty: state::empty::<S> }
+    }
+
+    pub(crate) fn validate(&self) -> Result<(), RecoverError> {
+        if !(1..=NODES_MAX).contains(&self.nodes.len()) {
+            return Err(RecoverError::Config("a cluster has 1 to 48 nodes"));
+        }
+        if self.nodes.keys().chain([&self.id]).any(|node| node.0 > Member::NODE_MAX) {
+            return Err(RecoverError::Config("the highest id of a node is 4294967295"));
+        }
+        (self.empty)().snapshot().map_err(|why| RecoverError::State(why.to_string()))?;
+        self.settings.mistake().map_or(Ok(()), |rule| Err(RecoverError::Config(rule)))
+    }
+
+    /// Sizes are the same on all nodes, so that each can take what any other has written.
+    pub(super) fn raft(
+        &self,
+        member: Member,
+        founders: &[NodeId],
+    ) -> Result<quorate_raft::Config, RecoverError> {
+        let voters = Voters::majority(founders.iter().copied());
+        let voters = voters.map_err(|_| RecoverError::Config("a group needs founders"))?;
+        let Settings { heartbeat, election_timeout, .. } = self.settings;
+        Ok(quorate_raft::Config {
+            heartbeat,
+            election_timeout,
+            disk_timeout: election_timeout * 3,
+            outcome_timeout: election_timeout * 3,
+            proposal_bytes_max: BYTES_MAX + (64 << 10),
+            batch_bytes_max: BYTES_MAX + (128 << 10),
+            snapshot_part_bytes_max: BYTES_MAX,
+            inflight_messages_max: 16,
+            inflight_bytes_max: 2 * BYTES_MAX,
+            log_keep_entries: 0,
+            ..quorate_raft::Config::new(member.in_raft(), voters)
+        })
+    }
+}

@@ -1,0 +1,238 @@
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    fmt,
+    hash::{Hash, Hasher},
+    sync::Arc,
+};
+
+use quorate_machine::{
+    Clock, Durable, Fleet, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Ticket, Time,
+};
+
+use super::{
+    Command, Config, Event, Image, Message, Record, RecoverError,
+    calls::Calls,
+    command::Call,
+    message::{Body, Item},
+    peers::Peers,
+    record::Stored,
+    view::View,
+};
+use crate::{
+    Error,
+    group::Group,
+    id::{DIRECTORY, GroupId},
+};
+
+/// For how many items the local queue keeps room after a burst.
+const LOCAL_ITEMS_KEPT: usize = 64;
+
+/// One node of a cluster, with its copies of the parts and of the directory, as a [`Machine`].
+#[derive(Clone)]
+pub struct Node {
+    pub(super) id: NodeId,
+    pub(super) clock: Clock,
+    pub(super) rng: Rng,
+    pub(super) view: Arc<View>,
+    pub(super) groups: Fleet<GroupId, Group>,
+    /// The generation of the latest deleted copy of each group.
+    pub(super) deleted: BTreeMap<GroupId, u32>,
+    pub(super) peers: Peers,
+    pub(super) calls: Calls,
+    /// What this node has to deliver or pass on. Empty between steps.
+    pub(super) local: VecDeque<Item>,
+    starts: u64,
+    /// The ticket of the record of this start; `None` before the first wake.
+    started: Option<Ticket>,
+    heartbeat_at: Time,
+    /// Just after the latest wake. One group may give another work to do at once, but the deadline must be later.
+    earliest: Time,
+    pub(super) expects_checkpoints: bool,
+    pub(super) is_broken: bool,
+}
+
+impl Machine for Node {
+    type Message = Message;
+    type Command = Command;
+    type Record = Record;
+    type Event = Event;
+
+    fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        let now = self.clock.advance(now);
+        match input {
+            Input::Submit { tag, command } => self.on_command(now, tag, command, out),
+            _ if self.is_broken => {}
+            Input::Receive { from, message } => self.on_message(now, from, message, out),
+            Input::Persisted(ticket) if out.has_issued(ticket) => self.on_persisted(ticket, out),
+            Input::Wake if self.deadline().is_some_and(|at| at <= now) => self.on_wake(now, out),
+            Input::Persisted(_) | Input::Wake => {}
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        let flush_at = self.peers.has_unsent().then(|| self.clock.latest());
+        let due = [flush_at, self.groups.deadline(), self.calls.deadline()].into_iter().flatten();
+        (!self.is_broken).then(|| due.fold(self.heartbeat_at, Time::min).max(self.earliest))
+    }
+
+    fn digest(&self, mut hasher: &mut dyn Hasher) {
+        (self.starts, &self.deleted, &self.view.health, self.is_broken).hash(&mut hasher);
+        self.calls.digest(hasher);
+        self.groups.digest(hasher);
+    }
+}
+
+impl Node {
+    /// Lets other nodes lead this one's groups from now on. Call it before you stop the node, and wait for [`has_handed_over`](Self::has_handed_over).
+    pub const fn hand_over(&mut self) {
+        self.peers.is_stopping = true;
+    }
+
+    fn on_command(&mut self, now: Time, tag: Tag, Command(call): Command, out: &mut OutboxOf<Self>) {
+        let settings = &self.view.config.settings;
+        let result = match call {
+            Err(error) => Err(error),
+            Ok(_) if self.is_broken => Err(Error::Stopped),
+            Ok(_) if self.is_removed() => Err(Error::Removed),
+            Ok(_) if self.calls.len() >= settings.calls_max => Err(Error::Busy),
+            Ok(Call::Write(changes)) if changes.is_empty() => Ok(Vec::new()),
+            Ok(call) => return self.calls.begin(now, tag, call, settings.call_timeout),
+        };
+        out.emit(Event::Done { tag, result });
+    }
+
+    fn on_message(&mut self, now: Time, sender: NodeId, message: Message, out: &mut OutboxOf<Self>) {
+        if sender == self.id || self.started.is_none() || self.is_gone(sender) {
+            return;
+        }
+        match message.0 {
+            Body::Heartbeat(heartbeat) => self.peers.hear(now, sender, heartbeat),
+            Body::Items { from, to, items } if to == self.id => {
+                for item in items {
+                    self.on_item(from, item, out);
+                }
+                self.settle(out);
+            }
+            Body::Items { from, to, .. } if from == sender => out.send(to, message),
+            Body::Items { .. } => {}
+        }
+    }
+
+    fn on_persisted(&mut self, ticket: Ticket, out: &mut OutboxOf<Self>) {
+        if self.started.is_some_and(|started| started <= ticket) {
+            self.calls.start = Some(self.starts);
+        }
+        self.step_groups(Input::Persisted(ticket), out);
+        self.settle(out);
+    }
+
+    fn on_wake(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        self.earliest = now.next();
+        if self.started.is_none() {
+            self.start(out);
+        }
+        if self.heartbeat_at <= now {
+            self.beat(now, out);
+        }
+        while let Some((group, request)) = self.calls.next_due(now, &self.view, out) {
+            self.route(group, 0, request, out);
+        }
+        self.step_groups(Input::Wake, out);
+        self.settle(out);
+        self.peers.flush(out);
+    }
+
+    fn start(&mut self, out: &mut OutboxOf<Self>) {
+        if self.groups.get(&DIRECTORY).is_none() {
+            self.create(DIRECTORY, 0, self.view.config.nodes.keys().copied().collect(), out);
+        }
+        self.starts += 1;
+        self.started = Some(out.persist(Record(Stored::Started(self.starts))));
+    }
+
+    fn beat(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        let Config { settings, nodes, .. } = &*self.view.config;
+        self.heartbeat_at = now + settings.heartbeat;
+        self.peers.forget_silent(now, settings.election_timeout);
+        let listed = nodes.keys().copied().filter(|node| !self.view.table.removed.contains(node));
+        let known: BTreeSet<_> = self.view.table.nodes.keys().copied().chain(listed).collect();
+        self.peers.beat(&known, self.calls.oldest(), out);
+        let health = self.peers.health();
+        if health != self.view.health {
+            self.show(Arc::clone(&self.view.table), health, out);
+        }
+    }
+
+    /// Carries out what follows from an input within this node.
+    fn settle(&mut self, out: &mut OutboxOf<Self>) {
+        self.follow_directory(out);
+        while let Some(item) = self.local.pop_front() {
+            self.on_item(self.id, item, out);
+        }
+        self.local.shrink_to(LOCAL_ITEMS_KEPT);
+    }
+}
+
+impl Durable for Node {
+    type Config = Config;
+    type Image = Image;
+    type Error = RecoverError;
+
+    fn absorb(image: &mut Image, record: Record) -> Result<(), RecoverError> {
+        image.absorb(record)
+    }
+
+    fn recover(config: Config, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+        config.validate()?;
+        let (id, rng, peers) = (config.id, Rng::new(seed), Peers::new(config.id));
+        let mut node = Self {
+            id,
+            clock: Clock::starting(now),
+            calls: Calls::new(id, rng.fork(0)),
+            rng,
+            view: View::new(Arc::new(config), Arc::default(), peers.health()),
+            groups: Fleet::new(),
+            deleted: image.deleted,
+            peers,
+            local: VecDeque::new(),
+            starts: image.starts,
+            started: None,
+            heartbeat_at: now,
+            earliest: now,
+            expects_checkpoints: false,
+            is_broken: false,
+        };
+        for (group, (generation, founders, log)) in image.copies {
+            node.open(group, generation, founders, log)?;
+        }
+        Ok(node)
+    }
+
+    fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
+        record(Record(Stored::Started(self.starts)));
+        for (&group, &generation) in &self.deleted {
+            record(Record(Stored::Deleted { group, generation }));
+        }
+        for (&group, copy) in self.groups.iter() {
+            let (generation, founders) = (copy.member.generation, copy.founders.clone());
+            record(Record(Stored::Created { group, generation, founders }));
+            copy.raft.checkpoint(&mut |inner| record(Record(Stored::Raft(group, inner))));
+        }
+    }
+
+    fn expect_checkpoints(&mut self) {
+        self.expects_checkpoints = true;
+        for id in self.group_ids() {
+            if let Some(mut group) = self.groups.remove(&id) {
+                group.raft.expect_checkpoints();
+                self.groups.insert(id, group);
+            }
+        }
+    }
+}
+
+impl fmt::Debug for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Node").field("id", &self.id).field("status", &self.status()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,62 @@
+//! What a node stores: the records of all its groups in one journal, so that one sync serves them all.
+
+use std::collections::BTreeMap;
+
+use quorate_machine::{Durable as _, NodeId};
+use quorate_raft::Raft;
+use serde::{Deserialize, Serialize};
+
+use super::RecoverError;
+use crate::id::GroupId;
+
+/// A record for the node's journal.
+#[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
+pub struct Record(pub(super) Stored);
+
+#[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
+pub(super) enum Stored {
+    Raft(GroupId, quorate_raft::Record),
+    /// The node has started for the n-th time.
+    Started(u64),
+    /// The node has a new, empty copy of a group.
+    Created {
+        group: GroupId,
+        generation: u32,
+        founders: Vec<NodeId>,
+    },
+    /// The copy has moved away. It must never be created again.
+    Deleted {
+        group: GroupId,
+        generation: u32,
+    },
+}
+
+/// The sum of a journal's records: the state from which a node recovers.
+#[derive(Clone, Debug, Default, PartialEq, Hash)]
+pub struct Image {
+    pub(super) starts: u64,
+    /// The generation, the founders and the log of each copy.
+    pub(super) copies: BTreeMap<GroupId, (u32, Vec<NodeId>, quorate_raft::Image)>,
+    /// The generation of the latest deleted copy of each group.
+    pub(super) deleted: BTreeMap<GroupId, u32>,
+}
+
+impl Image {
+    pub(super) fn absorb(&mut self, Record(record): Record) -> Result<(), RecoverError> {
+        match record {
+            Stored::Raft(group, record) => {
+                let (_, _, log) = self.copies.get_mut(&group).ok_or(RecoverError::NoPart(group))?;
+                Raft::absorb(log, record)?;
+            }
+            Stored::Started(starts) => self.starts = starts,
+            Stored::Created { group, generation, founders } => {
+                self.copies.insert(group, (generation, founders, quorate_raft::Image::default()));
+            }
+            Stored::Deleted { group, generation } => {
+                self.copies.remove(&group);
+                self.deleted.insert(group, generation);
+            }
+        }
+        Ok(())
+    }
+}

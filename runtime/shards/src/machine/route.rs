@@ -1,0 +1,112 @@
+//! Carries messages, requests and answers between the groups of this node and those of others.
+
+use quorate_machine::{Effect, FleetEvent, Input, Keyed, Machine as _, NodeId, Outbox, OutboxOf, Tag};
+use quorate_replica::Unreadable;
+
+use super::{Event, Node, Record, message::Item, record::Stored};
+use crate::{
+    Broken,
+    group::{self, Group},
+    id::{GroupId, Member},
+    request::Request,
+};
+
+/// How often a request is passed on in search of its leader.
+const HOPS_MAX: u8 = 3;
+
+type GroupInput = Input<Keyed<GroupId, group::Message>, Keyed<GroupId, group::Command>>;
+
+impl Node {
+    pub(super) fn on_item(&mut self, sender: NodeId, item: Item, out: &mut OutboxOf<Self>) {
+        match item {
+            Item::Group { group, from, to, message } => {
+                if self.groups.get(&group).is_some_and(|copy| copy.member.generation == to) {
+                    let from = Member { node: sender, generation: from }.in_raft();
+                    self.step_groups(
+                        Input::Receive { from, message: Keyed { key: group, inner: message } },
+                        out,
+                    );
+                }
+            }
+            Item::Request { group, hops, request } => self.route(group, hops, request, out),
+            Item::Answer(call, answer) => {
+                self.calls.on_answer(self.clock.latest(), call, answer, &self.view, out);
+            }
+        }
+    }
+
+    pub(super) fn route(&mut self, group: GroupId, hops: u8, request: Request, out: &mut OutboxOf<Self>) {
+        let known = self.groups.get(&group).and_then(Group::led_by).filter(|node| self.view.reaches(*node));
+        if known == Some(self.id) {
+            self.submit(group, group::Command::Request(request), out);
+        } else if let Some(to) = known.or_else(|| self.guess_leader(group, hops)).filter(|_| hops < HOPS_MAX)
+        {
+            self.peers.send(to, Item::Request { group, hops: hops + 1, request }, out);
+        }
+    }
+
+    /// First the node that should lead, then any with a copy, which may know more.
+    fn guess_leader(&mut self, group: GroupId, hops: u8) -> Option<NodeId> {
+        if let Some(node) = self.view.leader_of(group).filter(|node| hops == 0 && *node != self.id) {
+            return Some(node);
+        }
+        let copies = self.view.table.parts.get(&group)?.copies().map(|copy| copy.node);
+        let mut others = copies.filter(|node| *node != self.id && self.view.reaches(*node));
+        let pick = self.rng.below(others.clone().count() as u64);
+        others.nth(pick.try_into().ok()?)
+    }
+
+    pub(super) fn submit(&mut self, group: GroupId, command: group::Command, out: &mut OutboxOf<Self>) {
+        self.step_groups(Input::Submit { tag: Tag(0), command: Keyed { key: group, inner: command } }, out);
+    }
+
+    pub(super) fn step_groups(&mut self, input: GroupInput, out: &mut OutboxOf<Self>) {
+        if self.is_broken {
+            return;
+        }
+        let (mut messages, mut events) = (Vec::new(), Vec::new());
+        out.embed(
+            &mut Outbox::new(),
+            |inner| self.groups.step(self.clock.latest(), input, inner),
+            |effect, out| match effect {
+                Effect::Send { to, message } => messages.push((Member::from_raft(to), message)),
+                Effect::Persist { ticket, record } => {
+                    out.place_record(ticket, Record(Stored::Raft(record.key, record.inner)));
+                }
+                Effect::Emit(FleetEvent::Member(event)) => events.push(event),
+                Effect::Emit(FleetEvent::NoMember { .. }) => {}
+            },
+        );
+        for (to, Keyed { key: group, inner: message }) in messages {
+            let Some(from) = self.groups.get(&group).map(|copy| copy.member.generation) else { continue };
+            self.peers.send(to.node, Item::Group { group, from, to: to.generation, message }, out);
+        }
+        for event in events {
+            self.on_event(event.key, event.inner, out);
+        }
+    }
+
+    fn on_event(&mut self, from: GroupId, event: group::Event, out: &mut OutboxOf<Self>) {
+        match event {
+            group::Event::Request(group, request) => {
+                self.local.push_back(Item::Request { group, hops: 0, request });
+            }
+            group::Event::Answer(call, answer) if call.node == self.id => {
+                self.local.push_back(Item::Answer(call, answer));
+            }
+            group::Event::Answer(call, answer) => self.peers.send(call.node, Item::Answer(call, answer), out),
+            group::Event::Untidy => {
+                let oldest = self.peers.oldest_calls().chain(self.calls.oldest()).collect();
+                self.submit(from, group::Command::Forget(oldest), out);
+            }
+            group::Event::Broken(why) => self.break_down(from, why, out),
+        }
+    }
+
+    pub(super) fn break_down(&mut self, part: GroupId, why: Unreadable, out: &mut OutboxOf<Self>) {
+        if !std::mem::replace(&mut self.is_broken, true) {
+            self.calls.give_up(out);
+            out.emit(Event::Broken(Broken { part, why }));
+        }
+    }
+}

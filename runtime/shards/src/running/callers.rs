@@ -1,0 +1,107 @@
+//! Connects callers, who wait for futures, with the node in the host's event loop.
+
+use std::{collections::BTreeMap, mem, time::Duration};
+
+use bytes::Bytes;
+use quorate_host::{Application, Commands, Postcard, Roster};
+use quorate_machine::{NodeId, OutboxOf, Tag, Time};
+use tokio::sync::oneshot;
+
+use crate::{
+    Broken, Error,
+    machine::{Command, Event, Node, Reply},
+};
+
+/// How often to look at the node's members and at the conditions that callers wait for. That takes too long for every turn.
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+
+/// Sending fails if the caller has dropped its future, which is no error.
+type Caller = oneshot::Sender<Result<Vec<Reply>, Error>>;
+type Condition = Box<dyn Fn(&Node) -> bool + Send>;
+
+pub(super) struct Callers {
+    waiting: BTreeMap<Tag, Caller>,
+    watching: Vec<(Condition, Caller)>,
+    last_tag: u64,
+    roster: Roster,
+    /// The addresses that the roster was given last.
+    members: BTreeMap<NodeId, Bytes>,
+    looks_at: Time,
+    is_handing_over: bool,
+    breaks: Option<oneshot::Sender<Broken>>,
+}
+
+impl Callers {
+    pub(super) fn new(roster: Roster, breaks: oneshot::Sender<Broken>) -> Self {
+        let (waiting, watching, last_tag, members, looks_at, is_handing_over) = Default::default();
+        Self { waiting, watching, last_tag, roster, members, looks_at, is_handing_over, breaks: Some(breaks) }
+    }
+
+    /// Returns the tag for this caller's command.
+    pub(super) fn expect(&mut self, caller: Caller) -> Tag {
+        self.last_tag += 1;
+        self.waiting.insert(Tag(self.last_tag), caller);
+        Tag(self.last_tag)
+    }
+
+    pub(super) fn watch(&mut self, condition: Condition, caller: Caller) {
+        self.watching.push((condition, caller));
+    }
+
+    pub(super) const fn leave(&mut self) {
+        self.is_handing_over = true;
+    }
+
+    fn connect(&mut self, now: Time, node: &Node, commands: &mut Commands<Command>) {
+        let listed = node.addresses().map(|(id, address)| (id, Bytes::from(address.to_owned())));
+        let members: BTreeMap<_, _> = listed.collect();
+        if members != self.members {
+            self.roster.follow(now, &members, true, commands);
+            self.members = members;
+        }
+        self.roster.part(now, None, commands);
+    }
+}
+
+impl Application for Callers {
+    type Machine = Node;
+    type Codec = Postcard;
+
+    fn on_event(&mut self, _: Time, event: Event, _: &mut Commands<Command>) {
+        match event {
+            Event::Done { tag, result } => drop(self.waiting.remove(&tag).map(|caller| caller.send(result))),
+            Event::Broken(why) => drop(self.breaks.take().map(|breaks| breaks.send(why))),
+        }
+    }
+
+    fn on_turn(
+        &mut self,
+        now: Time,
+        node: &mut Node,
+        _: &mut OutboxOf<Node>,
+        commands: &mut Commands<Command>,
+    ) {
+        if now < self.looks_at {
+            return;
+        }
+        self.looks_at = now + LOOK_EVERY;
+        self.connect(now, node, commands);
+        if self.is_handing_over {
+            node.hand_over();
+            self.is_handing_over = !node.has_handed_over();
+        }
+        for (holds, caller) in mem::take(&mut self.watching) {
+            if holds(node) {
+                let _ = caller.send(Ok(Vec::new()));
+            } else if node.is_removed() {
+                let _ = caller.send(Err(Error::Removed));
+            } else if !caller.is_closed() {
+                self.watching.push((holds, caller));
+            }
+        }
+    }
+
+    fn has_pending(&self) -> bool {
+        !self.waiting.is_empty() || self.is_handing_over
+    }
+}

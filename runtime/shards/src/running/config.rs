@@ -1,0 +1,75 @@
+use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
+
+use quorate_host::{Address, CertificateFiles, Limits};
+use quorate_machine::NodeId;
+
+use crate::{Settings, StartError};
+
+/// The configuration of [`Shards`](crate::Shards).
+#[derive(Clone, Debug)]
+pub struct Config {
+    pub(super) cluster: String,
+    pub(super) id: NodeId,
+    pub(super) data: PathBuf,
+    pub(super) nodes: BTreeMap<NodeId, Address>,
+    pub(super) is_joining: bool,
+    /// This node's certificate, and the authority of all nodes' certificates. Nodes with certificates talk over TLS, and may be on other
+    /// machines. `quorate certificate` makes them.
+    pub certificates: Option<CertificateFiles>,
+    /// Where this node listens for the others. Change it if its address in the list of nodes is forwarded to another one.
+    pub listen: SocketAddr,
+    /// The shape of the cluster, timeouts and limits.
+    pub settings: Settings,
+    /// Limits of the queues to the disk and to the other nodes.
+    pub host: Limits,
+}
+
+impl Config {
+    /// Node `id` of the `nodes` that found a cluster. The list has their ids and addresses, and is the same on all of them. Addresses beyond loopback
+    /// need [`certificates`](Self::certificates). The folder `data` is created if it does not exist, and belongs to this node alone.
+    ///
+    /// # Errors
+    /// If the list is not valid or does not contain `id`.
+    pub fn new<'a>(
+        cluster: &str,
+        id: u64,
+        data: impl Into<PathBuf>,
+        nodes: impl IntoIterator<Item = (u64, &'a str)>,
+    ) -> Result<Self, StartError> {
+        let (data, nodes) = (data.into(), Vec::from_iter(nodes));
+        // The list follows the rules of a service with one group.
+        let quorate_service::Config { listen, host, .. } =
+            quorate_service::Config::new(cluster, id, &data, nodes.iter().copied())?;
+        let nodes =
+            nodes.into_iter().filter_map(|(id, text)| Some((NodeId(id), text.parse().ok()?))).collect();
+        let (cluster, id, settings) = (cluster.to_owned(), NodeId(id), Settings::default());
+        Ok(Self { cluster, id, data, nodes, is_joining: false, certificates: None, listen, settings, host })
+    }
+
+    /// The same for a node that joins a running cluster, once a member has [added](crate::Shards::add) it. `nodes` lists this node and at least one
+    /// member.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn joining<'a>(
+        cluster: &str,
+        id: u64,
+        data: impl Into<PathBuf>,
+        nodes: impl IntoIterator<Item = (u64, &'a str)>,
+    ) -> Result<Self, StartError> {
+        Ok(Self { is_joining: true, ..Self::new(cluster, id, data, nodes)? })
+    }
+
+    /// A node with a name listens on all addresses. Without certificates only loopback is allowed, which is what `localhost` means.
+    pub(super) fn to_listen(&self) -> SocketAddr {
+        let is_local = |own: &Address| own.to_string().to_lowercase().starts_with("localhost:");
+        if self.certificates.is_none()
+            && self.listen.ip().is_unspecified()
+            && self.nodes.get(&self.id).is_some_and(is_local)
+        {
+            ([127, 0, 0, 1], self.listen.port()).into()
+        } else {
+            self.listen
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! How a node's thread begins and ends.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    hash::{BuildHasher as _, RandomState},
+    io,
+    sync::Arc,
+    thread,
+};
+
+use quorate_host::{AddressError, Folder, Handle, Host, Identity, Network, OpenError, Roster, RunError};
+use tokio::sync::{oneshot, watch};
+
+use super::{Callers, Config};
+use crate::{
+    Broken,
+    machine::{self, RecoverError},
+};
+
+/// Why a node cannot be started. `{:?}` prints the message, so that a `main` that returns this error ends with a readable line.
+#[derive(thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The list of nodes is not valid.
+    #[error(transparent)]
+    Nodes(#[from] quorate_service::StartError),
+    /// The settings or the state machine cannot be used. The data folder was not touched.
+    #[error(transparent)]
+    Settings(#[from] RecoverError),
+    /// The node's own address cannot be used. The data folder was not touched.
+    #[error(transparent)]
+    Listen(#[from] AddressError),
+    /// The data folder cannot be opened, or what is in it cannot be recovered.
+    #[error(transparent)]
+    Open(#[from] OpenError<RecoverError>),
+    /// The system gives the node no thread or no event queue.
+    #[error("the node's thread cannot be started: {0}")]
+    Thread(#[from] io::Error),
+}
+
+/// How a node ended. `{:?}` prints the message, like [`StartError`].
+#[derive(Clone, thiserror::Error)]
+#[non_exhaustive]
+pub enum Ended {
+    /// [`Shards::stop`](crate::Shards::stop) was called.
+    #[error("the node was stopped")]
+    Stopped,
+    /// The node could not go on, for example because its disk is full.
+    #[error(transparent)]
+    Failed(Arc<RunError>),
+    /// A part could not go on.
+    #[error(transparent)]
+    Broken(Broken),
+    /// The node panicked. A panic of the state machine is [`Ended::Broken`].
+    #[error("the node panicked")]
+    Panicked,
+}
+
+type Started = (Handle<Callers>, watch::Receiver<Option<Ended>>);
+
+pub(super) fn start(config: Config, mut machine: machine::Config) -> Result<Started, StartError> {
+    let listen = config.to_listen();
+    let Config { cluster, id, data, nodes, is_joining, certificates, settings, host: limits, .. } = config;
+    let given = || nodes.keys().copied().filter(|node| !is_joining || *node != id).collect();
+    // The folder's list counts: with a shorter one, a node could found a cluster of its own.
+    let founders: BTreeSet<_> = Folder::founders(&data).map_err(OpenError::Folder)?.unwrap_or_else(given);
+    if founders.is_empty() {
+        return Err(RecoverError::Config("a node that joins must list at least one member").into());
+    }
+    if limits.message_bytes_max.min(limits.record_bytes_max) < 3 << 20 {
+        return Err(
+            RecoverError::Config("message_bytes_max and record_bytes_max must be at least 3 MiB").into()
+        );
+    }
+    let address = |node| nodes.get(node).map(ToString::to_string).unwrap_or_default();
+    machine.nodes = founders.iter().map(|node| (*node, address(node))).collect();
+    machine.settings = settings;
+    machine.validate()?;
+
+    let roster = Roster::new(id, nodes.clone(), machine.settings.election_timeout * 10);
+    let network = certificates
+        .into_iter()
+        .fold(Network::new(nodes).with_founders(founders), Network::with_certificates);
+    let listener = network.listen(listen)?;
+    let (identity, seed) = (Identity { cluster, node: id }, RandomState::new().hash_one(id));
+    let config = quorate_host::Config { identity, data, peers: BTreeMap::new(), seed, limits };
+    let (breaks, broken) = oneshot::channel();
+    let host = Host::open_on(&network, config, listener, machine, Callers::new(roster, breaks))?;
+    Ok((host.handle(), spawn(format!("quorate-{}", id.0), host, broken)?))
+}
+
+fn spawn(
+    name: String,
+    host: Host<Callers>,
+    broken: oneshot::Receiver<Broken>,
+) -> io::Result<watch::Receiver<Option<Ended>>> {
+    let (report, ended) = watch::channel(None);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let handle = host.handle();
+    let broken = runtime.spawn(async move { broken.await.inspect(|_| handle.stop()) });
+    thread::Builder::new().name(name).spawn(move || {
+        let ended = match (runtime.block_on(host.run()), runtime.block_on(broken)) {
+            (Err(error), _) => Ended::Failed(Arc::new(error)),
+            (Ok(()), Ok(Ok(why))) => Ended::Broken(why),
+            (Ok(()), _) => Ended::Stopped,
+        };
+        drop(runtime); // frees the address and the folder, so that a caller who sees the report can start the node again
+        report.send_replace(Some(ended));
+    })?;
+    Ok(ended)
+}
+
+impl fmt::Debug for StartError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}
+
+impl fmt::Debug for Ended {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}

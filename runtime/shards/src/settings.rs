@@ -1,0 +1,92 @@
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::request::BYTES_MAX;
+
+/// The most parts in a cluster.
+pub(crate) const PARTS_MAX: u32 = 16_384;
+/// The most nodes in a cluster. All of them vote in the directory, and connect to each other.
+pub(crate) const NODES_MAX: usize = 48;
+
+/// How keys are divided into parts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Layout {
+    /// By hash into this many parts, 1 to 16,384. The number never changes: take ten or more for each node that you will ever have.
+    Hash(u32),
+    /// By ranges. There is one at first; [`Shards::split`](crate::Shards::split) makes more.
+    Ranges,
+}
+
+/// The shape of a cluster, timeouts and limits. The defaults suit a local network.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Settings {
+    /// Default: by hash into 64 parts. Counts only when the cluster is founded.
+    pub layout: Layout,
+    /// On how many nodes each part is, if there are as many: 1 to 7, by default 3. Counts only when the cluster is founded.
+    pub copies: u32,
+    /// How many parts move at the same time. Default: 4.
+    pub moves_max: u32,
+    /// The interval of heartbeats between nodes, and within groups that have work. Default: 100 ms.
+    pub heartbeat: Duration,
+    /// A node that is silent for this long counts as lost, and its groups elect other leaders within as long again. At least four times the
+    /// `heartbeat` of any node, and several times what the snapshot of a part takes. Default: 1 s.
+    pub election_timeout: Duration,
+    /// How long a node repeats a call before it gives up. Default: 10 s.
+    pub call_timeout: Duration,
+    /// How many calls may wait on this node, and in each part that it leads. Default: 16,384.
+    pub calls_max: usize,
+    /// How many bytes of log a part applies before its next snapshot, unless the last one was larger. Default: 256 KiB.
+    pub snapshot_log_bytes_min: usize,
+    /// In pieces of how many bytes a part travels when it moves or splits, up to 1 MiB. Default: 256 KiB.
+    pub piece_bytes: usize,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            layout: Layout::Hash(64),
+            copies: 3,
+            moves_max: 4,
+            heartbeat: Duration::from_millis(100),
+            election_timeout: Duration::from_secs(1),
+            call_timeout: Duration::from_secs(10),
+            calls_max: 16_384,
+            snapshot_log_bytes_min: 256 << 10,
+            piece_bytes: 256 << 10,
+        }
+    }
+}
+
+impl Settings {
+    /// The first rule that these settings break.
+    pub(crate) fn mistake(&self) -> Option<&'static str> {
+        let elections = self.heartbeat.saturating_mul(4)..=Duration::from_secs(3_600);
+        let rules = [
+            ((1..=PARTS_MAX).contains(&self.layout.first_parts()), "layout must have 1 to 16384 parts"),
+            ((1..=7).contains(&self.copies), "copies must be 1 to 7"),
+            (self.moves_max > 0, "moves_max must not be zero"),
+            (self.heartbeat >= Duration::from_millis(1), "heartbeat must be at least 1 ms"),
+            (
+                elections.contains(&self.election_timeout),
+                "election_timeout must be four heartbeats to an hour",
+            ),
+            (!self.call_timeout.is_zero(), "call_timeout must not be zero"),
+            (self.calls_max > 0, "calls_max must not be zero"),
+            ((1..=BYTES_MAX).contains(&self.piece_bytes), "piece_bytes must be 1 to 1048576"),
+        ];
+        rules.into_iter().find(|(holds, _)| !holds).map(|(_, rule)| rule)
+    }
+}
+
+impl Layout {
+    /// How many parts a new cluster has.
+    pub(crate) const fn first_parts(self) -> u32 {
+        match self {
+            Self::Hash(parts) => parts,
+            Self::Ranges => 1,
+        }
+    }
+}

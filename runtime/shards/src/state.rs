@@ -1,0 +1,123 @@
+//! A [`Part`] without its types. Everything else works on bytes, so it is compiled once and not for each user.
+
+use std::{
+    any::Any,
+    panic::{AssertUnwindSafe, catch_unwind},
+};
+
+use bytes::Bytes;
+use quorate_replica::{Unreadable, read_state, write_state};
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::{
+    Error, Key, Part,
+    request::{BYTES_MAX, Outcome},
+};
+
+/// The longest reason or message of a panic that is sent to a caller, in characters.
+const TEXT_MAX: usize = 1024;
+
+/// The methods of [`Part`]. After an [`Unreadable`] the node must stop, or its state could differ from that of the other copies.
+pub(crate) trait State: Send {
+    fn check(&self, key: &[u8], change: &[u8]) -> Result<Result<(), String>, Unreadable>;
+    fn apply(&mut self, key: &[u8], change: &[u8]) -> Result<Outcome, Unreadable>;
+    fn read(&self, key: &[u8], query: &[u8]) -> Outcome;
+    fn split_off(&mut self, at: &[u8]) -> Result<Box<dyn State>, Unreadable>;
+    fn snapshot(&mut self) -> Result<Vec<Bytes>, Unreadable>;
+    fn restore(&mut self, pieces: &[Bytes]) -> Result<(), Unreadable>;
+    fn duplicate(&self) -> Box<dyn State>;
+    fn as_any(&self) -> &dyn Any;
+}
+
+pub(crate) fn empty<S: Part>() -> Box<dyn State> {
+    Box::new(S::default())
+}
+
+impl<S: Part> State for S {
+    fn check(&self, key: &[u8], change: &[u8]) -> Result<Result<(), String>, Unreadable> {
+        caught(|| Ok(Part::check(self, &key_of(key)?, &decode(change)?).map_err(|why| shortened(&why))))
+    }
+
+    fn apply(&mut self, key: &[u8], change: &[u8]) -> Result<Outcome, Unreadable> {
+        caught(|| Ok(reply(&quorate_replica::StateMachine::apply(self, (key_of(key)?, decode(change)?)))))
+    }
+
+    fn read(&self, key: &[u8], query: &[u8]) -> Outcome {
+        caught(|| Ok(reply(&Part::read(self, &key_of(key)?, decode(query)?))))
+            .unwrap_or_else(|why| Err(Error::NoReply(why.to_string())))
+    }
+
+    fn split_off(&mut self, at: &[u8]) -> Result<Box<dyn State>, Unreadable> {
+        let right = caught(|| Ok(Part::split_off(self, &key_of(at)?)))?;
+        Ok(Box::new(right.ok_or_else(|| Unreadable::because("Part::split_off returns None"))?))
+    }
+
+    /// Reads each snapshot back, because it is about to become the only copy of the data.
+    fn snapshot(&mut self) -> Result<Vec<Bytes>, Unreadable> {
+        let pieces = write_state(self, BYTES_MAX)?;
+        read_state(&mut S::default(), &pieces)
+            .map_err(|why| Unreadable::because(format!("its snapshot cannot be read back: {why}")))?;
+        Ok(pieces)
+    }
+
+    fn restore(&mut self, pieces: &[Bytes]) -> Result<(), Unreadable> {
+        read_state(self, pieces)?;
+        caught(|| {
+            while self.tidy() {}
+            Ok(())
+        })
+    }
+
+    fn duplicate(&self) -> Box<dyn State> {
+        Box::new(self.clone())
+    }
+
+    fn as_any(&self) -> &dyn Any {
+        self
+    }
+}
+
+impl Clone for Box<dyn State> {
+    fn clone(&self) -> Self {
+        self.duplicate()
+    }
+}
+
+fn reply(value: &impl Serialize) -> Outcome {
+    match postcard::to_allocvec(value) {
+        Ok(bytes) if bytes.len() <= BYTES_MAX => Ok(bytes.into()),
+        Ok(bytes) => Err(Error::NoReply(format!("{} bytes exceed the limit of {BYTES_MAX}", bytes.len()))),
+        Err(why) => Err(Error::NoReply(why.to_string())),
+    }
+}
+
+pub(crate) fn key_of<K: Key>(bytes: &[u8]) -> Result<K, Unreadable> {
+    K::from_bytes(bytes).ok_or_else(|| Unreadable::because("Key::from_bytes returns None"))
+}
+
+/// Encodes a value of this crate's own types.
+pub(crate) fn encode(value: &impl Serialize) -> Bytes {
+    let bytes =
+        postcard::to_allocvec(value).unwrap_or_else(|_| unreachable!("these types have known lengths"));
+    bytes.into_boxed_slice().into()
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Unreadable> {
+    let why = match postcard::take_from_bytes(bytes) {
+        Ok((value, [])) => return Ok(value),
+        Ok(_) => "bytes are left over".to_owned(),
+        Err(why) => why.to_string(),
+    };
+    Err(Unreadable::because(format!("a value of {} cannot be decoded: {why}", std::any::type_name::<T>())))
+}
+
+fn caught<T>(run: impl FnOnce() -> Result<T, Unreadable>) -> Result<T, Unreadable> {
+    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
+        let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref().copied());
+        Err(Unreadable::because(format!("the state machine panicked: {}", shortened(text.unwrap_or("")))))
+    })
+}
+
+fn shortened(text: &str) -> String {
+    text.chars().take(TEXT_MAX).collect()
+}

@@ -1,0 +1,114 @@
+//! A cluster of banks in one thread.
+#![allow(dead_code, reason = "each program of tests uses a part of it")]
+
+use std::{collections::BTreeMap, time::Duration};
+
+use quorate_shards::{
+    Error, Layout, Settings, Status,
+    machine::{Command, Config, Event, Lab, Node, NodeId, Reply, Tag},
+};
+
+use crate::bank::Bank;
+
+pub(crate) struct Cluster {
+    pub(crate) lab: Lab<Node>,
+    pub(crate) settings: Settings,
+    founders: u64,
+    results: BTreeMap<Tag, Result<Vec<Reply>, Error>>,
+    pub(crate) broken: Vec<String>,
+}
+
+impl Cluster {
+    pub(crate) fn new(nodes: u64, layout: Layout) -> Self {
+        Self::with(nodes, |settings| settings.layout = layout)
+    }
+
+    /// Nodes 1 to `founders`, after their elections.
+    pub(crate) fn with(founders: u64, edit: impl FnOnce(&mut Settings)) -> Self {
+        let mut settings = Settings::default();
+        edit(&mut settings);
+        let mut cluster =
+            Self { lab: Lab::new(), settings, founders, results: BTreeMap::new(), broken: Vec::new() };
+        (1..=founders).for_each(|id| cluster.start(id));
+        cluster.run(8_000);
+        cluster
+    }
+
+    pub(crate) fn start(&mut self, id: u64) {
+        let mut config = Config::new::<Bank>(NodeId(id), (1..=self.founders).map(NodeId));
+        config.settings = self.settings.clone();
+        self.lab.start(NodeId(id), config).unwrap();
+    }
+
+    pub(crate) fn run(&mut self, millis: u64) {
+        self.lab.run(Duration::from_millis(millis));
+    }
+
+    pub(crate) fn node(&self, id: u64) -> &Node {
+        self.lab.node(NodeId(id)).unwrap()
+    }
+
+    pub(crate) fn status(&self, id: u64) -> Status {
+        self.node(id).status()
+    }
+
+    /// How many parts a node leads.
+    pub(crate) fn led_by(&self, id: u64) -> usize {
+        self.status(id).parts.iter().filter(|part| part.leader == Some(id)).count()
+    }
+
+    pub(crate) fn submit(&mut self, id: u64, command: Command) -> Tag {
+        self.lab.submit(NodeId(id), command)
+    }
+
+    pub(crate) fn result(&mut self, tag: Tag) -> Result<Vec<i64>, Error> {
+        while !self.results.contains_key(&tag) {
+            let (_, event) = self.lab.next_event(self.settings.call_timeout * 2).expect("every call ends");
+            if let Event::Done { tag, result } = event {
+                assert_eq!(self.results.insert(tag, result), None);
+            } else if let Event::Broken(why) = event {
+                self.broken.push(why.to_string());
+            }
+        }
+        self.results.remove(&tag).unwrap()?.iter().map(Reply::decode).collect()
+    }
+
+    pub(crate) fn call(&mut self, id: u64, command: Command) -> Result<Vec<i64>, Error> {
+        let tag = self.submit(id, command);
+        self.result(tag)
+    }
+
+    pub(crate) fn write(&mut self, id: u64, account: u64, amount: i64) -> Result<i64, Error> {
+        Ok(self.call(id, Command::write::<Bank>(account, amount))?[0])
+    }
+
+    pub(crate) fn read(&mut self, id: u64, account: u64) -> Result<i64, Error> {
+        Ok(self.call(id, Command::read::<Bank>(&account, &()))?[0])
+    }
+
+    /// Adds a node and starts it.
+    pub(crate) fn add(&mut self, on: u64, id: u64) {
+        self.call(on, Command::add(NodeId(id), "")).unwrap();
+        self.start(id);
+    }
+
+    /// Calls `meanwhile` until this node says that nothing moves any more.
+    pub(crate) fn settle_with(&mut self, id: u64, mut meanwhile: impl FnMut(&mut Self)) {
+        for _ in 0..5_000 {
+            if self.status(id).is_settled {
+                return;
+            }
+            meanwhile(self);
+            self.run(20);
+        }
+        panic!("not settled: {:#?}", self.status(id));
+    }
+
+    pub(crate) fn settle(&mut self, id: u64) {
+        self.settle_with(id, |_| {});
+    }
+}
+
+pub(crate) fn transfer(from: u64, to: u64, amount: i64) -> Command {
+    Command::transact::<Bank>([(from, -amount), (to, amount)])
+}

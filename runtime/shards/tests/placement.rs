@@ -1,0 +1,129 @@
+//! Leaders, moves and splits.
+
+use quorate_shards::{
+    Error, Layout,
+    machine::{Command, NodeId},
+};
+
+use crate::{
+    bank::Bank,
+    lab::{Cluster, transfer},
+};
+
+#[test]
+fn leaders_spread_again_when_a_node_is_lost_and_when_it_returns() {
+    let mut cluster = Cluster::new(3, Layout::Hash(60));
+    assert_eq!([1, 2, 3].map(|id| cluster.led_by(id)), [20; 3]);
+    cluster.lab.crash(NodeId(1));
+    cluster.run(6_000);
+    assert_eq!([2, 3].map(|id| cluster.led_by(id)), [30; 2]);
+    cluster.start(1);
+    cluster.run(6_000);
+    assert_eq!([1, 2, 3].map(|id| cluster.led_by(id)), [20; 3]);
+}
+
+#[test]
+fn a_node_that_stops_hands_over_within_an_election_timeout() {
+    let mut cluster = Cluster::new(3, Layout::Hash(60));
+    cluster.lab.node_mut(NodeId(1)).unwrap().hand_over();
+    assert!(!cluster.node(1).has_handed_over());
+    cluster.run(500);
+    assert!(cluster.node(1).has_handed_over());
+    assert_eq!([2, 3].map(|id| cluster.led_by(id)), [30; 2]);
+}
+
+#[test]
+fn a_new_node_gets_its_share_with_the_fewest_moves_few_at_a_time() {
+    let mut cluster = Cluster::new(4, Layout::Hash(40));
+    let before = cluster.status(1).parts;
+    cluster.add(1, 5);
+    let (mut written, mut moving_max) = (0, 0);
+    cluster.settle_with(1, |cluster| {
+        moving_max = moving_max.max(cluster.status(1).parts.iter().filter(|part| part.is_moving).count());
+        assert_eq!(cluster.write(2, written, 1), Ok(1));
+        written += 1;
+    });
+    cluster.run(5_000);
+    let mut arrivals = Vec::new();
+    for (old, new) in before.iter().zip(cluster.status(1).parts) {
+        arrivals.extend(new.nodes.into_iter().filter(|node| !old.nodes.contains(node)));
+    }
+    assert_eq!((arrivals, moving_max), (vec![5; 24], 4));
+    for id in 1..=5 {
+        let copies = cluster.status(id).parts.iter().filter(|part| part.applied.is_some()).count();
+        assert_eq!((copies, cluster.led_by(id)), (24, 8));
+    }
+    assert!((0..written).all(|account| cluster.read(5, account) == Ok(1)));
+}
+
+#[test]
+fn all_nodes_can_be_replaced_and_stopped_at_once() {
+    for nodes in [1, 3] {
+        let mut cluster = Cluster::new(nodes, Layout::Hash(8));
+        cluster.call(1, Command::transact::<Bank>((0..50).map(|account| (account, 1)))).unwrap();
+        for old in 1..=nodes {
+            cluster.add(old, old + 10);
+            cluster.settle(old);
+            cluster.call(11, Command::remove(NodeId(old))).unwrap();
+            cluster.settle(11);
+            cluster.lab.crash(NodeId(old));
+        }
+        assert!((0..50).all(|account| cluster.read(11, account) == Ok(1)));
+    }
+}
+
+#[test]
+fn a_node_that_is_lost_while_parts_move_to_it_can_be_removed() {
+    for millis in (0..2_000).step_by(50) {
+        let mut cluster = Cluster::new(3, Layout::Hash(8));
+        cluster.call(1, Command::transact::<Bank>((0..30).map(|account| (account, 1)))).unwrap();
+        cluster.add(1, 4);
+        cluster.run(millis);
+        cluster.lab.crash(NodeId(4));
+        cluster.call(1, Command::remove(NodeId(4))).unwrap();
+        cluster.settle(1);
+        cluster.lab.crash(NodeId(2));
+        assert!((0..30).all(|account| cluster.read(3, account) == Ok(1)));
+    }
+}
+
+#[test]
+fn ranges_split_under_transfers() {
+    let mut cluster =
+        Cluster::with(5, |settings| (settings.layout, settings.piece_bytes) = (Layout::Ranges, 16));
+    let all = |amount| Command::transact::<Bank>((0..100).map(|account| (account, amount)));
+    cluster.call(1, all(100)).unwrap();
+    for at in [50, 20, 80, 50, 21] {
+        cluster.call(1, Command::split::<Bank>(&at)).unwrap();
+    }
+    let (mut expected, mut from) = (vec![100; 100], 0);
+    cluster.settle_with(1, |cluster| {
+        let to = (from + 37) % 100;
+        cluster.call(3, transfer(from as u64, to as u64, 1)).unwrap();
+        (expected[from], expected[to], from) = (expected[from] - 1, expected[to] + 1, (from + 13) % 100);
+    });
+    assert_eq!(cluster.call(4, all(0)), Ok(expected));
+    cluster.run(5_000);
+    assert_eq!([1, 2, 3, 4, 5].map(|id| cluster.led_by(id)), [1; 5]);
+    let parts = cluster.status(1).parts;
+    let keys = parts.iter().map(|part| cluster.node(part.nodes[0]).state::<Bank>(part.id).unwrap().0.len());
+    assert_eq!(keys.sum::<usize>(), 100);
+}
+
+#[test]
+fn impossible_changes_are_rejected_with_their_cause() {
+    let mut cluster = Cluster::new(2, Layout::Hash(2));
+    cluster.call(1, Command::remove(NodeId(2))).unwrap();
+    cluster.settle(1);
+    assert_eq!(cluster.write(2, 1, 1), Err(Error::Removed));
+    for (command, cause) in [
+        (Command::remove(NodeId(1)), "the last node"),
+        (Command::remove(NodeId(9)), "no node 9"),
+        (Command::add(NodeId(2), ""), "another id"),
+        (Command::add(NodeId(1 << 32), ""), "highest id"),
+        (Command::split::<Bank>(&1), "by hash"),
+    ] {
+        let error = cluster.call(1, command).unwrap_err().to_string();
+        assert!(error.contains(cause), "{error}");
+    }
+}

@@ -1,0 +1,96 @@
+//! Processes are killed in the middle of transfers. This program is also the node: each one moves money from its own account to a shared one.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    clippy::disallowed_methods,
+    reason = "a test with processes"
+)]
+
+mod bank;
+
+use std::{
+    io::{BufRead as _, BufReader, Write as _},
+    net::TcpListener,
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
+
+use quorate_shards::{Config, Layout, Shards, block_on};
+
+use crate::bank::Bank;
+
+const FUNDS: i64 = 1_000_000_000;
+
+fn main() {
+    match &std::env::args().collect::<Vec<_>>()[..] {
+        [_, role, id, data, addresses @ ..] if role == "--node" => node(id.parse().unwrap(), data, addresses),
+        _ => kills_lose_no_transfer_and_split_none(),
+    }
+}
+
+fn kills_lose_no_transfer_and_split_none() {
+    let folder = tempfile::tempdir().unwrap();
+    let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let addresses = listeners.map(|listener| listener.local_addr().unwrap().to_string());
+    let start = |slot: usize| {
+        let (mut command, id) = (Command::new(std::env::current_exe().unwrap()), (slot + 1).to_string());
+        command.args(["--node", &id]).arg(folder.path().join(&id)).args(&addresses);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap()
+    };
+    let mut nodes = [0, 1, 2].map(start);
+    let mut seen = ask(&mut nodes[0], FUNDS);
+    let mut check = |node: &mut Child| {
+        for _ in 0..20 {
+            let balances = ask(node, 0);
+            assert_eq!(balances.iter().sum::<i64>(), 4 * FUNDS, "half a transfer");
+            assert!(balances[0] >= seen[0], "{balances:?} after {seen:?}");
+            seen = balances;
+        }
+    };
+    for victims in [&[0][..], &[1], &[0, 1, 2], &[2, 0]] {
+        for slot in victims {
+            nodes[*slot].kill().unwrap();
+            nodes[*slot].wait().unwrap();
+        }
+        if victims.len() == 1 {
+            check(&mut nodes[2]);
+        }
+        for slot in victims {
+            nodes[*slot] = start(*slot);
+        }
+        nodes.iter_mut().for_each(&mut check);
+    }
+    assert!(seen[0] > FUNDS, "nothing was transferred");
+    println!("{} transfers, 7 kills", seen[0] - FUNDS);
+    for mut node in nodes {
+        assert!(node.wait().unwrap().success());
+    }
+}
+
+/// Adds an amount to all accounts, and returns their balances.
+fn ask(node: &mut Child, amount: i64) -> Vec<i64> {
+    writeln!(node.stdin.as_mut().unwrap(), "{amount}").unwrap();
+    let line = BufReader::new(node.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+    line.split(' ').map(|balance| balance.parse().unwrap()).collect()
+}
+
+/// Ends with its input, so also if the test fails.
+fn node(id: u64, data: &str, addresses: &[String]) {
+    let mut config = Config::new("bank", id, data, (1..).zip(addresses.iter().map(String::as_str))).unwrap();
+    config.settings.layout = Layout::Hash(16);
+    config.settings.call_timeout = Duration::from_secs(120);
+    config.settings.snapshot_log_bytes_min = 2_000;
+    config.host.checkpoint_bytes_min = 20_000;
+    let node = Shards::<Bank>::start(config).unwrap();
+    let busy = node.clone();
+    std::thread::spawn(move || {
+        loop {
+            let _ = block_on(busy.transact([(id, -1), (0, 1)])); // rejected until there are funds
+        }
+    });
+    for line in std::io::stdin().lines() {
+        let amount = line.unwrap().parse().unwrap();
+        let balances = block_on(node.transact((0..4).map(|account| (account, amount)))).unwrap();
+        println!("{}", balances.iter().map(i64::to_string).collect::<Vec<_>>().join(" "));
+    }
+}

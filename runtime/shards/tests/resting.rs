@@ -1,0 +1,48 @@
+//! What idle groups cost on the network. `memory.rs` has what they cost in memory.
+
+use std::{cell::Cell, rc::Rc};
+
+use quorate_shards::{Layout, machine::NodeId};
+
+use crate::lab::{Cluster, transfer};
+
+/// The messages of ten seconds, and their bytes.
+fn traffic(cluster: &mut Cluster) -> (usize, usize) {
+    cluster.run(10_000);
+    let sum = Rc::new(Cell::new((0, 0)));
+    let counted = Rc::clone(&sum);
+    cluster.lab.lose(move |_, _, message| {
+        let (messages, bytes) = counted.get();
+        counted.set((messages + 1, bytes + postcard::to_allocvec(message).unwrap().len()));
+        false
+    });
+    cluster.run(10_000);
+    sum.get()
+}
+
+#[test]
+fn a_thousand_idle_groups_send_no_more_than_ten() {
+    let [ten, thousand] = [10, 1_000].map(|parts| {
+        let mut cluster = Cluster::new(3, Layout::Hash(parts));
+        for account in 0..50 {
+            cluster.call(1, transfer(account, account + 1, 0)).unwrap();
+        }
+        let all_up = traffic(&mut cluster);
+        cluster.lab.crash(NodeId(3));
+        let one_down = traffic(&mut cluster);
+        cluster.start(3);
+        [all_up, one_down, traffic(&mut cluster)]
+    });
+    assert_eq!(thousand, ten);
+    assert_eq!(ten[0].0, 600, "one heartbeat for each pair of nodes, direction and 100 ms");
+}
+
+#[test]
+fn a_leader_that_restarts_unnoticed_is_elected_again() {
+    let mut cluster = Cluster::new(3, Layout::Hash(9));
+    cluster.lab.crash(NodeId(2));
+    cluster.start(2);
+    cluster.run(5_000);
+    assert_eq!(cluster.led_by(2), 3);
+    assert!((1..=3).all(|id| cluster.status(id).parts.iter().all(|part| part.is_resting)));
+}

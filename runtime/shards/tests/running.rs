@@ -1,0 +1,71 @@
+//! `Shards` on sockets and files. `processes.rs` kills it.
+
+use std::{net::TcpListener, time::Duration};
+
+use quorate_shards::{Config, Ended, Error, Layout, Shards, block_on};
+
+use crate::bank::{Bank, POISON};
+
+fn addresses<const N: usize>() -> [String; N] {
+    [(); N].map(|()| TcpListener::bind("127.0.0.1:0").unwrap()).map(|it| it.local_addr().unwrap().to_string())
+}
+
+fn start(mut config: Config) -> Shards<Bank> {
+    config.settings.layout = Layout::Ranges;
+    config.settings.call_timeout = Duration::from_secs(60);
+    Shards::start(config).unwrap()
+}
+
+#[test]
+fn a_cluster_grows_from_one_node_and_outlives_it() {
+    let (folder, addresses) = (tempfile::tempdir().unwrap(), addresses::<3>());
+    let listed = |id: u8| (u64::from(id), addresses[usize::from(id) - 1].as_str());
+    let data = |id: u8| folder.path().join(id.to_string());
+    let join = |id: u8| start(Config::joining("bank", id.into(), data(id), [listed(1), listed(id)]).unwrap());
+    block_on(async {
+        let first = start(Config::new("bank", 1, data(1), [listed(1)]).unwrap());
+        assert_eq!(first.write(1, 10).await, Ok(10));
+        first.split(100).await.unwrap();
+        let others = [2, 3].map(join);
+        for (id, address) in [2, 3].map(listed) {
+            first.add(id, address.parse().unwrap()).await.unwrap();
+        }
+        others[1].settled().await.unwrap();
+        assert_eq!(others[1].transact([(1, -3), (200, 3)]).await, Ok(vec![7, 3]));
+        assert!(matches!(first.remove(1).await, Err(Error::Invalid(_))));
+        others[0].remove(1).await.unwrap();
+        for node in [&first].into_iter().chain(&others) {
+            node.stop().await.unwrap();
+        }
+        assert_eq!(first.write(1, 1).await, Err(Error::Stopped));
+
+        let others = [2, 3].map(join);
+        assert_eq!(others[0].transact([(1, 0), (200, 0)]).await, Ok(vec![7, 3]));
+        for node in others {
+            node.stop().await.unwrap();
+        }
+    });
+}
+
+#[test]
+fn a_panic_ends_the_node_with_its_message() {
+    let (folder, [address]) = (tempfile::tempdir().unwrap(), addresses());
+    let node = start(Config::new("bank", 1, folder.path(), [(1, address.as_str())]).unwrap());
+    assert_eq!(block_on(node.write(POISON, 1)), Err(Error::Unknown));
+    assert!(matches!(block_on(node.ended()), Ended::Broken(why) if why.to_string().ends_with("poison")));
+}
+
+#[test]
+fn wrong_settings_are_refused_before_the_folder_is_made() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut config = Config::new("bank", 1, folder.path().join("data"), [(1, "127.0.0.1:0")]).unwrap();
+    config.settings.layout = Layout::Hash(0);
+    assert_eq!(Shards::<Bank>::start(config).unwrap_err().to_string(), "layout must have 1 to 16384 parts");
+    assert!(!folder.path().join("data").exists());
+}
+
+#[test]
+fn the_readme_shows_the_example() {
+    let example = include_str!("../examples/accounts.rs");
+    assert!(include_str!("../README.md").contains(&example[example.find("use std").unwrap()..]));
+}
