@@ -1,0 +1,79 @@
+//! The same state machine in many groups and in one.
+
+use bytes::Bytes;
+use quorate_machine::{Durable, NodeId, Time};
+use quorate_replica::{self as replica, RaftConfig, Replica, Voters};
+use quorate_shards::{
+    Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    machine::{Command, Config, Event, Image, Node},
+};
+
+use crate::cluster::Subject;
+
+/// Keeps nothing, so that only the overhead is measured.
+#[derive(Clone, Default)]
+pub(crate) struct Sink;
+
+impl StateMachine for Sink {
+    type Command = (u64, Bytes);
+    type Reply = u64;
+
+    fn apply(&mut self, (key, _): (u64, Bytes)) -> u64 {
+        key
+    }
+
+    fn snapshot(&mut self, _: &mut SnapshotWriter) {}
+
+    fn restore(&mut self, _: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        Ok(())
+    }
+}
+
+impl Part for Sink {
+    type Key = u64;
+    type Change = Bytes;
+    type Query = ();
+    type Answer = ();
+
+    fn read(&self, _: &u64, (): ()) {}
+}
+
+impl Subject for Node {
+    fn start(id: NodeId, nodes: &[NodeId], parts: u32) -> Self {
+        let mut config = Config::new::<Sink>(id, nodes.iter().copied());
+        config.settings.layout = Layout::Hash(parts);
+        Self::recover(config, Image::default(), id.0, Time::ZERO).expect("the configuration is valid")
+    }
+
+    fn write(key: u64, value: Bytes) -> Command {
+        Command::write::<Sink>(key, value)
+    }
+
+    fn is_written(event: Event) -> bool {
+        assert!(
+            matches!(&event, Event::Done { tag, result: Ok(it) } if it[0].decode() == Ok(tag.0)),
+            "{event:?}"
+        );
+        true
+    }
+}
+
+pub(crate) type Single = Replica<Sink, fn(&Sink)>;
+
+impl Subject for Single {
+    fn start(id: NodeId, nodes: &[NodeId], _: u32) -> Self {
+        let voters = Voters::majority(nodes.iter().copied()).expect("there are nodes");
+        let config = (replica::Config::new(RaftConfig::new(id, voters)), Sink);
+        Self::recover(config, <Self as Durable>::Image::default(), id.0, Time::ZERO)
+            .expect("the configuration is valid")
+    }
+
+    fn write(key: u64, value: Bytes) -> Self::Command {
+        replica::Command::Write((key, value))
+    }
+
+    fn is_written(event: Self::Event) -> bool {
+        assert!(!matches!(event, replica::Event::Failed { .. }), "{event:?}");
+        matches!(event, replica::Event::Applied { tag, reply, .. } if reply == tag.0)
+    }
+}
