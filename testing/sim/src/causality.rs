@@ -22,7 +22,7 @@ impl Causality {
         for (at, Moment { happening, .. }) in moments.iter().enumerate() {
             let letter = match happening {
                 Happening::Stepped(step) => {
-                    senders.extend(letters(&step.done).map(|letter| (letter, at)));
+                    senders.extend(sent_messages(&step.done).map(|letter| (letter, at)));
                     received(&step.fed)
                 }
                 Happening::Undelivered { letter, .. } => Some(*letter),
@@ -65,7 +65,7 @@ impl Causality {
 }
 
 /// The numbers of the messages that were sent. Messages that never left have none.
-fn letters(done: &[Done]) -> impl Iterator<Item = u64> {
+fn sent_messages(done: &[Done]) -> impl Iterator<Item = u64> {
     done.iter().filter_map(|done| match done {
         Done::Sent { letter, .. } => Some(*letter).filter(|letter| *letter > 0),
         Done::Persisted { .. } | Done::Told { .. } => None,

@@ -2,13 +2,13 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable as _, Outbox, Time};
+use quorate_machine::{Outbox, Time};
 
 use crate::{
+    contract,
     disk::Losses,
     fault::{Fault, Loss, NodeSet, Who},
     invariant::StepKind,
-    journal::fold_of_checkpoint,
     node::place,
     platter::Found,
     recording::{Fed, Happening},
@@ -24,29 +24,16 @@ impl<S: Subject> World<'_, S> {
         let node = &mut self.nodes[at];
         let config = self.subject.config(node.id, self.plan, &node.app);
         let local = node.clock.local(self.now);
-        let image = node.disk.image().clone();
         let whose = (node.id, node.incarnation);
         self.recorder.step(self.now, self.events, whose, || Fed::Started);
         self.in_machine = true;
-        let machine = match S::Machine::recover(config, image, seed, local) {
-            Ok(machine) => machine,
-            Err(error) => {
-                let why = format!("{} cannot recover: {error:?}", node.id);
-                return Err(self.violated("every image recovers", why));
-            }
-        };
-        let checkpoint = fold_of_checkpoint(&machine);
+        let recovered =
+            contract::recover(node.id, config, node.disk.image(), seed, local).and_then(|machine| {
+                contract::recovery_equals_the_fold(node.id, node.machine.insert(machine), node.disk.image())
+            });
         self.in_machine = false;
-        node.machine = Some(machine);
-        match checkpoint {
-            Ok(folded) if folded == *node.disk.image() => {}
-            Ok(_) => {
-                let why = format!("{}: right after recovery, its checkpoint folds to another image", node.id);
-                return Err(self.violated("recovery equals the fold", why));
-            }
-            Err(error) => return Err(self.unfoldable(at, &error)),
-        }
-        if node.incarnation > 0 {
+        recovered.map_err(|breach| self.breached(breach))?;
+        if self.nodes[at].incarnation > 0 {
             self.counters.restarts += 1;
         }
         self.with_app(at, App::on_start);

@@ -5,6 +5,7 @@ use core::time::Duration;
 use quorate_machine::{Durable, Ticket};
 
 use crate::{
+    contract,
     recording::Happening,
     report::Verdict,
     subject::Subject,
@@ -59,8 +60,7 @@ impl<S: Subject> World<'_, S> {
             (Err(error), _) | (_, Err(error)) => return Err(self.unfoldable(at, &error)),
         };
         if !self.subject.are_equivalent(&folded, &all) {
-            let why = format!("{}: its checkpoint folds to another image than its records", node.id);
-            return Err(self.violated("checkpoint equals the fold", why));
+            return Err(self.breached(contract::checkpoint_differs(self.nodes[at].id)));
         }
         node.disk.start_checkpoint(folded, node.out.issued());
         let done = self.now + node.draw(&self.plan.disk.checkpoint);

@@ -16,8 +16,8 @@ pub(crate) struct Network<M> {
     plans: Vec<NetworkPlan>,
     nodes: usize,
     links: Vec<Link>,
-    old: Vec<Letter<M>>,
-    letters: u64,
+    old: Vec<Envelope<M>>,
+    last_number: u64,
 }
 
 struct Link {
@@ -40,7 +40,7 @@ struct Link {
 
 /// A message between two nodes, which are given as indexes.
 #[derive(Clone)]
-pub(crate) struct Letter<M> {
+pub(crate) struct Envelope<M> {
     pub(crate) from: usize,
     pub(crate) to: usize,
     /// The message's number in the run. Copies have the same number.
@@ -52,7 +52,7 @@ pub(crate) struct Letter<M> {
 
 const OLD_MAX: usize = 64;
 /// One of this many messages is kept for replays.
-const MUSEUM_STRIDE: u64 = 8;
+const REPLAY_STRIDE: u64 = 8;
 
 impl<M: Clone> Network<M> {
     pub(crate) fn new(plan: &Plan, nodes: usize, rng: &Rng) -> Self {
@@ -76,7 +76,7 @@ impl<M: Clone> Network<M> {
                 plans.push(other.network.clone());
             }
         }
-        Self { plans, nodes, links, old: Vec::new(), letters: 0 }
+        Self { plans, nodes, links, old: Vec::new(), last_number: 0 }
     }
 
     /// Decides what happens to the link's n-th message. This depends only on the plan's seed, the link and n, so
@@ -87,10 +87,10 @@ impl<M: Clone> Network<M> {
         (from, to): (usize, usize),
         message: M,
         counters: &mut Counters,
-        mut deliver: impl FnMut(Time, Letter<M>),
+        mut deliver: impl FnMut(Time, Envelope<M>),
     ) -> (u64, Fate) {
-        self.letters += 1;
-        let mut letter = Letter { from, to, number: self.letters, corrupt: false, message };
+        self.last_number += 1;
+        let mut envelope = Envelope { from, to, number: self.last_number, corrupt: false, message };
         let link = &mut self.links[from * self.nodes + to];
         let plan = &self.plans[link.plan];
         let mut rng = link.rng.fork(link.sent);
@@ -98,21 +98,21 @@ impl<M: Clone> Network<M> {
         counters.sent += 1;
         if link.cuts > 0 {
             counters.cut += 1;
-            return (letter.number, Fate::Cut);
+            return (envelope.number, Fate::Cut);
         }
         let arrival = now + within(&plan.latency, rng.draw());
         if link.calm {
-            deliver(link.admit(arrival, plan.fifo), letter);
-            return (self.letters, Fate::Sent);
+            deliver(link.admit(arrival, plan.fifo), envelope);
+            return (self.last_number, Fate::Sent);
         }
         let odds = rng.draw();
         if hits(plan.loss, odds) || link.loses_in_burst(plan.burst, &mut rng) {
             counters.lost += 1;
-            return (letter.number, Fate::Lost);
+            return (envelope.number, Fate::Lost);
         }
         if plan.capacity > 0 && link.under_way >= plan.capacity {
             counters.overflowed += 1;
-            return (letter.number, Fate::Overflowed);
+            return (envelope.number, Fate::Overflowed);
         }
         let mut fate = Fate::Sent;
         let mut arrival = link.admit(arrival, plan.fifo);
@@ -124,11 +124,11 @@ impl<M: Clone> Network<M> {
             counters.duplicated += 1;
             fate = Fate::Duplicated;
             link.under_way += 1;
-            deliver(arrival + within(&plan.latency, rng.draw()), letter.clone());
+            deliver(arrival + within(&plan.latency, rng.draw()), envelope.clone());
         }
         if plan.replay != Chance::NEVER {
             let (sent, replay, span) = (link.sent, plan.replay, plan.replay_span);
-            self.exhibit(sent, &letter, &mut rng);
+            self.keep_for_replay(sent, &envelope, &mut rng);
             if rng.chance(replay) {
                 self.replay(now, span, &mut rng, counters, &mut deliver);
             }
@@ -136,26 +136,26 @@ impl<M: Clone> Network<M> {
         let link = &mut self.links[from * self.nodes + to];
         let corruption = self.plans[link.plan].corruption;
         if corruption != Chance::NEVER && rng.chance(corruption) {
-            letter.corrupt = true;
+            envelope.corrupt = true;
             fate = Fate::Corrupted;
         }
         link.under_way += 1;
-        deliver(arrival, letter);
-        (self.letters, fate)
+        deliver(arrival, envelope);
+        (self.last_number, fate)
     }
 
     /// Takes a copy that arrived, or was lost, off the link.
-    pub(crate) fn arrived(&mut self, letter: &Letter<M>) {
-        let link = &mut self.links[letter.from * self.nodes + letter.to];
+    pub(crate) fn arrived(&mut self, envelope: &Envelope<M>) {
+        let link = &mut self.links[envelope.from * self.nodes + envelope.to];
         link.under_way = link.under_way.saturating_sub(1);
     }
 
-    fn exhibit(&mut self, sent: u64, letter: &Letter<M>, rng: &mut Rng) {
+    fn keep_for_replay(&mut self, sent: u64, envelope: &Envelope<M>, rng: &mut Rng) {
         if self.old.len() < OLD_MAX {
-            self.old.push(letter.clone());
-        } else if sent % MUSEUM_STRIDE == 0 {
+            self.old.push(envelope.clone());
+        } else if sent % REPLAY_STRIDE == 0 {
             let place = place(rng.below(OLD_MAX as u64));
-            self.old[place] = letter.clone();
+            self.old[place] = envelope.clone();
         }
     }
 
@@ -165,12 +165,12 @@ impl<M: Clone> Network<M> {
         span: Duration,
         rng: &mut Rng,
         counters: &mut Counters,
-        deliver: &mut impl FnMut(Time, Letter<M>),
+        deliver: &mut impl FnMut(Time, Envelope<M>),
     ) {
-        let Some(letter) = self.old.get(place(rng.below(self.old.len() as u64))) else { return };
+        let Some(envelope) = self.old.get(place(rng.below(self.old.len() as u64))) else { return };
         counters.replayed += 1;
-        self.links[letter.from * self.nodes + letter.to].under_way += 1;
-        deliver(now + rng.span(Duration::ZERO..span), letter.clone());
+        self.links[envelope.from * self.nodes + envelope.to].under_way += 1;
+        deliver(now + rng.span(Duration::ZERO..span), envelope.clone());
     }
 
     /// Whether a message that arrives now gets through.
@@ -320,16 +320,18 @@ mod tests {
     fn a_full_link_drops_what_comes_next_until_something_arrives() {
         let plan = NetworkPlan { capacity: 2, ..PLAN() };
         let mut network = Network::new(&over(&plan), 2, &Rng::new(5));
-        let mut letters = Vec::new();
+        let mut envelopes = Vec::new();
         let mut send = |network: &mut Network<u64>, n| {
-            network.send(Time::ZERO, (0, 1), n, &mut Counters::default(), |_, letter| letters.push(letter)).1
+            network
+                .send(Time::ZERO, (0, 1), n, &mut Counters::default(), |_, envelope| envelopes.push(envelope))
+                .1
         };
         let fates = [1, 2, 3].map(|n| send(&mut network, n));
         assert_eq!(fates, [Fate::Sent, Fate::Sent, Fate::Overflowed]);
-        let first = Letter { from: 0, to: 1, number: 1, corrupt: false, message: 1 };
+        let first = Envelope { from: 0, to: 1, number: 1, corrupt: false, message: 1 };
         network.arrived(&first);
         assert_eq!([4, 5].map(|n| send(&mut network, n)), [Fate::Sent, Fate::Overflowed]);
-        assert_eq!(letters.iter().map(|letter| letter.number).collect::<Vec<_>>(), [1, 2, 4]);
+        assert_eq!(envelopes.iter().map(|envelope| envelope.number).collect::<Vec<_>>(), [1, 2, 4]);
     }
 
     #[test]

@@ -5,6 +5,7 @@ use core::{mem, time::Duration};
 use quorate_machine::{Effect, InputOf, Machine as _, Time};
 
 use crate::{
+    contract,
     invariant::{Step, StepKind},
     node::place,
     recording::{self, Fate},
@@ -22,14 +23,14 @@ enum CutShort {
 }
 
 impl<S: Subject> World<'_, S> {
-    /// Feeds an input to a node. `letter` is the number of the message, if the input is one.
-    pub(crate) fn feed(&mut self, at: usize, input: InputOf<S::Machine>, letter: u64) -> Result<(), Verdict> {
+    /// Feeds an input to a node. `number` is the number of the message, if the input is one.
+    pub(crate) fn feed(&mut self, at: usize, input: InputOf<S::Machine>, number: u64) -> Result<(), Verdict> {
         let node = &mut self.nodes[at];
         let Some(machine) = &mut node.machine else { return Ok(()) };
         let kind = StepKind::of(&input);
         let local = node.clock.local(self.now);
         let whose = (node.id, node.incarnation);
-        self.recorder.step(self.now, self.events, whose, || recording::fed(&input, letter));
+        self.recorder.step(self.now, self.events, whose, || recording::fed(&input, number));
         self.events += 1;
         self.in_machine = true;
         machine.step(local, input, &mut node.out);
@@ -74,8 +75,7 @@ impl<S: Subject> World<'_, S> {
         let result = effects.effects().iter().try_for_each(|effect| match effect {
             Effect::Emit(event) => self.tell_one(at, event),
             Effect::Send { to, .. } if place(*to) == at => {
-                let why = format!("{to} does {effect:?}");
-                Err(self.violated("no message to itself", why))
+                Err(self.breached(contract::message_to_itself(*to, effect)))
             }
             Effect::Send { .. } | Effect::Persist { .. } => Ok(()),
         });
@@ -92,8 +92,7 @@ impl<S: Subject> World<'_, S> {
         }
         match self.subject.tag_of(event) {
             Some(tag) if !self.nodes[at].open.remove(&tag) => {
-                let why = format!("{} answers {tag:?}, which is not open, with {event:?}", self.nodes[at].id);
-                Err(self.violated("one answer per command", why))
+                Err(self.breached(contract::unexpected_answer(self.nodes[at].id, tag, event)))
             }
             Some(_) | None => Ok(()),
         }
@@ -139,7 +138,7 @@ impl<S: Subject> World<'_, S> {
                 Effect::Send { to, message } => {
                     let to = place(to);
                     let (number, fate) = if to < all {
-                        let deliver = |at, letter| queue.push(at, What::Deliver(letter));
+                        let deliver = |at, envelope| queue.push(at, What::Deliver(envelope));
                         network.send(*now, (at, to), message, counters, deliver)
                     } else {
                         counters.stray += 1;

@@ -5,11 +5,13 @@ use quorate_machine::{Durable, Input, Machine, NodeId, Rng, Tag, Ticket, Time};
 use crate::{
     agenda::{Agenda, Planned},
     clock::LocalClock,
+    contract,
+    explore::Breach,
     fault::NodeSet,
     fingerprint::Fingerprint,
     history::History,
     invariant::{Invariant, Observer, View},
-    network::{Letter, Network},
+    network::{Envelope, Network},
     node::{Node, place},
     noise::{framed_with_noise, is_taken},
     plan::{Plan, PlannedCommand},
@@ -59,7 +61,7 @@ pub(crate) struct World<'a, S: Subject> {
 /// A future event. If it concerns one instance of a process, it has that instance's number, and later instances
 /// ignore it.
 pub(crate) enum What<M: Machine> {
-    Deliver(Letter<M::Message>),
+    Deliver(Envelope<M::Message>),
     Wake { node: usize, arming: u64 },
     Persisted { node: usize, incarnation: u64, ticket: Ticket },
     Submit { node: usize, incarnation: u64, tag: Tag, command: M::Command },
@@ -164,7 +166,7 @@ impl<'a, S: Subject> World<'a, S> {
     /// Until when the process that this event concerns is paused. Disks and the network are never paused.
     fn paused(&self, what: &What<S::Machine>) -> Option<Time> {
         let node = match what {
-            What::Deliver(letter) => letter.to,
+            What::Deliver(envelope) => envelope.to,
             What::Client { command } => place(self.plan.commands[*command].node),
             What::Wake { node, .. }
             | What::Persisted { node, .. }
@@ -181,7 +183,7 @@ impl<'a, S: Subject> World<'a, S> {
 
     fn happen(&mut self, what: What<S::Machine>) -> Result<(), Verdict> {
         match what {
-            What::Deliver(letter) => self.on_deliver(letter),
+            What::Deliver(envelope) => self.on_deliver(envelope),
             What::Wake { node, arming } => self.on_wake(node, arming),
             What::Persisted { node, incarnation, ticket } if self.lives(node, incarnation) => {
                 self.nodes[node].disk.tell(ticket);
@@ -225,9 +227,9 @@ impl<'a, S: Subject> World<'a, S> {
         node.machine.is_some() && node.incarnation == incarnation
     }
 
-    fn on_deliver(&mut self, letter: Letter<MessageOf<S>>) -> Result<(), Verdict> {
-        self.network.arrived(&letter);
-        let Letter { from, to, number, corrupt, message } = letter;
+    fn on_deliver(&mut self, envelope: Envelope<MessageOf<S>>) -> Result<(), Verdict> {
+        self.network.arrived(&envelope);
+        let Envelope { from, to, number, corrupt, message } = envelope;
         let undelivered = if !self.network.is_open(from, to) {
             self.counters.cut += 1;
             Fate::Cut
@@ -273,13 +275,8 @@ impl<'a, S: Subject> World<'a, S> {
         }
         self.feed(at, Input::Wake, 0)?;
         let node = &self.nodes[at];
-        match node.machine.as_ref().and_then(Machine::deadline).filter(|deadline| *deadline <= local) {
-            Some(deadline) => {
-                let why = format!("{}: after a wake at {local:?} its deadline is {deadline:?}", node.id);
-                Err(self.violated("deadline moves", why))
-            }
-            None => Ok(()),
-        }
+        let Some(machine) = &node.machine else { return Ok(()) };
+        contract::deadline_moves(node.id, machine, local).map_err(|breach| self.breached(breach))
     }
 
     fn on_client(&mut self, PlannedCommand { node, k, .. }: PlannedCommand) -> Result<(), Verdict> {
@@ -305,7 +302,11 @@ impl<'a, S: Subject> World<'a, S> {
         Verdict::Violated { invariant, at: self.events, why }
     }
 
+    pub(crate) fn breached(&self, breach: Breach) -> Verdict {
+        self.violated(breach.invariant, breach.why)
+    }
+
     pub(crate) fn unfoldable(&self, at: usize, error: &<S::Machine as Durable>::Error) -> Verdict {
-        self.violated("every record folds", format!("{}: {error:?}", self.nodes[at].id))
+        self.breached(contract::unfoldable(self.nodes[at].id, error))
     }
 }

@@ -14,13 +14,13 @@ pub(super) enum Action {
         at_once: bool,
     },
     Deliver {
-        letter: u16,
+        envelope: u16,
     },
     Copy {
-        letter: u16,
+        envelope: u16,
     },
     Drop {
-        letter: u16,
+        envelope: u16,
     },
     Persisted {
         node: u8,
@@ -66,14 +66,14 @@ impl<S: Explored> Scene<S> {
             own(at, node, list);
             list.extend((0..node.wanted.len()).map(|nth| Action::Answer { node: at, nth: short(nth) }));
         }
-        for letter in 0..self.in_flight.len() {
-            let letter = short(letter);
-            list.push(Action::Deliver { letter });
+        for envelope in 0..self.in_flight.len() {
+            let envelope = short(envelope);
+            list.push(Action::Deliver { envelope });
             if self.left.duplicates > 0 {
-                list.push(Action::Copy { letter });
+                list.push(Action::Copy { envelope });
             }
             if self.left.drops > 0 {
-                list.push(Action::Drop { letter });
+                list.push(Action::Drop { envelope });
             }
         }
         if self.left.commands > 0 {

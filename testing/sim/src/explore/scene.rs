@@ -16,7 +16,7 @@ use crate::{
 /// A state: the nodes, the messages in flight, the remaining budgets, and the ghost.
 pub(super) struct Scene<S: Explored> {
     pub(super) nodes: Vec<Rc<Node<S>>>,
-    pub(super) in_flight: Vec<Letter<MessageOf<S>>>,
+    pub(super) in_flight: Vec<Envelope<MessageOf<S>>>,
     pub(super) left: Left,
     pub(super) ghost: S::Ghost,
     /// The sum of the hashes of nodes and messages. It does not depend on their order, and can be updated for one
@@ -44,7 +44,7 @@ impl Left {
 }
 
 /// Equal messages in flight on the same link.
-pub(super) struct Letter<M> {
+pub(super) struct Envelope<M> {
     pub(super) key: u128,
     pub(super) copies: u16,
     pub(super) from: u8,
@@ -52,14 +52,14 @@ pub(super) struct Letter<M> {
     pub(super) message: Rc<M>,
 }
 
-impl<M> Clone for Letter<M> {
+impl<M> Clone for Envelope<M> {
     fn clone(&self) -> Self {
         let Self { key, copies, from, to, message } = self;
         Self { key: *key, copies: *copies, from: *from, to: *to, message: Rc::clone(message) }
     }
 }
 
-impl<M: Hash> Letter<M> {
+impl<M: Hash> Envelope<M> {
     pub(super) fn new(from: u8, to: u8, message: M) -> Self {
         let mut hasher = SipHasher13::new();
         (from, to, &message).hash(&mut hasher);
@@ -68,18 +68,18 @@ impl<M: Hash> Letter<M> {
 }
 
 impl<S: Explored> Scene<S> {
-    pub(super) fn put(&mut self, letter: Letter<MessageOf<S>>) {
-        match self.in_flight.iter_mut().find(|other| other.key == letter.key) {
-            Some(other) => other.copies += letter.copies,
-            None => self.in_flight.push(letter),
+    pub(super) fn put(&mut self, envelope: Envelope<MessageOf<S>>) {
+        match self.in_flight.iter_mut().find(|other| other.key == envelope.key) {
+            Some(other) => other.copies += envelope.copies,
+            None => self.in_flight.push(envelope),
         }
     }
 
-    pub(super) fn take(&mut self, letter: usize) {
-        let copies = &mut self.in_flight[letter].copies;
+    pub(super) fn take(&mut self, envelope: usize) {
+        let copies = &mut self.in_flight[envelope].copies;
         *copies -= 1;
         if *copies == 0 {
-            self.in_flight.swap_remove(letter);
+            self.in_flight.swap_remove(envelope);
         }
     }
 }
@@ -257,7 +257,10 @@ impl<'a, S: Explored> View<'a, S> {
     /// The messages in flight with their senders and receivers, in no particular order.
     pub fn in_flight(&self) -> impl Iterator<Item = (NodeId, NodeId, &'a MessageOf<S>)> + use<'a, S> {
         let id = |node: u8| NodeId(u64::from(node) + 1);
-        self.scene.in_flight.iter().map(move |letter| (id(letter.from), id(letter.to), &*letter.message))
+        self.scene
+            .in_flight
+            .iter()
+            .map(move |envelope| (id(envelope.from), id(envelope.to), &*envelope.message))
     }
 
     /// What the node's application recorded in the history during this step. If a check needs earlier entries, keep

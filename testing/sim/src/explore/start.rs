@@ -12,6 +12,7 @@ use super::{
     turn::{Stage, guarded},
 };
 use crate::{
+    contract,
     history::History,
     invariant::{Step, StepKind},
     journal::fold_of_checkpoint,
@@ -113,17 +114,9 @@ impl<S: Explored> Stage<'_, S> {
     ) -> Result<S::Machine, Breach> {
         let seed = self.rng.fork(draws::MACHINES).fork(place(id) as u64).fork(incarnation).draw();
         let config = self.subject.config(id, &self.plan, app);
-        let machine = S::Machine::recover(config, (**image).clone(), seed, now).map_err(|error| {
-            Breach::new("every image recovers", format!("{id} cannot recover: {error:?}"))
-        })?;
-        match fold_of_checkpoint(&machine) {
-            Ok(folded) if folded == **image => Ok(machine),
-            Ok(_) => {
-                let why = format!("{id}: right after recovery, its checkpoint folds to another image");
-                Err(Breach::new("recovery equals the fold", why))
-            }
-            Err(error) => Err(unfoldable::<S>(id, &error)),
-        }
+        let machine: S::Machine = contract::recover(id, config, &**image, seed, now)?;
+        contract::recovery_equals_the_fold(id, &machine, image)?;
+        Ok(machine)
     }
 
     /// Ends the process and restarts it from its disk, which keeps the first `kept` unsynced records.
@@ -150,7 +143,7 @@ pub(super) fn make_durable<S: Explored>(node: &mut Node<S>, records: usize) -> R
     for (ticket, record) in node.unsynced.drain(..records) {
         acknowledged = ticket.unwrap_or(acknowledged);
         S::Machine::absorb(Rc::make_mut(&mut node.image), record)
-            .map_err(|error| unfoldable::<S>(node.id, &error))?;
+            .map_err(|error| contract::unfoldable(node.id, &error))?;
     }
     Ok(acknowledged)
 }
@@ -158,18 +151,12 @@ pub(super) fn make_durable<S: Explored>(node: &mut Node<S>, records: usize) -> R
 pub(super) fn checkpoint_equals_the_fold<S: Explored>(node: &Node<S>) -> Result<(), Breach> {
     let mut all = (*node.image).clone();
     for record in node.unsynced() {
-        S::Machine::absorb(&mut all, record.clone()).map_err(|error| unfoldable::<S>(node.id, &error))?;
+        S::Machine::absorb(&mut all, record.clone())
+            .map_err(|error| contract::unfoldable(node.id, &error))?;
     }
     match fold_of_checkpoint(&node.machine) {
         Ok(folded) if folded == all => Ok(()),
-        Ok(_) => {
-            let why = format!("{}: its checkpoint folds to another image than its records", node.id);
-            Err(Breach::new("checkpoint equals the fold", why))
-        }
-        Err(error) => Err(unfoldable::<S>(node.id, &error)),
+        Ok(_) => Err(contract::checkpoint_differs(node.id)),
+        Err(error) => Err(contract::unfoldable(node.id, &error)),
     }
-}
-
-fn unfoldable<S: Explored>(id: NodeId, error: &<S::Machine as Durable>::Error) -> Breach {
-    Breach::new("every record folds", format!("{id}: {error:?}"))
 }

@@ -7,11 +7,12 @@ use quorate_machine::{Effect, Input, InputOf, Machine as _};
 
 use super::{
     Breach, Explored,
-    scene::{Letter, Node, Scene, View},
+    scene::{Envelope, Node, Scene, View},
     start::checkpoint_equals_the_fold,
     turn::{Change, Stage},
 };
 use crate::{
+    contract,
     invariant::{Step, StepKind},
     node::place,
     subject::{Answers, App as _, CommandOf, OpOf},
@@ -50,13 +51,12 @@ impl<S: Explored> Stage<'_, S> {
                     self.with_app(node, |app, answers| app.on_event(event, answers));
                     let Some(tag) = self.subject.tag_of(event) else { continue };
                     let Ok(place) = node.open.binary_search(&tag) else {
-                        let why = format!("{} answers {tag:?}, which is not open, with {event:?}", node.id);
-                        return Err(Breach::new("one answer per command", why));
+                        return Err(contract::unexpected_answer(node.id, tag, event));
                     };
                     node.open.remove(place);
                 }
                 Effect::Send { to, .. } if *to == node.id => {
-                    return Err(Breach::new("no message to itself", format!("{to} does {effect:?}")));
+                    return Err(contract::message_to_itself(*to, effect));
                 }
                 Effect::Send { .. } | Effect::Persist { .. } => {}
             }
@@ -86,9 +86,9 @@ impl<S: Explored> Stage<'_, S> {
             match effect {
                 Effect::Send { to, message } if place(to) < nodes => {
                     let end = |id| u8::try_from(place(id)).unwrap_or(u8::MAX);
-                    let letter = Letter::new(end(id), end(to), message);
-                    change.sum = change.sum.wrapping_add(letter.key);
-                    change.put.push(letter);
+                    let envelope = Envelope::new(end(id), end(to), message);
+                    change.sum = change.sum.wrapping_add(envelope.key);
+                    change.put.push(envelope);
                 }
                 Effect::Persist { ticket, record } => changed.unsynced.push_back((ticket, record)),
                 Effect::Send { .. } | Effect::Emit(_) => {}

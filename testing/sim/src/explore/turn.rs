@@ -10,10 +10,11 @@ use super::{
     Breach, Explored, Scope,
     action::Action,
     names::Names,
-    scene::{self, Left, Letter, Node, Scene, Slow},
+    scene::{self, Envelope, Left, Node, Scene, Slow},
     start::make_durable,
 };
 use crate::{
+    contract,
     history::History,
     invariant::StepKind,
     plan::Plan,
@@ -42,7 +43,7 @@ pub(super) struct Stage<'a, S: Explored> {
 pub(super) struct Change<S: Explored> {
     pub(super) node: Option<(usize, Rc<Node<S>>)>,
     pub(super) taken: Option<usize>,
-    pub(super) put: Vec<Letter<MessageOf<S>>>,
+    pub(super) put: Vec<Envelope<MessageOf<S>>>,
     pub(super) left: Left,
     pub(super) ghost: S::Ghost,
     pub(super) sum: u128,
@@ -57,9 +58,9 @@ impl<S: Explored> Change<S> {
         Self { node: None, taken: None, put: Vec::new(), left, ghost, sum: *sum, name: 0 }
     }
 
-    fn take(&mut self, scene: &Scene<S>, letter: usize) {
-        self.sum = self.sum.wrapping_sub(scene.in_flight[letter].key);
-        self.taken = Some(letter);
+    fn take(&mut self, scene: &Scene<S>, envelope: usize) {
+        self.sum = self.sum.wrapping_sub(scene.in_flight[envelope].key);
+        self.taken = Some(envelope);
     }
 
     /// Whether a message arrived and changed nothing. Such a message stays in flight: the scene before it allows
@@ -83,11 +84,11 @@ impl<S: Explored> Change<S> {
         if let Some((at, node)) = self.node {
             scene.nodes[at] = node;
         }
-        if let Some(letter) = self.taken {
-            scene.take(letter);
+        if let Some(envelope) = self.taken {
+            scene.take(envelope);
         }
-        for letter in self.put {
-            scene.put(letter);
+        for envelope in self.put {
+            scene.put(envelope);
         }
         scene
     }
@@ -125,14 +126,14 @@ impl<'a, S: Explored> Stage<'a, S> {
                 let node = copy(scene, node);
                 self.wake(scene, node, &mut change)?;
             }
-            Action::Deliver { letter } | Action::Copy { letter } => {
+            Action::Deliver { envelope } | Action::Copy { envelope } => {
                 let kept = matches!(action, Action::Copy { .. });
-                self.deliver(scene, usize::from(letter), kept, &mut change)?;
+                self.deliver(scene, usize::from(envelope), kept, &mut change)?;
             }
-            Action::Drop { letter } => {
+            Action::Drop { envelope } => {
                 change.left.drops -= 1;
-                change.take(scene, usize::from(letter));
-                let Letter { from, to, message, .. } = &scene.in_flight[usize::from(letter)];
+                change.take(scene, usize::from(envelope));
+                let Envelope { from, to, message, .. } = &scene.in_flight[usize::from(envelope)];
                 self.line(|| format!("! n{} never gets {message:?} of n{}", to + 1, from + 1));
             }
             Action::Persisted { node, records } => {
@@ -178,17 +179,17 @@ impl<'a, S: Explored> Stage<'a, S> {
     fn deliver(
         &mut self,
         scene: &mut Scene<S>,
-        letter: usize,
+        envelope: usize,
         kept: bool,
         change: &mut Change<S>,
     ) -> Result<(), Breach> {
-        let Letter { from, to, message, .. } = scene.in_flight[letter].clone();
+        let Envelope { from, to, message, .. } = scene.in_flight[envelope].clone();
         let node = copy(scene, to);
         if kept {
             change.left.duplicates -= 1;
             self.line(|| format!("! n{} will get {message:?} of n{} again", to + 1, from + 1));
         } else {
-            change.take(scene, letter);
+            change.take(scene, envelope);
         }
         let input = Input::Receive { from: NodeId(u64::from(from) + 1), message: (*message).clone() };
         self.feed(scene, node, input, change)
@@ -223,13 +224,7 @@ impl<'a, S: Explored> Stage<'a, S> {
         woken.slow.wake = false;
         self.feed(scene, node, Input::Wake, change)?;
         let Some((_, node)) = &change.node else { return Ok(()) };
-        match node.machine.deadline().filter(|deadline| *deadline <= node.now) {
-            Some(deadline) => {
-                let why = format!("{}: after a wake at {:?} its deadline is {deadline:?}", node.id, node.now);
-                Err(Breach::new("deadline moves", why))
-            }
-            None => Ok(()),
-        }
+        contract::deadline_moves(node.id, &node.machine, node.now)
     }
 
     fn submit(

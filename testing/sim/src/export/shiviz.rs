@@ -20,7 +20,7 @@ impl Recording {
     /// recording begins, its arrival depends on no other node.
     pub fn shiviz(&self) -> String {
         let mut clocks: BTreeMap<NodeId, Clock> = BTreeMap::new();
-        let mut letters: BTreeMap<u64, Clock> = BTreeMap::new();
+        let mut messages: BTreeMap<u64, Clock> = BTreeMap::new();
         let mut log = String::from(HEADER);
         for moment in &self.moments {
             let Some(node) = moment.happening.node() else { continue };
@@ -30,7 +30,7 @@ impl Recording {
             let clock = clocks.entry(node).or_default();
             *clock.entry(node).or_default() += 1;
             if let Happening::Stepped(step) = &moment.happening {
-                learn(clock, step, &mut letters);
+                learn(clock, step, &mut messages);
             }
             log.push_str(&one_line(moment.happening.to_string().trim()));
             let _ = write!(log, "\n{node} {{");
@@ -45,16 +45,16 @@ impl Recording {
 }
 
 /// Merges the sender's clock into the node's, and stores the clock for the receivers of its messages.
-fn learn(clock: &mut Clock, step: &Stepped, letters: &mut BTreeMap<u64, Clock>) {
+fn learn(clock: &mut Clock, step: &Stepped, messages: &mut BTreeMap<u64, Clock>) {
     if let Fed::Received { letter, .. } = &step.fed {
-        for (node, events) in letters.get(letter).into_iter().flatten() {
+        for (node, events) in messages.get(letter).into_iter().flatten() {
             let known = clock.entry(*node).or_default();
             *known = (*known).max(*events);
         }
     }
     for done in &step.done {
         if let Done::Sent { letter: letter @ 1.., .. } = done {
-            letters.insert(*letter, clock.clone());
+            messages.insert(*letter, clock.clone());
         }
     }
 }

@@ -113,12 +113,12 @@ struct Sent<'a> {
 /// The arrows of all messages, ordered by their ends. Those in flight come last.
 pub(crate) fn arrows<'a>(layout: &Layout<'a>) -> Vec<Arrow<'a>> {
     let mut arrows = Vec::new();
-    let mut letters: BTreeMap<u64, Sent<'a>> = BTreeMap::new();
+    let mut messages: BTreeMap<u64, Sent<'a>> = BTreeMap::new();
     for (at, moment) in layout.moments.iter().enumerate() {
         match &moment.happening {
             Happening::Stepped(step) => {
                 if let Fed::Received { from, letter, text } = &step.fed {
-                    let sent = letters.get_mut(letter);
+                    let sent = messages.get_mut(letter);
                     arrows.push(arrived(layout, at, (*from, step.node), *letter, text, sent));
                 }
                 for done in &step.done {
@@ -126,12 +126,12 @@ pub(crate) fn arrows<'a>(layout: &Layout<'a>) -> Vec<Arrow<'a>> {
                     let sent = Sent { at, from: step.node, to: *to, fate: *fate, text, ended: 0 };
                     match never_travels(*fate) {
                         Some(kind) => arrows.push(stub(layout, *letter, &sent, kind)),
-                        None => drop(letters.insert(*letter, sent)),
+                        None => drop(messages.insert(*letter, sent)),
                     }
                 }
             }
             Happening::Undelivered { letter, to, fate } => {
-                let Some(sent) = letters.get_mut(letter) else { continue };
+                let Some(sent) = messages.get_mut(letter) else { continue };
                 sent.ended += 1;
                 arrows.push(between(layout, *letter, sent, (at, *to), of_end(*fate)));
             }
@@ -142,7 +142,7 @@ pub(crate) fn arrows<'a>(layout: &Layout<'a>) -> Vec<Arrow<'a>> {
             | Happening::Phase { .. } => {}
         }
     }
-    let flying = letters.iter().filter(|(_, sent)| sent.ended == 0);
+    let flying = messages.iter().filter(|(_, sent)| sent.ended == 0);
     arrows.extend(flying.map(|(letter, sent)| stub(layout, *letter, sent, Kind::UnderWay)));
     arrows
 }

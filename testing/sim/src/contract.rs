@@ -1,0 +1,55 @@
+//! The rules that every machine must keep, whatever its subject checks. Random runs and the explorer both apply them.
+
+use core::fmt::Debug;
+
+use quorate_machine::{Durable, Machine, NodeId, Tag, Time};
+
+use crate::{explore::Breach, journal::fold_of_checkpoint};
+
+/// A machine must recover from whatever a crash leaves of its records.
+pub(crate) fn recover<M: Durable<Error: Debug>>(
+    id: NodeId,
+    config: M::Config,
+    image: &M::Image,
+    seed: u64,
+    now: Time,
+) -> Result<M, Breach> {
+    M::recover(config, image.clone(), seed, now)
+        .map_err(|error| Breach::new("every image recovers", format!("{id} cannot recover: {error:?}")))
+}
+
+/// Right after recovery, a machine's checkpoint must fold to the image that it came from.
+pub(crate) fn recovery_equals_the_fold<M: Durable<Error: Debug>>(
+    id: NodeId,
+    machine: &M,
+    image: &M::Image,
+) -> Result<(), Breach> {
+    if fold_of_checkpoint(machine).map_err(|error| unfoldable(id, &error))? != *image {
+        let why = format!("{id}: right after recovery, its checkpoint folds to another image");
+        return Err(Breach::new("recovery equals the fold", why));
+    }
+    Ok(())
+}
+
+/// After a wake at `now` the deadline must be later, or the machine's driver would spin.
+pub(crate) fn deadline_moves(id: NodeId, machine: &impl Machine, now: Time) -> Result<(), Breach> {
+    let Some(deadline) = machine.deadline().filter(|deadline| *deadline <= now) else { return Ok(()) };
+    Err(Breach::new("deadline moves", format!("{id}: after a wake at {now:?} its deadline is {deadline:?}")))
+}
+
+pub(crate) fn unfoldable(id: NodeId, error: &dyn Debug) -> Breach {
+    Breach::new("every record folds", format!("{id}: {error:?}"))
+}
+
+pub(crate) fn checkpoint_differs(id: NodeId) -> Breach {
+    let why = format!("{id}: its checkpoint folds to another image than its records");
+    Breach::new("checkpoint equals the fold", why)
+}
+
+pub(crate) fn unexpected_answer(id: NodeId, tag: Tag, event: &dyn Debug) -> Breach {
+    Breach::new("one answer per command", format!("{id} answers {tag:?}, which is not open, with {event:?}"))
+}
+
+pub(crate) fn message_to_itself(id: NodeId, effect: &dyn Debug) -> Breach {
+    Breach::new("no message to itself", format!("{id} does {effect:?}"))
+}
