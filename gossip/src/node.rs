@@ -145,8 +145,8 @@ impl Gossip {
     }
 
     pub(crate) fn claim_about(&self, id: NodeId) -> Option<Claim> {
-        let accuser = self.suspicions.get(&id).map(Suspicion::latest_accuser);
-        let by = accuser.or_else(|| self.gone.get(&id).map(|gone| gone.by)).unwrap_or(NodeId(0));
+        let suspected_by = self.suspicions.get(&id).map(Suspicion::last_suspected_by);
+        let by = suspected_by.or_else(|| self.gone.get(&id).map(|gone| gone.by)).unwrap_or(NodeId(0));
         self.table.get(id).map(|row| row.claim(by))
     }
 

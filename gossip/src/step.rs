@@ -46,7 +46,7 @@ impl Machine for Gossip {
         (self.is_new, self.predecessor, self.joined_by, &self.presence, self.is_full).hash(&mut hasher);
         (&self.published, self.told, &self.broadcasts, &self.heard, &self.newest).hash(&mut hasher);
         for (node, suspicion) in &self.suspicions {
-            (node, suspicion.accusers()).hash(&mut hasher);
+            (node, suspicion.suspected_by()).hash(&mut hasher);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! From the first accusation to the verdict: a suspect has time to object, and the less of it the more nodes accuse it.
+//! Decides that a node is dead. A suspect has time to refute the suspicion; the more nodes confirm it, the less time.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -12,7 +12,7 @@ use crate::{
     task::Task,
 };
 
-/// How many more nodes must accuse a suspect for the shortest wait.
+/// How many more nodes must confirm a suspicion for the shortest wait.
 const CONFIRMATIONS: usize = 3;
 /// How much shorter the wait gets with each, in thousandths of the difference between the longest and the shortest:
 /// ln(n + 1) / ln(4).
@@ -20,34 +20,35 @@ const SHORTER: [u32; CONFIRMATIONS + 1] = [0, 500, 792, 1_000];
 /// The longest wait is so many times the shortest.
 const LONGEST: u32 = 6;
 
-/// How often a suspect is asked directly before it is taken for down.
+/// How often a suspect is asked directly before it is declared dead.
 const LAST_QUESTIONS: u32 = 2;
 
 /// Why a node is suspect.
 #[derive(Clone, Debug)]
 pub(crate) struct Suspicion {
     since: Time,
-    /// When it is taken for down.
+    /// When it is declared dead.
     due: Time,
     /// How often it was asked directly.
     asked: u32,
-    accusers: Vec<NodeId>,
+    suspected_by: Vec<NodeId>,
 }
 
 impl Suspicion {
-    pub(crate) fn latest_accuser(&self) -> NodeId {
-        self.accusers.last().copied().unwrap_or(NodeId(0))
+    pub(crate) fn last_suspected_by(&self) -> NodeId {
+        self.suspected_by.last().copied().unwrap_or(NodeId(0))
     }
 
-    pub(crate) fn accusers(&self) -> &[NodeId] {
-        &self.accusers
+    pub(crate) fn suspected_by(&self) -> &[NodeId] {
+        &self.suspected_by
     }
 }
 
 impl Gossip {
     /// Begins to suspect the node that `claim` is about.
     pub(crate) fn suspect(&mut self, now: Time, claim: &Claim) {
-        let suspicion = Suspicion { since: now, due: Time::MAX, asked: 0, accusers: alloc::vec![claim.by] };
+        let suspicion =
+            Suspicion { since: now, due: Time::MAX, asked: 0, suspected_by: alloc::vec![claim.by] };
         self.suspicions.insert(claim.node, suspicion);
         self.schedule_verdict(now, claim.node);
     }
@@ -58,11 +59,11 @@ impl Gossip {
         }
     }
 
-    /// Another node accuses a suspect. Only news of that is passed on.
+    /// Another node confirms a suspicion. Only new confirmations are passed on.
     pub(crate) fn confirm(&mut self, now: Time, claim: &Claim) {
         let Some(suspicion) = self.suspicions.get_mut(&claim.node) else { return };
-        if suspicion.accusers.len() <= CONFIRMATIONS && !suspicion.accusers.contains(&claim.by) {
-            suspicion.accusers.push(claim.by);
+        if suspicion.suspected_by.len() <= CONFIRMATIONS && !suspicion.suspected_by.contains(&claim.by) {
+            suspicion.suspected_by.push(claim.by);
             self.schedule_verdict(now, claim.node);
             self.spread(now, claim.node);
         }
@@ -99,7 +100,7 @@ impl Gossip {
         self.shortest_wait().saturating_mul(LONGEST)
     }
 
-    /// Takes a suspect for down, unless this node gets few answers itself. First the suspect is asked directly: its objection may
+    /// Declares a suspect dead, unless this node gets few answers itself. First the suspect is asked directly: its objection may
     /// have been lost, or have come while this node was paused.
     pub(crate) fn on_suspicion_due(&mut self, now: Time, node: NodeId, out: &mut OutboxOf<Self>) {
         let (due, trouble) = (self.verdict_at(node), self.trouble);
@@ -127,7 +128,8 @@ impl Suspicion {
     fn patience(&self, shortest: Duration, live: usize) -> Duration {
         let longest = shortest.saturating_mul(LONGEST);
         // Without enough others to confirm it, nobody could shorten the wait.
-        let confirmations = if live < CONFIRMATIONS + 2 { CONFIRMATIONS } else { self.accusers.len() - 1 };
+        let confirmations =
+            if live < CONFIRMATIONS + 2 { CONFIRMATIONS } else { self.suspected_by.len() - 1 };
         let shorter = SHORTER[confirmations.min(CONFIRMATIONS)];
         longest.saturating_sub(longest.saturating_sub(shortest) / 1_000 * shorter)
     }

@@ -3,7 +3,7 @@
 //! A mutant replaces one piece of text within one function. In the copy, that function starts with
 //! `if mutants::is(n) { return { the body with the replacement } }`. So one build holds all mutants, and the crate itself none.
 
-use std::{env, fmt::Write, fs, ops::Range, path::Path};
+use std::{collections::BTreeSet, env, fmt::Write, fs, ops::Range, path::Path};
 
 #[derive(serde::Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -14,7 +14,8 @@ struct Mutant {
     file: String,
     replace: String,
     with: String,
-    /// What must catch it, each by itself; `plans` stands for random simulated runs.
+    /// What must catch it, each by itself: the path of a test, as `module::test`, or a word that the crate's
+    /// `tests/mutants.rs` knows. `plans` stands for random simulated runs.
     #[serde(default = "plans")]
     caught_by: Vec<String>,
 }
@@ -35,17 +36,20 @@ fn main() {
     copy_all(Path::new("../src"), &copy);
 
     let table: toml::Table = fs::read_to_string("mutants.toml").unwrap().parse().unwrap();
-    let (mut switches, mut list) = (Vec::new(), String::new());
+    let (mut switches, mut list, mut tests) = (Vec::new(), String::new(), BTreeSet::new());
     for (nth, (name, mutant)) in table.into_iter().enumerate() {
         let Mutant { number, file, replace, with, caught_by } = mutant.try_into().unwrap();
+        assert!(!caught_by.is_empty(), "{name}: caught-by is empty");
         let path = copy.join(&file);
         match switch(&fs::read_to_string(&path).unwrap_or_default(), &replace, &with, nth) {
             Ok((start, end, text)) => switches.push((path, start, end, text)),
             Err(why) => println!("cargo::error={name}, src/{file}: {why}"),
         }
         writeln!(list, "({name:?}, {number:?}, &{caught_by:?}),").unwrap();
+        tests.extend(caught_by.into_iter().filter(|by| by.contains("::")));
     }
     fs::write(copy.join("mutants.rs"), format!("&[{list}]")).unwrap();
+    fs::write(copy.join("named_tests.rs"), named_tests(&tests)).unwrap();
     // Last position first: an insertion moves only what follows it, so the positions still to come stay valid.
     switches.sort();
     for (path, start, end, text) in switches.iter().rev() {
@@ -53,6 +57,13 @@ fn main() {
         source.replace_range(*start..*end, text);
         fs::write(path, source).unwrap();
     }
+}
+
+/// The macro `named_tests!()`: each test that a `caught-by` names, as its path and its function. It is a macro because
+/// the functions exist only in the program of tests.
+fn named_tests(paths: &BTreeSet<String>) -> String {
+    let rows: Vec<_> = paths.iter().map(|path| format!("({path:?}, {path})")).collect();
+    format!("#[macro_export] macro_rules! named_tests {{ () => {{ &[{}] }} }}", rows.join(",\n"))
 }
 
 /// Copies a folder of source files. Unit tests are switched off. Inner attributes and inner documentation are left out, since

@@ -14,21 +14,8 @@ use quorate_gossip::mutants::{self, plant};
 use quorate_sim::hunt::{Generator, Hunt, Row, Seeded};
 use quorate_subjects::gossip::{Group, plan};
 
-macro_rules! tests {
-    ($($test:ident)*) => {
-        /// The tests that must catch a mutant which random groups meet too rarely, or which only costs time.
-        const TESTS: &[(&str, fn())] = &[$((stringify!($test), scenarios::$test),)*];
-    };
-}
-
-tests! {
-    a_broken_link_is_no_broken_node a_frozen_process_gives_way_to_its_replacement a_newcomer_learns_of_the_living_only
-    a_dead_node_is_found_by_all_and_nobody_else_is a_goodbye_is_heard_before_the_process_ends
-    a_healed_split_alarms_nobody a_newcomer_soon_knows_everybody a_paused_node_blames_nobody a_quiet_group_only_pings a_short_silence_is_forgiven everybody_is_told_once_without_flooding
-    a_newcomer_is_told_whom_another_member_does_not_know old_members_are_told_while_others_join
-    the_largest_message_to_all_fits_into_a_datagram
-    halves_that_have_forgotten_each_other_meet_again the_addresses_that_a_caller_has_given_outlast_all_others the_later_of_two_processes_with_one_id_falls_silent
-}
+/// The tests that must catch a mutant which random groups meet too rarely, or which only costs time.
+const TESTS: &[(&str, fn())] = quorate_gossip::named_tests!();
 
 #[test]
 fn every_mutant_is_caught() {

@@ -26,36 +26,11 @@ use quorate_sim::{
 };
 use quorate_subjects_mutants::raft::{Cluster, members, plans};
 
-macro_rules! scenarios {
-    ($($file:ident: $($scenario:ident)*;)*) => {
-        /// Scenarios for mutants that need a rare coincidence, or that only cost time.
-        const SCENARIOS: &[(&str, fn() -> bool)] = &[$($((stringify!($scenario), $file::$scenario),)*)*];
-    };
-}
+/// Returns whether the nodes behaved correctly.
+type Scenario = fn() -> bool;
 
-scenarios! {
-    scenarios: a_candidate_answers_a_prevote a_deposed_leader_answers_no_read a_late_answer_lowers_nothing
-    a_long_recovered_log_has_room a_longer_log_in_a_lower_term_is_elected a_lost_forward_is_repeated
-    a_lost_forward_is_repeated_after_many_others a_lost_read_request_is_repeated
-    a_proposal_does_not_wait_for_a_heartbeat a_restarted_leader_is_elected_again
-    a_restarted_node_may_forward_again a_snapshot_of_undelivered_entries_is_refused
-    an_answer_to_an_earlier_incarnation_is_ignored an_earlier_round_confirms_no_later_read
-    figure_8_c_commits_nothing followers_with_clients_learn_of_commits_at_once
-    own_parts_are_never_completed_by_a_leader the_last_index_is_never_used;
-    changes: a_change_waits_for_a_majority a_new_leader_changes_nothing_yet a_replaced_change_is_undone
-    a_removed_leader_finishes_the_change a_removed_node_can_finish_its_removal a_silent_member_does_not_join
-    a_silent_member_stops_only_the_first_change
-    an_older_leader_is_sent_no_change an_older_version_blocks_changes
-    an_older_version_does_not_stay_by_an_undone_change an_older_version_gets_no_entry_about_members
-    leadership_moves_without_a_timeout the_successor_has_the_whole_log a_late_answer_deposes_nobody
-    proposals_of_followers_wait_for_the_successor an_older_version_is_not_removed_without_a_majority
-    a_member_that_is_restarted_with_another_list_does_not_lead_alone
-    learners_decide_nothing a_silent_learner_delays_nothing a_leader_can_become_a_learner
-    a_removed_learner_learns_that_it_is_none an_older_version_blocks_learners;
-    limits: a_full_log_has_room_after_its_snapshot a_large_snapshot_is_refused a_short_log_takes_long_appends
-    parts_may_have_another_length;
-    reordered: an_overtaken_commit_is_not_forgotten overtaken_parts_are_sent_about_once;
-}
+/// Scenarios for mutants that need a rare coincidence, or that only cost time.
+const SCENARIOS: &[(&str, Scenario)] = quorate_raft::named_tests!();
 
 #[test]
 fn every_scenario_passes_without_a_mutant() {
@@ -94,7 +69,7 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
     }
 }
 
-/// One line of the table in `docs/tests.md`.
+/// One line of the printed table.
 fn line(row: &Row) -> String {
     let caught: Vec<_> = row.caught().into_iter().map(|(by, times)| format!("{by} ({times})")).collect();
     let plans = row.bag("plans");

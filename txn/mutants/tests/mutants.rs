@@ -24,6 +24,9 @@ use quorate_sim::hunt::{Generator, Hunt, Row, Seeded};
 use quorate_subjects::txn::{three_phase, transfers, trips};
 use quorate_txn::mutants::{self, plant};
 
+/// The tests that `mutants.toml` names.
+const TESTS: &[(&str, fn())] = quorate_txn::named_tests!();
+
 #[test]
 fn every_mutant_is_caught() {
     let rows = mutants::ALL.iter().flat_map(|(mutant, _, ways)| ways.iter().map(move |by| (*mutant, *by)));
@@ -54,33 +57,7 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
 }
 
 fn test(name: &str) -> fn() {
-    match name {
-        "a_frozen_process_answers_nothing_for_its_successor" => {
-            doubt::a_frozen_process_answers_nothing_for_its_successor
-        }
-        "a_function_never_gets_the_input_of_another_script" => {
-            scripts::a_function_never_gets_the_input_of_another_script
-        }
-        "a_participant_passes_an_abort_on" => doubt::a_participant_passes_an_abort_on,
-        "a_script_does_what_its_plan_does_by_hand" => scripts::a_script_does_what_its_plan_does_by_hand,
-        "a_service_that_hangs_leaves_places_to_others" => {
-            timeouts::a_service_that_hangs_leaves_places_to_others
-        }
-        "a_settled_call_is_not_made_again_after_a_crash" => {
-            stuck::a_settled_call_is_not_made_again_after_a_crash
-        }
-        "a_stuck_undo_stops_only_its_own_branch" => stuck::a_stuck_undo_stops_only_its_own_branch,
-        "a_vote_for_a_forgotten_transaction_is_refused" => {
-            late::a_vote_for_a_forgotten_transaction_is_refused
-        }
-        "nobody_waits_for_a_participant_that_was_given_up" => {
-            lost_participant::nobody_waits_for_a_participant_that_was_given_up
-        }
-        "nobody_hears_of_an_abort_that_a_crash_could_undo" => {
-            late::nobody_hears_of_an_abort_that_a_crash_could_undo
-        }
-        _ => panic!("{name} is unknown"),
-    }
+    TESTS.iter().find(|(known, _)| *known == name).unwrap_or_else(|| panic!("{name} is unknown")).1
 }
 
 fn line(row: &Row) -> String {

@@ -25,26 +25,10 @@ mod secured;
 
 use quorate_host::mutants;
 
-/// Each mutant, and a test that catches it.
-macro_rules! table {
-    ($($mutant:literal: $module:ident::$test:ident,)*) => {
-        &[$(($mutant, stringify!($test), || { $module::$test(); Ok(String::new()) })),*]
-    };
-}
+/// The tests that `mutants.toml` names.
+const TESTS: &[(&str, fn())] = quorate_host::named_tests!();
 
 #[test]
 fn every_mutant_is_caught() {
-    let table: &[(&str, &str, mutants::Check)] = table! {
-        "AnyCertificate": secured::a_node_is_refused_with_the_certificate_of_another_or_without_any,
-        "LoopbackNotRequired": secured::addresses_beyond_loopback_need_certificates,
-        "AnyCluster": network::unknown_nodes_foreign_clusters_and_wrong_targets_are_refused_and_counted,
-        "OldIncarnationReturns": network::the_newest_connection_and_the_newest_incarnation_win,
-        "OtherFolder": replaced::messages_of_a_member_with_an_empty_folder_are_refused,
-        "OlderVersionTrusted": replaced::a_peer_that_went_back_to_an_earlier_version_is_noticed,
-        "CopyTakenForOriginal": replaced::messages_of_a_copy_that_begins_apart_are_refused,
-    };
-    let listed: Vec<_> = table.iter().map(|(mutant, ..)| *mutant).collect();
-    let all: Vec<_> = mutants::ALL.iter().map(|(mutant, ..)| *mutant).collect();
-    assert_eq!(listed, all);
-    mutants::assert_caught(table);
+    mutants::assert_caught(TESTS, &[]);
 }

@@ -20,23 +20,10 @@ mod runner;
 
 use quorate_journal::mutants;
 
-/// Each mutant, and a test that catches it.
-macro_rules! table {
-    ($($mutant:literal: $module:ident::$test:ident,)*) => {
-        &[$(($mutant, stringify!($test), || { $module::$test(); Ok(String::new()) })),*]
-    };
-}
+/// The tests that `mutants.toml` names.
+const TESTS: &[(&str, fn())] = quorate_journal::named_tests!();
 
 #[test]
 fn every_mutant_is_caught() {
-    let table: &[(&str, &str, mutants::Check)] = table! {
-        "OtherMembers": folder::a_folder_of_other_members_is_refused_and_not_changed,
-        "MarkerNotNeeded": runner::a_folder_that_has_lost_a_file_is_refused,
-        "TornTailStays": runner::a_torn_record_is_cut_off_and_others_follow,
-        "GoesOnAfterFailure": runner::a_full_disk_ends_the_runner_and_loses_nothing_that_was_answered,
-    };
-    let listed: Vec<_> = table.iter().map(|(mutant, ..)| *mutant).collect();
-    let all: Vec<_> = mutants::ALL.iter().map(|(mutant, ..)| *mutant).collect();
-    assert_eq!(listed, all);
-    mutants::assert_caught(table);
+    mutants::assert_caught(TESTS, &[]);
 }
