@@ -58,8 +58,8 @@ impl Gossip {
         self.worsen(probe.missing);
         let Some(row) = self.table.get(probe.target) else { return };
         if row.status.is_live() && row.version == probe.version {
-            let accusation = Claim { status: Status::Suspect, ..row.claim(self.config.id) };
-            self.hear(now, self.config.id, accusation, true, out);
+            let suspicion = Claim { status: Status::Suspect, ..row.claim(self.config.id) };
+            self.hear(now, self.config.id, suspicion, true, out);
         }
     }
 

@@ -24,11 +24,11 @@ const PASSED_MAX: usize = 4_096;
 /// How often a node tries to pass on a part for somebody else, who then asks another node.
 const ATTEMPTS_MAX: u32 = 3;
 
-/// A message, and the members it is for.
+/// Identifies a broadcast, or a share of one: the message, and the range of members that it is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Errand {
-    /// Who tells it.
+    /// The node that began the broadcast.
     pub origin: NodeId,
     /// In which process.
     pub life: u32,
@@ -64,7 +64,7 @@ impl Errand {
     }
 }
 
-/// What this node does for an errand.
+/// A broadcast that this node passes on, until all shares are confirmed.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Broadcast {
     message: Bytes,
@@ -218,7 +218,7 @@ impl Gossip {
             // Nobody but the member itself can confirm that it was told. The teller may know it although this node does not.
             let is_for_other = errand.first == errand.last && errand.first != position(self.config.id);
             if !is_for_other {
-                self.confirm_errand(errand, broadcast.above, out);
+                self.confirm_broadcast(errand, broadcast.above, out);
             }
             return;
         }
@@ -261,7 +261,7 @@ impl Gossip {
         (fullest, found.map(|(_, share, delegate)| (share, delegate)).collect())
     }
 
-    fn confirm_errand(&mut self, errand: Errand, above: Above, out: &mut OutboxOf<Self>) {
+    fn confirm_broadcast(&mut self, errand: Errand, above: Above, out: &mut OutboxOf<Self>) {
         match above {
             Above::Caller(tag) => out.emit(Event::Done { tag }),
             Above::Node(node) => self.send(node, Body::Told(errand), out),
@@ -281,7 +281,7 @@ impl Gossip {
         }
         for (errand, above) in done {
             self.broadcasts.remove(&errand);
-            self.confirm_errand(errand, above, out);
+            self.confirm_broadcast(errand, above, out);
         }
     }
 

@@ -8,7 +8,7 @@ use quorate_replication::{
     store::{Command, Copies},
 };
 
-use crate::lab::{Lab, Letter};
+use crate::lab::{Envelope, Lab};
 
 /// These take writes, and keep their disks.
 const WRITERS: u64 = 2;
@@ -34,16 +34,16 @@ fn write(lab: &mut Lab, rng: &mut Rng, number: usize, expected: &mut Expected) {
 }
 
 /// Delivers any message. Some get lost, and some come a second time, much later.
-fn deliver(lab: &mut Lab, rng: &mut Rng, late: &mut Vec<Letter>) {
+fn deliver(lab: &mut Lab, rng: &mut Rng, late: &mut Vec<Envelope>) {
     if lab.flight.is_empty() {
         return lab.pass();
     }
-    let letter = lab.flight.swap_remove(pick(rng, lab.flight.len()));
+    let envelope = lab.flight.swap_remove(pick(rng, lab.flight.len()));
     if rng.below(4) == 0 {
-        late.push(letter.clone());
+        late.push(envelope.clone());
     }
     if rng.below(8) > 0 {
-        lab.receive(letter.from, letter.to, letter.message);
+        lab.receive(envelope.from, envelope.to, envelope.message);
     }
 }
 
@@ -53,7 +53,7 @@ fn run(seed: u64) {
     let mut lab = Lab::with(NODES, |config| {
         (config.message_bytes_max, config.siblings_max) = (message_bytes_max, 1_000);
     });
-    let (mut copies, mut late, mut expected) = (Vec::new(), Vec::<Letter>::new(), Expected::new());
+    let (mut copies, mut late, mut expected) = (Vec::new(), Vec::<Envelope>::new(), Expected::new());
     for number in 0..200 {
         let other = WRITERS + 1 + rng.below(NODES - WRITERS);
         match rng.below(40) {
@@ -74,8 +74,8 @@ fn run(seed: u64) {
                 lab.meet(&some);
             }
             16 | 17 if !late.is_empty() => {
-                let letter = late.swap_remove(pick(&mut rng, late.len()));
-                lab.receive(letter.from, letter.to, letter.message);
+                let envelope = late.swap_remove(pick(&mut rng, late.len()));
+                lab.receive(envelope.from, envelope.to, envelope.message);
             }
             _ => deliver(&mut lab, &mut rng, &mut late),
         }

@@ -103,12 +103,12 @@ pub(crate) fn a_read_does_not_hide_a_forgotten_deletion_from_an_old_copy_of_a_di
     lab.delete(1, "key", &seen);
     lab.meet(&[1, 2, 3]);
     lab.start_from(3, copy);
-    lab.deliver(|letter| letter.from == 3);
+    lab.deliver(|envelope| envelope.from == 3);
     lab.flight.clear();
     lab.put(1, "other", "value", &nobody());
     lab.flight.clear();
     lab.submit(1, get("other", Copies::Majority, &nobody()));
-    lab.deliver(|letter| !matches!(letter.message, Message::Answer { .. }) || letter.to == 1);
+    lab.deliver(|envelope| !matches!(envelope.message, Message::Answer { .. }) || envelope.to == 1);
     lab.meet(&[1, 2, 3]);
     assert_eq!(lab.values(3, "other"), ["value"]);
     assert_eq!(lab.values(3, "key"), [""; 0]);
@@ -124,7 +124,7 @@ pub(crate) fn a_deletion_that_only_others_have_forgotten_is_kept() {
     lab.deliver_among(&[1, 3]);
     let copy = lab.image(3);
     lab.delete(2, "key", &seen);
-    lab.deliver(|letter| letter.to != 2);
+    lab.deliver(|envelope| envelope.to != 2);
     lab.meet(&[1, 3]);
     assert_eq!([lab.status(1).deleted, lab.status(2).deleted], [0, 1]);
     lab.meet(&[1, 2]);

@@ -5,7 +5,7 @@
 use quorate_machine::NodeId;
 use quorate_replication::store::{Copies, Message, RecoverError, Refusal};
 
-use crate::lab::{KEYS, Lab, Letter, asks_for_next_part, get, got, nobody, put, refusal, stored};
+use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, got, nobody, put, refusal, stored};
 
 #[test]
 pub(crate) fn a_node_that_lost_its_disk_gets_everything_and_a_new_name() {
@@ -75,7 +75,7 @@ pub(crate) fn a_part_of_an_answer_is_no_answer() {
     }
     lab.meet(&[1, 2]);
     lab.wipe(2);
-    lab.deliver(|letter| !asks_for_next_part(letter));
+    lab.deliver(|envelope| !asks_for_next_part(envelope));
     assert!(lab.flight.iter().any(asks_for_next_part), "it has got the first part");
     assert!(!lab.status(2).vouches);
     lab.deliver_among(&[1, 2]);
@@ -85,13 +85,13 @@ pub(crate) fn a_part_of_an_answer_is_no_answer() {
 #[test]
 pub(crate) fn an_answer_to_an_earlier_life_does_not_count() {
     let mut lab = Lab::new(3);
-    let is_answer = |letter: &Letter| {
-        (letter.from, letter.to) == (1, 2) && matches!(letter.message, Message::Answer { .. })
+    let is_answer = |envelope: &Envelope| {
+        (envelope.from, envelope.to) == (1, 2) && matches!(envelope.message, Message::Answer { .. })
     };
     while !lab.flight.iter().any(is_answer) {
         lab.flight.clear();
         lab.pass();
-        lab.deliver(|letter| matches!(letter.message, Message::Ask { .. }));
+        lab.deliver(|envelope| matches!(envelope.message, Message::Ask { .. }));
     }
     lab.flight.retain(is_answer);
     let late = lab.flight.remove(0);

@@ -14,7 +14,7 @@ use quorate_replication::{
 
 /// A message on the network.
 #[derive(Clone, Debug)]
-pub(crate) struct Letter {
+pub(crate) struct Envelope {
     pub(crate) from: u64,
     pub(crate) to: u64,
     pub(crate) message: Message,
@@ -24,7 +24,7 @@ pub(crate) struct Letter {
 pub(crate) struct Lab {
     net: quorate_machine::Lab<Store>,
     configs: BTreeMap<u64, Config>,
-    pub(crate) flight: Vec<Letter>,
+    pub(crate) flight: Vec<Envelope>,
     events: Vec<(u64, Event)>,
     /// What the delivered messages take.
     pub(crate) bytes: usize,
@@ -75,7 +75,7 @@ impl Lab {
             self.events.push((id.0, event));
         }
         let sent = self.net.lost().into_iter();
-        self.flight.extend(sent.map(|(from, to, message)| Letter { from: from.0, to: to.0, message }));
+        self.flight.extend(sent.map(|(from, to, message)| Envelope { from: from.0, to: to.0, message }));
     }
 
     /// From now on, the node's disk takes this time.
@@ -96,9 +96,9 @@ impl Lab {
     }
 
     /// Delivers messages, and those that follow from them, as long as there are any that this allows.
-    pub(crate) fn deliver(&mut self, allows: impl Fn(&Letter) -> bool) {
+    pub(crate) fn deliver(&mut self, allows: impl Fn(&Envelope) -> bool) {
         while let Some(at) = self.flight.iter().position(&allows) {
-            let Letter { from, to, message } = self.flight.remove(at);
+            let Envelope { from, to, message } = self.flight.remove(at);
             self.bytes += postcard::to_allocvec(&message).map_or(0, |bytes| bytes.len());
             self.receive(from, to, message);
         }
@@ -106,7 +106,7 @@ impl Lab {
 
     /// Delivers everything among these nodes, and loses all other messages.
     pub(crate) fn deliver_among(&mut self, ids: &[u64]) {
-        self.deliver(|letter| ids.contains(&letter.from) && ids.contains(&letter.to));
+        self.deliver(|envelope| ids.contains(&envelope.from) && ids.contains(&envelope.to));
         self.flight.clear();
     }
 
@@ -264,8 +264,8 @@ pub(crate) fn clocks(counts: &[(Origin, u64)]) -> Clock {
     postcard::from_bytes(&bytes).expect("a clock")
 }
 
-pub(crate) const fn asks_for_next_part(letter: &Letter) -> bool {
-    matches!(letter.message, Message::Ask { after: Some(_), .. })
+pub(crate) const fn asks_for_next_part(envelope: &Envelope) -> bool {
+    matches!(envelope.message, Message::Ask { after: Some(_), .. })
 }
 
 pub(crate) fn refusal(event: &Event) -> Option<Refusal> {

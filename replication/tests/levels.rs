@@ -182,8 +182,8 @@ impl Sessions<'_> {
             return self.lab.pass();
         }
         let next = usize::try_from(self.rng.below(messages)).expect("a small number");
-        let letter = self.lab.flight.swap_remove(next);
-        self.lab.receive(letter.from, letter.to, letter.message);
+        let envelope = self.lab.flight.swap_remove(next);
+        self.lab.receive(envelope.from, envelope.to, envelope.message);
     }
 
     fn read_at_last(&mut self) -> Calls {

@@ -65,7 +65,8 @@ pub(crate) fn commands_beyond_the_limit_are_refused_at_once() {
 pub(crate) fn messages_of_removed_nodes_and_nonsense_are_counted_and_ignored() {
     let mut lab = Lab::new(2);
     lab.put(1, "key", "value", &nobody());
-    let message = lab.flight.iter().find(|letter| letter.to == 2).expect("a write is told").message.clone();
+    let message =
+        lab.flight.iter().find(|envelope| envelope.to == 2).expect("a write is told").message.clone();
     lab.flight.clear();
     lab.receive(3, 2, message.clone());
     assert_eq!((lab.status(2).counters.strangers, lab.values(2, "key")), (1, vec![]));
@@ -91,7 +92,8 @@ pub(crate) fn messages_of_removed_nodes_and_nonsense_are_counted_and_ignored() {
 pub(crate) fn peers_cannot_make_a_clock_grow_for_ever() {
     let mut lab = Lab::new(2);
     lab.put(1, "key", "value", &nobody());
-    let message = lab.flight.iter().find(|letter| letter.to == 2).expect("a write is told").message.clone();
+    let message =
+        lab.flight.iter().find(|envelope| envelope.to == 2).expect("a write is told").message.clone();
     let Message::Tell(mut changes) = message else { panic!("{message:?}") };
     changes.keys = Few::default();
     for lot in 0..20 {

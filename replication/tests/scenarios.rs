@@ -144,7 +144,7 @@ pub(crate) fn what_a_majority_has_read_is_not_missed_by_the_next_read() {
     lab.put(1, "key", "value", &nobody());
     lab.flight.clear();
     let tag = lab.submit(1, get("key", Copies::Majority, &nobody()));
-    lab.deliver(|letter| !matches!(letter.message, Message::Tell(_)));
+    lab.deliver(|envelope| !matches!(envelope.message, Message::Tell(_)));
     assert_eq!(lab.outcome(tag), None, "only node 1 has the value");
     let seen = [&[1, 2][..], &[2, 3]].map(|among| {
         lab.deliver_among(among);
@@ -157,13 +157,13 @@ pub(crate) fn what_a_majority_has_read_is_not_missed_by_the_next_read() {
 pub(crate) fn an_answer_to_an_earlier_question_does_not_count_for_a_read() {
     let mut lab = Lab::new(3);
     lab.submit(1, get("key", Copies::Majority, &nobody()));
-    lab.deliver(|letter| matches!(letter.message, Message::Ask { .. }));
+    lab.deliver(|envelope| matches!(envelope.message, Message::Ask { .. }));
     let early = lab.flight.clone();
     lab.flight.clear();
     stored(lab.run(2, put("key", Some("value"), Copies::Majority, &nobody()), &[2, 3]));
     let tag = lab.submit(1, get("key", Copies::Majority, &nobody()));
     lab.flight = early;
-    lab.deliver(|letter| letter.to == 1);
+    lab.deliver(|envelope| envelope.to == 1);
     assert_eq!(lab.outcome(tag), None);
     assert_eq!(got(lab.run(1, get("key", Copies::Majority, &nobody()), &[1, 3])).0, ["value"]);
 }
@@ -179,7 +179,7 @@ pub(crate) fn a_token_makes_another_node_wait_for_what_its_client_has_seen() {
     let write = lab.submit(2, put("key", Some("next"), Copies::One, &seen));
     assert_eq!([lab.outcome(read), lab.outcome(write)], [None, None]);
     lab.flight = told;
-    lab.deliver(|letter| letter.to == 2);
+    lab.deliver(|envelope| envelope.to == 2);
     assert_eq!(got(lab.outcome(read).expect("it has come")).0, ["value"]);
     stored(lab.outcome(write).expect("it has come"));
     assert_eq!(lab.values(2, "key"), ["next"]);
@@ -204,7 +204,7 @@ pub(crate) fn changes_that_come_too_early_wait_for_what_is_before_them() {
     lab.put(1, "key", "one", &nobody());
     lab.put(1, "key", "two", &nobody());
     lab.flight.reverse();
-    lab.deliver(|letter| letter.to == 2 && matches!(letter.message, Message::Tell(_)));
+    lab.deliver(|envelope| envelope.to == 2 && matches!(envelope.message, Message::Tell(_)));
     assert_eq!(lab.values(2, "key"), ["one", "two"]);
 }
 
@@ -213,11 +213,11 @@ pub(crate) fn changes_that_come_too_early_wait_for_what_is_before_them() {
 pub(crate) fn a_write_is_seen_after_what_its_client_had_read() {
     let mut lab = Lab::new(3);
     lab.put(1, "question", "why?", &nobody());
-    lab.deliver(|letter| letter.to == 2);
+    lab.deliver(|envelope| envelope.to == 2);
     lab.flight.clear();
     let (_, seen) = lab.get(2, "question");
     lab.put(2, "reply", "because", &seen);
-    lab.deliver(|letter| letter.to == 3);
+    lab.deliver(|envelope| envelope.to == 3);
     assert_eq!(lab.values(3, "reply"), [""; 0], "its question is missing");
     lab.meet(&[1, 3]);
     assert_eq!([lab.values(3, "question"), lab.values(3, "reply")], [["why?"], ["because"]]);

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use quorate_machine::Tag;
 use quorate_replication::store::{Copies, Event, Image, Message, Record, Refusal};
 
-use crate::lab::{KEYS, Lab, Letter, asks_for_next_part, get, nobody, put, refusal};
+use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, nobody, put, refusal};
 
 /// A node gets all keys in many parts, while the others write, delete, and forget what they have deleted.
 #[test]
@@ -52,8 +52,8 @@ pub(crate) fn a_transfer_goes_on_although_most_messages_are_lost() {
             lab.flight.clear();
             lab.work(Duration::from_millis(100));
         }
-        lab.deliver(|letter| matches!(letter.message, Message::Ask { .. }));
-        lab.deliver(|letter| matches!(letter.message, Message::Answer { .. }));
+        lab.deliver(|envelope| matches!(envelope.message, Message::Ask { .. }));
+        lab.deliver(|envelope| matches!(envelope.message, Message::Answer { .. }));
     }
     assert_eq!(lab.status(3).keys, KEYS.len());
 }
@@ -73,8 +73,8 @@ pub(crate) fn a_transfer_begins_anew_if_a_deletion_is_forgotten_meanwhile() {
             assert_eq!(lab.status(1).keys, 3);
         }
         lab.delete(2, "1", &seen[1]);
-        lab.deliver(|letter| letter.to == 3);
-        let is_late = |letter: &Letter| (letter.from, letter.to) == (3, 1);
+        lab.deliver(|envelope| envelope.to == 3);
+        let is_late = |envelope: &Envelope| (envelope.from, envelope.to) == (3, 1);
         while !lab.flight.iter().any(is_late) {
             lab.flight.clear();
             lab.pass();
@@ -84,7 +84,7 @@ pub(crate) fn a_transfer_begins_anew_if_a_deletion_is_forgotten_meanwhile() {
 
         lab.flight.clear();
         lab.start_from(3, if has_copy { copy } else { Image::default() });
-        lab.deliver(|letter| letter.from != 2 && letter.to != 2 && !asks_for_next_part(letter));
+        lab.deliver(|envelope| envelope.from != 2 && envelope.to != 2 && !asks_for_next_part(envelope));
         lab.flight.retain(asks_for_next_part);
         let next = lab.flight.remove(0);
         lab.meet(&[1, 2]);
@@ -117,7 +117,7 @@ pub(crate) fn parts_from_before_and_after_a_lost_disk_are_not_mixed() {
     lab.flight.clear();
     while !lab.flight.iter().any(asks_for_next_part) {
         lab.pass();
-        lab.deliver(|letter| !asks_for_next_part(letter));
+        lab.deliver(|envelope| !asks_for_next_part(envelope));
     }
     lab.wipe(1);
     lab.put(1, "new", "value", &nobody());
@@ -163,13 +163,14 @@ pub(crate) fn many_reads_send_what_others_lack_once() {
     lab.flight.clear();
     let tags: Vec<Tag> =
         KEYS.into_iter().map(|key| lab.submit(1, get(key, Copies::Majority, &nobody()))).collect();
-    lab.deliver(|letter| matches!(letter.message, Message::Ask { .. }));
+    lab.deliver(|envelope| matches!(envelope.message, Message::Ask { .. }));
     // All wait for the answers to the last question.
-    let round = |letter: &Letter| if let Message::Answer { round, .. } = letter.message { round } else { 0 };
+    let round =
+        |envelope: &Envelope| if let Message::Answer { round, .. } = envelope.message { round } else { 0 };
     let last = lab.flight.iter().map(round).max();
-    lab.flight.retain(|letter| Some(round(letter)) == last);
-    lab.deliver(|letter| letter.to == 1);
-    let told = lab.flight.iter().filter(|letter| matches!(letter.message, Message::Tell(_))).count();
+    lab.flight.retain(|envelope| Some(round(envelope)) == last);
+    lab.deliver(|envelope| envelope.to == 1);
+    let told = lab.flight.iter().filter(|envelope| matches!(envelope.message, Message::Tell(_))).count();
     lab.deliver_among(&[1, 2, 3]);
     for tag in tags {
         assert!(matches!(lab.outcome(tag), Some(Event::Got { .. })));

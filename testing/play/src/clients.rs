@@ -10,7 +10,7 @@ use quorate_machine::{Durable, NodeId, Tag};
 
 use crate::{
     film::{News, Ruling},
-    show::Desk,
+    show::Context,
 };
 
 /// The key that all clients use.
@@ -48,20 +48,20 @@ impl Clients {
     pub(crate) fn ask<M: Durable>(
         &mut self,
         call: &str,
-        desk: &mut Desk<'_, M>,
+        context: &mut Context<'_, M>,
         command: impl FnOnce(&Wish) -> M::Command,
     ) {
-        let node = desk.node;
+        let node = context.node;
         let (wish, op) = if call == "write" {
             let value = letter(self.writes);
             self.writes += 1;
-            desk.say(News::Big, format_args!("A client asks {node} to write {value}."));
+            context.say(News::Big, format_args!("A client asks {node} to write {value}."));
             (Wish::Write(value.clone()), Access::Write((), value))
         } else {
-            desk.say(News::Big, format_args!("A client asks {node} for the value."));
+            context.say(News::Big, format_args!("A client asks {node} for the value."));
             (Wish::Read, Access::Read(()))
         };
-        let tag = desk.submit(command(&wish));
+        let tag = context.submit(command(&wish));
         let process = self.processes.entry(node).or_insert(node.0);
         if self.waiting.values().any(|(_, busy, _)| busy == process) {
             *process += NEXT;
@@ -76,49 +76,54 @@ impl Clients {
     }
 
     /// The same client asks for something else first.
-    pub(crate) fn go_on<M: Durable>(&mut self, tag: Tag, command: M::Command, desk: &mut Desk<'_, M>) {
-        let next = desk.submit(command);
+    pub(crate) fn go_on<M: Durable>(&mut self, tag: Tag, command: M::Command, context: &mut Context<'_, M>) {
+        let next = context.submit(command);
         if let Some(client) = self.waiting.remove(&tag) {
             self.waiting.insert(next, client);
         }
     }
 
     /// A write is done.
-    pub(crate) fn written<M: Durable>(&mut self, tag: Tag, desk: &mut Desk<'_, M>, text: impl Display) {
-        self.end(tag, Some(RegisterRet::Written), desk, News::Good, text);
+    pub(crate) fn written<M: Durable>(&mut self, tag: Tag, context: &mut Context<'_, M>, text: impl Display) {
+        self.end(tag, Some(RegisterRet::Written), context, News::Good, text);
     }
 
     pub(crate) fn has_read<M: Durable>(
         &mut self,
         tag: Tag,
         value: String,
-        desk: &mut Desk<'_, M>,
+        context: &mut Context<'_, M>,
         text: impl Display,
     ) {
-        self.end(tag, Some(RegisterRet::Value(value)), desk, News::Good, text);
+        self.end(tag, Some(RegisterRet::Value(value)), context, News::Good, text);
     }
 
     /// The client's call has no effect.
-    pub(crate) fn refused<M: Durable>(&mut self, tag: Tag, desk: &mut Desk<'_, M>, text: impl Display) {
+    pub(crate) fn refused<M: Durable>(&mut self, tag: Tag, context: &mut Context<'_, M>, text: impl Display) {
         let Some((_, process, _)) = self.waiting.remove(&tag) else { return };
         _ = self.history.fail(process);
-        desk.say(News::Bad, text);
+        context.say(News::Bad, text);
     }
 
     /// A client gets no answer, or one that doesn't say whether its call had an effect.
-    pub(crate) fn unanswered<M: Durable>(&mut self, tag: Tag, desk: &mut Desk<'_, M>, text: impl Display) {
-        self.end(tag, None, desk, News::Bad, text);
+    pub(crate) fn unanswered<M: Durable>(
+        &mut self,
+        tag: Tag,
+        context: &mut Context<'_, M>,
+        text: impl Display,
+    ) {
+        self.end(tag, None, context, News::Bad, text);
     }
 
     /// The node has crashed.
-    pub(crate) fn crash<M: Durable>(&mut self, desk: &mut Desk<'_, M>) {
-        let of_node = self.waiting.iter().filter(|(_, (node, ..))| *node == desk.node);
+    pub(crate) fn crash<M: Durable>(&mut self, context: &mut Context<'_, M>) {
+        let of_node = self.waiting.iter().filter(|(_, (node, ..))| *node == context.node);
         for tag in of_node.map(|(tag, _)| *tag).collect::<Vec<_>>() {
             let text = format!(
                 "The client of {} gets no answer. It cannot know whether its call had an effect.",
-                desk.node
+                context.node
             );
-            self.unanswered(tag, desk, text);
+            self.unanswered(tag, context, text);
         }
     }
 
@@ -126,12 +131,12 @@ impl Clients {
         &mut self,
         tag: Tag,
         answer: Option<RegisterRet<String>>,
-        desk: &mut Desk<'_, M>,
+        context: &mut Context<'_, M>,
         news: News,
         text: impl Display,
     ) {
         let Some((node, process, _)) = self.waiting.remove(&tag) else { return };
-        desk.say(news, text);
+        context.say(news, text);
         if let Some(answer) = answer {
             drop(self.history.ok(process, answer));
         } else {
@@ -141,7 +146,7 @@ impl Clients {
         }
         let ruling = rule(&self.history.clone().finish());
         if self.ruling.as_ref() != Some(&ruling) {
-            desk.world.film.rulings.push((crate::film::micros(desk.now()), ruling.clone()));
+            context.world.film.rulings.push((crate::film::micros(context.now()), ruling.clone()));
             self.ruling = Some(ruling);
         }
     }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt::Display, time::Duration};
 
 use quorate_machine::{Durable, Lab, Machine, NodeId, Tag, Time};
 
-use crate::film::{Film, Kind, Letter, Look, Mail, News, in_micros, micros};
+use crate::film::{Film, Kind, Label, Look, Mail, News, in_micros, micros};
 
 /// A protocol that can be on the stage: its machines, and the applications and clients beside them.
 ///
@@ -22,21 +22,21 @@ pub(crate) trait Show: Default + 'static {
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<<Self::Machine as Durable>::Config>;
 
     /// A node has started, for the first time or again.
-    fn start(&mut self, _desk: &mut Desk<'_, Self::Machine>) {}
+    fn start(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 
     /// Somebody asks this node for one of the [`CALLS`](Self::CALLS).
-    fn call(&mut self, call: &str, desk: &mut Desk<'_, Self::Machine>);
+    fn call(&mut self, call: &str, context: &mut Context<'_, Self::Machine>);
 
     /// The node's machine has emitted an event.
-    fn event(&mut self, event: <Self::Machine as Machine>::Event, desk: &mut Desk<'_, Self::Machine>);
+    fn event(&mut self, event: <Self::Machine as Machine>::Event, context: &mut Context<'_, Self::Machine>);
 
     /// The node has crashed, and whoever waits for it gets no answer.
-    fn crash(&mut self, _desk: &mut Desk<'_, Self::Machine>) {}
+    fn crash(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 
     /// What the node looks like.
     fn look(&self, id: NodeId, machine: &Self::Machine) -> Look;
 
-    fn letter(message: &<Self::Machine as Machine>::Message) -> Letter;
+    fn label(message: &<Self::Machine as Machine>::Message) -> Label;
 
     /// What a step has changed, in one sentence for each thing.
     fn news(&self, _id: NodeId, _before: &Self::Machine, _after: &Self::Machine) -> Vec<(News, String)> {
@@ -59,12 +59,12 @@ pub(crate) struct World<M: Durable> {
 }
 
 /// One node, for the applications and clients beside its machine.
-pub(crate) struct Desk<'a, M: Durable> {
+pub(crate) struct Context<'a, M: Durable> {
     pub(crate) node: NodeId,
     pub(crate) world: &'a mut World<M>,
 }
 
-impl<M: Durable> Desk<'_, M> {
+impl<M: Durable> Context<'_, M> {
     pub(crate) fn submit(&mut self, command: M::Command) -> Tag {
         self.world.lab.submit(self.node, command)
     }
@@ -79,23 +79,23 @@ impl<M: Durable> Desk<'_, M> {
     }
 
     /// Calls a service beside another node, which answers after this time. Returns whether it can.
-    pub(crate) fn call(&mut self, service: NodeId, letter: Letter, takes: Duration) -> bool {
+    pub(crate) fn call(&mut self, service: NodeId, label: Label, takes: Duration) -> bool {
         let is_cut = self.world.cut.contains(&(self.node, service));
         let answers = service == self.node || (self.world.is_up(service) && !is_cut);
         let (sent, half) = (micros(self.now()), in_micros(takes) / 2);
-        let mut mail = |from: NodeId, to: NodeId, sent, letter| {
+        let mut mail = |from: NodeId, to: NodeId, sent, label| {
             self.world.film.mail.push(Mail {
                 from: from.0,
                 to: to.0,
                 sent,
                 arrives: sent + half,
                 is_lost: !answers,
-                letter,
+                label,
             });
         };
-        mail(self.node, service, sent, letter);
+        mail(self.node, service, sent, label);
         if answers {
-            mail(service, self.node, sent + half, Letter::new(Kind::Yes, "Done."));
+            mail(service, self.node, sent + half, Label::new(Kind::Yes, "Done."));
         }
         answers
     }
@@ -114,8 +114,8 @@ impl<M: Durable> Desk<'_, M> {
 }
 
 impl<M: Durable> World<M> {
-    pub(crate) fn desk(&mut self, node: NodeId) -> Desk<'_, M> {
-        Desk { node, world: self }
+    pub(crate) fn context(&mut self, node: NodeId) -> Context<'_, M> {
+        Context { node, world: self }
     }
 
     /// Whether the node runs, and isn't frozen.

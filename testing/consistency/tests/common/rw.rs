@@ -250,16 +250,17 @@ impl<'a> Facts<'a> {
         let reach = closed(&self.edges.iter().map(|(from, to, _)| (*from, *to)).collect());
         let mut left: BTreeSet<usize> = self.all().filter(|at| reach.contains(&(*at, *at))).collect();
         while let Some(first) = left.first().copied() {
-            let knot: BTreeSet<usize> = left
+            let component: BTreeSet<usize> = left
                 .iter()
                 .copied()
                 .filter(|at| reach.contains(&(first, *at)) && reach.contains(&(*at, first)))
                 .collect();
-            left.retain(|at| !knot.contains(at));
-            let inside = self.edges.iter().filter(|(from, to, _)| knot.contains(from) && knot.contains(to));
+            left.retain(|at| !component.contains(at));
+            let inside =
+                self.edges.iter().filter(|(from, to, _)| component.contains(from) && component.contains(to));
             let edges: Vec<Edge> = inside.copied().collect();
             let mut walks = Vec::new();
-            for start in &knot {
+            for start in &component {
                 simple_cycles(&edges, *start, &mut vec![], &mut walks);
             }
             self.anomalies.extend(named(&edges, &walks));

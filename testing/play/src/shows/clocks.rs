@@ -9,8 +9,8 @@ use quorate_vclock::{
 };
 
 use crate::{
-    film::{Cell, Kind, Letter, Look, News, Safety},
-    show::{Desk, Show, listed, text},
+    film::{Cell, Kind, Label, Look, News, Safety},
+    show::{Context, Show, listed, text},
 };
 
 #[derive(Default)]
@@ -31,18 +31,18 @@ impl Show for Board {
         Some(Config::new(id, 1, nodes.to_vec()))
     }
 
-    fn call(&mut self, _: &str, desk: &mut Desk<'_, Broadcast>) {
-        let id = desk.node;
+    fn call(&mut self, _: &str, context: &mut Context<'_, Broadcast>) {
+        let id = context.node;
         let post = char::from(b'A' + self.posts % 26).to_string();
         self.posts += 1;
-        let seen = desk.machine().map(|machine| clock(machine.delivered())).unwrap_or_default();
-        desk.say(News::Big, format_args!("{id} posts {post}, after it has seen {seen}."));
-        desk.submit(Command::Broadcast(post.into()));
+        let seen = context.machine().map(|machine| clock(machine.delivered())).unwrap_or_default();
+        context.say(News::Big, format_args!("{id} posts {post}, after it has seen {seen}."));
+        context.submit(Command::Broadcast(post.into()));
     }
 
-    fn event(&mut self, event: Event, desk: &mut Desk<'_, Broadcast>) {
+    fn event(&mut self, event: Event, context: &mut Context<'_, Broadcast>) {
         let Event::Delivered { entries, .. } = event else { return };
-        let (id, read) = (desk.node, self.read.entry(desk.node).or_default());
+        let (id, read) = (context.node, self.read.entry(context.node).or_default());
         for entry in entries {
             let (post, at) = (name(&entry), own_clock(&entry));
             let of = |wanted| {
@@ -50,9 +50,9 @@ impl Show for Board {
             };
             let (before, beside) = (of(Causality::After), of(Causality::Concurrent));
             if beside == "nothing" {
-                desk.say(News::Small, format_args!("{id} shows {post}. It follows {before}."));
+                context.say(News::Small, format_args!("{id} shows {post}. It follows {before}."));
             } else {
-                desk.say(News::Big, format_args!("{id} shows {post}. It is concurrent with {beside}: its author had not seen that, nor the other way round."));
+                context.say(News::Big, format_args!("{id} shows {post}. It is concurrent with {beside}: its author had not seen that, nor the other way round."));
             }
             read.push((post, at));
         }
@@ -64,13 +64,13 @@ impl Show for Board {
         Look::new("peer", clock(machine.delivered()), cells)
     }
 
-    fn letter(message: &Message) -> Letter {
+    fn label(message: &Message) -> Label {
         let (Message::Data { entries } | Message::Snapshot { entries, .. }) = message else {
-            return Letter::new(Kind::Beat, "This is what I have seen.");
+            return Label::new(Kind::Beat, "This is what I have seen.");
         };
         let posts: Vec<_> = entries.iter().map(name).collect();
         let seen = entries.first().map(|entry| clock(&entry.after)).unwrap_or_default();
-        Letter::data(&posts, format!("{}, written after {seen}.", posts.join(", ")))
+        Label::data(&posts, format!("{}, written after {seen}.", posts.join(", ")))
     }
 }
 

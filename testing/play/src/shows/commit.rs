@@ -6,8 +6,8 @@ use quorate_machine::NodeId;
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
 
 use crate::{
-    film::{Cell, Kind, Letter, Look, News, Safety},
-    show::{Desk, Show, text},
+    film::{Cell, Kind, Label, Look, News, Safety},
+    show::{Context, Show, text},
 };
 
 /// Who pays, who gets it, and how much.
@@ -35,21 +35,21 @@ impl Show for Banks {
         (nodes.len() >= 3).then(|| Config { vote_timeout, resend_after, ..Config::new(id) })
     }
 
-    fn call(&mut self, _: &str, desk: &mut Desk<'_, Commit>) {
-        let id = desk.node;
-        desk.say(News::Big, format_args!("A client asks {id} to pay 30 from Anna at n2 to Ben at n3."));
+    fn call(&mut self, _: &str, context: &mut Context<'_, Commit>) {
+        let id = context.node;
+        context.say(News::Big, format_args!("A client asks {id} to pay 30 from Anna at n2 to Ben at n3."));
         let shares = PAYMENT.map(|(node, amount)| (node, amount.to_string().into()));
-        desk.submit(Command::Begin { shares: shares.into() });
+        context.submit(Command::Begin { shares: shares.into() });
     }
 
-    fn event(&mut self, event: Event, desk: &mut Desk<'_, Commit>) {
-        let id = desk.node;
+    fn event(&mut self, event: Event, context: &mut Context<'_, Commit>) {
+        let id = context.node;
         match event {
             Event::Prepare { txn, .. } => {
                 let amount = PAYMENT.iter().find(|(node, _)| *node == id).map_or(0, |(_, amount)| *amount);
                 self.held.insert((id, txn), amount);
-                desk.submit(Command::Vote { txn, vote: Vote::Yes });
-                desk.say(
+                context.submit(Command::Vote { txn, vote: Vote::Yes });
+                context.say(
                     News::Big,
                     format_args!(
                         "{id} locks the account and promises: it can commit or abort, whatever happens."
@@ -61,19 +61,22 @@ impl Show for Banks {
                 if outcome == Outcome::Commit {
                     *self.paid.entry(id).or_default() += amount;
                 }
-                desk.submit(Command::Done { txn });
-                desk.say(
+                context.submit(Command::Done { txn });
+                context.say(
                     News::Big,
                     format_args!("{id} knows the outcome, {}, and unlocks the account.", word(outcome)),
                 );
             }
             Event::Decided { outcome: Outcome::Commit, .. } => {
-                desk.say(News::Good, format_args!("All have promised, so {id} decides to commit."));
+                context.say(News::Good, format_args!("All have promised, so {id} decides to commit."));
             }
             Event::Decided { .. } => {
-                desk.say(News::Bad, format_args!("Not all have promised in time, so {id} decides to abort."));
+                context
+                    .say(News::Bad, format_args!("Not all have promised in time, so {id} decides to abort."));
             }
-            Event::Refused { refusal, .. } => desk.say(News::Bad, format_args!("{id} refuses: {refusal}.")),
+            Event::Refused { refusal, .. } => {
+                context.say(News::Bad, format_args!("{id} refuses: {refusal}."));
+            }
             Event::Recovered { .. } | Event::Noted { .. } => {}
         }
     }
@@ -86,19 +89,19 @@ impl Show for Banks {
         Look::new(role, account(id, self.paid.get(&id)), cells)
     }
 
-    fn letter(Message { body, .. }: &Message) -> Letter {
+    fn label(Message { body, .. }: &Message) -> Label {
         match body {
             Body::Prepare { share, .. } => {
                 let amount = text(share);
                 let asks = format!("Can you book {amount}? Promise it, and wait.");
-                Letter::data(&[amount], asks)
+                Label::data(&[amount], asks)
             }
-            Body::Voted(Vote::No) => Letter::new(Kind::No, "No, I cannot."),
-            Body::Voted(_) => Letter::new(Kind::Yes, "Yes, I promise."),
-            Body::Finish(outcome) => Letter::new(Kind::Yes, format!("The outcome: {}.", word(*outcome))),
-            Body::Finished => Letter::new(Kind::Yes, "Done."),
-            Body::Ask => Letter::new(Kind::Ask, "What was the outcome?"),
-            Body::Withdraw => Letter::new(Kind::No, "I take my promise back."),
+            Body::Voted(Vote::No) => Label::new(Kind::No, "No, I cannot."),
+            Body::Voted(_) => Label::new(Kind::Yes, "Yes, I promise."),
+            Body::Finish(outcome) => Label::new(Kind::Yes, format!("The outcome: {}.", word(*outcome))),
+            Body::Finished => Label::new(Kind::Yes, "Done."),
+            Body::Ask => Label::new(Kind::Ask, "What was the outcome?"),
+            Body::Withdraw => Label::new(Kind::No, "I take my promise back."),
         }
     }
 }

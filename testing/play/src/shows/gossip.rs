@@ -10,8 +10,8 @@ use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Why};
 use quorate_machine::NodeId;
 
 use crate::{
-    film::{Cell, Kind, Letter, Look, News, Safety},
-    show::{Desk, Show},
+    film::{Cell, Kind, Label, Look, News, Safety},
+    show::{Context, Show},
 };
 
 #[derive(Default)]
@@ -37,23 +37,23 @@ impl Show for Group {
         Some(Config { probe_every, probe_timeout, gossip_every, ..Config::new(id, id.0.to_string()) })
     }
 
-    fn start(&mut self, desk: &mut Desk<'_, Gossip>) {
-        desk.submit(Command::Join(vec!["1".into(), "2".into()]));
+    fn start(&mut self, context: &mut Context<'_, Gossip>) {
+        context.submit(Command::Join(vec!["1".into(), "2".into()]));
     }
 
-    fn call(&mut self, _: &str, desk: &mut Desk<'_, Gossip>) {
-        let id = desk.node;
+    fn call(&mut self, _: &str, context: &mut Context<'_, Gossip>) {
+        let id = context.node;
         self.heard = BTreeSet::from([id]);
-        desk.say(News::Big, format_args!("{id} has news for everybody, and tells a few others."));
+        context.say(News::Big, format_args!("{id} has news for everybody, and tells a few others."));
         self.rumours += 1; // keys keep their latest value, and an equal one would be no news
-        desk.submit(Command::Set { key: "news".into(), value: Some(self.rumours.to_string().into()) });
+        context.submit(Command::Set { key: "news".into(), value: Some(self.rumours.to_string().into()) });
     }
 
-    fn event(&mut self, event: Event, desk: &mut Desk<'_, Gossip>) {
-        let (id, up) = (desk.node, desk.world.up());
+    fn event(&mut self, event: Event, context: &mut Context<'_, Gossip>) {
+        let (id, up) = (context.node, context.world.up());
         match event {
             Event::Set { .. } if self.heard.insert(id) && self.heard.len() == up => {
-                desk.say(
+                context.say(
                     News::Good,
                     format_args!("{id} is the last one to hear the news: all {up} know it."),
                 );
@@ -62,16 +62,16 @@ impl Show for Group {
                 let knows = self.gone.entry(other).or_default();
                 let (is_new, is_first) = (knows.insert(id), knows.len() == 1);
                 if is_first {
-                    desk.say(
+                    context.say(
                         News::Big,
                         format_args!("{id} hears that {other} is gone: {by} has got no answer for too long. The word spreads."),
                     );
                 } else if is_new && knows.len() + 1 == up {
-                    desk.say(News::Big, format_args!("Now all others know that {other} is gone."));
+                    context.say(News::Big, format_args!("Now all others know that {other} is gone."));
                 }
             }
             Event::Up(member) if self.gone.remove(&member.id).is_some() => {
-                desk.say(
+                context.say(
                     News::Big,
                     format_args!("{id} hears from {} again, and spreads the word.", member.id),
                 );
@@ -85,19 +85,19 @@ impl Show for Group {
         Look::new("peer", format!("{} alive", 1 + gossip.members().count()), news)
     }
 
-    fn letter(message: &Message) -> Letter {
+    fn label(message: &Message) -> Label {
         match &message.body {
-            Body::Ping(_) => Letter::new(Kind::Ask, "Are you there?"),
-            Body::Pong(_) => Letter::new(Kind::Yes, "I am."),
+            Body::Ping(_) => Label::new(Kind::Ask, "Are you there?"),
+            Body::Pong(_) => Label::new(Kind::Yes, "I am."),
             Body::Relay { target, .. } => {
-                Letter::new(Kind::Ask, format!("{target} does not answer me. Can you reach it?"))
+                Label::new(Kind::Ask, format!("{target} does not answer me. Can you reach it?"))
             }
-            Body::Silent(_) => Letter::new(Kind::No, "It does not answer me either."),
-            Body::Want { node, .. } => Letter::new(Kind::Ask, format!("What is the news of {node}?")),
+            Body::Silent(_) => Label::new(Kind::No, "It does not answer me either."),
+            Body::Want { node, .. } => Label::new(Kind::Ask, format!("What is the news of {node}?")),
             Body::Keys { node, entries, .. } if !entries.is_empty() => {
-                Letter::data(&["A".to_owned()], format!("This is the news of {node}."))
+                Label::data(&["A".to_owned()], format!("This is the news of {node}."))
             }
-            _ => Letter::new(Kind::Beat, "This is what I know about the others."),
+            _ => Label::new(Kind::Beat, "This is what I know about the others."),
         }
     }
 

@@ -9,8 +9,8 @@ use quorate_quorum::Voters;
 
 use crate::{
     clients::{CALLS, Clients, Wish},
-    film::{Cell, Kind, Letter, Look, News, Safety},
-    show::{Desk, Show, text},
+    film::{Cell, Kind, Label, Look, News, Safety},
+    show::{Context, Show, text},
 };
 
 #[derive(Default)]
@@ -32,32 +32,32 @@ impl Show for Decisions {
         Some(Config { election_timeout, outcome_timeout, ..Config::new(id, voters) })
     }
 
-    fn call(&mut self, call: &str, desk: &mut Desk<'_, Log>) {
-        self.clients.ask(call, desk, |wish| match wish {
+    fn call(&mut self, call: &str, context: &mut Context<'_, Log>) {
+        self.clients.ask(call, context, |wish| match wish {
             Wish::Write(value) => Command::Propose(Bytes::from(value.clone())),
             Wish::Read => Command::Read,
         });
     }
 
-    fn event(&mut self, event: Event, desk: &mut Desk<'_, Log>) {
-        let id = desk.node;
+    fn event(&mut self, event: Event, context: &mut Context<'_, Log>) {
+        let id = context.node;
         match event {
             Event::Proposed { tag, .. } => {
-                self.clients.written(tag, desk, format!("{id} answers the write: done."));
+                self.clients.written(tag, context, format!("{id} answers the write: done."));
             }
             Event::Readable { tag, .. } => {
-                let value = desk.machine().and_then(latest).unwrap_or_default();
+                let value = context.machine().and_then(latest).unwrap_or_default();
                 let said = if value.is_empty() { "nothing yet" } else { &value };
                 let text = format!("{id} answers the read: {said}. A majority has confirmed it.");
-                self.clients.has_read(tag, value, desk, text);
+                self.clients.has_read(tag, value, context, text);
             }
             Event::Refused { tag, refusal, .. } => {
-                self.clients.refused(tag, desk, format!("{id} refuses: {refusal}."));
+                self.clients.refused(tag, context, format!("{id} refuses: {refusal}."));
             }
             Event::Unknown { tag } => {
                 self.clients.unanswered(
                     tag,
-                    desk,
+                    context,
                     format!("{id} cannot tell its client what became of the call: no majority answers."),
                 );
             }
@@ -65,8 +65,8 @@ impl Show for Decisions {
         }
     }
 
-    fn crash(&mut self, desk: &mut Desk<'_, Log>) {
-        self.clients.crash(desk);
+    fn crash(&mut self, context: &mut Context<'_, Log>) {
+        self.clients.crash(context);
     }
 
     fn look(&self, _: NodeId, log: &Log) -> Look {
@@ -87,7 +87,7 @@ impl Show for Decisions {
         Look::new(role, format!("ballot {ballot}"), cells)
     }
 
-    fn letter(Message { ballot, body, .. }: &Message) -> Letter {
+    fn label(Message { ballot, body, .. }: &Message) -> Label {
         let (kind, text) = match body {
             Body::Ask => (Kind::Ask, "Would you follow me?".to_owned()),
             Body::Answered { free: true } => (Kind::Yes, "Yes, I have no leader.".to_owned()),
@@ -100,7 +100,7 @@ impl Show for Decisions {
                 (Kind::Yes, format!("I promise. I have accepted values up to {last}."))
             }
             Body::Accept { entries, .. } | Body::Fetched { entries, .. } | Body::Forward { entries, .. } => {
-                return Letter::data(
+                return Label::data(
                     &entries.iter().filter_map(value).collect::<Vec<_>>(),
                     "Please accept this.",
                 );
@@ -111,7 +111,7 @@ impl Show for Decisions {
             Body::Nudge => (Kind::No, format!("There is ballot {ballot} already.")),
             _ => (Kind::Beat, "I still lead.".to_owned()),
         };
-        Letter::new(kind, text)
+        Label::new(kind, text)
     }
 
     fn news(&self, id: NodeId, before: &Log, after: &Log) -> Vec<(News, String)> {

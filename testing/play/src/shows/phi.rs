@@ -11,8 +11,8 @@ use quorate_phi_detector::{
 };
 
 use crate::{
-    film::{Cell, Kind, Letter, Look, News, Safety},
-    show::{Desk, Show},
+    film::{Cell, Kind, Label, Look, News, Safety},
+    show::{Context, Show},
 };
 
 const BEAT: Duration = Duration::from_millis(100);
@@ -37,26 +37,26 @@ impl Show for Watch {
         Some(Config { beat: Some(BEAT), stall: None, ..Config::new(id, model, levels) })
     }
 
-    fn start(&mut self, desk: &mut Desk<'_, Self::Machine>) {
-        for peer in desk.others() {
-            desk.submit(Command::Watch { peer, duty: Duty::Both });
+    fn start(&mut self, context: &mut Context<'_, Self::Machine>) {
+        for peer in context.others() {
+            context.submit(Command::Watch { peer, duty: Duty::Both });
         }
     }
 
-    fn call(&mut self, _: &str, _: &mut Desk<'_, Self::Machine>) {}
+    fn call(&mut self, _: &str, _: &mut Context<'_, Self::Machine>) {}
 
-    fn event(&mut self, event: Event, desk: &mut Desk<'_, Self::Machine>) {
-        let id = desk.node;
+    fn event(&mut self, event: Event, context: &mut Context<'_, Self::Machine>) {
+        let id = context.node;
         match event {
             Event::Reached { peer, level, silence } => {
                 let phi = LEVELS.get(usize::from(level)).copied().unwrap_or_default();
                 let silence = silence.as_millis();
                 let text = format!("{id} has not heard from {peer} for {silence} ms: φ is {phi}.");
-                desk.say(if phi >= 1.0 { News::Big } else { News::Small }, text);
+                context.say(if phi >= 1.0 { News::Big } else { News::Small }, text);
             }
             Event::Trusted { peer, silence, .. } => {
                 let silence = silence.as_millis();
-                desk.say(
+                context.say(
                     News::Big,
                     format_args!(
                         "{id} hears from {peer} again after {silence} ms. It was only late, and φ falls to 0."
@@ -75,7 +75,7 @@ impl Show for Watch {
         Look::new("peer", "", suspects)
     }
 
-    fn letter(_: &Message) -> Letter {
-        Letter::new(Kind::Beat, "I am alive.")
+    fn label(_: &Message) -> Label {
+        Label::new(Kind::Beat, "I am alive.")
     }
 }

@@ -9,8 +9,8 @@ use quorate_raft::{Body, Command, Config, Entry, Event, Index, Message, Raft, Ro
 
 use crate::{
     clients::{CALLS, Clients, Wish},
-    film::{Cell, Kind, Letter, Look, News, Safety},
-    show::{Desk, Show, text},
+    film::{Cell, Kind, Label, Look, News, Safety},
+    show::{Context, Show, text},
 };
 
 /// How many entries of a log there is room for.
@@ -35,15 +35,15 @@ impl Show for Log {
         Some(Config { election_timeout, outcome_timeout, ..Config::new(id, voters) })
     }
 
-    fn call(&mut self, call: &str, desk: &mut Desk<'_, Raft>) {
-        self.clients.ask(call, desk, |wish| match wish {
+    fn call(&mut self, call: &str, context: &mut Context<'_, Raft>) {
+        self.clients.ask(call, context, |wish| match wish {
             Wish::Write(value) => Command::Propose(Bytes::from(value.clone())),
             Wish::Read => Command::Read,
         });
     }
 
-    fn event(&mut self, event: Event, desk: &mut Desk<'_, Raft>) {
-        let id = desk.node;
+    fn event(&mut self, event: Event, context: &mut Context<'_, Raft>) {
+        let id = context.node;
         let wish = |tag| match self.clients.wish(tag) {
             Some(Wish::Write(value)) => format!("to write {value}"),
             Some(Wish::Read) | None => "to read".to_owned(),
@@ -51,25 +51,25 @@ impl Show for Log {
         match event {
             Event::Proposed { tag, .. } => {
                 let text = format!("{id} answers the client that wanted {}: done.", wish(tag));
-                self.clients.written(tag, desk, text);
+                self.clients.written(tag, context, text);
             }
             Event::Readable { tag, .. } => {
-                let value = desk.machine().and_then(latest).unwrap_or_default();
+                let value = context.machine().and_then(latest).unwrap_or_default();
                 let said = if value.is_empty() { "nothing yet" } else { &value };
                 let text = format!("{id} answers the read: {said}. A majority has confirmed the leader.");
-                self.clients.has_read(tag, value, desk, text);
+                self.clients.has_read(tag, value, context, text);
             }
             Event::Refused { tag, refusal, command } => {
                 let effect = if command == Command::Read { "" } else { " It will never be written." };
                 let text = format!("{id} refuses {}: {refusal}.{effect}", wish(tag));
-                self.clients.refused(tag, desk, text);
+                self.clients.refused(tag, context, text);
             }
             Event::Unknown { tag } => {
                 let text = format!(
                     "{id} cannot tell its client whether it is going {}: no majority answers.",
                     wish(tag)
                 );
-                self.clients.unanswered(tag, desk, text);
+                self.clients.unanswered(tag, context, text);
             }
             Event::Committed { .. }
             | Event::Restore { .. }
@@ -78,8 +78,8 @@ impl Show for Log {
         }
     }
 
-    fn crash(&mut self, desk: &mut Desk<'_, Raft>) {
-        self.clients.crash(desk);
+    fn crash(&mut self, context: &mut Context<'_, Raft>) {
+        self.clients.crash(context);
     }
 
     fn look(&self, _: NodeId, raft: &Raft) -> Look {
@@ -101,7 +101,7 @@ impl Show for Log {
         Look::new(role, format!("term {term}"), cells)
     }
 
-    fn letter(Message { term, body }: &Message) -> Letter {
+    fn label(Message { term, body }: &Message) -> Label {
         let (kind, text) = match body {
             Body::PreVote { .. } => (Kind::Ask, "Would you vote for me?".to_owned()),
             Body::PreVoted { granted: true, .. } => (Kind::Yes, "Yes, I would vote for you.".to_owned()),
@@ -111,7 +111,7 @@ impl Show for Log {
             Body::Voted { .. } => (Kind::No, format!("I do not vote for you in term {term}.")),
             Body::Append { entries, .. } if !entries.is_empty() => {
                 let names: Vec<_> = entries.iter().map(name).collect();
-                return Letter::data(&names, format!("Append to your log: {}", names.join(", ")));
+                return Label::data(&names, format!("Append to your log: {}", names.join(", ")));
             }
             Body::Append { .. } => (Kind::Beat, format!("I still lead term {term}.")),
             Body::Appended { matched, .. } => {
@@ -121,7 +121,7 @@ impl Show for Log {
             Body::Commit { committed } => (Kind::Beat, format!("Final up to entry {committed}.")),
             Body::Forward { payloads, .. } => {
                 let names: Vec<_> = payloads.iter().map(|data| text(data)).collect();
-                return Letter::data(&names, "A client wrote this here. You lead, so please append it.");
+                return Label::data(&names, "A client wrote this here. You lead, so please append it.");
             }
             Body::Forwarded { .. } => (Kind::Yes, "Your client's write is in my log.".to_owned()),
             Body::AskRead { .. } => (Kind::Ask, "A client reads here. How far must my log be?".to_owned()),
@@ -129,7 +129,7 @@ impl Show for Log {
             Body::Nudge => (Kind::No, format!("We are in term {term} already.")),
             Body::Snapshot { .. } | Body::Received { .. } => (Kind::Beat, "A part of a snapshot.".to_owned()),
         };
-        Letter::new(kind, text)
+        Label::new(kind, text)
     }
 
     fn news(&self, id: NodeId, before: &Raft, after: &Raft) -> Vec<(News, String)> {

@@ -11,8 +11,8 @@ use quorate_hashring::{Hashing, Place as _, Ring};
 use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 
 use crate::{
-    film::{Cell, Kind, Letter, Look, News, Safety},
-    show::{Desk, Show},
+    film::{Cell, Kind, Label, Look, News, Safety},
+    show::{Context, Show},
 };
 
 /// Who does not answer for so long is taken off the ring.
@@ -149,35 +149,35 @@ impl Show for Caches {
         Some((id, nodes.to_vec()))
     }
 
-    fn call(&mut self, _: &str, desk: &mut Desk<'_, Cache>) {
-        let id = desk.node;
+    fn call(&mut self, _: &str, context: &mut Context<'_, Cache>) {
+        let id = context.node;
         let key = char::from_u32(u32::from('A') + self.asked % KEYS).unwrap_or('A');
         self.asked += 1;
-        desk.say(News::Big, format_args!("A client asks {id} for {key}."));
-        desk.submit(key);
+        context.say(News::Big, format_args!("A client asks {id} for {key}."));
+        context.submit(key);
     }
 
-    fn event(&mut self, event: Event, desk: &mut Desk<'_, Cache>) {
-        let id = desk.node;
+    fn event(&mut self, event: Event, context: &mut Context<'_, Cache>) {
+        let id = context.node;
         match event {
             Event::Has { key, on, was_kept: true } => {
-                desk.say(News::Good, format_args!("{id} answers: {on} has {key} in its cache."));
+                context.say(News::Good, format_args!("{id} answers: {on} has {key} in its cache."));
             }
             Event::Has { key, on, .. } => {
-                desk.say(
+                context.say(
                     News::Good,
                     format_args!("{id} answers: {on} has loaded {key} from the database, and keeps it."),
                 );
             }
             Event::Lost(node) => {
-                desk.say(
+                context.say(
                     News::Big,
                     format_args!(
                         "{node} does not answer, so {id} takes it off the ring. Its keys go to other nodes."
                     ),
                 );
             }
-            Event::Joined(node) => desk.say(
+            Event::Joined(node) => context.say(
                 News::Small,
                 format_args!("{id} puts {node} on the ring again. Its old keys go back to it."),
             ),
@@ -189,11 +189,11 @@ impl Show for Caches {
         Look::new("peer", format!("ring of {}", cache.ring.nodes().len()), kept)
     }
 
-    fn letter(message: &Message) -> Letter {
+    fn label(message: &Message) -> Label {
         match message {
-            Message::Hello => Letter::new(Kind::Beat, "I am here."),
-            Message::Get(key) => Letter::new(Kind::Ask, format!("The ring says that you have {key}.")),
-            Message::Got { key, .. } => Letter::data(&[key.to_string()], format!("Here is {key}.")),
+            Message::Hello => Label::new(Kind::Beat, "I am here."),
+            Message::Get(key) => Label::new(Kind::Ask, format!("The ring says that you have {key}.")),
+            Message::Got { key, .. } => Label::data(&[key.to_string()], format!("Here is {key}.")),
         }
     }
 }

@@ -8,8 +8,8 @@ use quorate_txn::saga::{Command, Config, Event, Key, Plan, Report, Run, Sagas, S
 
 use super::commit::{PAYMENT, account};
 use crate::{
-    film::{Kind, Letter, Look, News},
-    show::{Desk, Show},
+    film::{Kind, Label, Look, News},
+    show::{Context, Show},
 };
 
 /// How long a bank takes to answer, with both ways.
@@ -39,26 +39,29 @@ impl Show for Banks {
         })
     }
 
-    fn call(&mut self, _: &str, desk: &mut Desk<'_, Sagas>) {
-        let id = desk.node;
-        desk.say(News::Big, format_args!("A client asks {id} to pay 30 from Anna at n2 to Ben at n3."));
-        desk.submit(Command::Start { plan: "payment", input: Bytes::new() });
+    fn call(&mut self, _: &str, context: &mut Context<'_, Sagas>) {
+        let id = context.node;
+        context.say(News::Big, format_args!("A client asks {id} to pay 30 from Anna at n2 to Ben at n3."));
+        context.submit(Command::Start { plan: "payment", input: Bytes::new() });
     }
 
-    fn event(&mut self, event: Event, desk: &mut Desk<'_, Sagas>) {
-        let id = desk.node;
+    fn event(&mut self, event: Event, context: &mut Context<'_, Sagas>) {
+        let id = context.node;
         match event {
-            Event::Run(Run { key, attempt, .. }) => self.run(key, attempt, desk),
+            Event::Run(Run { key, attempt, .. }) => self.run(key, attempt, context),
             Event::Ended { is_done: true, .. } => {
-                desk.say(News::Good, format_args!("All steps are done, says {id}."));
+                context.say(News::Good, format_args!("All steps are done, says {id}."));
             }
             Event::Ended { .. } => {
-                desk.say(News::Bad, format_args!("{id} has undone what was done: the payment has failed."));
+                context
+                    .say(News::Bad, format_args!("{id} has undone what was done: the payment has failed."));
             }
             Event::Stuck { .. } => {
-                desk.say(News::Bad, format_args!("{id} cannot undo a step. A person has to look."));
+                context.say(News::Bad, format_args!("{id} cannot undo a step. A person has to look."));
             }
-            Event::Refused { refusal, .. } => desk.say(News::Bad, format_args!("{id} refuses: {refusal}.")),
+            Event::Refused { refusal, .. } => {
+                context.say(News::Bad, format_args!("{id} refuses: {refusal}."));
+            }
             Event::Started { .. } | Event::Noted { .. } => {}
         }
     }
@@ -69,24 +72,24 @@ impl Show for Banks {
     }
 
     /// Sagas call services; their machines send nothing.
-    fn letter((): &()) -> Letter {
-        Letter::new(Kind::Beat, "")
+    fn label((): &()) -> Label {
+        Label::new(Kind::Beat, "")
     }
 }
 
 impl Banks {
     /// Calls the bank of this step, which answers unless it is down or out of reach.
-    fn run(&mut self, key: Key, attempt: u32, desk: &mut Desk<'_, Sagas>) {
-        let id = desk.node;
+    fn run(&mut self, key: Key, attempt: u32, context: &mut Context<'_, Sagas>) {
+        let id = context.node;
         let Some((bank, amount)) = PAYMENT.get(key.step as usize).copied() else { return };
         let amount = if key.undo { -amount } else { amount };
-        let answers = desk.call(
+        let answers = context.call(
             bank,
-            Letter::data(&[format!("{amount:+}")], format!("Book {amount:+} (call {key}).")),
+            Label::data(&[format!("{amount:+}")], format!("Book {amount:+} (call {key}).")),
             CALL,
         );
         if !answers {
-            desk.say(News::Small, format_args!("{id} gets no answer from {bank}, and tries again."));
+            context.say(News::Small, format_args!("{id} gets no answer from {bank}, and tries again."));
             return;
         }
         let was_booked = self.moved.contains_key(&Key { undo: false, ..key });
@@ -99,7 +102,7 @@ impl Banks {
         } else {
             "books it at once"
         };
-        desk.say(News::Big, format_args!("{bank} is asked for {amount:+} (attempt {attempt}). It {how}."));
-        desk.submit_after(CALL, Command::Report { key, report: Report::Done(Bytes::new()) });
+        context.say(News::Big, format_args!("{bank} is asked for {amount:+} (attempt {attempt}). It {how}."));
+        context.submit_after(CALL, Command::Report { key, report: Report::Done(Bytes::new()) });
     }
 }

@@ -11,8 +11,8 @@ use quorate_replication::{
 
 use crate::{
     clients::{CALLS, Clients, KEY, Wish},
-    film::{Cell, Kind, Letter, Look, News, Safety},
-    show::{Desk, Show, listed, text},
+    film::{Cell, Kind, Label, Look, News, Safety},
+    show::{Context, Show, listed, text},
 };
 
 #[derive(Default)]
@@ -33,13 +33,13 @@ impl Show for Copy {
     }
 
     /// A client reads before it writes, so that its value replaces what it has seen.
-    fn call(&mut self, call: &str, desk: &mut Desk<'_, Store>) {
+    fn call(&mut self, call: &str, context: &mut Context<'_, Store>) {
         let key = Bytes::from_static(KEY.as_bytes());
-        self.clients.ask(call, desk, |_| Command::Get { key, copies: Copies::One, seen: Seen::default() });
+        self.clients.ask(call, context, |_| Command::Get { key, copies: Copies::One, seen: Seen::default() });
     }
 
-    fn event(&mut self, event: Event, desk: &mut Desk<'_, Store>) {
-        let id = desk.node;
+    fn event(&mut self, event: Event, context: &mut Context<'_, Store>) {
+        let id = context.node;
         match event {
             Event::Got { tag, values, seen } => {
                 if let Some(Wish::Write(value)) = self.clients.wish(tag) {
@@ -47,29 +47,38 @@ impl Show for Copy {
                     return self.clients.go_on(
                         tag,
                         Command::Put { key, value, copies: Copies::One, seen },
-                        desk,
+                        context,
                     );
                 }
                 let all = listed(values.iter().map(|value| text(value)));
                 let text = format!("{id} answers the read at once: {all}.");
-                self.clients.has_read(tag, if values.is_empty() { String::new() } else { all }, desk, text);
+                self.clients.has_read(
+                    tag,
+                    if values.is_empty() { String::new() } else { all },
+                    context,
+                    text,
+                );
             }
             Event::Stored { tag, .. } => {
                 let text = format!("{id} answers the write at once: done. The others will hear of it.");
-                self.clients.written(tag, desk, text);
+                self.clients.written(tag, context, text);
             }
             Event::Refused { tag, refusal, .. } => {
-                self.clients.refused(tag, desk, format!("{id} refuses: {refusal}."));
+                self.clients.refused(tag, context, format!("{id} refuses: {refusal}."));
             }
             Event::Unknown { tag } => {
-                self.clients.unanswered(tag, desk, format!("{id} cannot say whether the write is stored."));
+                self.clients.unanswered(
+                    tag,
+                    context,
+                    format!("{id} cannot say whether the write is stored."),
+                );
             }
             Event::DiskLost | _ => {}
         }
     }
 
-    fn crash(&mut self, desk: &mut Desk<'_, Store>) {
-        self.clients.crash(desk);
+    fn crash(&mut self, context: &mut Context<'_, Store>) {
+        self.clients.crash(context);
     }
 
     fn look(&self, _: NodeId, store: &Store) -> Look {
@@ -78,17 +87,17 @@ impl Show for Copy {
         Look::new("peer", caption, values.into_iter().map(|text| Cell { text, safety: Safety::Disk }))
     }
 
-    fn letter(message: &Message) -> Letter {
+    fn label(message: &Message) -> Label {
         let changes = match message {
-            Message::Have { .. } => return Letter::new(Kind::Yes, "My disk has it."),
-            Message::Ask { .. } => return Letter::new(Kind::Ask, "Have I missed anything?"),
+            Message::Have { .. } => return Label::new(Kind::Yes, "My disk has it."),
+            Message::Ask { .. } => return Label::new(Kind::Ask, "Have I missed anything?"),
             Message::Tell(changes) | Message::Answer { changes, .. } => changes,
         };
         let values: Vec<_> = changes.keys.iter().flat_map(|change| values(&change.versions)).collect();
         if values.is_empty() {
-            return Letter::new(Kind::Yes, "You have missed nothing.");
+            return Label::new(Kind::Yes, "You have missed nothing.");
         }
-        Letter::data(&values, format!("I have {}.", listed(&values)))
+        Label::data(&values, format!("I have {}.", listed(&values)))
     }
 
     fn news(&self, id: NodeId, before: &Store, after: &Store) -> Vec<(News, String)> {

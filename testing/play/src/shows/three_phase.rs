@@ -10,8 +10,8 @@ use quorate_txn::{
 };
 
 use crate::{
-    film::{Kind, Letter, Look, News},
-    show::{Desk, Show, listed},
+    film::{Kind, Label, Look, News},
+    show::{Context, Show, listed},
 };
 
 #[derive(Default)]
@@ -30,18 +30,18 @@ impl Show for Sites {
         Some(Config { id, nodes: nodes.to_vec(), timeout: Duration::from_millis(60) })
     }
 
-    fn call(&mut self, _: &str, desk: &mut Desk<'_, Site>) {
-        let id = desk.node;
-        desk.say(News::Big, format_args!("A client asks {id} to begin a transaction."));
-        desk.submit(Command::Begin(Bytes::new()));
+    fn call(&mut self, _: &str, context: &mut Context<'_, Site>) {
+        let id = context.node;
+        context.say(News::Big, format_args!("A client asks {id} to begin a transaction."));
+        context.submit(Command::Begin(Bytes::new()));
     }
 
-    fn event(&mut self, event: Event, desk: &mut Desk<'_, Site>) {
-        let id = desk.node;
+    fn event(&mut self, event: Event, context: &mut Context<'_, Site>) {
+        let id = context.node;
         let outcome = match event {
             Event::Prepare(_) => {
-                desk.submit(Command::Vote(true));
-                return desk.say(News::Small, format_args!("{id} can commit, and votes yes."));
+                context.submit(Command::Vote(true));
+                return context.say(News::Small, format_args!("{id} can commit, and votes yes."));
             }
             Event::Finish(outcome) => outcome,
             Event::Noted { .. } => return,
@@ -52,10 +52,10 @@ impl Show for Sites {
         };
         if self.outcomes.values().all(|other| *other == outcome) {
             let does = if outcome == Outcome::Commit { "commits" } else { "aborts" };
-            return desk.say(News::Big, format_args!("{id} {does}."));
+            return context.say(News::Big, format_args!("{id} {does}."));
         }
         let (commit, abort) = (who(Outcome::Commit), who(Outcome::Abort));
-        desk.say(
+        context.say(
             News::Bad,
             format_args!(
                 "Half a transaction: committed by {commit}, aborted by {abort}. Nothing can mend that."
@@ -74,7 +74,7 @@ impl Show for Sites {
         Look::new(role, caption, [])
     }
 
-    fn letter(message: &Message) -> Letter {
+    fn label(message: &Message) -> Label {
         let (kind, text) = match message {
             Message::Prepare(_) => (Kind::Ask, "Can you commit?".to_owned()),
             Message::Voted(true) => (Kind::Yes, "Yes.".to_owned()),
@@ -85,6 +85,6 @@ impl Show for Sites {
             Message::Ask { .. } => (Kind::Ask, "What do you know?".to_owned()),
             Message::Knows(state) => (Kind::Yes, format!("I know this: {state:?}.").to_lowercase()),
         };
-        Letter::new(kind, text)
+        Label::new(kind, text)
     }
 }
