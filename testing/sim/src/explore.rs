@@ -1,4 +1,5 @@
-#![doc = include_str!("../docs/exploring.md")]
+// Its examples need `quorate-subjects`, which this package cannot have: `examples/pages.rs` in the repository tests them.
+#![cfg_attr(not(doctest), doc = include_str!("../docs/exploring.md"))]
 
 mod action;
 mod names;

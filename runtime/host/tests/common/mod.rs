@@ -2,7 +2,6 @@
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses its part of this")]
 
 #[allow(missing_docs, clippy::pedantic, reason = "an example of another crate")]
-#[path = "../../../../machine/examples/register.rs"]
 mod register;
 
 use std::{collections::BTreeMap, future::Future, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};

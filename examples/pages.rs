@@ -1,0 +1,21 @@
+//! Tests the examples of pages that need more than one published package has.
+
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct FirstPage;
+
+#[cfg(doctest)]
+#[doc = include_str!("../testing/sim/README.md")]
+struct Simulator;
+
+#[cfg(doctest)]
+#[doc = include_str!("../testing/sim/docs/exploring.md")]
+struct Exploring;
+
+#[cfg(doctest)]
+#[doc = include_str!("../testing/sim/docs/pictures.md")]
+struct Pictures;
+
+#[cfg(doctest)]
+#[doc = include_str!("../testing/sim/src/runner/hunt.md")]
+struct Hunt;
