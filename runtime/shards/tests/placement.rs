@@ -33,6 +33,16 @@ fn a_node_that_stops_hands_over_within_an_election_timeout() {
 }
 
 #[test]
+fn a_node_that_stops_gets_nothing_back_across_a_broken_link() {
+    let mut cluster = Cluster::new(3, Layout::Hash(6));
+    cluster.lab.lose(|from, to, _| (from.0, to.0) == (1, 2));
+    cluster.run(3_000);
+    cluster.lab.node_mut(NodeId(1)).unwrap().hand_over();
+    cluster.run(10_000);
+    assert!(cluster.status(1).parts.iter().all(|part| part.is_resting && part.leader != Some(1)));
+}
+
+#[test]
 fn a_new_node_gets_its_share_with_the_fewest_moves_few_at_a_time() {
     let mut cluster = Cluster::new(4, Layout::Hash(40));
     let before = cluster.status(1).parts;

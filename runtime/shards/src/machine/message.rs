@@ -32,8 +32,8 @@ pub(super) struct Heartbeat {
     pub(super) links: BTreeSet<NodeId>,
     /// The oldest call that may wait on the sender.
     pub(super) oldest: Option<CallId>,
-    /// Whether the sender is about to stop, and wants to lead nothing.
-    pub(super) is_stopping: bool,
+    /// Which of the sender and its links are about to stop, and want to lead nothing.
+    pub(super) stopping: BTreeSet<NodeId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]

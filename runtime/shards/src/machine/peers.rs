@@ -32,7 +32,7 @@ impl Peers {
 
     pub(super) fn health(&self) -> Health {
         let linked = self.links().flat_map(|(node, heartbeat)| heartbeat.links.iter().copied().chain([node]));
-        let stopping = self.links().filter(|(_, heartbeat)| heartbeat.is_stopping).map(|(node, _)| node);
+        let stopping = self.links().flat_map(|(_, heartbeat)| heartbeat.stopping.iter().copied());
         Health {
             reachable: linked.chain([self.own]).collect(),
             stopping: stopping.chain(self.is_stopping.then_some(self.own)).collect(),
@@ -67,7 +67,10 @@ impl Peers {
     pub(super) fn beat(&self, known: &BTreeSet<NodeId>, oldest: Option<CallId>, out: &mut OutboxOf<Node>) {
         let (hears, links) =
             (self.heard.keys().copied().collect(), self.links().map(|(node, _)| node).collect());
-        let heartbeat = Heartbeat { hears, links, oldest, is_stopping: self.is_stopping };
+        // Only what nodes say of themselves is passed on, so that it ends with their restart.
+        let stopping = self.links().filter(|(node, it)| it.stopping.contains(node)).map(|(node, _)| node);
+        let stopping = stopping.chain(self.is_stopping.then_some(self.own)).collect();
+        let heartbeat = Heartbeat { hears, links, oldest, stopping };
         for to in known.union(&heartbeat.hears).filter(|to| **to != self.own) {
             out.send(*to, Message(Body::Heartbeat(heartbeat.clone())));
         }
