@@ -65,7 +65,7 @@ pub(crate) enum Command {
 pub(crate) enum Event {
     Request(GroupId, Request),
     Answer(CallId, Answer),
-    /// The sessions take much memory, and the group is about to rest.
+    /// The group is about to rest, and first wants to forget old calls.
     Untidy,
     Broken(Unreadable),
 }

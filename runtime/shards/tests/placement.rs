@@ -43,6 +43,25 @@ fn a_node_that_stops_gets_nothing_back_across_a_broken_link() {
 }
 
 #[test]
+fn a_part_works_after_a_restart_although_most_other_nodes_stay_down() {
+    for (layout, splits) in [(Layout::Hash(2), 0)].into_iter().chain((0..8).map(|it| (Layout::Ranges, it))) {
+        let mut cluster = Cluster::new(5, layout);
+        for at in 1..=splits {
+            cluster.call(1, Command::split::<Bank>(&at)).unwrap();
+            cluster.settle(1);
+        }
+        cluster.write(1, 100, 5).unwrap();
+        cluster.run(5_000);
+        let part = cluster.node(1).part_of(&100_u64).unwrap();
+        let nodes = cluster.status(1).parts.remove(part as usize - 1).nodes;
+        (1..=5).for_each(|id| cluster.lab.crash(NodeId(id)));
+        cluster.start(nodes[0]);
+        cluster.start(nodes[1]);
+        assert_eq!(cluster.read(nodes[0], 100), Ok(5), "{layout:?} after {splits} splits");
+    }
+}
+
+#[test]
 fn a_new_node_gets_its_share_with_the_fewest_moves_few_at_a_time() {
     let mut cluster = Cluster::new(4, Layout::Hash(40));
     let before = cluster.status(1).parts;

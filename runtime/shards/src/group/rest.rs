@@ -10,7 +10,10 @@ use quorate_raft::{Body, LogId, Role};
 use quorate_replica::Unreadable;
 
 use super::{Event, Group, Message, Out};
-use crate::{id::Member, machine::view::View};
+use crate::{
+    id::{DIRECTORY, Member},
+    machine::view::View,
+};
 
 /// For how many heartbeats a leader is idle before it rests. By then its followers know what is committed.
 const IDLE_HEARTBEATS: u8 = 3;
@@ -74,7 +77,8 @@ impl Group {
         if self.pace.idle_heartbeats < IDLE_HEARTBEATS {
             return Ok(());
         }
-        if leader.shrink() && self.content.sessions.are_large() {
+        // A disk learns of a commit only with the next entry. So the directory appends one, and a node restarts with the whole table.
+        if leader.shrink() && (self.id == DIRECTORY || self.content.sessions.are_large()) {
             out.emit(Event::Untidy);
             return Ok(());
         }
