@@ -3,7 +3,10 @@
 
 mod bank;
 mod calls;
+mod cluster;
 mod lab;
 mod placement;
+mod races;
 mod resting;
 mod running;
+mod sim;

@@ -1,0 +1,82 @@
+//! The state machine: a list under each key. Each value is appended by one call, so a reply shows the whole history of its key.
+
+use std::{cell::Cell, collections::BTreeMap};
+
+use quorate_shards::{Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
+use serde::{Deserialize, Serialize};
+
+pub(crate) type Values = BTreeMap<u64, Vec<u8>>;
+
+#[derive(Clone, Default)]
+pub(crate) struct Lists {
+    pub(crate) values: Values,
+    /// Changes the bytes of snapshots, as the order of a `HashMap` would. It counts reads and snapshots, so it differs between copies.
+    mask: Cell<u8>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum Change {
+    Look,
+    Append(u8),
+    /// Rejected if the length of the list is odd.
+    AppendToEven(u8),
+}
+
+impl Lists {
+    fn next_mask(&self) -> u8 {
+        self.mask.replace(self.mask.get().wrapping_add(1))
+    }
+}
+
+impl StateMachine for Lists {
+    type Command = (u64, Change);
+    type Reply = Vec<u8>;
+
+    fn apply(&mut self, (key, change): (u64, Change)) -> Vec<u8> {
+        assert!(self.check(&key, &change).is_ok(), "the key has changed since its check");
+        let list = self.values.entry(key).or_default();
+        if let Change::Append(value) | Change::AppendToEven(value) = change {
+            assert!(!list.contains(&value), "a call is applied twice");
+            list.push(value);
+        }
+        list.clone()
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        let mask = self.next_mask();
+        to.write(&(mask, masked(self.values.clone(), mask)));
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        let mut read = (0, Values::new());
+        from.read_into(&mut read)?;
+        self.values = masked(read.1, read.0);
+        Ok(())
+    }
+}
+
+impl Part for Lists {
+    type Key = u64;
+    type Change = Change;
+    type Query = ();
+    type Answer = Vec<u8>;
+
+    fn read(&self, key: &u64, (): ()) -> Vec<u8> {
+        self.next_mask();
+        self.values.get(key).cloned().unwrap_or_default()
+    }
+
+    fn check(&self, key: &u64, change: &Change) -> Result<(), String> {
+        let is_odd = self.values.get(key).is_some_and(|list| list.len() % 2 == 1);
+        if is_odd && matches!(change, Change::AppendToEven(_)) { Err("odd".to_owned()) } else { Ok(()) }
+    }
+
+    fn split_off(&mut self, at: &u64) -> Option<Self> {
+        Some(Self { values: self.values.split_off(at), mask: self.mask.clone() })
+    }
+}
+
+fn masked(mut values: Values, mask: u8) -> Values {
+    values.values_mut().flatten().for_each(|value| *value ^= mask);
+    values
+}

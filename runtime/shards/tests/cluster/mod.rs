@@ -1,0 +1,79 @@
+//! Simulated clusters, for `sim.rs` and the mutants.
+
+mod judge;
+pub(crate) mod lists;
+mod marks;
+mod plans;
+mod process;
+
+use quorate_shards::machine::{Config, Event, Image, Record};
+use quorate_sim::{Invariant, Marks, NodeId, NodeSet, Plan, Rng, Step, Subject, Tag, View};
+
+pub(crate) use self::plans::plan;
+use self::{
+    lists::Lists,
+    plans::{Shape, Wish},
+    process::{Clients, Process, Setup},
+};
+
+pub(crate) struct Cluster {
+    /// Whether nodes leave their snapshots to checkpoints. Then a checkpoint cannot be compared with the records.
+    pub(crate) expects_checkpoints: bool,
+}
+
+impl Subject for Cluster {
+    type Machine = Process;
+    type App = Clients;
+
+    fn config(&self, id: NodeId, plan: &Plan, _: &Clients) -> Setup {
+        let Shape { founders, settings, has_broken_link } = Shape::of(plan.seed);
+        let founders = u64::from(founders.min(plan.nodes));
+        // A node that joins knows only one member.
+        let first = if id.0 <= founders { 1 } else { founders };
+        let mut config = Config::new::<Lists>(id, (first..=founders).map(NodeId));
+        config.settings = settings;
+        let deaf_to = (has_broken_link && id.0 == 1).then_some(NodeId(2));
+        Setup { config, expects_checkpoints: self.expects_checkpoints, deaf_to }
+    }
+
+    fn app(&self, _: NodeId, _: &Plan) -> Clients {
+        Clients::default()
+    }
+
+    fn command(&self, number: u64, rng: &mut Rng) -> Wish {
+        Wish::numbered(number, rng)
+    }
+
+    fn tag_of(&self, event: &Event) -> Option<Tag> {
+        if let Event::Done { tag, .. } = event { Some(*tag) } else { None }
+    }
+
+    fn encode(&self, record: &Record) -> Option<Vec<u8>> {
+        postcard::to_allocvec(record).ok()
+    }
+
+    fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
+        self.expects_checkpoints || checkpoint == records
+    }
+
+    /// All nodes, since a majority of them need not be one of each part.
+    fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
+        healthy
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
+        judge::invariants()
+    }
+
+    fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
+        judge::values_at_rest(view).map(drop)
+    }
+
+    fn marks(&self) -> &'static [&'static str] {
+        marks::ALL
+    }
+
+    fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
+        marks::mark(view, step, marks);
+    }
+}

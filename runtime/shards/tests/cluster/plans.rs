@@ -1,0 +1,150 @@
+//! Random clusters, and what clients and operators do to them.
+
+use std::time::Duration;
+
+use quorate_shards::{Layout, Settings};
+use quorate_sim::{Bounds, Fault, Loss, NodeId, Plan, PlannedCommand, Rng, Time, Trigger, Who, generate};
+
+use super::lists::Change;
+
+pub(crate) const KEYS: u64 = 6;
+const SAFETY: Duration = ms(7_000);
+const PATIENT: Duration = ms(3_000);
+
+// The number of a command in a plan is its kind plus a key, a node, or the value to append.
+const CALL: u64 = 0;
+const SPLIT: u64 = 1_000;
+const ADD: u64 = 2_000;
+const REMOVE: u64 = 3_000;
+const HAND_OVER: u64 = 4_000;
+const LOOK_AT_ALL: u64 = 5_000;
+/// Added to a command that its client repeats until it succeeds.
+pub(crate) const INSIST: u64 = 10_000;
+
+#[derive(Clone, Debug)]
+pub(crate) enum Wish {
+    Read(u64),
+    Transact(Vec<(u64, Change)>),
+    Split(u64),
+    Add(NodeId),
+    Remove(NodeId),
+    HandOver,
+}
+
+impl Wish {
+    pub(crate) fn numbered(number: u64, rng: &mut Rng) -> Self {
+        let argument = number % 1_000;
+        match number % INSIST - argument {
+            SPLIT => Self::Split(argument),
+            ADD => Self::Add(NodeId(argument)),
+            REMOVE => Self::Remove(NodeId(argument)),
+            HAND_OVER => Self::HandOver,
+            LOOK_AT_ALL => Self::Transact((0..KEYS).map(|key| (key, Change::Look)).collect()),
+            _ if rng.below(3) == 0 => Self::Read(rng.below(KEYS)),
+            _ => {
+                let (value, mut changes) = (argument.try_into().unwrap(), Vec::new());
+                let append = Change::Append(value);
+                for _ in 0..=rng.below(3) {
+                    let key = rng.below(KEYS);
+                    changes.retain(|(other, _)| *other != key);
+                    changes
+                        .push((key, pick(rng, &[Change::Look, Change::AppendToEven(value), append, append])));
+                }
+                Self::Transact(changes)
+            }
+        }
+    }
+}
+
+/// What follows from the seed alone, so that it stays while a failing plan is reduced.
+#[derive(Debug)]
+pub(crate) struct Shape {
+    pub(crate) founders: u8,
+    pub(crate) settings: Settings,
+    /// Whether node 1 never hears node 2. Then node 3 stays, to pass their messages on.
+    pub(crate) has_broken_link: bool,
+}
+
+impl Shape {
+    pub(crate) fn of(seed: u64) -> Self {
+        let (rng, mut settings) = (&mut Rng::new(seed).fork(100), Settings::default());
+        (settings.heartbeat, settings.election_timeout) = (ms(50), ms(250));
+        settings.layout = pick(rng, &[Layout::Hash(2), Layout::Hash(5), Layout::Ranges, Layout::Ranges]);
+        settings.copies = pick(rng, &[1, 2, 3, 3, 3, 3, 5]);
+        settings.moves_max = pick(rng, &[1, 4]);
+        settings.call_timeout = pick(rng, &[ms(40), ms(400), PATIENT, PATIENT]);
+        settings.calls_max = pick(rng, &[1, 3, 1_000, 1_000]);
+        settings.snapshot_log_bytes_min = pick(rng, &[0, 1_000, 1 << 20]);
+        settings.piece_bytes = pick(rng, &[8, 50, 1 << 20]);
+        let founders = pick(rng, &[1, 2, 3, 3, 3, 4]);
+        Self { founders, settings, has_broken_link: founders >= 3 && rng.below(4) == 0 }
+    }
+}
+
+/// The simulator's own faults, and bursts of commands with more faults in them. Groups rest between the bursts.
+pub(crate) fn plan(seed: u64) -> Plan {
+    let (rng, Shape { founders, settings, has_broken_link }) =
+        (&mut Rng::new(seed).fork(101), Shape::of(seed));
+    let bounds = Bounds {
+        nodes: founders..=founders + 2,
+        commands_max: 0,
+        safety: SAFETY,
+        liveness: ms(32_000),
+        outage_max: ms(2_000),
+        latency_max: ms(50),
+        sync_max: ms(30),
+        checkpoint_every_min: 8,
+        disks_lost_max: 0,
+        ..Bounds::default()
+    };
+    let mut plan = generate::mix(seed, &bounds);
+    for _ in 0..=rng.below(7) {
+        add_burst(&mut plan, founders.into(), rng);
+    }
+    plan.commands.retain(|it| !has_broken_link || it.k != REMOVE + 3);
+    let calm =
+        |node, k| PlannedCommand { at: Time::ZERO + SAFETY + ms(1), node: NodeId(node), k: INSIST + k };
+    if settings.call_timeout == PATIENT {
+        // A lost node is the only one to be removed, so that all groups keep their majority.
+        if founders >= 3 && settings.copies >= 3 && rng.below(4) == 0 {
+            let (lost, at) = (1 + rng.below(2), Time::ZERO + ms(rng.below(6_000)));
+            plan.commands.retain(|it| !(REMOVE..HAND_OVER).contains(&it.k) || it.k == REMOVE + lost);
+            plan.faults.push((Trigger::At(at), Fault::Wipe { who: Who::Node(NodeId(lost)), down: ms(1) }));
+            plan.commands.push(calm(3, REMOVE + lost));
+        }
+        let stays = |node: &u64| plan.commands.iter().all(|it| it.k % INSIST != REMOVE + node);
+        plan.commands.extend((1..=founders.into()).find(stays).map(|node| calm(node, LOOK_AT_ALL)));
+    }
+    plan.commands.sort_by_key(|command| command.at);
+    plan
+}
+
+fn add_burst(plan: &mut Plan, founders: u64, rng: &mut Rng) {
+    let (begin, length, nodes) = (300 + rng.below(5_500), pick(rng, &[50, 400, 1_000]), plan.nodes.into());
+    let moment = |rng: &mut Rng| Time::ZERO + ms(begin + rng.below(length));
+    for _ in 0..rng.below(32) {
+        let k = match rng.below(100) {
+            0..6 => SPLIT + rng.below(KEYS),
+            6..13 => ADD + nodes - rng.below(2.min(nodes)),
+            13..16 => REMOVE + 1 + rng.below(nodes),
+            16 => HAND_OVER,
+            _ => CALL + plan.commands.len() as u64,
+        };
+        let callers = pick(rng, &[founders, nodes]);
+        plan.commands.push(PlannedCommand { at: moment(rng), node: NodeId(1 + rng.below(callers)), k });
+    }
+    for _ in 0..rng.below(3) {
+        let (who, span) = (Who::Node(NodeId(1 + rng.below(nodes))), ms(pick(rng, &[5, 300, 1_000])));
+        let crash = Fault::Crash { who, down: span, loss: pick(rng, &[Loss::All, Loss::Suffix]) };
+        let fault = pick(rng, &[crash, crash, Fault::Isolate { who, span }, Fault::Pause { who, span }]);
+        plan.faults.push((Trigger::At(moment(rng)), fault));
+    }
+}
+
+fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
+    choices[usize::try_from(rng.below(choices.len() as u64)).unwrap()]
+}
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}

@@ -1,0 +1,183 @@
+//! A node as a host drives it, and its clients.
+
+use std::{collections::BTreeMap, fmt::Debug, hash::Hasher, io::Write as _, mem, time::Duration};
+
+use quorate_consistency::txn::ListOp;
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_shards::{
+    Error, Status,
+    machine::{Command, Config, Event, Image, Message, Node, Record, RecoverError, Reply},
+};
+use quorate_sim::{Answers, App};
+
+use super::{
+    lists::{Change, Lists},
+    plans::{INSIST, KEYS, Wish},
+};
+
+#[derive(Clone)]
+pub(crate) struct Setup {
+    pub(crate) config: Config,
+    pub(crate) expects_checkpoints: bool,
+    /// A node whose messages never arrive here. The simulator's own cuts end with the calm.
+    pub(crate) deaf_to: Option<NodeId>,
+}
+
+/// Takes commands that a trace can show, and calls the methods that the simulator does not know.
+#[derive(Clone)]
+pub(crate) struct Process {
+    pub(crate) node: Node,
+    deaf_to: Option<NodeId>,
+    /// The status after the latest wake, and after the one before.
+    pub(crate) status: Status,
+    pub(crate) before: Status,
+    /// The parts whose copies it has deleted.
+    pub(crate) deleted: Vec<u32>,
+    /// When it last sent more than a heartbeat, and whether that is long ago.
+    talked_at: Time,
+    pub(crate) is_quiet: bool,
+}
+
+impl Machine for Process {
+    type Message = Message;
+    type Command = Wish;
+    type Record = Record;
+    type Event = Event;
+
+    fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        match input {
+            Input::Receive { from, .. } if self.deaf_to == Some(from) => {}
+            Input::Receive { from, message } => self.node.step(now, Input::Receive { from, message }, out),
+            Input::Persisted(ticket) => self.node.step(now, Input::Persisted(ticket), out),
+            Input::Submit { tag, command } => {
+                let command = match command {
+                    Wish::Read(key) => Command::read::<Lists>(&key, &()),
+                    Wish::Transact(changes) => Command::transact::<Lists>(changes),
+                    Wish::Split(at) => Command::split::<Lists>(&at),
+                    Wish::Add(node) => Command::add(node, ""),
+                    Wish::Remove(node) => Command::remove(node),
+                    Wish::HandOver => {
+                        self.node.hand_over();
+                        Command::refresh()
+                    }
+                };
+                self.node.step(now, Input::Submit { tag, command }, out);
+            }
+            Input::Wake => {
+                self.node.step(now, Input::Wake, out);
+                self.before = mem::replace(&mut self.status, self.node.status());
+                let had = self.before.parts.iter().filter(|part| part.applied.is_some()).map(|part| part.id);
+                self.deleted.extend(had.filter(|part| self.node.state::<Lists>(*part).is_none()));
+            }
+        }
+        let talks = |message| !begins_with(message, b"Message(Heartbeat");
+        if out.effects().iter().any(|it| matches!(it, Effect::Send { message, .. } if talks(message))) {
+            self.talked_at = now;
+        }
+        self.is_quiet = now.since(self.talked_at) > Duration::from_millis(600);
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.node.deadline()
+    }
+
+    fn digest(&self, hasher: &mut dyn Hasher) {
+        self.node.digest(hasher);
+    }
+}
+
+impl Durable for Process {
+    type Config = Setup;
+    type Image = Image;
+    type Error = RecoverError;
+
+    fn absorb(image: &mut Image, record: Record) -> Result<(), RecoverError> {
+        Node::absorb(image, record)
+    }
+
+    fn recover(setup: Setup, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+        let mut node = Node::recover(setup.config, image, seed, now)?;
+        if setup.expects_checkpoints {
+            node.expect_checkpoints();
+        }
+        Ok(Self {
+            status: node.status(),
+            before: node.status(),
+            deleted: Vec::new(),
+            talked_at: now,
+            is_quiet: false,
+            deaf_to: setup.deaf_to,
+            node,
+        })
+    }
+
+    fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
+        self.node.checkpoint(record);
+    }
+}
+
+/// Messages and records are opaque, except for their `Debug` text. Printing all of it would be slow.
+pub(crate) fn begins_with<const N: usize>(value: &dyn Debug, text: &[u8; N]) -> bool {
+    let mut start = [0; N];
+    let _ = write!(&mut start[..], "{value:?}");
+    start == *text
+}
+
+pub(crate) type Ops = Vec<ListOp<u64, u8>>;
+
+/// The calls that wait on one node, each with whether it is repeated until it succeeds.
+#[derive(Default)]
+pub(crate) struct Clients(BTreeMap<Tag, (Wish, bool)>);
+
+impl App<Process> for Clients {
+    type Op = Ops;
+
+    fn on_client(&mut self, number: u64, tag: Tag, wish: &Wish, answers: &mut Answers<'_, Wish, Ops>) {
+        answers.invoke(tag, ops(wish, &[]));
+        self.0.insert(tag, (wish.clone(), number >= INSIST));
+    }
+
+    fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Wish, Ops>) {
+        let Event::Done { tag, result } = event else { return };
+        let Some((wish, insists)) = self.0.remove(tag) else { return };
+        match result {
+            Ok(replies) => answers.ok(*tag, ops(&wish, replies)),
+            Err(Error::Unknown) => answers.info(*tag, Ops::new()),
+            Err(_) => answers.fail(*tag, Ops::new()),
+        }
+        if result.is_ok() && answers.rng().below(2) == 0 {
+            // Stale reads show best right after another call.
+            let read = Wish::Read(answers.rng().below(KEYS));
+            self.on_client(0, answers.submit(read.clone()), &read, answers);
+        } else if result.is_err() && insists {
+            let again = answers.submit_after(Duration::from_millis(20), wish.clone());
+            self.on_client(INSIST, again, &wish, answers);
+        }
+    }
+
+    fn on_crash(&mut self) {
+        self.0.clear();
+    }
+}
+
+impl Clients {
+    pub(crate) fn waiting(&self) -> Option<&Wish> {
+        self.0.values().next().map(|(wish, _)| wish)
+    }
+}
+
+fn ops(wish: &Wish, replies: &[Reply]) -> Ops {
+    let changes = match wish {
+        Wish::Read(key) => &[(*key, Change::Look)][..],
+        Wish::Transact(changes) => changes,
+        Wish::Split(_) | Wish::Add(_) | Wish::Remove(_) | Wish::HandOver => &[],
+    };
+    let mut ops = Ops::new();
+    for (index, &(key, change)) in changes.iter().enumerate() {
+        if let Change::Append(value) | Change::AppendToEven(value) = change {
+            ops.push(ListOp::Append(key, value));
+        }
+        ops.push(ListOp::Read(key, replies.get(index).and_then(|it| it.decode().ok()).unwrap_or_default()));
+    }
+    ops
+}

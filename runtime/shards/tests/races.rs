@@ -1,0 +1,161 @@
+//! Orders of events that random plans rarely reach. Messages are opaque, so these tests choose them by their `Debug` text.
+
+use std::time::Duration;
+
+use quorate_shards::{
+    Error, Layout,
+    machine::{Command, Config, Message, NodeId},
+};
+
+use crate::{
+    bank::Bank,
+    cluster::lists::{Change, Lists},
+    lab::{Cluster, transfer},
+};
+
+#[test]
+pub(crate) fn a_replaced_leader_answers_no_read() {
+    let (mut cluster, leader, follower) = one_range();
+    cluster.lab.pause(NodeId(leader));
+    cluster.lab.lose(move |_, to, _| to.0 == leader);
+    cluster.write(follower, 1, 5).unwrap();
+    cluster.lab.resume(NodeId(leader));
+    assert_eq!(cluster.read(leader, 1), Err(Error::Unavailable));
+}
+
+#[test]
+pub(crate) fn a_start_that_the_disk_has_lost_shares_no_ids_with_the_next() {
+    let (mut cluster, _, follower) = one_range();
+    cluster.lab.delay_disk(NodeId(follower), Duration::MAX);
+    cluster.start(follower);
+    let _ = cluster.write(follower, 1, 5);
+    cluster.start(follower);
+    cluster.lab.delay_disk(NodeId(follower), Duration::from_millis(1));
+    assert_eq!(cluster.write(follower, 2, 7), Ok(7));
+}
+
+#[test]
+pub(crate) fn a_rejected_write_stays_rejected_when_it_is_repeated() {
+    let (mut cluster, leader, follower) = one_range();
+    delay(&mut cluster, "Answer(", 1_000);
+    let tag = cluster.submit(follower, Command::write::<Bank>(1, -5));
+    cluster.run(50);
+    cluster.write(leader, 1, 5).unwrap();
+    assert!(matches!(cluster.result(tag), Err(Error::Rejected { .. })));
+    assert_eq!(cluster.read(leader, 1), Ok(5));
+}
+
+#[test]
+pub(crate) fn no_read_sees_half_of_a_transaction() {
+    let (mut cluster, leader, _) = one_range();
+    cluster.write(leader, 1, 5).unwrap();
+    split(&mut cluster, leader);
+    cluster.run(5_000);
+    delay(&mut cluster, "request: Commit(", 300);
+    cluster.submit(leader, transfer(1, 200, 5));
+    assert!((0..1_000).any(|_| cluster.read(leader, 1) == Ok(0)));
+    assert_eq!(cluster.read(leader, 200), Ok(5));
+}
+
+#[test]
+pub(crate) fn a_write_that_is_repeated_after_a_split_is_applied_once() {
+    let (mut cluster, leader, follower) = one_range();
+    cluster.lab.lose(move |_, to, message| to.0 == follower && has(message, "Answer("));
+    let tag = cluster.submit(follower, Command::write::<Bank>(200, 5));
+    split(&mut cluster, leader);
+    cluster.lab.lose(|_, _, _| false);
+    assert_eq!(cluster.result(tag), Ok(vec![5]));
+}
+
+#[test]
+pub(crate) fn a_split_goes_on_from_a_copy_that_writes_other_bytes() {
+    let mut cluster = Cluster::new(0, Layout::Ranges);
+    for id in (1..=3).map(NodeId) {
+        let mut config = Config::new::<Lists>(id, (1..=3).map(NodeId));
+        (config.settings.layout, config.settings.piece_bytes) = (Layout::Ranges, 4);
+        cluster.lab.start(id, config).unwrap();
+    }
+    cluster.submit(1, Command::transact::<Lists>((1..50).map(|key| (key, Change::Append(7)))));
+    cluster.run(8_000);
+    let (leader, follower) = roles(&cluster);
+    cluster.submit(1, Command::read::<Lists>(&1, &())); // changes the leader's bytes
+    cluster.submit(1, Command::split::<Lists>(&1));
+    assert!((0..5_000).any(|_| {
+        cluster.run(1);
+        cluster.status(follower).parts.get(1).is_some_and(|new| new.applied > Some(10))
+    }));
+    cluster.lab.crash(NodeId(leader));
+    cluster.settle(follower);
+    cluster.run(1_000);
+    let values = &cluster.node(follower).state::<Lists>(2).unwrap().values;
+    assert_eq!(*values, (1..50).map(|key| (key, vec![7])).collect());
+}
+
+#[test]
+pub(crate) fn a_leader_with_an_old_table_does_not_resume_an_abandoned_move() {
+    let mut cluster = Cluster::with(5, |it| (it.layout, it.moves_max) = (Layout::Hash(12), 12));
+    cluster.add(1, 6);
+    let has_begun = |cluster: &Cluster, id| cluster.status(id).parts.iter().any(|part| part.is_moving);
+    cluster.lab.lose(|_, to, message| to.0 == 6 && has(message, "Group {") && !has(message, "group: 0,"));
+    cluster.run(3_000);
+    assert!(has_begun(&cluster, 2) && has_begun(&cluster, 6));
+    // Nodes 2 and 6 miss that the moves to 6 are given up. Then 2 leads again.
+    cluster.lab.lose(|from, to, _| matches!((from.0, to.0), (2 | 6, _) | (_, 2 | 6)));
+    cluster.call(1, Command::remove(NodeId(6))).unwrap();
+    cluster.settle(1);
+    cluster.lab.lose(|_, to, message| matches!(to.0, 2 | 6) && has(message, "group: 0,"));
+    cluster.run(10_000);
+    cluster.lab.lose(|_, _, _| false);
+    cluster.lab.crash(NodeId(6));
+    cluster.run(5_000);
+    cluster.lab.crash(NodeId(2));
+    assert!((0..60).all(|account| cluster.write(1, account, 1) == Ok(1)));
+}
+
+#[test]
+pub(crate) fn resting_copies_notice_that_they_are_alone() {
+    let (mut cluster, ..) = one_range();
+    cluster.lab.lose(|_, _, _| true);
+    cluster.run(5_000);
+    assert_eq!([1, 2, 3].map(|id| cluster.status(id).parts[0].leader), [None; 3]);
+}
+
+#[test]
+pub(crate) fn a_follower_that_has_missed_a_commit_does_not_rest() {
+    let (mut cluster, leader, follower) = one_range();
+    cluster.submit(leader, Command::write::<Bank>(1, 5));
+    cluster.run(1);
+    cluster.lab.lose(move |_, to, message| to.0 == follower && has(message, "Raft("));
+    cluster.run(800);
+    cluster.lab.lose(|_, _, _| false);
+    cluster.run(5_000);
+    assert_eq!(cluster.node(follower).state::<Bank>(1).unwrap().0.get(&1), Some(&5));
+}
+
+/// Three nodes with one part, its leader, and a follower.
+fn one_range() -> (Cluster, u64, u64) {
+    let cluster = Cluster::new(3, Layout::Ranges);
+    let (leader, follower) = roles(&cluster);
+    (cluster, leader, follower)
+}
+
+/// The follower is never node 1, which leads the directory.
+fn roles(cluster: &Cluster) -> (u64, u64) {
+    let leader = cluster.status(1).parts[0].leader.unwrap();
+    (leader, if leader == 2 { 3 } else { 2 })
+}
+
+fn split(cluster: &mut Cluster, on: u64) {
+    cluster.call(on, Command::split::<Bank>(&100)).unwrap();
+    cluster.settle(on);
+}
+
+fn delay(cluster: &mut Cluster, text: &'static str, millis: u64) {
+    cluster
+        .lab
+        .delay(move |_, _, message| Duration::from_millis(if has(message, text) { millis } else { 1 }));
+}
+
+fn has(message: &Message, text: &str) -> bool {
+    format!("{message:?}").contains(text)
+}
