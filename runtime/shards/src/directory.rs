@@ -39,6 +39,8 @@ pub(crate) struct Table {
     splits: BTreeSet<Bytes>,
     /// The moves that have not begun.
     planned: BTreeMap<GroupId, Vec<NodeId>>,
+    /// The nodes that the leader did not reach when moves last waited.
+    silent: BTreeSet<NodeId>,
     /// Whether nodes or parts have changed since the latest plan.
     needs_plan: bool,
 }
@@ -128,6 +130,15 @@ impl Placement {
     /// Whether the target is these nodes, in any order.
     fn is_on(&self, nodes: &[NodeId]) -> bool {
         self.target.len() == nodes.len() && self.nodes().all(|node| nodes.contains(&node))
+    }
+
+    /// Whether a move is in progress that can end without the `silent` nodes: it needs its new copies, and most of the old ones and of the target.
+    fn is_advancing(&self, silent: &BTreeSet<NodeId>) -> bool {
+        self.outgoing.is_some() && {
+            let (new, old): (Vec<_>, _) = self.copies().partition(|copy| copy.generation == self.generation);
+            let live = |copies: &[Member]| copies.iter().filter(|copy| !silent.contains(&copy.node)).count();
+            live(&new) == new.len() && [&old, &self.target].iter().all(|it| 2 * live(it) > it.len())
+        }
     }
 
     /// Begins a move, or redirects the one in progress. Another order of the same nodes only changes who should lead.

@@ -35,6 +35,12 @@ pub enum Error {
     /// This node was removed from its cluster.
     #[error("this node was removed from the cluster")]
     Removed,
+    /// This node and the named one were first started with different lists of founders, so they refuse each other.
+    #[error(
+        "node {0} belongs to another cluster: all founders need the same list, and later nodes Config::joining; \
+             replace the node that was started wrongly by one with a new id and an empty folder"
+    )]
+    OtherCluster(u64),
 }
 
 /// Why a node has stopped taking part: the state of one part would have differed from that of its other copies. Nothing is lost. Start the node

@@ -14,6 +14,8 @@ mod peers;
 mod record;
 mod route;
 pub(crate) mod status;
+mod throttle;
+mod turns;
 pub(crate) mod view;
 
 pub use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, Outbox, Tag, Time};

@@ -98,7 +98,7 @@ impl<S: Part> Shards<S> {
     /// Lets a new range begin at this key, and waits for as long as that takes. Calls for its keys wait while they are copied.
     ///
     /// # Errors
-    /// If keys are divided by hash, or [`Part::split_off`] is not implemented. After [`Error::Unknown`], call it again.
+    /// If keys are divided by hash, this one has more than 1,024 bytes, or [`Part::split_off`] is not implemented. After [`Error::Unknown`], call it again.
     pub async fn split(&self, at: S::Key) -> Result<(), Error> {
         let first = at.to_bytes();
         self.call(Command::split::<S>(&at), Error::Unknown).await?;
@@ -108,10 +108,14 @@ impl<S: Part> Shards<S> {
     /// Waits until no node is being added or removed, and no part has to move or split. That is for ever if a node that is to get parts does not run.
     ///
     /// # Errors
-    /// If most nodes do not answer, or this one is stopped or removed.
+    /// If most nodes do not answer, one belongs to another cluster, or this one is stopped or removed.
     pub async fn settled(&self) -> Result<(), Error> {
         self.call(Command::refresh(), Error::Stopped).await?;
-        self.until(Node::is_settled).await
+        tokio::select! {
+            biased;
+            settled = self.until(Node::is_settled) => settled,
+            error = self.other_cluster().await? => Err(error),
+        }
     }
 
     /// What this node knows of its cluster.
@@ -120,6 +124,16 @@ impl<S: Part> Shards<S> {
     /// [`Error::Stopped`]
     pub async fn status(&self) -> Result<Status, Error> {
         self.handle.inspect(|node, _| node.status()).await.map_err(|_| Error::Stopped)
+    }
+
+    /// The number of the part that has this key, as in [`Status::parts`].
+    ///
+    /// # Errors
+    /// If the node has stopped, or has not heard of its cluster yet.
+    pub async fn part_of(&self, key: S::Key) -> Result<u32, Error> {
+        let key = key.to_bytes();
+        let part = self.handle.inspect(move |node, _| node.part_of(&key)).await;
+        part.map_err(|_| Error::Stopped)?.ok_or(Error::Unavailable)
     }
 
     /// Waits until the node ends, and returns why.
@@ -146,7 +160,21 @@ impl<S: Part> Shards<S> {
         let (caller, result) = oneshot::channel();
         let entered = self.handle.enter(|callers, commands| commands.submit(callers.expect(caller), command));
         entered.await.map_err(|_| Error::Stopped)?;
-        result.await.unwrap_or(Err(lost))
+        let result = result.await.unwrap_or(Err(lost));
+        if result != Err(Error::Unavailable) {
+            return result;
+        }
+        tokio::select! {
+            biased;
+            error = self.other_cluster().await? => Err(error),
+            () = std::future::ready(()) => result,
+        }
+    }
+
+    /// A future that is ready once a node turns out to belong to another cluster.
+    async fn other_cluster(&self) -> Result<impl Future<Output = Error>, Error> {
+        let nodes = self.handle.inspect(|node, _| node.expected()).await.map_err(|_| Error::Stopped)?;
+        Ok(async move { Error::OtherCluster(self.handle.stranger_among(&nodes).await.0) })
     }
 
     async fn until(&self, holds: impl Fn(&Node) -> bool + Send + 'static) -> Result<(), Error> {

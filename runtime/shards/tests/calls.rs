@@ -70,6 +70,14 @@ fn a_transaction_survives_the_loss_of_either_leader_at_any_moment() {
 }
 
 #[test]
+fn hundreds_of_transactions_on_three_keys_take_turns() {
+    let mut cluster = Cluster::new(3, Layout::Hash(64));
+    let tags: Vec<_> =
+        (0..400).map(|nth| cluster.submit(1 + nth % 3, transfer(nth % 3, (nth + 1) % 3, 0))).collect();
+    assert_eq!(tags.into_iter().filter(|tag| cluster.result(*tag).is_ok()).count(), 400);
+}
+
+#[test]
 fn a_broken_link_is_bypassed() {
     let mut cluster = Cluster::new(5, Layout::Hash(20));
     cluster.lab.lose(|from, to, _| matches!((from.0, to.0), (1 | 3, 2) | (2, 1)));

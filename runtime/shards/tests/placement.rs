@@ -33,6 +33,35 @@ fn a_node_that_stops_hands_over_within_an_election_timeout() {
 }
 
 #[test]
+fn a_node_that_stops_gets_nothing_back_across_a_broken_link() {
+    let mut cluster = Cluster::new(3, Layout::Hash(6));
+    cluster.lab.lose(|from, to, _| (from.0, to.0) == (1, 2));
+    cluster.run(3_000);
+    cluster.lab.node_mut(NodeId(1)).unwrap().hand_over();
+    cluster.run(10_000);
+    assert!(cluster.status(1).parts.iter().all(|part| part.is_resting && part.leader != Some(1)));
+}
+
+#[test]
+fn a_part_works_after_a_restart_although_most_other_nodes_stay_down() {
+    for (layout, splits) in [(Layout::Hash(2), 0)].into_iter().chain((0..8).map(|it| (Layout::Ranges, it))) {
+        let mut cluster = Cluster::new(5, layout);
+        for at in 1..=splits {
+            cluster.call(1, Command::split::<Bank>(&at)).unwrap();
+            cluster.settle(1);
+        }
+        cluster.write(1, 100, 5).unwrap();
+        cluster.run(5_000);
+        let part = cluster.node(1).part_of(&100_u64).unwrap();
+        let nodes = cluster.status(1).parts.remove(part as usize - 1).nodes;
+        (1..=5).for_each(|id| cluster.lab.crash(NodeId(id)));
+        cluster.start(nodes[0]);
+        cluster.start(nodes[1]);
+        assert_eq!(cluster.read(nodes[0], 100), Ok(5), "{layout:?} after {splits} splits");
+    }
+}
+
+#[test]
 fn a_new_node_gets_its_share_with_the_fewest_moves_few_at_a_time() {
     let mut cluster = Cluster::new(4, Layout::Hash(40));
     let before = cluster.status(1).parts;
@@ -126,4 +155,29 @@ fn impossible_changes_are_rejected_with_their_cause() {
         let error = cluster.call(1, command).unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");
     }
+}
+
+#[test]
+fn parts_without_a_majority_do_not_hold_up_the_repair_of_others() {
+    let mut cluster = Cluster::new(5, Layout::Hash(64));
+    let before = cluster.status(1).parts;
+    for lost in [4, 5].map(NodeId) {
+        cluster.lab.crash(lost);
+        cluster.submit(1, Command::remove(lost));
+    }
+    cluster.run(30_000);
+    for (old, new) in before.iter().zip(cluster.status(1).parts) {
+        let is_repaired = !new.is_moving && new.nodes.iter().all(|node| *node <= 3);
+        assert_eq!(is_repaired, !(old.nodes.contains(&4) && old.nodes.contains(&5)), "{new:?}");
+    }
+}
+
+#[test]
+fn many_splits_of_one_range_run_side_by_side() {
+    let mut cluster = Cluster::new(3, Layout::Ranges);
+    for at in 1..200 {
+        cluster.submit(1, Command::split::<Bank>(&at));
+    }
+    cluster.run(20_000);
+    assert_eq!(cluster.status(1).parts.iter().filter(|part| part.first.is_some()).count(), 200);
 }

@@ -46,3 +46,13 @@ fn a_leader_that_restarts_unnoticed_is_elected_again() {
     assert_eq!(cluster.led_by(2), 3);
     assert!((1..=3).all(|id| cluster.status(id).parts.iter().all(|part| part.is_resting)));
 }
+
+#[test]
+fn thousands_of_groups_that_cannot_rest_send_no_more_than_two_thousand() {
+    let [few, many] = [2_000, 6_000].map(|parts| {
+        let mut cluster = Cluster::new(2, Layout::Hash(parts));
+        cluster.lab.crash(NodeId(2));
+        traffic(&mut cluster).1
+    });
+    assert!(many < few * 3 / 2, "{many} bytes against {few}");
+}

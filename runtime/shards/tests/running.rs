@@ -26,6 +26,7 @@ fn a_cluster_grows_from_one_node_and_outlives_it() {
         let first = start(Config::new("bank", 1, data(1), [listed(1)]).unwrap());
         assert_eq!(first.write(1, 10).await, Ok(10));
         first.split(100).await.unwrap();
+        assert_eq!((first.part_of(99).await, first.part_of(100).await), (Ok(1), Ok(2)));
         let others = [2, 3].map(join);
         for (id, address) in [2, 3].map(listed) {
             first.add(id, address.parse().unwrap()).await.unwrap();
@@ -68,4 +69,23 @@ fn wrong_settings_are_refused_before_the_folder_is_made() {
 fn the_readme_shows_the_example() {
     let example = include_str!("../examples/accounts.rs");
     assert!(include_str!("../README.md").contains(&example[example.find("use std").unwrap()..]));
+}
+
+#[test]
+fn a_new_node_that_is_started_as_a_founder_is_named() {
+    let (folder, [one, two]) = (tempfile::tempdir().unwrap(), addresses());
+    let nodes = [(1, one.as_str()), (2, two.as_str())];
+    let first = start(Config::new("bank", 1, folder.path().join("1"), [nodes[0]]).unwrap());
+    let second = start(Config::new("bank", 2, folder.path().join("2"), nodes).unwrap());
+    block_on(first.add(2, two.parse().unwrap())).unwrap();
+    assert_eq!(block_on(sendable(first.settled())), Err(Error::OtherCluster(2)));
+    assert_eq!(block_on(sendable(first.transact([(1, 1)]))), Ok(vec![1]));
+    for node in [first, second] {
+        block_on(node.stop()).unwrap();
+    }
+}
+
+/// Compiles only for futures that `tokio::spawn` can move.
+fn sendable<F: Send>(future: F) -> F {
+    future
 }

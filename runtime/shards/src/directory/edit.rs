@@ -27,6 +27,7 @@ pub(crate) enum Edit {
     Found { layout: Layout, copies: u32, nodes: BTreeMap<NodeId, String>, parts: Vec<Vec<NodeId>> },
     Joined(NodeId),
     Left(NodeId),
+    Silent(BTreeSet<NodeId>),
     Plan { version: u64, moves_max: u32, moves: BTreeMap<GroupId, Vec<NodeId>> },
     // From the leaders of parts.
     Moved { part: GroupId, generation: u32 },
@@ -75,6 +76,7 @@ impl Part for Directory {
             Edit::Found { .. }
             | Edit::Joined(_)
             | Edit::Left(_)
+            | Edit::Silent(_)
             | Edit::Plan { .. }
             | Edit::Moved { .. }
             | Edit::Loaded(_) => Ok(()),
@@ -121,7 +123,7 @@ impl Table {
     /// Leaders repeat their edits, and some arrive after the next change has begun. Those have no effect.
     fn is_news(&self, edit: &Edit) -> bool {
         match edit {
-            Edit::Add(..) => true,
+            Edit::Add(..) | Edit::Silent(_) => true,
             Edit::Remove(node) => !self.is_leaving(*node),
             Edit::Left(node) => self.stage_of(*node) == Some(Stage::Drained),
             Edit::Split(at) => self.is_new_split(at),
@@ -156,6 +158,7 @@ impl Table {
                 self.nodes.remove(&node);
                 self.removed.insert(node);
             }
+            Edit::Silent(nodes) => self.silent = nodes,
             Edit::Split(at) => drop(self.splits.insert(at)),
             Edit::Found { layout, copies, nodes, parts } => {
                 (self.layout, self.copies) = (Some(layout), copies);
@@ -192,16 +195,19 @@ impl Table {
         self.needs_plan = true;
     }
 
-    /// A move in progress is redirected at once, because it may wait for a node that is lost.
+    /// Moves that wait for a silent node do not count, or they could hold up all others for ever. One in progress is redirected at once.
     fn begin_moves(&mut self) {
-        let mut moving = self.parts.values().filter(|part| part.outgoing.is_some()).count();
+        let moving = self.parts.values().filter(|part| part.is_advancing(&self.silent)).count();
+        let mut room = (self.moves_max as usize).saturating_sub(moving);
         self.planned.retain(|id, nodes| {
             let Some(part) = self.parts.get_mut(id) else { return false };
             let is_new = part.outgoing.is_none() && !part.is_on(nodes);
-            let waits = is_new && moving >= self.moves_max as usize;
+            let mut aimed = part.clone();
+            aimed.aim(nodes);
+            let waits = is_new && (room == 0 || !aimed.is_advancing(&self.silent));
             if !waits {
-                moving += usize::from(is_new);
-                part.aim(nodes);
+                room -= usize::from(is_new);
+                *part = aimed;
             }
             waits
         });
@@ -210,14 +216,13 @@ impl Table {
     /// A part splits at one key at a time. The new part begins on the same nodes, so it waits until a move has shown which these are.
     fn begin_splits(&mut self) {
         let sources = self.parts.values().filter_map(|part| part.source.as_ref());
-        let mut splitting: BTreeSet<_> = sources.map(|(source, _)| *source).collect();
-        // From the last key down, so that each key travels once.
-        for at in self.splits.iter().rev() {
-            let Some((source, part)) = self.part_of(at).and_then(|id| self.parts.get_key_value(&id)) else {
-                continue;
-            };
-            if part.outgoing.is_none() && splitting.insert(*source) {
-                let new = Placement::new(part.nodes().collect(), Some((*source, at.clone())));
+        let splitting: BTreeSet<_> = sources.map(|(source, _)| *source).collect();
+        let wanted: Vec<_> = self.splits.iter().filter_map(|at| Some((self.part_of(at)?, at))).collect();
+        // The middle key first, so that both halves can go on at the same time.
+        for (source, at) in wanted.chunk_by(|a, b| a.0 == b.0).map(|keys| keys[keys.len() / 2]) {
+            let Some(part) = self.parts.get(&source) else { continue };
+            if part.outgoing.is_none() && !splitting.contains(&source) {
+                let new = Placement::new(part.nodes().collect(), Some((source, at.clone())));
                 self.parts.insert(self.parts.keys().next_back().map_or(1, |last| last + 1), new);
             }
         }

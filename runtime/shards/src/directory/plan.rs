@@ -26,6 +26,12 @@ impl Table {
         Some(Edit::Plan { version: self.version, moves_max, moves })
     }
 
+    /// The edit that says which nodes are silent, if that has changed while moves wait.
+    pub(crate) fn note_silent(&self, is_silent: impl Fn(&NodeId) -> bool) -> Option<Edit> {
+        let silent = self.nodes.keys().copied().filter(is_silent).collect();
+        (!self.planned.is_empty() && silent != self.silent).then_some(Edit::Silent(silent))
+    }
+
     fn as_slots(&self) -> Option<Slots> {
         let mut slots = balanced(self.parts.len().try_into().ok()?, self.copies, self.nodes.keys().copied())?;
         for (slot, part) in (0..).zip(self.parts.values()) {

@@ -58,6 +58,7 @@ impl Group {
             self.append_proposed();
         }
         if let Some(leader) = &mut self.leader {
+            leader.work.has_served = true;
             leader.schedule.done_upto = self.raft.status().last.index;
         }
         Ok(())
@@ -74,7 +75,8 @@ impl Group {
     fn plan_duty(&self, table: &Table) -> Option<Duty> {
         let config = &self.view.config;
         let address = |node: &NodeId| (*node, config.nodes.get(node).cloned().unwrap_or_default());
-        let edit = table.plan(&config.settings, &self.founders.iter().map(address).collect())?;
+        let edit = table.plan(&config.settings, &self.founders.iter().map(address).collect());
+        let edit = edit.or_else(|| table.note_silent(|node| !self.view.reaches(*node)))?;
         Some(Duty::Propose(Entry::Edit(encode(&edit))))
     }
 

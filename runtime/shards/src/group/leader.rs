@@ -38,7 +38,7 @@ pub(super) struct Work {
     blocked_reads: Vec<Read>,
     pub(super) blocked: Vec<(Option<Txn>, Share)>,
     pub(super) transactions: Option<Box<Transactions>>,
-    has_served: bool,
+    pub(super) has_served: bool,
 }
 
 impl Leader {

@@ -10,7 +10,7 @@ use std::{
 use bytes::Bytes;
 use quorate_machine::{Agenda, NodeId, OutboxOf, Rng, Tag, Time};
 
-use super::{Event, Node, Reply, command::Call, view::View};
+use super::{Event, Node, Reply, command::Call, turns::Turns, view::View};
 use crate::{
     Error, Settings,
     directory::Table,
@@ -27,6 +27,7 @@ pub(super) struct Calls {
     next: u64,
     waiting: BTreeMap<u64, Waiting>,
     agenda: Agenda<u64>,
+    turns: Turns,
     rng: Rng,
 }
 
@@ -35,14 +36,24 @@ struct Waiting {
     tag: Tag,
     call: Call,
     attempts: u32,
+    /// Whether it was told to try again, and has not done so yet.
+    is_refused: bool,
     due_at: Time,
     ends_at: Time,
     outcomes: Vec<Option<Outcome>>,
 }
 
 impl Calls {
-    pub(super) const fn new(node: NodeId, rng: Rng) -> Self {
-        Self { node, start: None, next: 0, waiting: BTreeMap::new(), agenda: Agenda::new(), rng }
+    pub(super) fn new(node: NodeId, rng: Rng) -> Self {
+        Self {
+            node,
+            start: None,
+            next: 0,
+            waiting: BTreeMap::new(),
+            agenda: Agenda::new(),
+            turns: Turns::default(),
+            rng,
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -60,7 +71,15 @@ impl Calls {
 
     pub(super) fn begin(&mut self, now: Time, tag: Tag, call: Call, timeout: Duration) {
         let outcomes = vec![None; if let Call::Write(changes) = &call { changes.len() } else { 1 }];
-        let waiting = Waiting { tag, call, attempts: 0, due_at: now, ends_at: now + timeout, outcomes };
+        let waiting = Waiting {
+            tag,
+            call,
+            attempts: 0,
+            is_refused: false,
+            due_at: now,
+            ends_at: now + timeout,
+            outcomes,
+        };
         self.waiting.insert(self.next, waiting);
         self.agenda.add(now, self.next);
         self.next += 1;
@@ -78,7 +97,13 @@ impl Calls {
             let (number, oldest) = (self.agenda.pop_due(now)?, self.oldest());
             let waiting = self.waiting.get_mut(&number)?;
             if waiting.ends_at <= now {
+                self.end_turn(now, number);
                 self.waiting.remove(&number)?.give_up(Error::Unavailable, out);
+                continue;
+            }
+            if waiting.is_refused && self.turns.must_wait(number, &waiting.call) {
+                waiting.due_at = waiting.ends_at;
+                self.agenda.add(waiting.due_at, number);
                 continue;
             }
             let request = oldest.and_then(|oldest| waiting.request(number, oldest, &view.table));
@@ -87,6 +112,9 @@ impl Calls {
                 heartbeat.saturating_mul(waiting.attempts.saturating_add(1)).min(election_timeout / 2);
             waiting.due_at = waiting.ends_at.min(now + pause);
             self.agenda.add(waiting.due_at, number);
+            if !mem::take(&mut waiting.is_refused) {
+                self.end_turn(now, number); // without an answer, a part may be down, and others must not wait for that
+            }
             if request.is_some() {
                 return request;
             }
@@ -108,16 +136,33 @@ impl Calls {
                 if let Some(result) = waiting.complete(index, outcome) {
                     out.emit(Event::Done { tag: waiting.tag, result });
                     self.agenda.cancel(waiting.due_at, call.number);
+                    self.end_turn(now, call.number);
                     self.waiting.remove(&call.number);
                 }
             }
             // After a random pause, so that transactions which want the same keys do not meet again.
             Answer::Outcome(..) | Answer::Again => {
                 let pause = view.config.settings.heartbeat / 64 * (1 << waiting.attempts.min(8));
-                self.agenda.cancel(waiting.due_at, call.number);
-                waiting.due_at = waiting.due_at.min(now + self.rng.span(pause / 4..pause));
-                self.agenda.add(waiting.due_at, call.number);
+                waiting.is_refused = true;
+                self.turns.join(call.number, &waiting.call);
+                let at = now + self.rng.span(pause / 4..pause);
+                self.hasten(at, call.number);
             }
+        }
+    }
+
+    fn end_turn(&mut self, now: Time, number: u64) {
+        let Some(waiting) = self.waiting.get(&number) else { return };
+        for next in self.turns.leave(number, &waiting.call) {
+            self.hasten(now, next);
+        }
+    }
+
+    /// Lets a refused call try again at this time, or earlier.
+    fn hasten(&mut self, at: Time, number: u64) {
+        if let Some(waiting) = self.waiting.get_mut(&number).filter(|it| it.is_refused && at < it.due_at) {
+            self.agenda.cancel(mem::replace(&mut waiting.due_at, at), number);
+            self.agenda.add(at, number);
         }
     }
 
@@ -129,7 +174,7 @@ impl Calls {
     }
 
     pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.start, self.next).hash(&mut hasher);
+        (self.start, self.next, &self.turns).hash(&mut hasher);
         for (number, Waiting { call, attempts, outcomes, .. }) in &self.waiting {
             (number, call, attempts, outcomes).hash(&mut hasher);
         }

@@ -78,7 +78,7 @@ impl Node {
         log: quorate_raft::Image,
     ) -> Result<(), RecoverError> {
         let config = self.view.config.raft(Member { node: self.id, generation }, &founders)?;
-        let now = self.clock.latest();
+        let now = self.throttle.at(self.clock.latest());
         let mut raft = Raft::recover_member(config, log, self.rng.draw(), now)?;
         raft.all_follow_changes();
         if self.expects_checkpoints {

@@ -16,6 +16,7 @@ use super::{
     message::{Body, Item},
     peers::Peers,
     record::Stored,
+    throttle::Throttle,
     view::View,
 };
 use crate::{
@@ -32,6 +33,7 @@ const LOCAL_ITEMS_KEPT: usize = 64;
 pub struct Node {
     pub(super) id: NodeId,
     pub(super) clock: Clock,
+    pub(super) throttle: Throttle,
     pub(super) rng: Rng,
     pub(super) view: Arc<View>,
     pub(super) groups: Fleet<GroupId, Group>,
@@ -71,7 +73,8 @@ impl Machine for Node {
 
     fn deadline(&self) -> Option<Time> {
         let flush_at = self.peers.has_unsent().then(|| self.clock.latest());
-        let due = [flush_at, self.groups.deadline(), self.calls.deadline()].into_iter().flatten();
+        let groups_at = self.groups.deadline().map(|at| self.throttle.on_node_clock(at));
+        let due = [flush_at, groups_at, self.calls.deadline()].into_iter().flatten();
         (!self.is_broken).then(|| due.fold(self.heartbeat_at, Time::min).max(self.earliest))
     }
 
@@ -153,6 +156,8 @@ impl Node {
     fn beat(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let Config { settings, nodes, .. } = &*self.view.config;
         self.heartbeat_at = now + settings.heartbeat;
+        let count_awake = |_| self.groups.iter().filter(|(_, group)| !group.is_resting()).count();
+        self.throttle.adapt(now, self.groups.deadline().map_or(0, count_awake));
         self.peers.forget_silent(now, settings.election_timeout);
         let listed = nodes.keys().copied().filter(|node| !self.view.table.removed.contains(node));
         let known: BTreeSet<_> = self.view.table.nodes.keys().copied().chain(listed).collect();
@@ -188,6 +193,7 @@ impl Durable for Node {
         let mut node = Self {
             id,
             clock: Clock::starting(now),
+            throttle: Throttle::new(now),
             calls: Calls::new(id, rng.fork(0)),
             rng,
             view: View::new(Arc::new(config), Arc::default(), peers.health()),

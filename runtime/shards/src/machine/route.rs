@@ -67,7 +67,7 @@ impl Node {
         let (mut messages, mut events) = (Vec::new(), Vec::new());
         out.embed(
             &mut Outbox::new(),
-            |inner| self.groups.step(self.clock.latest(), input, inner),
+            |inner| self.groups.step(self.throttle.at(self.clock.latest()), input, inner),
             |effect, out| match effect {
                 Effect::Send { to, message } => messages.push((Member::from_raft(to), message)),
                 Effect::Persist { ticket, record } => {

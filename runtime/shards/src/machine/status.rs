@@ -1,6 +1,6 @@
 //! What a node tells about itself and its cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::NodeId;
 
@@ -100,6 +100,12 @@ impl Node {
         let keeps =
             |(id, copy): (&u32, &Group)| copy.led_by() == Some(self.id) && self.view.leader_of(*id).is_some();
         self.is_broken || !self.groups.iter().any(keeps)
+    }
+
+    /// The nodes in the table, or those in the configuration while there is none.
+    pub(crate) fn expected(&self) -> BTreeSet<NodeId> {
+        let listed = self.view.config.nodes.keys().filter(|_| self.view.table.nodes.is_empty());
+        self.view.table.nodes.keys().chain(listed).copied().collect()
     }
 
     pub(crate) fn is_settled(&self) -> bool {

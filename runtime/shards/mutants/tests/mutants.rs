@@ -1,0 +1,52 @@
+//! Every mistake of `mutants.toml` is caught.
+#![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
+
+// The same source with its mistakes takes the place of the crate, also in the modules below.
+extern crate quorate_shards_mutants as quorate_shards;
+
+#[path = "../../tests/bank.rs"]
+mod bank;
+#[path = "../../tests/cluster/mod.rs"]
+mod cluster;
+#[path = "../../tests/lab.rs"]
+mod lab;
+#[path = "../../tests/races.rs"]
+mod races;
+
+use std::panic::catch_unwind;
+
+use cluster::{Cluster, plan};
+use quorate_shards::mutants::{self, plant};
+
+/// The tests that `mutants.toml` names.
+const RACES: &[(&str, fn())] = quorate_shards::named_tests!();
+
+#[test]
+fn every_mistake_is_caught() {
+    let mut escaped = Vec::new();
+    for (mutant, _, ways) in mutants::ALL {
+        for by in *ways {
+            plant(mutant);
+            match if *by == "plans" { failing_plan() } else { failing_race(by) } {
+                Some(how) => println!("| `{mutant}` | {how} |"),
+                None => escaped.push((mutant, by)),
+            }
+        }
+    }
+    assert!(escaped.is_empty(), "not caught: {escaped:?}");
+}
+
+/// The first plan that fails. It must pass without the mutant.
+fn failing_plan() -> Option<String> {
+    let verdict = |seed| quorate_sim::run(&Cluster { expects_checkpoints: false }, &plan(seed)).verdict;
+    let (seed, invariant) = (0..2_000).find_map(|seed| Some((seed, verdict(seed).invariant()?)))?;
+    plant("");
+    assert!(verdict(seed).is_passed(), "plan {seed} fails without a mutant");
+    Some(format!("plan {seed}: {invariant}"))
+}
+
+fn failing_race(name: &str) -> Option<String> {
+    let (_, test) =
+        RACES.iter().find(|(it, _)| *it == name).unwrap_or_else(|| panic!("there is no test {name}"));
+    catch_unwind(test).is_err().then(|| format!("`{name}`"))
+}

@@ -1,0 +1,35 @@
+//! The timers of all groups slow down while thousands are awake, as after a start. Otherwise their heartbeats would delay each other until
+//! followers time out, and the elections that follow would never end.
+
+use quorate_machine::Time;
+
+/// How many groups of a node can be awake at full speed.
+const AWAKE_MAX: usize = 2_048;
+
+/// The clock that a node shows to its groups.
+#[derive(Clone)]
+pub(super) struct Throttle {
+    now: Time,
+    /// The node's time at that moment.
+    node_now: Time,
+    slowdown: u32,
+}
+
+impl Throttle {
+    pub(super) const fn new(now: Time) -> Self {
+        Self { now, node_now: now, slowdown: 1 }
+    }
+
+    pub(super) fn at(&self, node_now: Time) -> Time {
+        self.now + node_now.since(self.node_now) / self.slowdown
+    }
+
+    pub(super) fn on_node_clock(&self, at: Time) -> Time {
+        self.node_now + at.since(self.now).saturating_mul(self.slowdown)
+    }
+
+    pub(super) fn adapt(&mut self, node_now: Time, awake: usize) {
+        let slowdown = u32::try_from(1 + awake / AWAKE_MAX).unwrap_or(u32::MAX);
+        *self = Self { now: self.at(node_now), node_now, slowdown };
+    }
+}

@@ -1,0 +1,37 @@
+//! Transactions of one node that have met a conflict take turns at their keys, oldest first. If all of them tried again at once, hundreds
+//! would do little but abort each other.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use super::command::Call;
+
+/// The keys of these transactions, each with the number of its call.
+#[derive(Clone, Default, Hash)]
+pub(super) struct Turns(BTreeSet<(Bytes, u64)>);
+
+impl Turns {
+    pub(super) fn join(&mut self, number: u64, call: &Call) {
+        self.0.extend(keys(call).map(|key| (key.clone(), number)));
+    }
+
+    pub(super) fn must_wait(&self, number: u64, call: &Call) -> bool {
+        keys(call).any(|key| self.first(key).is_some_and(|first| first < number))
+    }
+
+    /// Returns the calls whose turn it may be now.
+    pub(super) fn leave(&mut self, number: u64, call: &Call) -> Vec<u64> {
+        keys(call).filter_map(|key| self.0.remove(&(key.clone(), number)).then(|| self.first(key))?).collect()
+    }
+
+    fn first(&self, key: &Bytes) -> Option<u64> {
+        self.0.range((key.clone(), 0)..=(key.clone(), u64::MAX)).next().map(|(_, number)| *number)
+    }
+}
+
+/// None for reads and single writes, which take no locks.
+fn keys(call: &Call) -> impl Iterator<Item = &Bytes> {
+    let changes = if let Call::Write(changes) = call { &changes[..] } else { &[] };
+    changes.iter().filter(move |_| changes.len() > 1).map(|change| &change.key)
+}
