@@ -16,7 +16,7 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 #[test]
 fn an_idle_group_takes_less_than_10_kb_also_after_a_burst() {
-    for (parts, calls) in [(1_000, 0), (100, 5_000)] {
+    for (parts, calls) in [(1_000, 0), (20, 5_000)] {
         let mut cluster = Cluster::new(3, Layout::Hash(parts));
         let submit = |nth: u64| cluster.submit(1 + nth % 3, transfer(nth % 500, (nth * 7 + 1) % 500, 0));
         for tag in (0..calls).map(submit).collect::<Vec<_>>() {

@@ -25,9 +25,6 @@ use crate::{
     id::{DIRECTORY, GroupId},
 };
 
-/// For how many items the local queue keeps room after a burst.
-const LOCAL_ITEMS_KEPT: usize = 64;
-
 /// One node of a cluster, with its copies of the parts and of the directory, as a [`Machine`].
 #[derive(Clone)]
 pub struct Node {
@@ -158,6 +155,8 @@ impl Node {
         self.heartbeat_at = now + settings.heartbeat;
         let count_awake = |_| self.groups.iter().filter(|(_, group)| !group.is_resting()).count();
         self.throttle.adapt(now, self.groups.deadline().map_or(0, count_awake));
+        self.groups.shrink_to_fit();
+        self.local.shrink_to_fit();
         self.peers.forget_silent(now, settings.election_timeout);
         let listed = nodes.keys().copied().filter(|node| !self.view.table.removed.contains(node));
         let known: BTreeSet<_> = self.view.table.nodes.keys().copied().chain(listed).collect();
@@ -174,7 +173,6 @@ impl Node {
         while let Some(item) = self.local.pop_front() {
             self.on_item(self.id, item, out);
         }
-        self.local.shrink_to(LOCAL_ITEMS_KEPT);
     }
 }
 
