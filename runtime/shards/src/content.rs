@@ -1,4 +1,4 @@
-//! What the log of a group adds up to. It is the same on all copies, so it depends on nothing but the entries.
+//! `Content` is the replicated state of a group. It is the same on all copies, so it depends on nothing but the entries.
 //!
 //! Begin here: [`Content::judge`] has the rules that make calls linearizable.
 
@@ -44,7 +44,7 @@ pub(crate) enum Entry {
     Forget(Vec<CallId>),
 }
 
-/// What an entry has done, as far as the leader must act on it.
+/// A result of an entry that the leader must act on.
 pub(crate) enum Applied {
     Outcome(CallId, usize, Outcome),
     Judged(Option<Txn>, Share, Verdict),

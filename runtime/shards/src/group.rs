@@ -56,7 +56,7 @@ pub(crate) enum Message {
 
 pub(crate) enum Command {
     Request(Request),
-    /// What the node knows of its cluster has changed.
+    /// The table or the health of the nodes has changed.
     View(Arc<View>),
     /// Answers [`Event::Untidy`] with the oldest call that waits on each node.
     Forget(Vec<CallId>),

@@ -1,4 +1,4 @@
-//! What users implement.
+//! The traits that users implement: `Part` and `Key`.
 
 use quorate_replica::StateMachine;
 use serde::{Serialize, de::DeserializeOwned};

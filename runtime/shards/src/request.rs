@@ -1,4 +1,4 @@
-//! What is sent to the leader of a group, and what it answers. Any of it may be lost or come twice: senders repeat it until they see its effect.
+//! Requests to the leader of a group, and its answers. Each may be lost or come twice: senders repeat it until they see its effect.
 
 use std::cmp::Reverse;
 

@@ -21,7 +21,7 @@ pub(crate) struct Range {
     end: Option<Bytes>,
     /// A new part whose keys are still in the state, because some are locked, and the end of its range.
     cutting: Option<(GroupId, Option<Bytes>)>,
-    /// What is set aside for new parts, with its hash.
+    /// The encoded keys and sessions for each new part, with their hash.
     outgoing: BTreeMap<GroupId, (u64, Bytes)>,
     /// In a new part: the hash of what it loads, and the bytes so far.
     incoming: (u64, Vec<u8>),
@@ -56,7 +56,7 @@ impl Range {
         self.outgoing.keys().copied()
     }
 
-    /// What the part `new`, which begins `at` this key, must ask for. `None` once it has everything.
+    /// The next request of the part `new`, which begins `at` this key. `None` once it has everything.
     pub(crate) fn fetch(&self, new: GroupId, at: &Bytes) -> Option<Fetch> {
         let (hash, bytes) = &self.incoming;
         (!self.is_loaded).then(|| Fetch { new, at: at.clone(), hash: *hash, offset: bytes.len() })

@@ -1,4 +1,4 @@
-//! What the caller asks of a node, and what it gets back. The user's types become bytes here.
+//! The commands and events of a node. The user's types become bytes here.
 
 use std::collections::BTreeSet;
 

@@ -56,7 +56,7 @@ impl Node {
         }
     }
 
-    /// Nothing waits for the record: it is on disk before any later one of the copy.
+    /// `Created` needs no ticket: it is on disk before any later record of the copy.
     pub(super) fn create(
         &mut self,
         group: GroupId,

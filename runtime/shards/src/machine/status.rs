@@ -1,4 +1,4 @@
-//! What a node tells about itself and its cluster.
+//! `Status`, and the other questions that a node answers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
