@@ -491,6 +491,11 @@ impl Lab {
         node.raft.as_mut().expect("a node that is up").hand_over(node.now);
     }
 
+    pub fn hand_over_to(&mut self, id: NodeId, successor: NodeId) {
+        let node = self.node_mut(id);
+        node.raft.as_mut().expect("a node that is up").hand_over_to(node.now, successor);
+    }
+
     pub fn read(&mut self, id: NodeId) -> Tag {
         self.submit(id, Command::Read)
     }

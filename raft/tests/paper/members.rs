@@ -194,3 +194,16 @@ fn proposals_cannot_pose_as_members() {
     let tag = lab.submit(id(1), Command::Propose(bytes));
     assert!(matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::Reserved, .. })));
 }
+
+/// Naming the leader itself, or a node that is no voter, changes nothing.
+#[test]
+fn a_leader_hands_over_to_the_voter_that_is_named() {
+    for (named, leader) in [(2, 2), (3, 3), (1, 1), (9, 1)] {
+        let mut lab = Lab::with(&[&[][..]; 3], |_| {});
+        lab.elect(id(1));
+        lab.run();
+        lab.hand_over_to(id(1), id(named));
+        lab.run();
+        assert_eq!(lab.status(id(leader)).leader, Some(id(leader)), "n{named} was named");
+    }
+}
