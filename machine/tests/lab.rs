@@ -62,6 +62,24 @@ fn a_disk_that_works_again_syncs_what_has_waited() {
 }
 
 #[test]
+fn a_sync_that_ends_during_a_pause_makes_no_later_record_durable() {
+    let mut lab = lab();
+    lab.delay_disk(BOB, SECOND * 2);
+    lab.send(ANN, BOB, "synced after two seconds");
+    lab.run(SECOND);
+    lab.send(ANN, BOB, "synced after three seconds");
+    lab.run(SECOND / 2);
+    lab.pause(BOB);
+    lab.run(SECOND);
+    lab.resume(BOB);
+    lab.run(SECOND / 4);
+    assert_eq!(lab.take_events(), [(BOB, Event::Noted("synced after two seconds"))]);
+    assert_eq!(lab.unsynced(BOB).collect::<Vec<_>>(), [&"synced after three seconds"]);
+    lab.start(BOB, ()).expect("a note starts from any disk");
+    assert_eq!(texts(&lab, BOB), ["synced after two seconds"]);
+}
+
+#[test]
 fn a_node_starts_from_the_disk_that_it_is_given() {
     let mut lab = lab();
     lab.replace_disk(BOB, vec!["old"]);
