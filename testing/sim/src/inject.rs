@@ -88,7 +88,7 @@ impl<S: Subject> World<'_, S> {
         }
     }
 
-    fn inject_into_node(&mut self, at: usize, fault: Fault) -> Result<(), Verdict> {
+    pub(crate) fn inject_into_node(&mut self, at: usize, fault: Fault) -> Result<(), Verdict> {
         let (now, node) = (self.now, &mut self.nodes[at]);
         match fault {
             Fault::Crash { down, loss, .. } => return self.crash(at, down, loss),
@@ -205,6 +205,7 @@ impl<S: Subject> World<'_, S> {
         node.armed = None;
         node.arming += 1;
         node.paused_until = Time::ZERO;
+        node.unwritten = Duration::ZERO;
         node.open.clear();
         node.app.on_crash();
         let losses = match node.disk.crash(loss, &mut node.rng) {
@@ -219,7 +220,7 @@ impl<S: Subject> World<'_, S> {
         Ok(losses)
     }
 
-    /// Heals the core for good. All other nodes stay as they are.
+    /// Heals the core. All other nodes stay as they are.
     pub(crate) fn heal(&mut self, core: NodeSet) -> Result<(), Verdict> {
         self.core = core;
         self.trips.disarm();

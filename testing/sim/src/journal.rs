@@ -62,8 +62,13 @@ impl<S: Subject> World<'_, S> {
         if !self.subject.are_equivalent(&folded, &all) {
             return Err(self.breached(contract::checkpoint_differs(self.nodes[at].id)));
         }
+        let writing = self.bandwidth.disk.time_for(|| {
+            let mut bytes = 0;
+            machine.checkpoint(&mut |record| bytes += self.subject.record_bytes(&record));
+            bytes
+        });
         node.disk.start_checkpoint(folded, node.out.issued());
-        let done = self.now + node.draw(&self.plan.disk.checkpoint);
+        let done = self.now.max(node.hung_until) + writing + node.draw(&self.plan.disk.checkpoint);
         self.queue.push(done, What::Checkpointed { node: at, incarnation: node.incarnation });
         Ok(())
     }

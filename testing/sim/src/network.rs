@@ -32,6 +32,8 @@ struct Link {
     cuts: u32,
     sent: u64,
     clogged_until: Time,
+    /// When the messages so far are transmitted.
+    busy_until: Time,
     /// When the latest message arrives, for links that keep the order.
     latest: Time,
     /// Whether the link was healed for the liveness phase, so that it only has latency.
@@ -64,6 +66,7 @@ impl<M: Clone> Network<M> {
             cuts: 0,
             sent: 0,
             clogged_until: Time::ZERO,
+            busy_until: Time::ZERO,
             latest: Time::ZERO,
             calm: false,
         };
@@ -77,6 +80,15 @@ impl<M: Clone> Network<M> {
             }
         }
         Self { plans, nodes, links, old: Vec::new(), last_number: 0 }
+    }
+
+    /// Occupies the link for the `duration` of one message, after those before it. Returns when that is over.
+    pub(crate) fn transmit(&mut self, now: Time, (from, to): (usize, usize), duration: Duration) -> Time {
+        let link = &mut self.links[from * self.nodes + to];
+        if link.cuts == 0 {
+            link.busy_until = link.busy_until.max(now) + duration;
+        }
+        link.busy_until.max(now)
     }
 
     /// Decides what happens to the link's n-th message. This depends only on the plan's seed, the link and n, so
@@ -201,7 +213,7 @@ impl<M: Clone> Network<M> {
         }
     }
 
-    /// Heals all links inside `core` for good.
+    /// Heals all links inside `core`.
     pub(crate) fn heal(&mut self, core: NodeSet) {
         for from in places(core, self.nodes) {
             for to in places(core, self.nodes) {

@@ -1,11 +1,12 @@
 use alloc::collections::BTreeSet;
-use core::{fmt, ops::Range, time::Duration};
+use core::{fmt, mem, ops::Range, time::Duration};
 
 use quorate_machine::{NodeId, Outbox, OutboxOf, Rng, Tag, Time};
 
 use crate::{
     clock::LocalClock,
     disk::Disk,
+    endurance::LastingFault,
     platter::Platter,
     subject::{ImageOf, RecordOf, Subject},
 };
@@ -29,6 +30,11 @@ pub struct Node<S: Subject> {
     pub(crate) full_until: Time,
     pub(crate) slow_until: Time,
     pub(crate) slow_by: Duration,
+    /// No sync that begins before this ends before it.
+    pub(crate) hung_until: Time,
+    /// How long the disk takes for the bytes that no sync covers yet.
+    pub(crate) unwritten: Duration,
+    pub(crate) lasting_fault: Option<LastingFault>,
     /// Whether the disk is lost. The node then stays down.
     pub(crate) destroyed: bool,
     /// The unanswered commands of this instance.
@@ -61,6 +67,9 @@ impl<S: Subject> Node<S> {
             full_until: Time::ZERO,
             slow_until: Time::ZERO,
             slow_by: Duration::ZERO,
+            hung_until: Time::ZERO,
+            unwritten: Duration::ZERO,
+            lasting_fault: None,
             destroyed: false,
             open: BTreeSet::new(),
             persists: 0,
@@ -78,7 +87,7 @@ impl<S: Subject> Node<S> {
     /// How long a sync that begins now takes.
     pub(crate) fn sync_span(&mut self, usual: &Range<Duration>, now: Time) -> Duration {
         let slower = if now < self.slow_until { self.slow_by } else { Duration::ZERO };
-        self.draw(usual) + slower
+        self.draw(usual) + slower + self.hung_until.since(now) + mem::take(&mut self.unwritten)
     }
 
     /// The node's id.
@@ -94,6 +103,11 @@ impl<S: Subject> Node<S> {
     /// Whether the disk was destroyed. The node then stays down, and [`Node::image`] is its last image.
     pub const fn is_destroyed(&self) -> bool {
         self.destroyed
+    }
+
+    /// What is wrong with the node, during the endurance phase.
+    pub const fn lasting_fault(&self) -> Option<LastingFault> {
+        self.lasting_fault
     }
 
     /// The image from which the node would recover if it lost all unsynced records now.

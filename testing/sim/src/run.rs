@@ -92,9 +92,8 @@ impl<S: Subject> fmt::Debug for Run<'_, S> {
 
 fn play<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
     world.begin()?;
-    let healed = Time::ZERO + world.plan.safety;
-    world.run_until(healed)?;
-    let rested = if world.plan.liveness.is_zero() { Ok(()) } else { find_rest(world, healed) };
+    world.run_until(Time::ZERO + world.plan.safety)?;
+    let rested = if world.plan.liveness.is_zero() { Ok(()) } else { find_rest(world) };
     match rested {
         Ok(()) | Err(Verdict::Stuck { .. } | Verdict::Unrecoverable { .. }) => match world.judge_at_end() {
             Err(Verdict::Undecided { .. }) if rested.is_err() => rested,
@@ -107,15 +106,18 @@ fn play<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
 /// How often the simulator asks whether the core has recovered.
 const LOOKS: u32 = 16;
 
-fn find_rest<S: Subject>(world: &mut World<'_, S>, healed: Time) -> Result<(), Verdict> {
+fn find_rest<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
     let (lost, survivable) = (world.lost, world.subject.disks_lost_max(world.plan));
     if lost.len() > survivable {
         let why =
             format!("{lost} lost their disks, and the machine claims to survive the loss of {survivable}");
         return Err(Verdict::Unrecoverable { why });
     }
-    let healthy = world.nodes.iter().filter(|node| !node.destroyed).map(|node| node.id).collect();
-    let core = world.subject.core(world.plan, healthy, &mut world.rng.fork(draws::CORE));
+    if let Some(endurance) = world.subject.endurance(world.plan) {
+        world.endure(endurance)?;
+    }
+    let healed = world.now;
+    let core = world.subject.core(world.plan, world.healthy(), &mut world.rng.fork(draws::CORE));
     world.recorder.add(healed, || Happening::Phase { text: format!("liveness: the core {core} is healed") });
     world.heal(core)?;
     let last_command = world.plan.commands.iter().map(|command| command.at).max().unwrap_or(Time::ZERO);

@@ -86,6 +86,9 @@ impl<S: Subject> World<'_, S> {
     fn tell_one(&mut self, at: usize, event: &EventOf<S>) -> Result<(), Verdict> {
         self.counters.told += 1;
         self.with_app(at, |app, answers| app.on_event(event, answers));
+        if self.core.contains(self.nodes[at].id) && self.subject.is_success(event) {
+            self.succeeded_at = self.now;
+        }
         if self.subject.is_leader_event(event) {
             self.counters.leaders += 1;
             self.trips.on_leader(self.plan, at, self.counters.leaders);
@@ -130,7 +133,8 @@ impl<S: Subject> World<'_, S> {
 
     /// Passes the effects to the network and the disk, in order. Returns whether a crash interrupted this.
     fn perform(&mut self, at: usize) -> CutShort {
-        let Self { nodes, network, queue, counters, trips, plan, now, recorder, subject, .. } = self;
+        let Self { nodes, network, queue, counters, trips, plan, now, recorder, subject, bandwidth, .. } =
+            self;
         let all = nodes.len();
         let node = &mut nodes[at];
         for (nth, effect) in node.out.drain().enumerate() {
@@ -139,7 +143,9 @@ impl<S: Subject> World<'_, S> {
                     let to = place(to);
                     let (number, fate) = if to < all {
                         let deliver = |at, envelope| queue.push(at, What::Deliver(envelope));
-                        network.send(*now, (at, to), message, counters, deliver)
+                        let transmission = bandwidth.link.time_for(|| subject.message_bytes(&message));
+                        let sent = network.transmit(*now, (at, to), transmission);
+                        network.send(sent, (at, to), message, counters, deliver)
                     } else {
                         counters.stray += 1;
                         (0, Fate::Stray)
@@ -154,6 +160,7 @@ impl<S: Subject> World<'_, S> {
                 Effect::Persist { ticket, record } => {
                     counters.persisted += 1;
                     node.persists += 1;
+                    node.unwritten += bandwidth.disk.time_for(|| subject.record_bytes(&record));
                     let bytes = if node.disk.has_bytes() { subject.encode(&record) } else { None };
                     node.disk.append(ticket, record, bytes.as_deref());
                     trips.on_persist(plan, at, node.persists)

@@ -3,6 +3,8 @@ use core::{fmt::Debug, time::Duration};
 use quorate_machine::{Durable, Machine, NodeId, Rng, Tag, Time};
 
 use crate::{
+    bandwidth::Bandwidth,
+    endurance::Endurance,
     fault::NodeSet,
     history::{History, Kind},
     invariant::{Invariant, Step, View},
@@ -72,6 +74,42 @@ pub trait Subject: Sync + Sized {
     /// this returns `None`, a damaged message is just lost.
     fn encode_message(&self, _message: &MessageOf<Self>) -> Option<Vec<u8>> {
         None
+    }
+
+    /// How fast links and disks are in this plan.
+    fn bandwidth(&self, _plan: &Plan) -> Bandwidth {
+        Bandwidth::default()
+    }
+
+    /// How many bytes a message takes on a link with finite [bandwidth](Subject::bandwidth). By default those of its
+    /// encoding. Report more to simulate a large state that takes no real memory.
+    fn message_bytes(&self, message: &MessageOf<Self>) -> usize {
+        self.encode_message(message).map_or(0, |bytes| bytes.len())
+    }
+
+    /// How many bytes a record takes on a disk with finite [bandwidth](Subject::bandwidth). By default those of its
+    /// encoding.
+    fn record_bytes(&self, record: &RecordOf<Self>) -> usize {
+        self.encode(record).map_or(0, |bytes| bytes.len())
+    }
+
+    /// The settings of this plan's endurance phase, if it has one.
+    fn endurance(&self, _plan: &Plan) -> Option<Endurance> {
+        None
+    }
+
+    /// Whether this event says that a client's command has succeeded. The endurance phase demands such events.
+    fn is_success(&self, _event: &EventOf<Self>) -> bool {
+        false
+    }
+
+    /// Checks what the healthy nodes must reach while the faults and the load of the endurance phase go on, such as
+    /// that a joining node catches up.
+    ///
+    /// # Errors
+    /// Returns what is missing. This is called repeatedly in the last quarter of the phase, until it succeeds.
+    fn under_load(&self, _view: &View<'_, Self>) -> Result<(), String> {
+        Ok(())
     }
 
     /// Whether a node recovers equally well from its checkpoint and from its records. They are equal, unless the machine was told to

@@ -4,6 +4,7 @@ use quorate_machine::{Durable, Input, Machine, NodeId, Rng, Tag, Ticket, Time};
 
 use crate::{
     agenda::{Agenda, Planned},
+    bandwidth::Bandwidth,
     clock::LocalClock,
     contract,
     explore::Breach,
@@ -39,8 +40,11 @@ pub(crate) struct World<'a, S: Subject> {
     pub(crate) trips: Trips,
     /// The nodes that have lost acknowledged records.
     pub(crate) lost: NodeSet,
-    /// The healed nodes. Empty until the liveness phase.
+    /// The healed nodes. Empty in the safety phase.
     pub(crate) core: NodeSet,
+    /// When a command last succeeded in the core.
+    pub(crate) succeeded_at: Time,
+    pub(crate) bandwidth: Bandwidth,
     pub(crate) events: u64,
     pub(crate) counters: Counters,
     pub(crate) fingerprint: Fingerprint,
@@ -84,6 +88,7 @@ pub(crate) mod draws {
     pub(crate) const MACHINES: u64 = 6;
     pub(crate) const DISKS: u64 = 7;
     pub(crate) const NOISE: u64 = 8;
+    pub(crate) const ENDURANCE: u64 = 9;
 }
 
 impl<'a, S: Subject> World<'a, S> {
@@ -118,6 +123,8 @@ impl<'a, S: Subject> World<'a, S> {
             rng,
             lost: NodeSet::EMPTY,
             core: NodeSet::EMPTY,
+            succeeded_at: Time::ZERO,
+            bandwidth: subject.bandwidth(plan),
             events: 0,
             counters: Counters::default(),
             fingerprint: Fingerprint::new(plan.seed),
@@ -279,7 +286,10 @@ impl<'a, S: Subject> World<'a, S> {
         contract::deadline_moves(node.id, machine, local).map_err(|breach| self.breached(breach))
     }
 
-    fn on_client(&mut self, PlannedCommand { node, k, .. }: PlannedCommand) -> Result<(), Verdict> {
+    pub(crate) fn on_client(
+        &mut self,
+        PlannedCommand { node, k, .. }: PlannedCommand,
+    ) -> Result<(), Verdict> {
         let node = place(node);
         if self.nodes.get(node).is_none_or(|node| node.machine.is_none()) {
             self.counters.unreachable += 1;
@@ -292,6 +302,11 @@ impl<'a, S: Subject> World<'a, S> {
         self.with_app(node, |app, answers| app.on_client(k, tag, &command, answers));
         self.nodes[node].open.insert(tag);
         self.feed(node, Input::Submit { tag, command }, 0)
+    }
+
+    /// The nodes that still have their disks.
+    pub(crate) fn healthy(&self) -> NodeSet {
+        self.nodes.iter().filter(|node| !node.destroyed).map(|node| node.id).collect()
     }
 
     pub(crate) fn view(&self) -> View<'_, S> {

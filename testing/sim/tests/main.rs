@@ -1,6 +1,7 @@
 //! All tests of the simulator in one program, so that shared code is compiled and linked only once.
 
 mod application;
+mod endurance;
 mod explore;
 mod export;
 mod golden;

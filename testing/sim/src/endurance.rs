@@ -1,0 +1,212 @@
+//! The endurance phase: a minority stays broken while clients never pause.
+
+use core::{fmt, time::Duration};
+
+use quorate_machine::{NodeId, Rng, Time};
+
+use crate::{
+    fault::{Fault, Loss, NodeSet, Who},
+    node::place,
+    plan::PlannedCommand,
+    recording::Happening,
+    report::Verdict,
+    subject::Subject,
+    world::{World, draws},
+};
+
+/// The settings of the endurance phase, which comes between the safety and the liveness phase
+/// ([`Subject::endurance`]).
+///
+/// Some nodes get a [`LastingFault`], all others are healed and receive commands at a steady rate, numbered from 2³² on. They must keep
+/// [succeeding](Subject::is_success), and reach what [`Subject::under_load`] demands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Endurance {
+    duration: Duration,
+    interval: Duration,
+    stall_max: Duration,
+    broken: Option<(usize, NodeSet)>,
+}
+
+impl Endurance {
+    /// A phase of this `duration`, with one command per `interval` (at least a microsecond). The largest minority of all
+    /// nodes is broken.
+    pub fn new(duration: Duration, interval: Duration) -> Self {
+        let interval = interval.max(Duration::from_micros(1));
+        Self { duration, interval, stall_max: duration / 4, broken: None }
+    }
+
+    /// The longest time without a successful command. By default a quarter of the phase.
+    #[must_use]
+    pub const fn stall_max(self, stall_max: Duration) -> Self {
+        Self { stall_max, ..self }
+    }
+
+    /// Breaks `count` random nodes of this set, such as the voters. Nodes whose disks are destroyed count as broken.
+    #[must_use]
+    pub const fn breaking(self, count: usize, among: NodeSet) -> Self {
+        Self { broken: Some((count, among)), ..self }
+    }
+}
+
+/// What is wrong with a node throughout the endurance phase.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum LastingFault {
+    /// The process is down.
+    Down,
+    /// The process restarts again and again, after up to two seconds of life.
+    CrashLoop,
+    /// The process is frozen. It gets its backlog when the phase is over.
+    HungProcess,
+    /// Each sync takes one to three seconds.
+    SlowDisk,
+    /// No sync ends.
+    HungDisk,
+    /// The node sends messages, but receives none.
+    SendOnly,
+    /// The node receives messages, but those that it sends are lost.
+    ReceiveOnly,
+}
+
+impl LastingFault {
+    const ALL: [Self; 7] = [
+        Self::Down,
+        Self::CrashLoop,
+        Self::HungProcess,
+        Self::SlowDisk,
+        Self::HungDisk,
+        Self::SendOnly,
+        Self::ReceiveOnly,
+    ];
+
+    /// The name, for marks and messages.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Down => "down",
+            Self::CrashLoop => "crash loop",
+            Self::HungProcess => "hung process",
+            Self::SlowDisk => "slow disk",
+            Self::HungDisk => "hung disk",
+            Self::SendOnly => "send only",
+            Self::ReceiveOnly => "receive only",
+        }
+    }
+}
+
+impl fmt::Display for LastingFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+/// The number of the phase's first command, far beyond those of generated plans.
+const FIRST_COMMAND: u64 = 1 << 32;
+
+impl<S: Subject> World<'_, S> {
+    pub(crate) fn endure(&mut self, endurance: Endurance) -> Result<(), Verdict> {
+        let mut rng = self.rng.fork(draws::ENDURANCE);
+        let (begin, end) = (self.now, self.now + endurance.duration);
+        self.heal(self.healthy())?;
+        for node in self.minority(endurance, &mut rng) {
+            self.core = self.core.without(node);
+            let fault = LastingFault::ALL[pick(&mut rng, LastingFault::ALL.len())];
+            self.break_node(node, fault, endurance.duration, &mut rng)?;
+        }
+        let clients: Vec<_> = self.core.iter().collect();
+        let mut loops: Vec<_> = self.with_fault(LastingFault::CrashLoop).map(|node| (node, begin)).collect();
+        let mut reached = Err("the phase is too short to check anything".to_owned());
+        self.succeeded_at = begin;
+        for k in (FIRST_COMMAND..).take_while(|_| !clients.is_empty()) {
+            self.run_until(end.min(self.now + endurance.interval))?;
+            if self.now == end {
+                break;
+            }
+            for (node, crash_at) in &mut loops {
+                self.continue_crash_loop(*node, crash_at, &mut rng)?;
+            }
+            let node = clients[pick(&mut rng, clients.len())];
+            self.on_client(PlannedCommand { at: self.now, node, k })?;
+            if self.now.since(self.succeeded_at) > endurance.stall_max {
+                let why = format!("no command has succeeded for {:?}", endurance.stall_max);
+                return Err(self.stuck("progress under lasting faults", &why));
+            }
+            if reached.is_err() && end.since(self.now) <= endurance.duration / 4 {
+                reached = self.subject.under_load(&self.view());
+            }
+        }
+        reached.map_err(|why| self.stuck("under load", &why))?;
+        self.nodes.iter_mut().for_each(|node| node.lasting_fault = None);
+        self.heal(self.healthy())
+    }
+
+    fn minority(&self, endurance: Endurance, rng: &mut Rng) -> Vec<NodeId> {
+        let all = (self.nodes.len().saturating_sub(1) / 2, NodeSet::first(self.plan.nodes));
+        let (count, among) = endurance.broken.unwrap_or(all);
+        let mut candidates: Vec<_> = among.iter().filter(|node| self.core.contains(*node)).collect();
+        let destroyed = self.nodes.iter().filter(|node| node.destroyed).count();
+        let count = count.saturating_sub(destroyed).min(candidates.len());
+        (0..count).map(|_| candidates.swap_remove(pick(rng, candidates.len()))).collect()
+    }
+
+    fn break_node(
+        &mut self,
+        node: NodeId,
+        fault: LastingFault,
+        span: Duration,
+        rng: &mut Rng,
+    ) -> Result<(), Verdict> {
+        let (at, who) = (place(node), Who::Node(node));
+        let until = Some(self.now + span);
+        self.recorder.add(self.now, || Happening::Fault { text: format!("{node}: {fault}"), until });
+        self.nodes[at].lasting_fault = Some(fault);
+        let (alone, all) = (NodeSet::EMPTY.with(node), NodeSet::first(self.plan.nodes));
+        match fault {
+            LastingFault::CrashLoop => Ok(()),
+            LastingFault::Down => {
+                self.inject_into_node(at, Fault::Crash { who, down: span, loss: Loss::Suffix })
+            }
+            LastingFault::HungProcess => self.inject_into_node(at, Fault::Pause { who, span }),
+            LastingFault::HungDisk => {
+                self.nodes[at].hung_until = self.now + span;
+                Ok(())
+            }
+            LastingFault::SlowDisk => {
+                let by = rng.span(Duration::from_secs(1)..Duration::from_secs(3));
+                self.inject_into_node(at, Fault::Slow { who, by, span })
+            }
+            LastingFault::SendOnly | LastingFault::ReceiveOnly => {
+                let (from, to) = if fault == LastingFault::SendOnly { (all, alone) } else { (alone, all) };
+                self.network.cut(from, to, false, false);
+                Ok(())
+            }
+        }
+    }
+
+    fn continue_crash_loop(
+        &mut self,
+        node: NodeId,
+        crash_at: &mut Time,
+        rng: &mut Rng,
+    ) -> Result<(), Verdict> {
+        if self.now < *crash_at {
+            return Ok(());
+        }
+        let down = rng.span(Duration::from_millis(1)..Duration::from_millis(500));
+        *crash_at = self.now + down + rng.span(Duration::from_millis(10)..Duration::from_secs(2));
+        self.inject_into_node(place(node), Fault::Crash { who: Who::Node(node), down, loss: Loss::Suffix })
+    }
+
+    fn with_fault(&self, fault: LastingFault) -> impl Iterator<Item = NodeId> {
+        self.nodes.iter().filter(move |node| node.lasting_fault == Some(fault)).map(|node| node.id)
+    }
+
+    fn stuck(&self, invariant: &'static str, why: &str) -> Verdict {
+        let broken =
+            self.nodes.iter().filter_map(|node| Some(format!("{}: {}", node.id, node.lasting_fault?)));
+        Verdict::Stuck { invariant, why: format!("{why} [{}]", broken.collect::<Vec<_>>().join(", ")) }
+    }
+}
+
+fn pick(rng: &mut Rng, len: usize) -> usize {
+    usize::try_from(rng.below(len as u64)).unwrap_or(0)
+}
