@@ -7,6 +7,8 @@
 extern crate alloc;
 
 mod majority;
+#[doc(hidden)]
+pub mod retention;
 #[cfg(feature = "serde")]
 mod sides;
 mod slots;
