@@ -1,10 +1,10 @@
 //! The state of a service, which `runtime/service/examples/counter.rs` has stored.
 
-use std::{net::TcpListener, path::Path};
+use std::path::Path;
 
 use quorate_service::{Config, Node, SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
 
-use crate::running::{any_port, copy, soon};
+use crate::running::{addresses, copy, soon};
 
 struct Counter(i64);
 
@@ -25,10 +25,9 @@ impl StateMachine for Counter {
 }
 
 fn nodes(data: &Path) -> [Node<Counter>; 3] {
-    let free = [(); 3].map(|()| TcpListener::bind(any_port()).unwrap());
-    let addresses = free.map(|socket| socket.local_addr().unwrap().to_string());
+    let addresses = addresses([1, 2, 3]);
     [1, 2, 3].map(|id| {
-        let nodes = (1..).zip(addresses.iter().map(String::as_str));
+        let nodes = addresses.iter().map(|(id, address)| (*id, address.as_str()));
         Node::start(Config::new("counter", id, data.join(id.to_string()), nodes).unwrap(), Counter(0))
             .unwrap()
     })

@@ -3,8 +3,11 @@
 
 mod counter;
 mod list;
+mod runner;
 mod running;
+mod service;
 mod setting;
+mod shards;
 mod store;
 mod transfers;
 mod trips;

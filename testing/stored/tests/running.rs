@@ -1,6 +1,12 @@
 //! Runs machines on copies of the stored folders.
 
-use std::{collections::BTreeMap, fmt, fs, net::SocketAddr, path::Path, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fmt, fs,
+    net::{SocketAddr, TcpListener},
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use quorate_host::{Application, Commands, Config, Handle, Host, Identity, Limits, Listener, RunError};
 use quorate_machine::{Durable, NodeId, Tag, Time};
@@ -12,10 +18,14 @@ use tokio::{
     task::JoinHandle,
 };
 
+pub(crate) fn path_of(stored: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(stored)
+}
+
 /// Copies what is stored here, a folder for each node, so that the test can write to it.
 pub(crate) fn copy(stored: &str) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
-    let nodes = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(stored)).unwrap();
+    let nodes = fs::read_dir(path_of(stored)).unwrap();
     for node in nodes.map(Result::unwrap) {
         let to = copy.path().join(node.file_name());
         fs::create_dir(&to).unwrap();
@@ -28,6 +38,12 @@ pub(crate) fn copy(stored: &str) -> TempDir {
 
 pub(crate) fn any_port() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
+}
+
+/// A free address for each of these nodes.
+pub(crate) fn addresses<const N: usize>(ids: [u64; N]) -> [(u64, String); N] {
+    let free = ids.map(|id| (id, TcpListener::bind(any_port()).unwrap()));
+    free.map(|(id, socket)| (id, socket.local_addr().unwrap().to_string()))
 }
 
 /// Waits for a future. Only a mistake takes this long, so the test then fails instead of waiting for ever.

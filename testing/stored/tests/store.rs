@@ -3,14 +3,14 @@
 use std::{collections::BTreeMap, path::Path};
 
 use quorate_host::Identity;
-use quorate_kv::{Node, NodeConfig};
+use quorate_kv::{Node, NodeConfig, dump};
 use quorate_machine::NodeId;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
 };
 
-use crate::running::{any_port, copy, soon};
+use crate::running::{any_port, copy, path_of, soon};
 
 /// What every version was told to keep.
 const KEPT: [(&str, &str); 7] = [
@@ -71,4 +71,30 @@ async fn a_store_with_transactions() {
 #[tokio::test]
 async fn a_store_whose_members_have_changed() {
     all_keys_are_kept("d58f5e6/store", 2, &[("GET watched", "$1\r\n2\r\n")]).await;
+}
+
+/// With [`KEPT`], all keys of `1be35dc3`.
+const KEPT_BY_1BE35DC3: [(&str, &str); 6] = [
+    ("GET watched", "$1\r\n2\r\n"),
+    ("GET filler", "$44\r\n100 of 100, so that the log gets long enough\r\n"),
+    ("GET renewed", "$3\r\nnew\r\n"),
+    ("PEXPIRETIME renewed", ":4102444801000\r\n"),
+    ("GET released", "$-1\r\n"),
+    ("DBSIZE", ":8\r\n"),
+];
+
+/// The directory has a cluster id, and the log has the writes of `SET … IFEQ` and `DELEX`.
+#[tokio::test]
+async fn a_store_with_conditional_writes() {
+    all_keys_are_kept("1be35dc3/store", 2, &KEPT_BY_1BE35DC3).await;
+}
+
+#[tokio::test]
+async fn a_dump_is_restored() {
+    let data = tempfile::tempdir().unwrap();
+    let node = start(data.path(), 1).await;
+    soon(dump::restore(node.client_address(), &path_of("1be35dc3/store.dump"))).await.unwrap();
+    expect(&node, &KEPT).await;
+    expect(&node, &KEPT_BY_1BE35DC3).await;
+    soon(node.stop()).await.unwrap();
 }

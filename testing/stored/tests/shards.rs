@@ -1,0 +1,123 @@
+//! Accounts in shards, by ranges and by hash. `1be35dc3/write.rs` wrote them.
+
+use std::{collections::BTreeMap, path::Path};
+
+use quorate_shards::{
+    Config, Layout, Part, Shards, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+};
+
+use crate::running::{addresses, copy, soon};
+
+type Balances = BTreeMap<String, i64>;
+
+#[derive(Clone, Default)]
+struct Accounts(Balances);
+
+impl StateMachine for Accounts {
+    type Command = (String, i64);
+    type Reply = i64;
+
+    fn apply(&mut self, (name, amount): (String, i64)) -> i64 {
+        *self.0.entry(name).and_modify(|balance| *balance += amount).or_insert(amount)
+    }
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
+impl Part for Accounts {
+    type Key = String;
+    type Change = i64;
+    type Query = ();
+    type Answer = Balances;
+
+    /// The whole shard, so that a test also sees keys that do not belong in it.
+    fn read(&self, _: &String, (): ()) -> Balances {
+        self.0.clone()
+    }
+    fn split_off(&mut self, at: &String) -> Option<Self> {
+        Some(Self(self.0.split_off(at)))
+    }
+}
+
+/// The accounts `a` to `z` with 100 each, after these changes.
+fn balances(changes: &[(&str, i64)]) -> Balances {
+    let mut accounts = Accounts(('a'..='z').map(|name| (name.into(), 100)).collect());
+    for &(name, amount) in changes {
+        accounts.apply((name.into(), amount));
+    }
+    accounts.0
+}
+
+/// On new addresses, and with the default settings: the layout and the replication factor must come from the stored data.
+fn start<const N: usize>(cluster: &str, data: &Path, ids: [u64; N]) -> [Shards<Accounts>; N] {
+    let addresses = addresses(ids);
+    ids.map(|id| {
+        let new = if id <= 2 { Config::new } else { Config::joining };
+        let nodes = addresses.iter().map(|(id, address)| (*id, address.as_str()));
+        Shards::start(new(cluster, id, data.join(id.to_string()), nodes).unwrap()).unwrap()
+    })
+}
+
+async fn stop(nodes: &[Shards<Accounts>]) {
+    for node in nodes {
+        soon(node.stop()).await.unwrap();
+    }
+}
+
+/// Each shard has exactly those accounts that are routed to it.
+async fn expect(node: &Shards<Accounts>, balances: Balances) {
+    soon(node.settled()).await.unwrap();
+    let mut shards = BTreeMap::<_, Balances>::new();
+    for (name, balance) in balances {
+        shards.entry(node.part_of(name.clone()).await.unwrap()).or_default().insert(name, balance);
+    }
+    assert_eq!(shards.len(), node.status().await.unwrap().parts.len());
+    for accounts in shards.values() {
+        for name in accounts.keys() {
+            assert_eq!(&soon(node.read(name.clone(), ())).await.unwrap(), accounts, "the shard of {name}");
+        }
+    }
+}
+
+/// The accounts have these changes. They take a transaction over all keys, so none is still locked, and have it after a restart.
+async fn all_accounts_are_kept<const N: usize>(
+    cluster: &str,
+    ids: [u64; N],
+    layout: Layout,
+    changes: &[(&str, i64)],
+) -> Vec<Option<Vec<u8>>> {
+    let data = copy(&format!("1be35dc3/{cluster}"));
+    let mut balances = balances(changes);
+    let nodes = start(cluster, data.path(), ids);
+    expect(&nodes[0], balances.clone()).await;
+    let status = nodes[0].status().await.unwrap();
+    assert_eq!((status.layout, status.nodes), (Some(layout), ids.to_vec()));
+    assert!(status.parts.iter().all(|part| part.nodes.len() == 2), "{:?}", status.parts);
+    soon(nodes[1].transact(balances.keys().map(|name| (name.clone(), 1)))).await.unwrap();
+    stop(&nodes).await;
+
+    for balance in balances.values_mut() {
+        *balance += 1;
+    }
+    let nodes = start(cluster, data.path(), ids);
+    expect(&nodes[N - 1], balances).await;
+    stop(&nodes).await;
+    status.parts.into_iter().map(|part| part.first).collect()
+}
+
+/// After two splits, and moves to a third node. The writer exited right after the last transaction had returned.
+#[tokio::test]
+async fn ranges_keep_their_accounts_and_bounds() {
+    let changes = [("a", -30), ("z", 30), ("b", -12), ("m", 5), ("y", 7)];
+    let first_keys = all_accounts_are_kept("ranges", [1, 2, 3], Layout::Ranges, &changes).await;
+    assert_eq!(first_keys, ["", "h", "q"].map(|key| Some(key.into())));
+}
+
+#[tokio::test]
+async fn keys_are_hashed_to_the_shards_that_have_them() {
+    all_accounts_are_kept("hashes", [1, 2], Layout::Hash(4), &[("a", -30), ("z", 30)]).await;
+}
