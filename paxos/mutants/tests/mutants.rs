@@ -32,7 +32,7 @@ fn every_mutant_is_caught() {
             &[
                 Generator::new("plans", registers::plan),
                 Generator::new("log plans", log::plans::plan),
-                Generator::new("plans with other voters", log::plans::five_nodes),
+                Generator::new("plans with other voters", log::joins::plan),
             ],
         )
         .unwrap_or_else(|escaped| panic!("{escaped}"));

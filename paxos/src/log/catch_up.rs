@@ -114,7 +114,7 @@ impl Log {
         let held = held.map_or(0, |(of, held)| if of == last { held } else { 0 });
         let next = (0..).zip(snapshot.parts()).skip(held as usize).take(PARTS_AT_ONCE as usize);
         for (part, bytes) in next {
-            let (epoch, bytes) = (snapshot.epoch.clone(), bytes.clone());
+            let (epoch, bytes) = (self.epoch_to_send(&snapshot.epoch), bytes.clone());
             self.send(to, Body::Part { last, epoch, part, parts, bytes }, out);
         }
     }
@@ -177,7 +177,7 @@ impl Log {
         partial.take(part, bytes);
         if partial.count() == parts {
             let parts = self.partial.take().map(|partial| partial.parts).unwrap_or_default();
-            self.install(Snapshot::new(last, epoch, parts), out);
+            self.install(Snapshot::new(last, self.epoch_to_install(epoch), parts), out);
             self.advance_commit(now, last.index, out);
             self.fetch(now, from, out);
         } else if partial.count() / PARTS_AT_ONCE > held / PARTS_AT_ONCE {

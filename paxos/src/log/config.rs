@@ -12,7 +12,8 @@ pub struct Config {
     /// This node's id.
     pub id: NodeId,
     /// The first voters: the same on every node that the cluster begins with. Once a node has taken part, its journal has them, and this list
-    /// no longer counts; later ones are in the log. A node that joins later is given voters from whom it can fetch the log.
+    /// no longer counts; later ones are in the log. A node that joins later is given its contacts instead: any nodes from which it can fetch the
+    /// log, but not itself. A node that is in its own list is an initial member.
     pub voters: Voters,
     /// Whether this node may start without being one of `voters`, to join them later by
     /// [`Command::ChangeVoters`](super::Command::ChangeVoters). Until then it follows the log and votes for nothing.

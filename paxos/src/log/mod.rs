@@ -9,7 +9,7 @@
 //! | `acceptor` | what a node promises, and when it votes |
 //! | `election` | who may lead, and what a new leader takes over |
 //! | `leader`, `commit` | sending the log, counting votes, delivering entries |
-//! | `epoch` | other voters, while the log continues |
+//! | `initial`, `epoch`, `change` | the initial voters, and membership changes |
 //! | `catch_up`, `snapshot` | fetching what is committed from any node |
 //! | `propose`, `forward`, `read` | commands from submission to outcome |
 //! | `room` | limits of what is in memory |
@@ -29,6 +29,7 @@ mod epoch;
 mod event;
 mod forward;
 mod id;
+mod initial;
 mod leader;
 mod message;
 mod propose;

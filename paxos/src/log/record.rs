@@ -188,6 +188,9 @@ impl Image {
                 self.parts.push(bytes);
             }
             Record::Snapshot { last, epoch, parts, base, keep } => {
+                if parts == 0 {
+                    self.parts.clear(); // the initial voters, after a snapshot that a crash has interrupted
+                }
                 self.check_parts(parts)?;
                 let held = core::mem::take(&mut *self.parts);
                 self.absorb_snapshot(Snapshot::new(last, epoch, held), base, keep)?;
@@ -215,7 +218,12 @@ impl Image {
         if before == part as usize { Ok(()) } else { Err(RecordError::PartOutOfOrder { part, before }) }
     }
 
-    fn absorb_snapshot(&mut self, snapshot: Snapshot, base: LogId, keep: bool) -> Result<(), RecordError> {
+    fn absorb_snapshot(
+        &mut self,
+        mut snapshot: Snapshot,
+        base: LogId,
+        keep: bool,
+    ) -> Result<(), RecordError> {
         let last = snapshot.last.index;
         if base.index > last || last == Index::END || (keep && !self.reaches(base.index)) {
             return Err(RecordError::Unfit { last });
@@ -225,6 +233,11 @@ impl Image {
             self.entries.drain(..usize::try_from(dropped).unwrap_or(usize::MAX));
         } else {
             self.entries.clear();
+        }
+        // The record of the initial voters counts. Version 0.1.0 installed snapshots with another node's contacts after it.
+        let initial = self.snapshot.take().filter(|before| before.last == LogId::ZERO);
+        if let Some(initial) = initial.filter(|_| snapshot.epoch.is_initial()) {
+            snapshot.epoch = initial.epoch;
         }
         self.base = base;
         self.committed = self.committed.max(last);

@@ -21,7 +21,7 @@ use super::{
 pub struct Snapshot {
     /// The last entry that the state includes.
     pub last: LogId,
-    /// The voters that decide the entry after that.
+    /// The voters that decide the entry after that. Before the first membership change, a joining node has its contacts here.
     pub epoch: Epoch,
     parts: Arc<[Bytes]>,
 }
@@ -52,7 +52,7 @@ impl Snapshot {
         }
     }
 
-    fn record(&self, base: LogId, keep: bool) -> Record {
+    pub(crate) fn record(&self, base: LogId, keep: bool) -> Record {
         Record::Snapshot { last: self.last, epoch: self.epoch.clone(), parts: self.count(), base, keep }
     }
 }
@@ -125,17 +125,6 @@ impl Log {
         self.epochs.restart(last.index, snapshot.epoch.clone());
         self.counters.installs += 1;
         self.replace_snapshot(snapshot, keep, Mark::Installed(last.index), out);
-    }
-
-    /// Before a voter takes part in anything, it records who the others are: in a snapshot of nothing. If it is restarted with another list,
-    /// it goes on with this one. Otherwise two majorities could decide without a node in common.
-    #[inline]
-    pub(crate) fn record_founders(&mut self, out: &mut OutboxOf<Self>) {
-        if self.snapshot.is_none() && self.own_slot.is_some() {
-            let founders = Snapshot::new(LogId::ZERO, self.epochs.at(Index::ZERO).clone(), Vec::new());
-            out.note(founders.record(LogId::ZERO, true));
-            self.snapshot = Some(founders);
-        }
     }
 
     pub(crate) fn checkpoint_snapshot(&self, record: &mut dyn FnMut(Record)) {

@@ -5,6 +5,7 @@
     reason = "the lab panics when a test is wrong, and tests ignore irrelevant variants"
 )]
 
+pub mod joining;
 mod lab;
 
 use core::{mem::discriminant, time::Duration};

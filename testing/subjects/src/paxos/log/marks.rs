@@ -39,9 +39,11 @@ marks! {
 
 const OUTDATED: &str = "a change came after another one";
 const REPORTED_BY_REMOVED: &str = "a node that is no longer a voter reported its change";
+const FROM_JOINED: &str = "an initial member installed a joined node's snapshot from before the first change";
+const BETWEEN_JOINING: &str = "a joining node installed another one's snapshot from before the first change";
 
 /// Those of clusters whose voters change.
-pub(super) const OF_CHANGES: &[&str] = &[OUTDATED, REPORTED_BY_REMOVED];
+pub(super) const OF_CHANGES: &[&str] = &[OUTDATED, REPORTED_BY_REMOVED, FROM_JOINED, BETWEEN_JOINING];
 
 pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &mut Marks) {
     let Some(node) = view.node(step.node) else { return };
@@ -73,6 +75,14 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
         }
         match effect {
             Effect::Persist { record, .. } if replaces(record) => marks.hit(REPLACED),
+            Effect::Persist { record: Record::Snapshot { last, epoch, .. }, .. }
+                if last.index > Index::ZERO && epoch.since == Index::ZERO =>
+            {
+                let initial = Cluster { changes_voters: true }.first_voters(view.plan());
+                if matches!(step.kind, StepKind::Receive(from) if !initial.contains(from)) {
+                    marks.hit(if initial.contains(step.node) { FROM_JOINED } else { BETWEEN_JOINING });
+                }
+            }
             effect => effect_mark(effect, &status, step).into_iter().for_each(|name| marks.hit(name)),
         }
     }

@@ -8,6 +8,7 @@ mod cluster;
 mod draw;
 mod explored;
 mod invariants;
+pub mod joins;
 mod marks;
 #[cfg(feature = "paxos")]
 pub mod samples;
@@ -84,7 +85,6 @@ pub struct Cluster {
 impl Cluster {
     fn first_voters(self, plan: &Plan) -> Voters {
         let all = u64::from(plan.nodes);
-        // A newcomer that knows a single voter has nobody else to ask.
         let voters = if self.changes_voters { [1, 3][usize::from(plan.seed % 4 > 0)].min(all) } else { all };
         Voters::majority((1..=voters).map(NodeId)).expect("distinct ids")
     }
@@ -92,25 +92,28 @@ impl Cluster {
 
 impl Protocol for Cluster {
     fn configure(&self, id: NodeId, plan: &Plan, applied: Index) -> Config {
-        let voters = self.first_voters(plan);
+        let initial = self.first_voters(plan);
+        let is_initial = initial.contains(id);
+        let voters = if is_initial { initial } else { joins::contacts(id, &initial, plan) };
         let mut pick = plans::limits(plan);
         Config {
-            joins: !voters.contains(id),
             election_timeout: ELECTION_TIMEOUT,
             heartbeat: HEARTBEAT,
             disk_timeout: DISK_TIMEOUT,
-            outcome_timeout: Duration::from_secs(2),
             batch_entries_max: pick(&[1, 2, 3, 64]),
             batch_bytes_max: pick(&[400, 4096]),
-            proposal_bytes_max: 64,
             inflight_bytes_max: pick(&[1, 300, 100_000]),
             log_bytes_max: [pick(&[4_000, 1_000_000]), 700]
                 [usize::from(plans::has_short_log(plan) && !self.changes_voters)],
-            outstanding_max: pick(&[4, 1_000]),
+            outstanding_max: pick(if self.changes_voters { &[1, 4, 1_000, 1_000] } else { &[4, 1_000] }),
             snapshot_part_bytes_max: 24,
             // Enough memory for any state, but not for as many parts as some nodes cut it into.
             snapshot_parts_max: PARTS_MAX,
-            log_keep_entries: [0, 1, 5][pick(&[0, 1, 2])],
+            log_keep_entries: [pick(&[0, 1, 5, 4_096]), pick(&[0, 1, 5])][usize::from(!is_initial)] as u64,
+            outcome_timeout: Duration::from_millis(pick(&[200, 2_000, 2_000, 2_000]) as u64),
+            proposal_bytes_max: pick(&[8, 64]),
+            // An initial member may set it, too.
+            joins: !is_initial || pick(&[0, 0, 0, 1]) == 1,
             applied,
             ..Config::new(id, voters)
         }
@@ -122,14 +125,20 @@ impl Protocol for Cluster {
     }
 
     fn deciding(&self, view: &View<'_, Self>) -> Option<Voters> {
-        let up = view.nodes().iter().filter_map(|node| node.machine());
+        // The core cannot act on a change that only other nodes know.
+        let up = view.core().iter().filter_map(|id| view.node(id)?.machine());
         let latest = up.max_by_key(|log| log.status().epoch)?;
-        let core = view.core();
-        latest.voters().has_quorum(|id| core.contains(id)).then(|| latest.voters().clone())
+        // Before the first change, a joining node knows only its contacts.
+        let has_changed = latest.status().epoch > Index::ZERO;
+        let voters = if has_changed { latest.voters().clone() } else { self.first_voters(view.plan()) };
+        voters.has_quorum(|id| view.core().contains(id)).then_some(voters)
     }
 
     fn rules(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        [acceptors::all(), invariants::all(*self), changes::all()].into_iter().flatten().collect()
+        [acceptors::all(), invariants::all(*self), changes::all(), joins::all(*self)]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     fn situations(&self) -> &'static [&'static str] {

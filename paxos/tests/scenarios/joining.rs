@@ -1,0 +1,134 @@
+//! A joining node knows only its contacts. No node may treat these as the initial voters.
+
+use std::sync::Arc;
+
+use quorate_machine::{Durable, NodeId};
+use quorate_paxos::{
+    log::{Body, Command, Epoch, Image, Index, Log, LogId, Message, Record, Role},
+    synod::Ballot,
+};
+
+use super::{
+    lab::{ELECTION, Lab, id, voters},
+    outcome,
+};
+
+fn epoch(ids: &[u64]) -> Epoch {
+    Epoch { since: Index::ZERO, voters: Arc::new(voters(ids)) }
+}
+
+/// Of three initial members, node 1 is cut off while the others commit an entry. Returns that entry.
+fn with_a_lagging_member() -> (Lab, LogId) {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    lab.elect();
+    lab.pass(ELECTION);
+    lab.net.lose(|from, to, _| from == id(1) || to == id(1));
+    lab.pass(4 * ELECTION);
+    lab.propose(id(2), "a");
+    lab.pass(ELECTION);
+    let last = lab.status(id(2)).last;
+    assert_eq!(last.index, Index(1));
+    (lab, last)
+}
+
+/// Restarts a node without a network, and lets it try to commit.
+fn decides_alone(lab: &mut Lab, node: NodeId) -> bool {
+    lab.net.lose(move |from, to, _| from == node || to == node);
+    lab.crash(node);
+    lab.start(node);
+    let tag = lab.propose(node, "other");
+    lab.pass(4 * ELECTION);
+    outcome(lab, node, tag) == Some("proposed")
+}
+
+/// Adds a snapshot that names `contacts` to a node's disk, as version 0.1.0 wrote it.
+fn store(lab: &mut Lab, node: NodeId, last: LogId, contacts: &[u64], is_checkpoint: bool) {
+    let mut image = lab.net.disk(node).expect("a disk").clone();
+    if is_checkpoint {
+        image.snapshot = None;
+    }
+    let snapshot = Record::Snapshot { last, epoch: epoch(contacts), parts: 1, base: last, keep: false };
+    for record in [Record::Part { part: 0, bytes: "a".into() }, snapshot] {
+        Log::absorb(&mut image, record).expect("a record that fits");
+    }
+    lab.net.replace_disk(node, image);
+}
+
+/// Version 0.1.0 sends the contacts of a joining node as the voters. Here the only contact is the receiver.
+#[test]
+pub fn the_contacts_in_a_received_snapshot_are_not_the_voters() {
+    for node in [1, 5].map(id) {
+        let (mut lab, last) = with_a_lagging_member();
+        lab.join(id(5), &[1]);
+        let body = Body::Part { last, epoch: epoch(&[node.0]), part: 0, parts: 1, bytes: "a".into() };
+        let message = Message { epoch: Index::ZERO, ballot: Ballot::ZERO, committed: last.index, body };
+        lab.net.send(id(4), node, message);
+        lab.pass(ELECTION);
+        let stored = lab.net.disk(node).and_then(|image| image.snapshot.clone()).expect("a snapshot");
+        assert_eq!(stored.last, last);
+        assert!(!decides_alone(&mut lab, node), "{node}");
+        assert_ne!(stored.epoch, epoch(&[node.0]));
+    }
+}
+
+/// Version 0.1.0 believes the voters in a snapshot, so a joining node must not name any other node there.
+#[test]
+pub fn a_joining_node_sends_no_contacts_as_voters() {
+    let (mut lab, last) = with_a_lagging_member();
+    lab.join(id(4), &[2]);
+    lab.adjust(id(4), |config| config.log_keep_entries = 0);
+    lab.pass(4 * ELECTION);
+    lab.net.submit(id(4), Command::Compact { upto: last.index, parts: vec!["a".into()] });
+    lab.net.lose(|_, _, message| matches!(message.body, Body::Part { .. }));
+    lab.net.lost();
+    lab.join(id(5), &[4]);
+    lab.pass(4 * ELECTION);
+    let (_, _, message) = lab.net.lost().pop().expect("a part");
+    assert!(matches!(&message.body, Body::Part { epoch: sent, .. } if *sent == epoch(&[4])), "{message:?}");
+}
+
+#[test]
+pub fn the_contacts_in_a_stored_snapshot_are_not_the_voters() {
+    for (contacts, is_checkpoint) in
+        [(&[1][..], false), (&[1, 2, 3, 5], false), (&[1], true), (&[2, 3], true)]
+    {
+        let (mut lab, last) = with_a_lagging_member();
+        store(&mut lab, id(1), last, contacts, is_checkpoint);
+        assert!(!decides_alone(&mut lab, id(1)), "{contacts:?}");
+        assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2, 3]), "{contacts:?}");
+    }
+}
+
+#[test]
+pub fn a_stored_snapshot_makes_no_joining_node_a_voter() {
+    for contacts in [&[5][..], &[2, 3, 5]] {
+        let (mut lab, last) = with_a_lagging_member();
+        lab.join(id(5), &[1]);
+        store(&mut lab, id(5), last, contacts, true);
+        assert!(!decides_alone(&mut lab, id(5)), "{contacts:?}");
+        assert_eq!(lab.status(id(5)).role, Role::Follower, "{contacts:?}");
+    }
+}
+
+/// Each of two joining nodes is the other one's contact. They are no quorum.
+#[test]
+pub fn contacts_confirm_no_read() {
+    let (mut lab, _) = with_a_lagging_member();
+    lab.join(id(4), &[5]);
+    lab.join(id(5), &[4]);
+    let read = lab.net.submit(id(4), Command::Read);
+    lab.pass(11 * ELECTION);
+    assert_eq!(outcome(&lab, id(4), read), Some("refused"));
+}
+
+/// A member crashes while it writes its first snapshot. It records the initial voters only after that.
+#[test]
+pub fn an_interrupted_snapshot_does_not_corrupt_the_journal() {
+    let mut lab = Lab::new(1);
+    let mut image = Image::default();
+    Log::absorb(&mut image, Record::Part { part: 0, bytes: "a".into() }).expect("the first part");
+    lab.net.replace_disk(id(1), image);
+    lab.start(id(1));
+    lab.elect();
+    assert!(decides_alone(&mut lab, id(1)));
+}

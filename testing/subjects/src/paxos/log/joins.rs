@@ -1,0 +1,77 @@
+//! Nodes that join: whom they are given as contacts, and schedules in which others catch up from them.
+
+use core::time::Duration;
+
+use quorate_machine::{Effect, NodeId, Rng, Time};
+use quorate_paxos::log::{Body, Index, Message, Record};
+use quorate_quorum::Voters;
+use quorate_sim::{Bounds, Fault, Invariant, Loss, NodeSet, Plan, Step, Trigger, View, Who, generate};
+
+use super::Cluster;
+use crate::plans;
+
+/// The contact list of a joining node: all initial members, one of them, or one or two of any other nodes.
+pub(super) fn contacts(id: NodeId, initial: &Voters, plan: &Plan) -> Voters {
+    let mut rng = Rng::new(plan.seed).fork(0x636f_6e74).fork(id.0);
+    let (among, draws) = match rng.below(6) {
+        0 => return initial.clone(),
+        1..4 => (initial.len() as u64, 1),
+        kind => (u64::from(plan.nodes), kind - 3),
+    };
+    let drawn: NodeSet = (0..draws).map(|_| NodeId(1 + rng.below(among))).collect();
+    Voters::majority(drawn.without(id).iter()).unwrap_or_else(|_| initial.clone())
+}
+
+/// Five nodes. In a third of the plans, one initial member reaches only the joining nodes.
+pub fn plan(seed: u64) -> Plan {
+    if seed % 3 == 2 { detour(seed) } else { plans::five_nodes(seed) }
+}
+
+/// An initial member is cut off from the others, so it catches up from nodes that have joined. It crashes after one of
+/// its first records, and is isolated for long enough to elect itself if it could.
+fn detour(seed: u64) -> Plan {
+    let mut rng = Rng::new(seed).fork(0x6465_746f);
+    let mut plan = generate::calm(seed, &Bounds { nodes: 5..=5, disks_lost_max: 0, ..plans::churn() });
+    let node = NodeId(1 + rng.below(3));
+    let (from, to) = (NodeSet::EMPTY.with(node), NodeSet::first(3).without(node));
+    plan.faults.push((Trigger::At(Time::ZERO), Fault::Cut { from, to, both: true, span: plan.safety }));
+    let soon = Trigger::AfterPersist { node, nth: 3 + rng.below(4) };
+    let down = Duration::from_millis(1 + rng.below(100));
+    plan.faults.push((soon, Fault::Isolate { who: Who::It, span: Duration::from_secs(2) }));
+    plan.faults.push((soon, Fault::Crash { who: Who::It, down, loss: Loss::Nothing }));
+    plan
+}
+
+pub(super) fn all(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
+    vec![Box::new(ContactsAreNoVoters(cluster))]
+}
+
+/// An initial member stores the true initial voters, and no other node stores itself as one. A snapshot that is sent names
+/// the true ones, or only its sender.
+struct ContactsAreNoVoters(Cluster);
+
+impl Invariant<Cluster> for ContactsAreNoVoters {
+    fn name(&self) -> &'static str {
+        "contacts are no voters"
+    }
+
+    fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
+        for effect in step.effects {
+            let (epoch, is_sent) = match effect {
+                Effect::Persist { record: Record::Snapshot { epoch, .. }, .. } => (epoch, false),
+                Effect::Send { message: Message { body: Body::Part { epoch, .. }, .. }, .. } => (epoch, true),
+                _ => continue,
+            };
+            let initial = self.0.first_voters(view.plan());
+            let is_right = match (initial.contains(step.node), is_sent) {
+                (true, _) => *epoch.voters == initial,
+                (false, true) => epoch.voters.ids() == [step.node],
+                (false, false) => !epoch.voters.contains(step.node),
+            };
+            if epoch.since == Index::ZERO && !is_right {
+                return Err(format!("{} treats {:?} as the initial voters", step.node, epoch.voters));
+            }
+        }
+        Ok(())
+    }
+}
