@@ -72,6 +72,7 @@ impl Log {
     /// meant for the voters before, and would undo this one.
     pub(crate) fn settle_changes(&mut self, out: &mut OutboxOf<Self>) {
         self.report_change(out);
+        while self.reject_unready(Refusal::Outdated, out) {}
         for _ in 0..self.proposals.queued.len() {
             let Some(queued) = self.proposals.pop_queued() else { return };
             let Queued { tag, command, .. } = queued;

@@ -198,6 +198,7 @@ impl Log {
     /// Waits for another leader, in the same ballot or a higher one.
     pub(crate) fn become_follower(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.record_fresh(out); // a leader's last entries may have no record yet
+        self.keep_answers();
         self.state = State::following(self.committed);
         self.leader = None;
         self.heard_at = None;

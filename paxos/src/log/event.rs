@@ -21,7 +21,10 @@ pub enum Command {
     /// Replicates several proposals in this order, without others between them. They have one outcome. If that is
     /// [`Event::Unknown`], the first ones may be committed without the rest. The whole list must fit into `batch_bytes_max`.
     ProposeAll(Vec<Bytes>),
-    /// Replaces the voters. The old ones decide up to this entry, the new ones all that follow. Works on any node.
+    /// A membership change: the old voters decide up to this entry, the new ones all that follow. Works on any voter.
+    ///
+    /// It waits, while other proposals go on, until a quorum of the new voters responds to this node and has the log. So start
+    /// the joining nodes and connect this node to them first. After `outcome_timeout` it ends with [`Refusal::NotReady`].
     ChangeVoters(Voters),
     /// Asks when this node's application may answer a linearizable read. Works on any node that reaches a quorum.
     Read,
@@ -126,8 +129,8 @@ pub enum Refusal {
     /// No quorum answered the read in time.
     #[error("no quorum answered the read in time")]
     Unconfirmed,
-    /// The log is full, too many commands are outstanding, or the voters are being changed. Retry when some commands have
-    /// completed.
+    /// The log is full, too many commands are outstanding, the voters are being changed, or the leader has just stepped down.
+    /// Retry when some commands have completed.
     #[error("the log is full, too many commands are outstanding, or the voters are being changed")]
     Busy,
     /// A proposal, a snapshot or one of its parts exceeds its limit.
@@ -154,4 +157,8 @@ pub enum Refusal {
     /// The voters have changed since this change of them was submitted, so that it would undo the other one.
     #[error("the voters have changed since this change was submitted")]
     Outdated,
+    /// No quorum of the new voters has responded and caught up in time, so the membership change would have stopped the
+    /// cluster. Retry while joining nodes catch up.
+    #[error("no quorum of the new voters is reachable and has the log")]
+    NotReady,
 }

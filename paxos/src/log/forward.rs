@@ -30,17 +30,38 @@ struct Batch {
     commands: Vec<Queued>,
     entries: Entries,
     retry: Retry,
+    /// It is sent only in this ballot, to its leader.
+    ballot: Ballot,
+    /// When to stop waiting for the response; [`Time::MAX`] while that ballot lasts.
+    lost_at: Time,
 }
 
 /// A leader's answer to the latest batch of one follower. A repeated batch gets the same answer, and an older one none.
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct Answer {
+    to: Option<NodeId>,
     /// The follower's incarnation and the batch's number in it.
     batch: (u64, u64),
     first: Option<Index>,
 }
 
+/// The last ballot that this instance has led, with its responses: it takes no other batch of that ballot.
+#[derive(Clone, Debug, Hash)]
+pub(crate) struct Led {
+    ballot: Ballot,
+    answers: Vec<Answer>,
+}
+
 impl Forwards {
+    /// Whether a batch waits for this node's response.
+    pub(crate) fn awaits(&self, node: NodeId) -> bool {
+        self.sent.as_ref().is_some_and(|batch| batch.ballot.node == node)
+    }
+
+    pub(crate) fn lost_at(&self) -> Time {
+        self.sent.as_ref().map_or(Time::MAX, |batch| batch.lost_at)
+    }
+
     #[inline]
     pub(crate) fn len(&self) -> usize {
         self.sent.as_ref().map_or(0, |batch| batch.commands.len())
@@ -52,7 +73,7 @@ impl Forwards {
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.sequence, self.sent.as_ref().map(|batch| &batch.entries)).hash(&mut hasher);
+        (self.sequence, self.sent.as_ref().map(|batch| (&batch.entries, batch.ballot))).hash(&mut hasher);
     }
 }
 
@@ -80,14 +101,15 @@ impl Log {
         forwards.sequence += 1;
         let (sequence, entries) = (forwards.sequence, Entries::from(all));
         let retry = Retry::new(now, self.config.heartbeat);
-        forwards.sent = Some(Batch { commands, entries: entries.clone(), retry });
+        let (ballot, lost_at) = (self.promised, Time::MAX);
+        forwards.sent = Some(Batch { commands, entries: entries.clone(), retry, ballot, lost_at });
         self.send(leader, Body::Forward { incarnation: self.incarnation, sequence, entries }, out);
     }
 
     pub(crate) fn forward_again(&mut self, now: Time, leader: NodeId, out: &mut OutboxOf<Self>) {
         let (incarnation, sequence) = (self.incarnation, self.proposals.forwards.sequence);
         let Some(batch) = &mut self.proposals.forwards.sent else { return };
-        if leader != self.config.id && batch.retry.is_due(now) {
+        if batch.ballot == self.promised && batch.retry.is_due(now) {
             let entries = batch.entries.clone();
             self.send(leader, Body::Forward { incarnation, sequence, entries }, out);
         }
@@ -117,11 +139,33 @@ impl Log {
         };
         if let State::Leader(leading) = &mut self.state {
             if let Some(peer) = leading.peers.get_mut(slot) {
-                peer.answer = Answer { batch, first };
+                peer.answer = Answer { to: Some(from), batch, first };
             }
         }
         let (incarnation, sequence) = batch;
         self.send(from, Body::Forwarded { incarnation, sequence, first }, out);
+    }
+
+    /// A leader steps down. Its vote is still that of the ballot that it has led.
+    pub(crate) fn keep_answers(&mut self) {
+        if let State::Leader(leading) = &self.state {
+            let answers = leading.peers.iter().map(|peer| peer.answer).collect();
+            self.led = Some(Led { ballot: self.vote.ballot, answers });
+        }
+    }
+
+    pub(crate) fn has_led(&self, ballot: Ballot) -> bool {
+        self.led.as_ref().is_some_and(|led| led.ballot == ballot)
+    }
+
+    /// A batch arrives after this node has stepped down. Rejects it, unless it came before.
+    pub(crate) fn on_late_forward(&self, from: NodeId, batch: (u64, u64), out: &mut OutboxOf<Self>) {
+        let mut answers = self.led.iter().flat_map(|led| &led.answers);
+        let before = answers.find(|answer| answer.to == Some(from)).copied().unwrap_or_default();
+        if batch >= before.batch {
+            let ((incarnation, sequence), first) = (batch, before.first.filter(|_| batch == before.batch));
+            self.send(from, Body::Forwarded { incarnation, sequence, first }, out);
+        }
     }
 
     fn take_forwarded(&mut self, now: Time, entries: &Entries, out: &mut OutboxOf<Self>) -> Option<Index> {
@@ -158,7 +202,7 @@ impl Log {
         if batch != (self.incarnation, forwards.sequence) {
             return;
         }
-        let Some(Batch { commands, .. }) = forwards.sent.take() else { return };
+        let Some(Batch { commands, ballot, .. }) = forwards.sent.take() else { return };
         self.flush_soon(now);
         let Some(mut next) = first else {
             for Queued { tag, command, .. } in commands {
@@ -168,12 +212,15 @@ impl Log {
         };
         for Queued { tag, command, since } in commands {
             next = next.plus(entries_of(&command) as u64);
-            self.proposals.place(tag, LogId { ballot: self.promised, index: next.previous() }, since);
+            self.proposals.place(tag, LogId { ballot, index: next.previous() }, since);
         }
         // They may be delivered already.
         let first = first.unwrap_or_default();
         let delivered: Vec<Entry> = self.delivered_from(first).collect();
         self.settle_proposals(first, &delivered, out);
+        if ballot != self.promised {
+            self.lose_placed(self.slots.last_index().next(), out);
+        }
     }
 
     fn delivered_from(&self, first: Index) -> impl Iterator<Item = Entry> {
@@ -183,16 +230,29 @@ impl Log {
         self.slots.from(kept).take(known).cloned()
     }
 
-    /// Ends the forwarded commands as unknown, because only the leader of the past ballot could have answered.
-    pub(crate) fn lose_forwards(&mut self, out: &mut OutboxOf<Self>) {
+    /// The ballot has ended, and only its leader can respond to the batch. Waits for that until it is overdue, two heartbeats at
+    /// most, because later proposals wait as well.
+    pub(crate) fn abandon_forwards(&mut self, out: &mut OutboxOf<Self>) {
+        let now = self.clock.latest();
+        let Some(batch) = &mut self.proposals.forwards.sent else { return };
+        let latest = now + self.config.heartbeat.saturating_mul(2);
+        batch.lost_at = batch.lost_at.min(batch.retry.at()).min(latest);
+        self.expire_at = self.expire_at.min(batch.lost_at.max(now));
+        self.expire_forwards(now, out);
+    }
+
+    /// Ends the forwarded commands as unknown.
+    fn lose_forwards(&mut self, out: &mut OutboxOf<Self>) {
         for command in self.proposals.forwards.sent.take().into_iter().flat_map(|batch| batch.commands) {
             out.emit(Event::Unknown { tag: command.tag });
         }
     }
 
     pub(crate) fn expire_forwards(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if self.proposals.forwards.oldest() + self.config.outcome_timeout <= now {
+        let forwards = &self.proposals.forwards;
+        if forwards.lost_at().min(forwards.oldest() + self.config.outcome_timeout) <= now {
             self.lose_forwards(out);
+            self.flush_soon(now); // the next batch may wait
         }
     }
 }

@@ -102,7 +102,7 @@ pub enum Body {
         incarnation: u64,
         /// The sequence number of the request.
         sequence: u64,
-        /// The index of the batch's first entry; `None` if the leader had no room and took none of them.
+        /// The index of the batch's first entry; `None` if the leader had no room or has stepped down, and took none of them.
         first: Option<Index>,
     },
     /// Asks up to where the receiver has voted. Whoever asks a quorum knows how far the log may be committed.

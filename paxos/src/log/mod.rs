@@ -9,7 +9,7 @@
 //! | `acceptor` | what a node promises, and when it votes |
 //! | `election` | who may lead, and what a new leader takes over |
 //! | `leader`, `commit` | sending the log, counting votes, delivering entries |
-//! | `initial`, `epoch`, `change` | the initial voters, and membership changes |
+//! | `initial`, `epoch`, `readiness`, `change` | the initial voters, and membership changes |
 //! | `catch_up`, `snapshot` | fetching what is committed from any node |
 //! | `propose`, `forward`, `read` | commands from submission to outcome |
 //! | `room` | limits of what is in memory |
@@ -34,6 +34,7 @@ mod leader;
 mod message;
 mod propose;
 mod read;
+mod readiness;
 mod record;
 mod recover;
 mod room;

@@ -17,8 +17,10 @@ impl Log {
     /// Whether the log is full, and this node has refused a proposal or ignored entries for that reason. Only a snapshot makes room: pass the
     /// application's state to [`Command::Compact`](super::Command::Compact) once it has applied everything that was delivered.
     pub fn needs_snapshot(&self) -> bool {
-        // A leader waits until all of its log is delivered, so that one snapshot can include all.
-        let waits = matches!(self.state, State::Leader(_)) && self.delivered < self.slots.last_index();
+        // One snapshot should include all. So a leader waits until its whole log is delivered, and others until a replay has ended.
+        let leads = matches!(self.state, State::Leader(_));
+        let waits =
+            self.delivered < if leads { self.slots.last_index() } else { self.committed.min(self.disk.log) };
         self.refused_bytes > 0
             && self.log_bytes().saturating_add(self.refused_bytes) > self.config.log_bytes_max
             && !waits
@@ -26,13 +28,13 @@ impl Log {
 
     /// Whether to pass the application's state to [`Command::Compact`](super::Command::Compact) now. Ask after you have applied what was delivered.
     ///
-    /// A snapshot costs as much as the state is large. So this waits for as much log as the latest snapshot has, for 64 MiB at least, and for half of
+    /// A snapshot costs as much as the state is large. So this waits for as much delivered log as the latest snapshot has, for 64 MiB at least, and for half of
     /// `log_bytes_max` at most. Nodes with other ids wait a little shorter, so that not all write their snapshots at the same time.
     pub fn should_compact(&self) -> bool {
-        let (last, bytes) = self.snapshot.as_ref().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
-        let enough = bytes.max(COMPACT_BYTES_MIN).min(self.config.log_bytes_max / 2);
+        let last = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
+        let enough = self.snapshot_bytes.max(COMPACT_BYTES_MIN).min(self.config.log_bytes_max / 2);
         let share = usize::try_from(self.config.id.0 % 8).unwrap_or(0);
-        let is_long = self.log_bytes() > enough - enough / 16 * share;
+        let is_long = self.delivered_bytes.min(self.log_bytes()) > enough - enough / 16 * share;
         last < self.delivered && (is_long || self.needs_snapshot())
     }
 
@@ -73,6 +75,8 @@ impl Log {
     pub(crate) fn measure_log(&mut self, last: Index) {
         let later: usize = self.slots.from(last.next()).map(Entry::bytes_bound).sum();
         self.kept_bytes = self.slots.bytes() - later;
+        let delivered = usize::try_from(self.delivered.distance_from(last)).unwrap_or(usize::MAX);
+        self.delivered_bytes = self.slots.from(last.next()).take(delivered).map(Entry::bytes_bound).sum();
         self.refused_bytes = 0;
     }
 }

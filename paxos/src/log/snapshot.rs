@@ -107,6 +107,7 @@ impl Log {
         snapshot.record_parts(&mut |record| out.note(record));
         self.disk.note_commit(snapshot.last.index);
         self.persist(snapshot.record(self.slots.base(), keep), mark, out);
+        self.snapshot_bytes = snapshot.bytes();
         self.snapshot = Some(snapshot);
     }
 

@@ -5,8 +5,10 @@
     reason = "the lab panics when a test is wrong, and tests ignore irrelevant variants"
 )]
 
+pub mod compaction;
 pub mod joining;
 mod lab;
+pub mod membership;
 
 use core::{mem::discriminant, time::Duration};
 
