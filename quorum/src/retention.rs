@@ -15,9 +15,11 @@ use quorate_machine::{NodeId, Time};
 /// The smallest log that is worth a snapshot, in bytes, if there is capacity for it.
 const COMPACT_BYTES_MIN: usize = 64 << 20;
 
-/// After this many election timeouts without progress, no log is kept for a peer. It may need long to sync or restore a
-/// snapshot.
+/// After this many election timeouts without progress, no log is kept for a peer.
 const STALL_TIMEOUTS: u32 = 100;
+
+/// A peer shows no progress while it syncs or restores a snapshot. So it gets a second more per this many bytes.
+const RESTORE_BYTES_PER_SECOND: usize = 16 << 20;
 
 /// How many bytes of entries a snapshot must remove to be worth its cost, which is that of the state. Nodes with other ids
 /// get a little less, so that not all take their snapshots at the same time.
@@ -101,7 +103,8 @@ impl Retention {
     /// below the base. Forgets the peers that have stalled or caught up.
     pub fn compact(&mut self, now: Time, compaction: Compaction, bytes_after: impl Fn(u64) -> usize) -> u64 {
         let Compaction { base, last, log_bytes_max, .. } = compaction;
-        let stall = compaction.election_timeout.saturating_mul(STALL_TIMEOUTS);
+        let restore = Duration::from_secs((compaction.snapshot_bytes / RESTORE_BYTES_PER_SECOND) as u64);
+        let stall = compaction.election_timeout.saturating_mul(STALL_TIMEOUTS).saturating_add(restore);
         self.peers
             .retain(|peer| peer.position < Position::in_log(last) && now.since(peer.advanced_at) < stall);
 

@@ -2,11 +2,12 @@
 //! (thesis §3.10, §4.2.2).
 
 use alloc::collections::BTreeSet;
+use core::mem;
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{
-    notice::Notice,
+    notice::{Batches, Notice},
     state::{Raft, State},
 };
 
@@ -84,6 +85,7 @@ impl Raft {
         if let Some(leading) = self.leading_mut() {
             leading.hand_over = None; // followers repeat what was withheld
         }
+        self.flush_soon(now); // for this node's own waiting proposals
         if !self.is_voter() {
             self.become_follower(now, self.term, out);
         }
@@ -103,6 +105,11 @@ impl Raft {
 
     /// Steps down, invites the successor to begin an election, and tells the others to vote.
     fn resign_to(&mut self, now: Time, successor: NodeId, out: &mut OutboxOf<Self>) {
+        // First, because forwarded proposals without an answer end as unknown when the next term begins.
+        let mut answers = self.leading_mut().map(|it| mem::take(&mut it.answers)).unwrap_or_default();
+        for peer in self.roster.receivers().iter().filter(|peer| **peer != self.config.id) {
+            self.notify(*peer, answers.remove(peer).unwrap_or_default().last_notice(), out);
+        }
         for peer in self.peers().filter(|peer| *peer != successor) {
             self.notify(peer, Notice::SteppedDown, out);
         }
@@ -111,7 +118,7 @@ impl Raft {
         for (from, incarnation, sequence) in
             hand_over.map(|it| it.withheld).unwrap_or_default().into_iter().rev()
         {
-            self.notify(from, Notice::NotTaken { incarnation, sequence }, out);
+            self.notify(from, Notice::NotTaken { incarnation, batches: Batches::One(sequence) }, out);
         }
         self.notify(successor, Notice::Succeed, out);
         self.send(successor, Notice::old_invitation(self.term), out);
@@ -120,6 +127,7 @@ impl Raft {
 
     /// The leader has stepped down and invites this node to lead: begins an election at once.
     pub(crate) fn take_over(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        self.heard_at = None;
         if self.roster.may_campaign(self.config.id, self.committed) {
             self.become_candidate(now, out);
         }

@@ -12,27 +12,24 @@ impl Raft {
     /// **Reads can then be outdated if clocks are wrong**: if one node's clock runs a third faster than another's, or stands still while a virtual machine is
     /// suspended or moved. Without leases, clocks cannot make a read wrong.
     pub fn use_leases(&mut self, now: Time) {
-        self.silent_until = Some(now + self.config.election_timeout);
+        self.quiet_until = Some(now + self.config.election_timeout);
     }
 
-    /// Whether this node votes for nobody yet, because it may have heard a leader just before it was restarted.
-    pub(crate) fn is_silent(&self, now: Time) -> bool {
-        self.silent_until.is_some_and(|until| now < until)
+    pub(crate) const fn uses_leases(&self) -> bool {
+        self.quiet_until.is_some()
     }
 
-    /// Renews the lease with each heartbeat, so that reads need not wait for that.
-    pub(crate) fn renew_lease(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if self.silent_until.is_some() {
-            self.begin_round(now);
-            self.confirm_reads(out); // a single voter confirms itself
-        }
+    /// Whether a leader may hold a lease that counts on this node not to vote: the node has received its message within an election
+    /// timeout, or may have just before a restart. A higher term changes nothing, since that leader may not know of it.
+    pub(crate) fn is_bound_by_lease(&self, now: Time) -> bool {
+        self.quiet_until.is_some_and(|until| now < until || self.has_heard_leader(now))
     }
 
     /// Answers the reads that have arrived, if no other node can lead now.
     pub(crate) fn answer_by_lease(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let lease = self.config.election_timeout / 4 * 3;
         let confirmed_at = self.leading().and_then(|leading| leading.rounds.confirmed_at());
-        if self.silent_until.is_some() && confirmed_at.is_some_and(|at| now < at + lease) {
+        if self.uses_leases() && confirmed_at.is_some_and(|at| now < at + lease) {
             let (askers, index) = self.take_askers();
             for asker in askers {
                 self.answer(asker, index, out);

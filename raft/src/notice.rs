@@ -13,12 +13,36 @@ pub(crate) enum Notice {
     SteppedDown,
     /// The leader has stepped down, and invites the receiver to succeed it (thesis §3.10).
     Succeed,
-    /// The leader has stepped down without taking this batch of forwarded proposals. It is for the next one.
-    NotTaken { incarnation: u64, sequence: u64 },
+    /// The leader has stepped down without appending these batches of forwarded proposals. They are for the next one.
+    NotTaken { incarnation: u64, batches: Batches },
     /// The sender leads, follows this, and asks what the receiver follows.
     AskAboutChanges { follows: Follows },
     /// The sender follows this, and asks its leader the same with `and_you`.
     FollowsChanges { follows: Follows, and_you: bool },
+}
+
+/// Batches of forwarded proposals, by their sequence numbers in one incarnation of their sender.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Batches {
+    One(u64),
+    /// All later ones, including those of later incarnations.
+    After(u64),
+}
+
+impl Batches {
+    /// No sequence number has this bit, so older versions find no such batch.
+    const AFTER: u64 = 1 << 63;
+
+    const fn of(number: u64) -> Self {
+        if number & Self::AFTER == 0 { Self::One(number) } else { Self::After(number & !Self::AFTER) }
+    }
+
+    const fn number(self) -> u64 {
+        match self {
+            Self::One(sequence) => sequence,
+            Self::After(sequence) => sequence | Self::AFTER,
+        }
+    }
 }
 
 /// Which entries about members a node understands. Each level includes those before it.
@@ -55,8 +79,8 @@ impl Notice {
         match self {
             Self::SteppedDown => Body::Commit { committed: Index::ZERO }, // a leader commits at least its no-op
             Self::Succeed => Body::Forwarded { incarnation, sequence: 0, first: None },
-            Self::NotTaken { incarnation: of, sequence } => {
-                Body::Forwarded { incarnation, sequence, first: Some(Index(of)) }
+            Self::NotTaken { incarnation: of, batches } => {
+                Body::Forwarded { incarnation, sequence: batches.number(), first: Some(Index(of)) }
             }
             Self::AskAboutChanges { follows } => Body::AskRead { incarnation, sequence: follows.level() },
             // An older leader takes the question for an answer to another node.
@@ -73,7 +97,7 @@ impl Notice {
             Body::Commit { committed: Index::ZERO } => Self::SteppedDown,
             Body::Forwarded { incarnation: NO_INCARNATION, first: None, .. } => Self::Succeed,
             Body::Forwarded { incarnation: NO_INCARNATION, sequence, first: Some(of) } => {
-                Self::NotTaken { incarnation: of.0, sequence: *sequence }
+                Self::NotTaken { incarnation: of.0, batches: Batches::of(*sequence) }
             }
             Body::AskRead { incarnation: NO_INCARNATION, sequence } => {
                 Self::AskAboutChanges { follows: Follows::of(*sequence) }

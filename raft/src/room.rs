@@ -1,6 +1,7 @@
 //! What a node holds in memory at most, and what it says when that is not enough.
 
 use bytes::Bytes;
+use quorate_quorum::retention;
 
 use crate::{
     config::Config,
@@ -9,9 +10,6 @@ use crate::{
     record::Record,
     state::{Raft, State},
 };
-
-/// The shortest log that is worth a snapshot, in bytes, if there is room for it.
-const COMPACT_BYTES_MIN: usize = 64 << 20;
 
 impl Raft {
     /// Whether the log is full, and this node has refused a proposal or ignored entries for that reason. Only a snapshot makes room: pass the
@@ -26,14 +24,16 @@ impl Raft {
 
     /// Whether to pass the application's state to [`Command::Compact`](crate::Command::Compact) now. Ask after you have applied what was delivered.
     ///
-    /// A snapshot costs as much as the state is large. So this waits for as much log as the latest snapshot has, for 64 MiB at least, and for half of
+    /// A snapshot costs as much as the state is large. So this waits for as much delivered log as the latest snapshot has, for 64 MiB at least, and for half of
     /// `log_bytes_max` at most. Nodes with other ids wait a little shorter, so that not all write their snapshots at the same time.
     pub fn should_compact(&self) -> bool {
         let (last, bytes) = self.snapshot.as_ref().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
-        let enough = bytes.max(COMPACT_BYTES_MIN).min(self.config.log_bytes_max / 2);
-        let share = usize::try_from(self.config.id.0 % 8).unwrap_or(0);
-        let is_long = self.log_bytes() > enough - enough / 16 * share;
-        self.compaction.is_none() && last < self.delivered && (is_long || self.needs_snapshot())
+        let enough = retention::compaction_bytes(self.config.id, bytes, self.config.log_bytes_max);
+        // During a replay, one snapshot near its end does what many on the way would do.
+        let replays = self.delivered < self.committed.min(self.disk.log);
+        let rest = self.log_bytes().saturating_sub(self.delivered_bytes);
+        let is_long = self.delivered_bytes > enough && !(replays && rest > enough);
+        self.compaction.is_none() && last < self.delivered && (is_long || (self.needs_snapshot() && !replays))
     }
 
     /// Whether this node needs the snapshot of its leader, and that is larger than `snapshot_parts_max` × `snapshot_part_bytes_max` allow.
@@ -71,6 +71,7 @@ impl Raft {
     /// There is a new snapshot, up to `last`, and the log is compacted.
     pub(crate) fn measure_log(&mut self, last: Index) {
         self.kept_bytes = self.log.bytes_before(last.next());
+        self.delivered_bytes = self.log.bytes_before(self.delivered.next()).saturating_sub(self.kept_bytes);
         (self.recovered_bytes, self.refused_bytes) = (0, 0);
     }
 }

@@ -17,7 +17,7 @@ use crate::{
 /// The members in force, and those that may come back.
 #[derive(Clone, Debug)]
 pub(crate) struct Roster {
-    /// Whether members can change. If not, entries about them are proposals like all others.
+    /// Whether this node takes part in membership changes: it was made for that, or its log has one.
     pub(crate) is_open: bool,
     /// Whether no node runs a version that does not know changes.
     pub(crate) all_follow_changes: bool,
@@ -33,8 +33,8 @@ impl Roster {
     /// The slot of a node that is no member.
     pub(crate) const NOBODY: usize = usize::MAX;
 
-    /// Founding members that never change.
-    pub(crate) fn fixed(voters: Voters) -> Self {
+    /// The initial members, until the log has others.
+    fn fixed(voters: Voters) -> Self {
         let receivers = voters.ids().to_vec();
         Self {
             is_open: false,
@@ -48,13 +48,16 @@ impl Roster {
     /// The members according to the snapshot and the log, which begins after `base`.
     pub(crate) fn recovered(
         founding: Voters,
+        is_open: bool,
         snapshot: Option<&Snapshot>,
         base: Index,
         log: &VecDeque<Entry>,
     ) -> Self {
-        let mut roster = Self { is_open: true, ..Self::fixed(founding) };
-        let covered = snapshot.map_or(Index::ZERO, |snapshot| snapshot.last.index);
-        if let Some(members) = snapshot.and_then(Snapshot::members) {
+        let mut roster = Self { is_open, ..Self::fixed(founding) };
+        // A snapshot that was rebuilt from `Snapshot::parts` has no members. Then the entries that it covers count, too.
+        let mut covered = Index::ZERO;
+        if let Some((snapshot, members)) = snapshot.zip(snapshot.and_then(Snapshot::members)) {
+            covered = snapshot.last.index;
             roster.adopt(members);
         }
         let later = (0..).zip(log).map(|(nth, entry)| (base.plus(nth).next(), entry));
@@ -83,6 +86,14 @@ impl Roster {
         self.receivers.iter().position(|id| *id == node).unwrap_or(Self::NOBODY)
     }
 
+    /// Whether this voter was found to follow such entries when the current members, or those before them, were accepted. A
+    /// leader checks that for all voters that stay.
+    pub(crate) fn was_found_to_follow(&self, node: NodeId, needed: Follows) -> bool {
+        let stays = |members: &Members| members.voters().contains(node) && members.target().contains(&node);
+        let mut accepted = self.earlier.iter().chain([&self.current]).filter(|it| it.at() > Index::ZERO);
+        accepted.any(|members| members.needs() >= needed && stays(members))
+    }
+
     /// Whether the entry with the current members may still be replaced, or a change is in progress.
     pub(crate) fn is_unsettled(&self, committed: Index) -> bool {
         self.is_open && (self.current.at() > committed || self.current.are_changing())
@@ -102,18 +113,18 @@ impl Roster {
         self.voters().contains(node) || (self.current.at() > committed && voted())
     }
 
-    /// These members are in force from now on.
+    /// These members are in force from now on, however the node was made: its own list would count other quorums than the
+    /// rest of the cluster does.
     pub(crate) fn adopt(&mut self, members: Members) {
+        self.is_open = true;
         let before = core::mem::replace(&mut self.current, members);
         self.earlier.push(before);
         self.list_receivers();
     }
 
     /// Adopts the members in entries that were appended from `first` on. Returns whether there were any.
+    #[cold]
     pub(crate) fn read(&mut self, first: Index, entries: &Entries) -> bool {
-        if !self.is_open {
-            return false;
-        }
         let before = self.current.at();
         for (nth, entry) in (0..).zip(entries.iter()) {
             if let Some(members) = entry.payload.members(first.plus(nth)) {
@@ -152,7 +163,7 @@ impl Roster {
     /// A leader's snapshot has replaced the log.
     pub(crate) fn install(&mut self, snapshot: &Snapshot) {
         self.truncate(Index::ZERO.next());
-        if let Some(members) = snapshot.members().filter(|_| self.is_open) {
+        if let Some(members) = snapshot.members() {
             self.adopt(members);
         }
         self.compact(snapshot.last.index);

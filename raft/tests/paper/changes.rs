@@ -377,3 +377,128 @@ pub fn an_older_version_blocks_learners() -> bool {
     lab.run();
     refused == [3, 1] && is_done(&lab, voter)
 }
+
+/// n3 is dead, so the removal of n2 waits. It goes on waiting when n2 is elected.
+pub fn a_new_leader_does_not_count_on_the_dead() -> bool {
+    let mut lab = led(3, 3);
+    lab.isolate(id(3));
+    lab.beat(id(1), 10);
+    lab.change(id(1), |members| members.remove(id(2)));
+    lab.beat(id(1), 2);
+    lab.hand_over(id(1));
+    lab.run();
+    assert_eq!(lab.role(id(2)), Role::Leader);
+    let hears = lab.raft(id(2)).hears(id(3));
+    let write = lab.propose(id(2), "on");
+    lab.beat(id(2), 2);
+    !hears && is_done(&lab, write)
+}
+
+/// n3 answers heartbeats, but its disk hangs. Without n2, nothing could be committed.
+pub fn a_change_does_not_count_on_a_hung_disk() -> bool {
+    let mut lab = led(3, 3);
+    lab.hold_disk(id(3), true);
+    lab.change(id(1), |members| members.remove(id(2)));
+    lab.beat(id(1), 4);
+    let write = lab.propose(id(1), "on");
+    lab.beat(id(1), 2);
+    is_done(&lab, write)
+}
+
+/// n2 lacks only a few entries, but these may be large.
+pub fn a_joining_node_that_lacks_entries_does_not_vote() -> bool {
+    let mut lab = Lab::changing_with(2, 1, |config| {
+        (config.batch_bytes_max, config.proposal_bytes_max, config.snapshot_part_bytes_max) = (300, 100, 100);
+    });
+    lab.elect(id(1));
+    for _ in 0..20 {
+        lab.propose(id(1), "an entry of which only two fit into a message");
+    }
+    lab.beat(id(1), 2);
+    lab.lose(|packet| {
+        matches!(&packet.message.body, Body::Append { prev, entries, .. } if prev.index > Index(5) && prev.index < Index(20) && !entries.is_empty())
+            || matches!(packet.message.body, Body::Rejected { hint, .. } if hint.index > Index(5))
+    });
+    lab.change(id(1), |members| members.add(id(2), ""));
+    lab.beat(id(1), 4);
+    let has_waited = lab.status(id(2)).last.index > Index(5) && lab.voters(id(1)) == [1];
+    lab.heal();
+    lab.beat(id(1), 4);
+    has_waited && lab.voters(id(1)) == [1, 2]
+}
+
+/// n5 never answers. Its addition can be cancelled, although there is a learner and the new leader has never heard of n3.
+pub fn a_stuck_addition_can_be_cancelled() -> bool {
+    let mut lab = led(5, 3);
+    lab.change(id(1), |members| members.add_learner(id(4), ""));
+    lab.beat(id(1), 4);
+    lab.lose(|packet| [packet.from, packet.to].iter().any(|node| [id(3), id(5)].contains(node)));
+    lab.change(id(1), |members| members.add(id(5), ""));
+    lab.beat(id(1), 4);
+    lab.compact(id(2), &["the state"]);
+    lab.hand_over(id(1));
+    lab.run();
+    lab.beat(id(2), 2);
+    assert!(lab.raft(id(2)).members().are_changing());
+    let cancel = lab.change(id(2), |members| members.remove(id(5)));
+    lab.beat(id(2), 2);
+    is_done(&lab, cancel) && lab.raft(id(2)).are_members_settled()
+}
+
+/// The cluster has grown from n1 alone to three nodes. `Durable::recover` restarts two of them.
+pub fn a_plain_restart_follows_the_members_in_the_log() -> bool {
+    let mut lab = led(3, 1);
+    lab.change(id(1), |members| members.add(id(2), "")?.add(id(3), ""));
+    lab.beat(id(1), 4);
+    lab.compact(id(2), &["the state"]);
+    lab.restart_plainly(id(2)); // it is not in its own list
+    lab.restart_plainly(id(1));
+    lab.isolate(id(1));
+    lab.campaign(id(1));
+    lab.role(id(1)) != Role::Leader && lab.voters(id(2)) == [1, 2, 3]
+}
+
+/// n3 is restarted by `Durable::recover` before its log has any members. The leader has asked its previous process.
+pub fn a_plain_node_follows_members_that_arrive_later() -> bool {
+    let mut lab = Lab::changing(4, 3);
+    lab.lose(|packet| packet.to == id(3) && matches!(packet.message.body, Body::Append { .. }));
+    lab.elect(id(1));
+    lab.beat(id(1), 2);
+    lab.restart_plainly(id(3));
+    lab.heal();
+    lab.change(id(1), |members| members.add(id(4), ""));
+    lab.beat(id(1), 6);
+    lab.voters(id(3)) == [1, 2, 3, 4]
+}
+
+/// The successor is down. The leader goes on, and appends what has waited.
+pub fn a_failed_transfer_commits_waiting_proposals() -> bool {
+    let mut lab = led(3, 3);
+    lab.isolate(id(3));
+    lab.beat(id(1), 80); // until no follower has clients
+    lab.hand_over_to(id(1), id(3));
+    let write = lab.propose(id(1), "waits");
+    lab.beat(id(1), 10);
+    is_done(&lab, write)
+}
+
+/// Proposals of the successor, another voter and a learner are in flight when the leader steps down.
+pub fn proposals_in_flight_survive_a_transfer() -> bool {
+    let mut lab = led(4, 3);
+    lab.change(id(1), |members| members.add_learner(id(4), ""));
+    lab.beat(id(1), 4);
+    let earlier = lab.propose(id(2), "earlier");
+    lab.run();
+    let writes = [id(2), id(3), id(4)].map(|node| {
+        let write = lab.propose(node, "in flight");
+        lab.flush(node);
+        write
+    });
+    lab.hand_over_to(id(1), id(2));
+    lab.flush(id(1));
+    lab.run();
+    lab.beat(id(2), 2);
+    is_done(&lab, earlier)
+        && writes.into_iter().all(|write| is_done(&lab, write))
+        && lab.applied(id(1)).len() == 4
+}

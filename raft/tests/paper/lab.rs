@@ -356,6 +356,13 @@ impl Lab {
         self.restart(id);
     }
 
+    /// Starts a node again with `Durable::recover`, as generic drivers do.
+    pub fn restart_plainly(&mut self, id: NodeId) {
+        let is_open = core::mem::replace(&mut self.is_open, false);
+        self.restart_with(id, |_| {});
+        self.is_open = is_open;
+    }
+
     /// Starts a new process from the disk.
     pub fn restart(&mut self, id: NodeId) {
         let recover = if self.is_open { Raft::recover_member } else { Raft::recover };

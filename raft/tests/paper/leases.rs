@@ -1,8 +1,8 @@
 //! Reads that ask nobody: thesis §6.4.1.
 
-use quorate_raft::{Event, Index, Role};
+use quorate_raft::{Body, Event, Index, Message, Role, Term};
 
-use crate::lab::{ELECTION, Lab, id};
+use crate::lab::{ELECTION, Lab, Packet, id};
 
 /// The first of three nodes leads, and a quorum has confirmed it.
 fn leased() -> Lab {
@@ -56,6 +56,41 @@ fn s6_4_1_a_restarted_node_votes_for_nobody_at_first() {
         lab.run();
         assert_eq!(lab.role(id(3)) == Role::Leader, !has_leases);
         assert_eq!(reads(&mut lab, 1), Some(Index(1)));
+    }
+}
+
+/// An answer to an old request tells n2 a higher term, and then n3 asks for its vote in that term.
+#[test]
+fn s6_4_1_a_higher_term_does_not_end_the_promise() {
+    for is_restarted in [false, true] {
+        let mut lab = leased();
+        if is_restarted {
+            lab.restart(id(2));
+            lab.use_leases(id(2));
+        }
+        let ask = |lab: &mut Lab| {
+            for body in [Body::Nudge, Body::Vote { last: lab.status(id(2)).last }] {
+                lab.deliver(Packet { from: id(3), to: id(2), message: Message { term: Term(2), body } });
+            }
+            lab.sync(id(2));
+            lab.disk(id(2)).vote
+        };
+        assert_eq!(ask(&mut lab), None);
+        lab.patience(id(2)); // lets it do what is due now
+        lab.age();
+        assert_eq!(ask(&mut lab), Some(id(3)));
+    }
+}
+
+#[test]
+fn s6_4_1_a_leadership_transfer_ends_the_promise() {
+    let mut lab = leased();
+    lab.beat(id(1), 7); // past the quiet period
+    for (from, to) in [(1, 2), (2, 3)] {
+        lab.lose(move |packet| packet.from == id(from) && matches!(packet.message.body, Body::Voted { .. }));
+        lab.hand_over_to(id(from), id(to));
+        lab.run();
+        assert_eq!(lab.role(id(to)), Role::Leader);
     }
 }
 

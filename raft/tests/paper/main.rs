@@ -2,6 +2,7 @@
 //! the 2014 paper, "thesis" is Ongaro's.
 #![expect(clippy::wildcard_enum_match_arm, reason = "tests ignore irrelevant variants")]
 
+mod catch_up;
 mod changes;
 mod clients;
 mod commitment;

@@ -4,7 +4,9 @@ use core::cell::Cell;
 use std::rc::Rc;
 
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Command, Event, Message, Refusal, Role};
+use quorate_raft::{
+    Body, Command, Config, Durable, Event, Image, Message, Raft, Refusal, Role, Snapshot, Time,
+};
 
 use crate::{
     changes,
@@ -21,6 +23,51 @@ fn s4_1_changes_follow_the_log() {
 fn s4_2_1_new_members_vote_once_they_have_caught_up() {
     assert!(changes::a_silent_member_does_not_join());
     assert!(changes::a_change_waits_for_a_majority());
+    assert!(changes::a_joining_node_that_lacks_entries_does_not_vote());
+}
+
+#[test]
+fn s4_2_1_a_change_counts_only_on_voters_that_keep_up() {
+    assert!(changes::a_new_leader_does_not_count_on_the_dead());
+    assert!(changes::a_change_does_not_count_on_a_hung_disk());
+}
+
+#[test]
+fn a_stuck_change_can_be_cancelled() {
+    assert!(changes::a_stuck_addition_can_be_cancelled());
+}
+
+#[test]
+fn s4_1_every_constructor_follows_the_log() {
+    assert!(changes::a_plain_restart_follows_the_members_in_the_log());
+    assert!(changes::a_plain_node_follows_members_that_arrive_later());
+}
+
+/// An application stores the image in a database of its own, and rebuilds the snapshot from its chunks.
+#[test]
+fn a_rebuilt_snapshot_keeps_the_members() {
+    let mut lab = Lab::changing(2, 1);
+    lab.elect(id(1));
+    lab.change(id(1), |members| members.add(id(2), ""));
+    lab.beat(id(1), 6);
+    lab.compact(id(1), &["the state"]);
+    lab.run();
+    let stored = lab.disk(id(1));
+    let snapshot = stored.snapshot.as_ref().expect("a snapshot");
+    assert_eq!(&Snapshot::new(snapshot.last, snapshot.raw_parts().to_vec()), snapshot);
+
+    // Without them, the entries that are kept for followers still have the members.
+    let image =
+        Image { snapshot: Some(Snapshot::new(snapshot.last, snapshot.parts().to_vec())), ..stored.clone() };
+    let config = Config::new(id(1), Voters::majority([id(1)]).expect("one voter"));
+    let raft = Raft::recover(config, image, 0, Time::ZERO).expect("a valid image");
+    assert_eq!(raft.members(), lab.raft(id(1)).members());
+}
+
+#[test]
+fn s3_10_a_transfer_loses_no_proposal() {
+    assert!(changes::a_failed_transfer_commits_waiting_proposals());
+    assert!(changes::proposals_in_flight_survive_a_transfer());
 }
 
 #[test]
@@ -62,7 +109,7 @@ fn a_leader_that_hands_over_remembers_few_batches() {
         false
     });
     lab.beat(id(1), 2);
-    assert_eq!(given_back.get(), 4);
+    assert_eq!(given_back.get(), 4 + 2, "and one notice per follower about all later batches");
 }
 
 /// Fixed members may be joint voters. Then both sides decide, for good.

@@ -1,0 +1,61 @@
+//! What a leader keeps for followers that are catching up: the log after their snapshot, by the rules of
+//! [`quorate_quorum::retention`], and that snapshot for as long as its transfer makes progress.
+
+use quorate_machine::Time;
+use quorate_quorum::retention::{Compaction, Position, Retention};
+
+use crate::{
+    id::Index,
+    progress::{Flow, Progress, Transfer},
+    snapshot::Snapshot,
+    state::{Raft, State},
+};
+
+impl Raft {
+    /// Notes the progress of followers that receive a snapshot, were catching up before, or are `lagging`.
+    pub(crate) fn observe_followers(&mut self, now: Time, lagging: impl Fn(&Progress) -> bool) {
+        let State::Leader(leading) = &mut self.state else { return };
+        for (peer, id) in leading.peers.iter().zip(self.roster.receivers()) {
+            let position = match &peer.flow {
+                Flow::Snapshot(transfer) => transfer.position(),
+                Flow::Replicate if lagging(peer) || leading.retention.contains(*id) => {
+                    Some(Position::in_log(peer.matched.0))
+                }
+                Flow::Replicate | Flow::Probe { .. } => None,
+            };
+            if let Some(position) = position {
+                leading.retention.observe(now, *id, position);
+            }
+        }
+    }
+
+    /// The index up to which this new snapshot may replace the log.
+    pub(crate) fn removable_upto(&mut self, snapshot: &Snapshot) -> Index {
+        let now = self.clock.latest();
+        self.observe_followers(now, |_| false);
+        let compaction = Compaction {
+            base: self.log.base().index.0,
+            last: snapshot.last.index.0,
+            snapshot_bytes: snapshot.bytes(),
+            log_keep_entries: self.config.log_keep_entries,
+            log_bytes_max: self.config.log_bytes_max,
+            election_timeout: self.config.election_timeout,
+        };
+        let retention = match &mut self.state {
+            State::Leader(leading) => &mut leading.retention,
+            State::Follower(_) | State::PreCandidate(_) | State::Candidate(_) => &mut Retention::default(),
+        };
+        Index(retention.compact(now, compaction, |after| self.log.bytes_after(Index(after))))
+    }
+
+    /// Transfers that have not begun or have stalled get this new snapshot, which frees their old one.
+    pub(crate) fn renew_idle_transfers(&mut self, snapshot: &Snapshot) {
+        let State::Leader(leading) = &mut self.state else { return };
+        for (peer, id) in leading.peers.iter_mut().zip(self.roster.receivers()) {
+            let Flow::Snapshot(transfer) = &peer.flow else { continue };
+            if !transfer.has_begun() || !leading.retention.contains(*id) {
+                peer.transfer(Transfer::waiting(snapshot.clone()));
+            }
+        }
+    }
+}

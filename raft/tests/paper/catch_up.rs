@@ -1,0 +1,152 @@
+//! Scenarios in which a follower needs the snapshot, or a node replays its log. Like `scenarios.rs`, they run with the real
+//! source and with mutants.
+#![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_machine::Input;
+use quorate_raft::{Body, Command, Index};
+
+use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, id};
+
+/// n1 leads. n3 has missed entries that are compacted, and receives nothing.
+fn with_n3_behind() -> Lab {
+    let mut lab = Lab::with(&[&[][..]; 3], |config| {
+        (config.log_keep_entries, config.inflight_messages_max, config.log_bytes_max) = (0, 2, 1_000);
+    });
+    lab.elect(id(1));
+    lab.isolate(id(3));
+    (0..4).for_each(|_| write_and_compact(&mut lab));
+    lab
+}
+
+fn write_and_compact(lab: &mut Lab) {
+    lab.propose(id(1), "an entry of 64 bytes with header");
+    lab.beat(id(1), 1);
+    for node in [id(1), id(2)] {
+        lab.compact(node, &["chunk"; 8]);
+    }
+    lab.run();
+}
+
+fn chunk_of(packet: &Packet) -> Option<u32> {
+    if let Body::Snapshot { part, .. } = packet.message.body { Some(part) } else { None }
+}
+
+/// n3 is back, and has the first half of the snapshot.
+fn in_mid_transfer() -> Lab {
+    let mut lab = with_n3_behind();
+    lab.lose(|packet| chunk_of(packet) >= Some(4));
+    lab.beat(id(1), 3);
+    assert_eq!(lab.disk(id(3)).partial.as_ref().map(|(_, chunks)| chunks.len()), Some(4));
+    lab
+}
+
+fn is_compacted(lab: &Lab) -> bool {
+    let status = lab.status(id(1));
+    status.first > status.snapshot.index
+}
+
+pub fn one_snapshot_is_enough_despite_compactions() -> bool {
+    let mut lab = in_mid_transfer();
+    (0..10).for_each(|_| write_and_compact(&mut lab));
+    lab.heal();
+    lab.beat(id(1), 10);
+    lab.assert_agreed();
+    write_and_compact(&mut lab);
+    lab.status(id(3)).counters.installs == 1 && is_compacted(&lab)
+}
+
+/// The bound is the snapshot of 40 bytes plus `log_bytes_max`.
+pub fn the_log_behind_a_transfer_is_bounded() -> bool {
+    let mut lab = in_mid_transfer();
+    let sizes = (0..40).map(|_| {
+        write_and_compact(&mut lab);
+        lab.status(id(1)).log_bytes
+    });
+    sizes.max() == Some(1_024)
+}
+
+pub fn a_stalled_transfer_keeps_no_log() -> bool {
+    let mut lab = in_mid_transfer();
+    write_and_compact(&mut lab);
+    let was_kept = !is_compacted(&lab);
+    lab.beat(id(1), usize::try_from(100 * ELECTION.as_millis() / HEARTBEAT.as_millis()).expect("few"));
+    write_and_compact(&mut lab);
+    was_kept && is_compacted(&lab)
+}
+
+pub fn a_dead_member_holds_no_obsolete_snapshot() -> bool {
+    let mut lab = with_n3_behind();
+    let memory: Arc<[u8]> = Arc::from(&b"obsolete"[..]);
+    lab.propose(id(1), "one more");
+    lab.run();
+    let (upto, parts) = (lab.status(id(1)).delivered, vec![Bytes::from_owner(memory.clone())]);
+    lab.submit(id(1), Command::Compact { upto, parts });
+    lab.beat(id(1), 2);
+    write_and_compact(&mut lab);
+    let is_freed = Arc::strong_count(&memory) == 1;
+    lab.heal();
+    lab.beat(id(1), 10);
+    lab.assert_agreed();
+    is_freed && lab.status(id(3)).counters.installs == 1
+}
+
+/// The link to n3 carries one chunk per four heartbeats, and the answers to heartbeats arrive a heartbeat after those to chunks.
+pub fn a_slow_link_carries_each_chunk_once() -> bool {
+    let mut lab = with_n3_behind();
+    lab.heal();
+    let (mut link, mut chunks) = (std::collections::VecDeque::new(), 0);
+    for beat in 0..100 {
+        lab.expire(id(1));
+        if beat % 4 == 0 && link.front().and_then(chunk_of).is_some() {
+            chunks += 1;
+            lab.deliver(link.pop_front().expect("a chunk"));
+        } else if link.front().is_some_and(|packet| chunk_of(packet).is_none()) {
+            lab.deliver(link.pop_front().expect("another message"));
+        }
+        while let Some(packet) = lab.next() {
+            if packet.to == id(3) { link.push_back(packet) } else { lab.deliver(packet) }
+        }
+    }
+    lab.status(id(3)).counters.installs == 1 && chunks == 8 && !link.iter().any(|it| chunk_of(it).is_some())
+}
+
+/// n3 has received a snapshot, but its disk hangs. It must not collect the next ones in memory.
+pub fn a_hung_disk_takes_one_snapshot() -> bool {
+    let mut lab = with_n3_behind();
+    lab.hold_disk(id(3), true);
+    lab.heal();
+    for _ in 0..3 {
+        lab.beat(id(1), 700);
+        write_and_compact(&mut lab);
+    }
+    let installs = lab.status(id(3)).counters.installs;
+    lab.hold_disk(id(3), false);
+    lab.beat(id(1), 10);
+    lab.assert_agreed();
+    installs == 1
+}
+
+/// The journal has ten times as much log as is worth a snapshot.
+pub fn a_replay_takes_one_snapshot() -> bool {
+    let mut lab = Lab::with(&[&[]], |config| config.batch_entries_max = 1);
+    lab.elect(id(1));
+    for _ in 0..100 {
+        lab.propose(id(1), "an entry of 64 bytes with header");
+        lab.run();
+    }
+    lab.restart_with(id(1), |config| config.log_bytes_max = 1_280);
+    lab.expect_checkpoints(id(1));
+    let mut snapshots = 0;
+    while lab.status(id(1)).delivered < Index(100) {
+        lab.wait(id(1), core::time::Duration::from_nanos(1));
+        lab.feed(id(1), Input::Wake);
+        if lab.raft(id(1)).should_compact() {
+            snapshots += 1;
+            lab.compact(id(1), &["the state"]);
+        }
+    }
+    snapshots == 1
+}
