@@ -4,6 +4,8 @@
 // The clusters and scenarios below use the crate with the mutants instead of the original.
 extern crate quorate_raft_mutants as quorate_raft;
 
+#[path = "../../tests/paper/catch_up.rs"]
+mod catch_up;
 #[path = "../../tests/paper/changes.rs"]
 mod changes;
 #[path = "../../tests/paper/lab.rs"]
@@ -24,7 +26,10 @@ use quorate_sim::{
     hunt::{Bag, Generator, Hunt, Row, Seeded},
     laws,
 };
-use quorate_subjects_mutants::raft::{Cluster, members, plans};
+use quorate_subjects_mutants::{
+    endurance,
+    raft::{Cluster, members, plans},
+};
 
 /// Returns whether the nodes behaved correctly.
 type Scenario = fn() -> bool;
@@ -43,8 +48,11 @@ fn every_scenario_passes_without_a_mutant() {
 fn every_mutant_is_caught() {
     let rows = mutants::ALL.iter().flat_map(|(mutant, _, ways)| ways.iter().map(move |by| (*mutant, *by)));
     let (changes, others): (Vec<_>, Vec<_>) = rows.partition(|(_, by)| *by == "changes");
+    let (lasting, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|(_, by)| *by == "endurance");
     println!("| mutant | caught by (times) | first seed | median seeds | ms |\n|---|---|---|---|---|");
-    for (rows, generate) in [(others, plans::plan as fn(u64) -> Plan), (changes, plans::five_nodes)] {
+    for (rows, generate) in
+        [(others, plans::plan as fn(u64) -> Plan), (changes, members::plan), (lasting, endurance::plan)]
+    {
         let bugs: Vec<_> = rows.iter().map(|(mutant, by)| seeded(mutant, by).switched_on_by(plant)).collect();
         let hunted = Hunt { seeds: 20_000, hunts: 1, ..Hunt::default() }
             .run(&bugs, &[Generator::new("plans", generate)])
@@ -58,6 +66,7 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
     match by {
         "plans" => Seeded::in_plans(mutant, Cluster),
         "changes" => Seeded::in_plans(mutant, members::Cluster),
+        "endurance" => Seeded::in_plans(mutant, endurance::Cluster::<quorate_raft::Raft>::default()),
         "deterministic" => Seeded::by_law(mutant, Cluster, by, laws::deterministic),
         "total_on_garbage" => Seeded::by_law(mutant, Cluster, by, laws::total_on_garbage),
         _ => {

@@ -53,6 +53,10 @@ mod api {
         view.nodes().iter().filter(|node| is_in(node)).count() > view.nodes().len() / 2
     }
 
+    pub(super) const fn uses_leases(_: &quorate_sim::Plan) -> bool {
+        false
+    }
+
     pub(super) const fn term(status: &Status) -> Term {
         status.term
     }
@@ -120,4 +124,17 @@ impl Protocol for Cluster {
     fn deciding(&self, view: &View<'_, Self>) -> Option<Voters> {
         Some(voters(view.plan()))
     }
+}
+
+/// The checkpoint may have a later snapshot than the records, instead of the entries up to there.
+#[cfg(feature = "raft")]
+pub(crate) fn are_equivalent(checkpoint: &api::Image, records: &api::Image) -> bool {
+    let covered = checkpoint.base.index.distance_from(records.base.index);
+    let rest = records.entries.iter().skip(usize::try_from(covered).unwrap_or(usize::MAX));
+    let upto = |image: &api::Image| image.snapshot.as_ref().map(|snapshot| snapshot.last.index);
+    (checkpoint.incarnation, checkpoint.term, checkpoint.vote)
+        == (records.incarnation, records.term, records.vote)
+        && checkpoint.last() == records.last()
+        && checkpoint.entries.iter().eq(rest)
+        && upto(checkpoint) >= upto(records)
 }

@@ -1,11 +1,16 @@
 //! Which leaders may answer a read, and when.
 
 use litemap::LiteMap;
-use quorate_machine::{Effect, NodeId, Tag};
+use quorate_machine::{Effect, NodeId, Tag, Time};
 use quorate_raft::{Body, Event, Role, Term};
 use quorate_sim::{Invariant, Node, Step, StepKind, Subject, View};
 
-use super::{Cluster, api::is_quorum, cluster::events};
+use super::{
+    Cluster,
+    api::{is_quorum, uses_leases},
+    cluster::events,
+};
+use crate::plans::ELECTION_TIMEOUT;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(OldLeadersAreSilent::default()), Box::new(ReadsAreConfirmed::default())]
@@ -45,14 +50,14 @@ impl Invariant<Cluster> for OldLeadersAreSilent {
 }
 
 /// A leader answers a read only after a quorum has answered a round of messages that began after the read arrived
-/// (thesis §6.4, step 3). This checks the rule itself, because an early answer is wrong only after many coincidences.
+/// (thesis §6.4, step 3), or with leases less than a lease before that. This checks the rule itself, because an early answer is wrong only after many coincidences.
 #[derive(Default)]
 struct ReadsAreConfirmed {
-    /// The latest round that each leader has announced.
-    opened: LiteMap<(NodeId, Term), u64>,
+    /// The rounds that each leader has announced, and when.
+    opened: LiteMap<(NodeId, Term), Vec<(u64, Time)>>,
     /// The latest round that each other node has answered.
     answered: LiteMap<(NodeId, Term, NodeId), u64>,
-    /// The current round when a leader received the read.
+    /// The latest round that is too old for each read of a leader.
     asked: LiteMap<Tag, (Term, Option<u64>)>,
 }
 
@@ -66,7 +71,11 @@ impl Invariant<Cluster> for ReadsAreConfirmed {
         let raft = view.node(leader).and_then(Node::machine).filter(|raft| raft.role() == Role::Leader);
         let term = raft.map(|raft| raft.status().term);
         if let (StepKind::Submit(tag), Some(term)) = (step.kind, term) {
-            self.asked.insert(tag, (term, self.opened.get(&(leader, term)).copied()));
+            let has_leases = uses_leases(view.plan());
+            let mut opened = self.opened.get(&(leader, term)).into_iter().flatten().rev();
+            let too_old =
+                opened.find(|(_, at)| !has_leases || step.local.since(*at) >= ELECTION_TIMEOUT / 4 * 3);
+            self.asked.insert(tag, (term, too_old.map(|(round, _)| *round)));
         }
         self.note(step);
         for event in events(step) {
@@ -94,18 +103,23 @@ impl ReadsAreConfirmed {
     fn note(&mut self, step: &Step<'_, Cluster>) {
         for effect in step.effects {
             let Effect::Send { to, message } = effect else { continue };
-            let (latest, round) = match message.body {
+            match message.body {
                 Body::Append { round, .. } | Body::Snapshot { round, .. } => {
-                    (self.opened.entry((step.node, message.term)).or_default(), round)
+                    let opened = self.opened.entry((step.node, message.term)).or_default();
+                    if opened.last().is_none_or(|(latest, _)| *latest < round) {
+                        let old = opened.partition_point(|(_, at)| step.local.since(*at) >= ELECTION_TIMEOUT);
+                        opened.drain(..old.saturating_sub(1));
+                        opened.push((round, step.local));
+                    }
                 }
                 Body::Appended { round, .. }
                 | Body::Rejected { round, .. }
                 | Body::Received { round, .. } => {
-                    (self.answered.entry((*to, message.term, step.node)).or_default(), round)
+                    let latest = self.answered.entry((*to, message.term, step.node)).or_default();
+                    *latest = round.max(*latest);
                 }
-                _ => continue,
-            };
-            *latest = round.max(*latest);
+                _ => {}
+            }
         }
     }
 }

@@ -12,6 +12,8 @@ pub struct Member {
     raft: Raft,
     /// Whether the node does not know changes, like those of earlier versions.
     pub is_old: bool,
+    /// Whether `Durable::recover` made it, and not `Raft::recover_member`.
+    pub(super) is_plain: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -40,6 +42,11 @@ pub enum Command {
 impl Member {
     pub fn status(&self) -> Status {
         self.raft.status()
+    }
+
+    /// Whether the leader sends this node no entries during a membership change.
+    pub(super) fn rejects_changes(&self) -> bool {
+        self.is_old || (self.is_plain && self.members().at() == Index::ZERO)
     }
 
     fn change(&mut self, now: Time, tag: Tag, target: u64, out: &mut OutboxOf<Self>) {
@@ -89,7 +96,10 @@ impl Machine for Member {
             Command::Compact { upto, parts } => Asked::Compact { upto, parts },
             Command::Change { target } => return self.change(now, tag, target, out),
             Command::HandOver => {
-                self.raft.hand_over(now);
+                match tag.0 % 10 {
+                    successor @ 1..=5 => self.raft.hand_over_to(now, NodeId(successor)),
+                    _ => self.raft.hand_over(now),
+                }
                 let (command, refusal) = (Asked::Read, Refusal::NoLeader);
                 return out.emit(Event::Refused { tag, command, refusal }); // every command has an outcome
             }
@@ -116,13 +126,20 @@ impl Durable for Member {
     }
 
     fn recover(config: Config, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
-        let recover = if config.is_old { Raft::recover } else { Raft::recover_member };
+        let has_leases = config.raft.outcome_timeout == super::leases::OUTCOME_TIMEOUT;
+        // Generic drivers restart a node with `Durable::recover`, whatever made it first.
+        let is_restarted_plainly = image.incarnation > 0 && seed % 8 == 1 && config.raft.validate().is_ok();
+        let is_plain = config.is_old || is_restarted_plainly;
+        let recover = if is_plain { Raft::recover } else { Raft::recover_member };
         let mut raft = recover(config.raft, image, seed, now)?;
+        if has_leases {
+            raft.use_leases(now);
+        }
         // The driver of some lives writes checkpoints, so that these snapshots are only there.
         if seed % 3 == 0 {
             raft.expect_checkpoints();
         }
-        Ok(Self { raft, is_old: config.is_old })
+        Ok(Self { raft, is_old: config.is_old, is_plain })
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {

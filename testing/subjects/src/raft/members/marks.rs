@@ -4,7 +4,7 @@ use quorate_machine::{Effect, NodeId};
 use quorate_raft::{Body, Event, Index, Message, Refusal};
 use quorate_sim::{Marks, Node, Step, StepKind, View};
 
-use super::{Cluster, cluster::is_mislisted, learners::is_learner};
+use super::{Cluster, cluster::is_mislisted, has_one_contact, learners::is_learner, leases};
 
 pub(super) const ALL: &[&str] = &[
     "a new member votes",
@@ -16,6 +16,9 @@ pub(super) const ALL: &[&str] = &[
     "a learner answers a read",
     "a learner gets a snapshot",
     "a leader becomes a learner",
+    "a read is answered by a lease",
+    "a node with one contact votes",
+    "a plain restart finds other members in the log",
 ];
 
 pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &mut Marks) {
@@ -25,8 +28,19 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
     }
     let Some(member) = view.node(step.node).and_then(|node| node.machine()) else { return };
     let votes = |id: NodeId| member.members().voters().contains(id);
+    if step.kind == StepKind::Started && member.is_plain && member.members().voters().len() != 3 {
+        marks.hit("a plain restart finds other members in the log");
+    }
     for effect in step.effects {
         match effect {
+            // Otherwise it takes the message of another voter.
+            Effect::Send { message: Message { body: Body::AnsweredRead { .. }, .. }, .. }
+                if step.kind == StepKind::Wake
+                    && member.members().voters().len() > 1
+                    && leases::are_used(view.plan()) =>
+            {
+                marks.hit("a read is answered by a lease");
+            }
             Effect::Emit(Event::Readable { .. }) if is_learner(member, step.node) => {
                 marks.hit("a learner answers a read");
             }
@@ -37,6 +51,9 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
                 if step.node.0 > super::FOUNDING && votes(step.node) =>
             {
                 marks.hit("a new member votes");
+                if has_one_contact(step.node, view.plan()) {
+                    marks.hit("a node with one contact votes");
+                }
             }
             Effect::Send {
                 message: Message { body: Body::Commit { committed: Index::ZERO }, .. }, ..

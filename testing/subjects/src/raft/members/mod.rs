@@ -6,7 +6,9 @@ mod cluster;
 mod elections;
 #[path = "../invariants.rs"]
 mod invariants;
+mod joint;
 mod learners;
+mod leases;
 mod machine;
 mod marks;
 #[path = "../reads.rs"]
@@ -42,6 +44,10 @@ mod api {
         !entry.payload.is_empty() && entry.payload.data().is_none()
     }
 
+    pub(super) fn uses_leases(plan: &quorate_sim::Plan) -> bool {
+        super::leases::are_used(plan)
+    }
+
     pub(super) fn term_at(log: &Log, index: Index) -> Option<Term> {
         log.term_at(index)
     }
@@ -64,7 +70,7 @@ mod api {
             let count = voters.iter().filter(|id| view.node(**id).is_some_and(&is_in)).count();
             count > voters.len() / 2
         };
-        view.nodes().iter().filter_map(|node| node.machine()).any(|member| {
+        super::informed(view).any(|member| {
             let voters = member.members().voters();
             is_majority(voters.incoming().collect()) || is_majority(voters.outgoing().collect())
         })
@@ -78,9 +84,32 @@ const FOUNDING: u64 = 3;
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Cluster;
 
+/// [`five_nodes`](crate::plans::five_nodes), half of them for leases: their clocks do not jump, and drift up to the limit.
+pub fn plan(seed: u64) -> Plan {
+    let mut plan = crate::plans::five_nodes(seed);
+    if leases::are_drawn(seed) {
+        leases::strain(&mut plan);
+    }
+    plan
+}
+
+/// Whether this is a joining node that is started with only one of the initial members.
+const fn has_one_contact(id: NodeId, plan: &Plan) -> bool {
+    id.0 > FOUNDING && plan.seed / 8 % 2 == 0
+}
+
+/// The nodes that are up and know who the members are, or once were. A joining node knows only its contacts at first.
+fn informed<'a>(view: &View<'a, Cluster>) -> impl Iterator<Item = &'a Member> {
+    let up = view.nodes().iter().filter_map(|node| Some((node.id(), node.machine()?)));
+    up.filter(|(id, member)| id.0 <= FOUNDING || member.members().at() > Index::ZERO)
+        .map(|(_, member)| member)
+}
+
 impl Protocol for Cluster {
     fn configure(&self, id: NodeId, plan: &Plan, applied: Index) -> Config {
-        let voters = (1..=FOUNDING.min(u64::from(plan.nodes))).map(NodeId);
+        let founders = FOUNDING.min(u64::from(plan.nodes));
+        let contact = 1 + plan.seed / 16 % founders;
+        let voters = if has_one_contact(id, plan) { contact..=contact } else { 1..=founders }.map(NodeId);
         let raft = super::Cluster.configure(id, plan, applied);
         let raft = quorate_raft::Config {
             voters: Voters::majority(voters).expect("distinct ids"),
@@ -88,21 +117,18 @@ impl Protocol for Cluster {
             snapshot_part_bytes_max: 200,
             proposal_bytes_max: 200,
             log_bytes_max: raft.log_bytes_max.max(4_000),
+            outcome_timeout: if leases::are_used(plan) {
+                leases::OUTCOME_TIMEOUT
+            } else {
+                raft.outcome_timeout
+            },
             ..raft
         };
         Config { is_old: plan.seed % 8 == 0 && id == NodeId(FOUNDING), raft }
     }
 
-    /// The checkpoint may have a later snapshot than the records, instead of the entries up to there.
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
-        let covered = checkpoint.base.index.distance_from(records.base.index);
-        let rest = records.entries.iter().skip(usize::try_from(covered).unwrap_or(usize::MAX));
-        let upto = |image: &Image| image.snapshot.as_ref().map(|snapshot| snapshot.last.index);
-        (checkpoint.incarnation, checkpoint.term, checkpoint.vote)
-            == (records.incarnation, records.term, records.vote)
-            && checkpoint.last() == records.last()
-            && checkpoint.entries.iter().eq(rest)
-            && upto(checkpoint) >= upto(records)
+        super::are_equivalent(checkpoint, records)
     }
 
     fn voters_of<'a>(&self, config: &'a mut Config) -> Option<&'a mut Voters> {
@@ -112,7 +138,7 @@ impl Protocol for Cluster {
     /// During a change, an old version is not sent the entries about it.
     fn deciding(&self, view: &View<'_, Self>) -> Option<Voters> {
         let core = view.core();
-        let up = || view.nodes().iter().filter_map(|node| node.machine());
+        let up = || informed(view);
         let can_decide =
             |voters: &Voters| voters.has_quorum(|id| core.contains(id) && !self.may_lag(view, id));
         let latest = up().max_by_key(|member| member.members().at())?;
@@ -120,7 +146,8 @@ impl Protocol for Cluster {
     }
 
     fn rules(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        let rules = [invariants::all(), elections::all(), reads::all(), learners::all()];
+        let rules =
+            [invariants::all(), elections::all(), reads::all(), learners::all(), leases::all(), joint::all()];
         rules.into_iter().flatten().collect()
     }
 
@@ -144,6 +171,6 @@ impl Protocol for Cluster {
     }
 
     fn may_lag(&self, view: &View<'_, Self>, id: NodeId) -> bool {
-        view.node(id).and_then(|node| node.machine()).is_some_and(|member| member.is_old)
+        view.node(id).and_then(|node| node.machine()).is_some_and(Member::rejects_changes)
     }
 }

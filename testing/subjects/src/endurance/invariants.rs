@@ -1,0 +1,44 @@
+//! What must hold after every step, and the situations that random plans must reach.
+
+use std::collections::BTreeMap;
+
+use quorate_sim::{Invariant, Marks, Node, Step, View, invariant};
+
+use super::{Cluster, LOG_BYTES_MAX, Log};
+
+const RETAINED: &str = "the log is kept behind a transfer";
+pub(super) const MARKS: &[&str] =
+    &[RETAINED, "down", "crash loop", "hung process", "slow disk", "hung disk", "send only", "receive only"];
+
+pub(super) fn all<L: Log + 'static>() -> Vec<Box<dyn Invariant<Cluster<L>>>> {
+    let mut chains = BTreeMap::new();
+    let same_states = invariant("same states", move |view: &View<'_, Cluster<L>>, step| {
+        let Some(server) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
+        if *chains.entry(server.applied).or_insert(server.chain) == server.chain {
+            return Ok(());
+        }
+        Err(format!("after entry {} {} is in another state than others", server.applied, step.node))
+    });
+    // A follower holds up to twice the limit. The snapshot's size and the limit may be kept for a transfer.
+    let bounded_log = invariant("memory is bounded", |view: &View<'_, Cluster<L>>, step| {
+        let Some(server) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
+        let bytes = server.log.progress().log_bytes;
+        if bytes <= server.state_bytes + 3 * LOG_BYTES_MAX {
+            return Ok(());
+        }
+        Err(format!("{} holds {bytes} bytes of log for a state of {}", step.node, server.state_bytes))
+    });
+    vec![same_states, bounded_log]
+}
+
+pub(super) fn mark<L: Log + 'static>(
+    view: &View<'_, Cluster<L>>,
+    step: &Step<'_, Cluster<L>>,
+    marks: &mut Marks,
+) {
+    view.nodes().iter().filter_map(Node::lasting_fault).for_each(|fault| marks.hit(fault.name()));
+    let progress = view.node(step.node).and_then(Node::machine).map(|server| server.log.progress());
+    if progress.is_some_and(|progress| progress.first + 100 < progress.snapshot) {
+        marks.hit(RETAINED);
+    }
+}

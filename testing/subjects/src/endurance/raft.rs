@@ -1,0 +1,91 @@
+use bytes::Bytes;
+use quorate_machine::{OutboxOf, Tag, Time};
+use quorate_quorum::Voters;
+use quorate_raft::{Command, Config, Event, Image, Index, Message, Raft, Record, RecoverError, Role};
+
+use super::{CHUNK_BYTES, JOINING, LOG_BYTES_MAX, Log, Meaning, Progress, Settings};
+
+impl Log for Raft {
+    fn start(settings: &Settings, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+        let voters = Voters::majority(settings.voters.iter().copied()).expect("distinct ids");
+        let config = Config {
+            log_bytes_max: LOG_BYTES_MAX,
+            log_keep_entries: settings.log_keep_entries,
+            proposal_bytes_max: CHUNK_BYTES,
+            snapshot_part_bytes_max: CHUNK_BYTES,
+            batch_bytes_max: CHUNK_BYTES + 300,
+            inflight_bytes_max: 8 << 10,
+            inflight_messages_max: 16,
+            ..Config::new(settings.id, voters)
+        };
+        let mut raft = Self::recover_member(config, image, seed, now)?;
+        if settings.options & 1 == 1 {
+            raft.use_leases(now);
+        }
+        // Otherwise a member that is broken from the beginning rightly blocks the first change.
+        raft.all_follow_changes();
+        Ok(raft)
+    }
+
+    fn proposal(payload: Bytes) -> Command {
+        Command::Propose(payload)
+    }
+
+    fn linearizable_read() -> Command {
+        Command::Read
+    }
+
+    fn compaction(upto: u64, parts: Vec<Bytes>) -> Command {
+        Command::Compact { upto: Index(upto), parts }
+    }
+
+    fn add_voter(&mut self, now: Time, tag: Tag, _: &mut OutboxOf<Self>) {
+        if self.role() == Role::Leader && !self.members().target().contains(&JOINING) {
+            let members = self.members().clone().add(JOINING, "").expect("few members");
+            // If it is rejected, the next request tries again.
+            let _ = self.change(now, tag, members);
+        }
+    }
+
+    fn wants_snapshot(&self) -> bool {
+        self.should_compact()
+    }
+
+    fn progress(&self) -> Progress {
+        let status = self.status();
+        Progress {
+            first: status.first.0,
+            snapshot: status.snapshot.index.0,
+            log_bytes: status.log_bytes,
+            has_joined: self.members().voters().contains(JOINING) && self.are_members_settled(),
+        }
+    }
+
+    fn meaning(event: &Event) -> Meaning {
+        match event {
+            Event::Committed { first, entries } => {
+                Meaning::Committed(first.0, entries.iter().map(|it| it.payload.data().cloned()).collect())
+            }
+            Event::Restore { snapshot } => Meaning::Restore(snapshot.parts()[0].clone()),
+            Event::Proposed { tag, .. } => Meaning::Proposed(*tag),
+            Event::Readable { tag, .. }
+            | Event::Compacted { tag, .. }
+            | Event::Refused { tag, .. }
+            | Event::Unknown { tag } => Meaning::Ended(*tag),
+            Event::Role { role: Role::Leader, .. } => Meaning::Leads,
+            Event::Role { .. } => Meaning::Other,
+        }
+    }
+
+    fn message_content(message: &Message) -> usize {
+        message.bytes_bound() - Message::OVERHEAD_BYTES
+    }
+
+    fn record_content(record: &Record) -> usize {
+        record.bytes_bound() - Record::OVERHEAD_BYTES
+    }
+
+    fn are_equivalent(checkpoint: &Image, records: &Image) -> bool {
+        crate::raft::are_equivalent(checkpoint, records)
+    }
+}
