@@ -57,6 +57,8 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
 
 fn line(row: &Row) -> String {
     let caught: Vec<_> = row.caught().into_iter().map(|(by, times)| format!("{by} ({times})")).collect();
-    let seeds = row.bag("plans").and_then(Bag::median_seeds).map(|seeds| seeds.to_string());
+    let generators = ["plans", "log plans", "plans with other voters"];
+    let seeds = generators.into_iter().find_map(|name| row.bag(name).and_then(Bag::median_seeds));
+    let seeds = seeds.map(|seeds| seeds.to_string());
     format!("| `{}` | {} | {} |", row.bug, caught.join(", "), seeds.unwrap_or_default())
 }

@@ -2,9 +2,10 @@
 //! it does not matter who sends it.
 
 use alloc::{collections::BTreeMap, vec::Vec};
+use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::{NodeId, OutboxOf, Time};
+use quorate_machine::{Aside, NodeId, OutboxOf, Time};
 
 use super::{
     entry::Entries,
@@ -17,13 +18,15 @@ use super::{
 };
 
 /// How many parts of a snapshot are sent at once. The receiver then asks for more.
-const PARTS_AT_ONCE: u32 = 16;
+pub(crate) const PARTS_AT_ONCE: u32 = 16;
 
 /// A snapshot that is being fetched. Always from one node, because others may have cut theirs differently.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Partial {
     from: NodeId,
     last: LogId,
+    /// When its first part arrived.
+    since: Aside<Time>,
     parts: Vec<Bytes>,
     /// What these parts take in memory, at most.
     bytes: usize,
@@ -40,9 +43,61 @@ pub(crate) struct Fetch {
     at: Time,
 }
 
+/// The node from which this one has last received what it lacked. It keeps its log for this node, and another one would send
+/// the same again, or begin another snapshot.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Source {
+    node: NodeId,
+    heard_at: Time,
+    /// Until then, more of its responses are expected.
+    busy_until: Time,
+}
+
 impl Log {
-    /// Asks `from` for what follows on this node's log.
+    /// Asks `to` for what follows on this node's log, unless another transfer is going on.
     pub(crate) fn fetch(&mut self, now: Time, to: NodeId, out: &mut OutboxOf<Self>) {
+        if self.is_installing() {
+            return;
+        }
+        // A candidate needs the entries of one particular node.
+        let is_bound = self.partial.is_some() || !matches!(self.state, State::Preparing(_));
+        if !(is_bound && self.source.is_some_and(|source| now < source.busy_until)) {
+            self.request(now, self.snapshot_source(now).unwrap_or(to), out);
+        }
+    }
+
+    /// Whether a fetched snapshot is not on disk yet. With a slow disk, further ones would pile up in memory.
+    fn is_installing(&self) -> bool {
+        self.disk.log < self.slots.base().index
+    }
+
+    /// The sender of the incomplete snapshot, unless it has been unresponsive for two election timeouts and a quarter of the
+    /// time that the transfer has taken.
+    fn snapshot_source(&self, now: Time) -> Option<NodeId> {
+        let partial = self.partial.as_ref()?;
+        let source = self.source.filter(|source| source.node == partial.from)?;
+        let invested = source.heard_at.since(*partial.since);
+        let patience = self.config.election_timeout.saturating_mul(2).saturating_add(invested / 4);
+        (now.since(source.heard_at) < patience).then_some(source.node)
+    }
+
+    /// The node that has sent something new within the longest election timeout.
+    pub(crate) fn recent_source(&self, now: Time) -> Option<NodeId> {
+        let recent = self.config.election_timeout.saturating_mul(2);
+        self.source.filter(|source| now.since(source.heard_at) <= recent).map(|source| source.node)
+    }
+
+    /// `node` has sent a part or new entries. If `more` will come, waits for that twice as long as this has taken, so that a
+    /// slow link is not filled with duplicates.
+    fn hear_source(&mut self, now: Time, node: NodeId, more: bool) {
+        let before = self.source.filter(|source| source.node == node);
+        let took = before.map_or(Duration::ZERO, |source| now.since(source.heard_at));
+        let patience = took.clamp(self.config.heartbeat, self.config.election_timeout).saturating_mul(2);
+        let busy_until = if more { now + patience } else { now };
+        self.source = Some(Source { node, heard_at: now, busy_until });
+    }
+
+    fn request(&mut self, now: Time, to: NodeId, out: &mut OutboxOf<Self>) {
         let after = self.known_from(to);
         let partial = self.partial.as_ref().filter(|partial| partial.from == to);
         let held = partial.map(|partial| (partial.last, partial.count()));
@@ -79,46 +134,6 @@ impl Log {
         }
     }
 
-    pub(crate) fn on_fetch(
-        &mut self,
-        now: Time,
-        (from, epoch): (NodeId, Index),
-        (after, held): (Index, Option<(LogId, u32)>),
-        copies_vote: bool,
-        out: &mut OutboxOf<Self>,
-    ) {
-        let base = self.slots.base().index;
-        if epoch > self.epoch() {
-            return self.fetch(now, from, out);
-        }
-        if epoch == self.epoch() && self.go_back(now, from, after) {
-            return;
-        }
-        if self.disk.epoch < self.epoch() {
-            return; // whoever is answered relies on this node to stay in its epoch
-        }
-        if after < base {
-            return self.send_parts(from, held, out);
-        }
-        let last = if copies_vote { self.slots.sealed().index } else { self.committed };
-        if after > last {
-            return;
-        }
-        let (prev, entries) = self.slots.slice(after.next(), last);
-        self.send(from, Body::Fetched { prev, entries }, out);
-    }
-
-    fn send_parts(&self, to: NodeId, held: Option<(LogId, u32)>, out: &mut OutboxOf<Self>) {
-        let Some(snapshot) = &self.snapshot else { return };
-        let (last, parts) = (snapshot.last, snapshot.count());
-        let held = held.map_or(0, |(of, held)| if of == last { held } else { 0 });
-        let next = (0..).zip(snapshot.parts()).skip(held as usize).take(PARTS_AT_ONCE as usize);
-        for (part, bytes) in next {
-            let (epoch, bytes) = (self.epoch_to_send(&snapshot.epoch), bytes.clone());
-            self.send(to, Body::Part { last, epoch, part, parts, bytes }, out);
-        }
-    }
-
     /// Takes over what is committed at the sender. A candidate takes all, if it copies the sender's log.
     pub(crate) fn on_fetched(
         &mut self,
@@ -141,12 +156,20 @@ impl Log {
         if self.write(prev.index, entries, committed, out).is_none() {
             return;
         }
-        let epoch = self.epoch();
+        let (epoch, is_new) = (self.epoch(), committed.min(end) > self.committed);
         self.advance_commit(now, committed.min(end), out);
         if copies && self.epoch() == epoch {
             return self.on_copied(now, from, end, out);
         }
-        self.fetch_committed(now, from, committed, out);
+        if !is_new || matches!(self.state, State::Preparing(_)) {
+            return self.fetch_committed(now, from, committed, out);
+        }
+        // A node's own leader sends the rest by itself.
+        let more = committed > end && self.leader != Some(from);
+        self.hear_source(now, from, more);
+        if more {
+            self.request(now, from, out);
+        }
     }
 
     pub(crate) fn on_part(
@@ -162,12 +185,17 @@ impl Log {
             self.counters.nonsense += 1;
             return;
         }
-        if last.index <= self.committed || matches!(self.state, State::Leader(_)) {
+        if last.index <= self.committed || matches!(self.state, State::Leader(_)) || self.is_installing() {
             return;
         }
         let same = |partial: &Partial| partial.from == from && partial.last == last;
-        if self.partial.is_none() || part == 0 && !self.partial.as_ref().is_some_and(same) {
-            self.partial = Some(Partial { from, last, parts: Vec::new(), bytes: 0, early: BTreeMap::new() });
+        // Another snapshot takes the place of an incomplete one only if its sender has dropped that, or is unresponsive.
+        let is_over = |partial: &Partial| {
+            (partial.from == from && partial.last.index < last.index) || self.snapshot_source(now).is_none()
+        };
+        if self.partial.as_ref().is_none_or(|partial| part == 0 && !same(partial) && is_over(partial)) {
+            let (since, early) = (Aside::new(now), BTreeMap::new());
+            self.partial = Some(Partial { from, last, since, parts: Vec::new(), bytes: 0, early });
         }
         if self.refuses_snapshot().is_some() {
             return;
@@ -175,13 +203,15 @@ impl Log {
         let Some(partial) = self.partial.as_mut().filter(|partial| same(partial)) else { return };
         let held = partial.count();
         partial.take(part, bytes);
-        if partial.count() == parts {
+        let count = partial.count();
+        if count == parts {
             let parts = self.partial.take().map(|partial| partial.parts).unwrap_or_default();
             self.install(Snapshot::new(last, self.epoch_to_install(epoch), parts), out);
             self.advance_commit(now, last.index, out);
-            self.fetch(now, from, out);
-        } else if partial.count() / PARTS_AT_ONCE > held / PARTS_AT_ONCE {
-            self.fetch(now, from, out);
+        }
+        self.hear_source(now, from, count < parts || self.leader != Some(from));
+        if count == parts || count / PARTS_AT_ONCE > held / PARTS_AT_ONCE {
+            self.request(now, from, out);
         }
     }
 }
@@ -196,6 +226,11 @@ impl Partial {
             self.bytes = self.bytes.saturating_add(Record::OVERHEAD_BYTES + bytes.len());
             self.parts.push(bytes);
         }
+    }
+
+    /// Whether the log is `committed` as far as the snapshot reaches.
+    pub(crate) fn is_obsolete(&self, committed: Index) -> bool {
+        self.last.index <= committed
     }
 
     pub(crate) const fn bytes(&self) -> usize {

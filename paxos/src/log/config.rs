@@ -51,7 +51,8 @@ pub struct Config {
     /// otherwise the log would fill up.
     pub snapshot_parts_max: u32,
     /// How many entries stay in the log when a snapshot compacts it, so that a node that lags a little does not need the
-    /// snapshot. None stay if they would take more than half of `log_bytes_max`.
+    /// snapshot. None stay if they would take more than half of `log_bytes_max`. More stay for a node that is catching up and makes
+    /// progress, up to the size of the snapshot plus `log_bytes_max`.
     pub log_keep_entries: u64,
     /// The last index that the application has applied, if it keeps its state on a disk of its own; zero for one that starts
     /// empty.

@@ -67,9 +67,12 @@ impl Log {
         self.count_answers(now, out);
     }
 
-    /// A node that isn't a voter follows the log by asking one voter after the other. Those that it knows from its log may have been
+    /// A node that isn't a voter follows the log by asking one voter after the other, until one has something new. Those that it knows from its log may have been
     /// replaced and stopped, so it also asks those of its configuration.
     fn look_around(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        if let Some(source) = self.recent_source(now) {
+            return self.fetch(now, source, out);
+        }
         let (latest, given) = (self.epochs.current().voters.ids(), self.config.voters.ids());
         let any = self.rng.below((latest.len() + given.len()) as u64);
         let node = usize::try_from(any).ok().and_then(|any| latest.iter().chain(given).nth(any)).copied();

@@ -10,7 +10,7 @@
 //! | `election` | who may lead, and what a new leader takes over |
 //! | `leader`, `commit` | sending the log, counting votes, delivering entries |
 //! | `initial`, `epoch`, `readiness`, `change` | the initial voters, and membership changes |
-//! | `catch_up`, `snapshot` | fetching what is committed from any node |
+//! | `catch_up`, `serve`, `snapshot` | fetching what is committed from any node, and log compaction |
 //! | `propose`, `forward`, `read` | commands from submission to outcome |
 //! | `room` | limits of what is in memory |
 //! | `disk`, `record`, `recover` | what is on disk, and how a node continues from it |
@@ -38,6 +38,7 @@ mod readiness;
 mod record;
 mod recover;
 mod room;
+mod serve;
 mod slots;
 mod snapshot;
 mod state;

@@ -1,5 +1,7 @@
 //! What a node holds in memory at most, and what it says when that is not enough.
 
+use quorate_quorum::retention::compaction_bytes;
+
 use super::{
     catch_up::Partial,
     config::Config,
@@ -9,9 +11,6 @@ use super::{
     record::Record,
     state::{Log, State},
 };
-
-/// The shortest log that is worth a snapshot, in bytes, if there is room for it.
-const COMPACT_BYTES_MIN: usize = 64 << 20;
 
 impl Log {
     /// Whether the log is full, and this node has refused a proposal or ignored entries for that reason. Only a snapshot makes room: pass the
@@ -32,9 +31,8 @@ impl Log {
     /// `log_bytes_max` at most. Nodes with other ids wait a little shorter, so that not all write their snapshots at the same time.
     pub fn should_compact(&self) -> bool {
         let last = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
-        let enough = self.snapshot_bytes.max(COMPACT_BYTES_MIN).min(self.config.log_bytes_max / 2);
-        let share = usize::try_from(self.config.id.0 % 8).unwrap_or(0);
-        let is_long = self.delivered_bytes.min(self.log_bytes()) > enough - enough / 16 * share;
+        let enough = compaction_bytes(self.config.id, self.snapshot_bytes, self.config.log_bytes_max);
+        let is_long = self.delivered_bytes.min(self.log_bytes()) > enough;
         last < self.delivered && (is_long || self.needs_snapshot())
     }
 

@@ -64,8 +64,8 @@ impl fmt::Debug for Snapshot {
 }
 
 impl Log {
-    /// Takes the application's state as of `upto` as the new snapshot, and removes the log up to there, except for
-    /// `log_keep_entries`.
+    /// Takes the application's state as of `upto` as the new snapshot, and removes the log up to there, except for what others may
+    /// still need.
     pub(crate) fn compact(
         &mut self,
         tag: Tag,
@@ -77,11 +77,7 @@ impl Log {
             Ok(last) => last,
             Err(refusal) => return Err((Command::Compact { upto, parts }, refusal)),
         };
-        let keep_from = Index(upto.0.saturating_sub(self.config.log_keep_entries));
-        self.slots.compact(keep_from.max(self.slots.base().index));
-        if self.slots.bytes() > self.config.log_bytes_max / 2 {
-            self.slots.compact(upto); // the entries to keep are too large
-        }
+        self.trim_log(upto, parts.iter().map(Bytes::len).sum());
         self.measure_log(upto);
         self.epochs.compact(upto);
         let snapshot = Snapshot::new(last, self.epochs.at(upto).clone(), parts);
@@ -107,6 +103,7 @@ impl Log {
         snapshot.record_parts(&mut |record| out.note(record));
         self.disk.note_commit(snapshot.last.index);
         self.persist(snapshot.record(self.slots.base(), keep), mark, out);
+        self.serving.prune(self.slots.base().index);
         self.snapshot_bytes = snapshot.bytes();
         self.snapshot = Some(snapshot);
     }

@@ -1,8 +1,103 @@
 //! When a node asks for a snapshot, and how a lagging node catches up while others compact their logs.
 
-use quorate_paxos::log::{Command, Event, Index};
+use core::time::Duration;
+
+use bytes::Bytes;
+use quorate_machine::NodeId;
+use quorate_paxos::log::{Body, Command, Event, Index};
 
 use super::lab::{ELECTION, Lab, id};
+
+const LOG_BYTES: usize = 2_000;
+const PARTS: usize = 800;
+const PART: &[u8] = &[0; 100];
+
+/// Three voters, of which one is down, and a state that takes 2 s to transfer. Returns the leader and the node that is down.
+fn with_a_large_state() -> (Lab, NodeId, NodeId) {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| {
+        (config.log_bytes_max, config.log_keep_entries) = (LOG_BYTES, 0);
+    });
+    let leader = lab.elect();
+    let down = id(leader.0 % 3 + 1);
+    lab.crash(down);
+    lab.net.delay(|_, _, message| {
+        Duration::from_millis(if matches!(message.body, Body::Part { .. }) { 40 } else { 1 })
+    });
+    write(&mut lab, leader, 1);
+    (lab, leader, down)
+}
+
+/// Writes steadily for some seconds. Each node compacts its log about five times per second.
+fn write(lab: &mut Lab, leader: NodeId, seconds: u32) {
+    for _ in 0..seconds * 40 {
+        lab.net.submit(leader, Command::Propose(PART.into()));
+        lab.pass(Duration::from_millis(25));
+        for node in [1, 2, 3, 4].map(id) {
+            if let Some(log) = lab.net.node(node).filter(|log| log.should_compact()) {
+                let (upto, parts) = (log.status().delivered, vec![Bytes::from_static(PART); PARTS]);
+                lab.net.submit(node, Command::Compact { upto, parts });
+            }
+        }
+    }
+}
+
+#[test]
+pub fn a_node_catches_up_although_a_transfer_outlasts_many_compactions() {
+    for joins in [false, true] {
+        let (mut lab, leader, down) = with_a_large_state();
+        let node = if joins { id(4) } else { down };
+        if joins {
+            lab.join(node, &[1, 2, 3]);
+        } else {
+            lab.start(node);
+        }
+        write(&mut lab, leader, 6);
+        let (status, end) = (lab.status(node), lab.status(leader).committed);
+        assert!(end.distance_from(status.delivered) < 30, "{status:?} of {end}");
+        assert_eq!(status.counters.installs, 1);
+    }
+}
+
+/// The receiver crashes during the transfer.
+fn with_an_interrupted_transfer() -> (Lab, NodeId, NodeId) {
+    let (mut lab, leader, node) = with_a_large_state();
+    lab.start(node);
+    write(&mut lab, leader, 1);
+    lab.crash(node);
+    (lab, leader, node)
+}
+
+#[test]
+pub fn no_log_is_kept_for_a_node_that_stays_down() {
+    let (mut lab, leader, _) = with_an_interrupted_transfer();
+    assert!(lab.status(leader).log_bytes > 2 * LOG_BYTES);
+    lab.pass(100 * ELECTION);
+    write(&mut lab, leader, 1);
+    assert!(lab.status(leader).log_bytes <= LOG_BYTES);
+}
+
+#[test]
+pub fn a_node_that_restarts_gets_the_latest_snapshot() {
+    let (mut lab, leader, node) = with_an_interrupted_transfer();
+    lab.pass(ELECTION);
+    lab.start(node);
+    lab.pass(10 * ELECTION);
+    let status = lab.status(node);
+    assert_eq!((status.snapshot, status.counters.installs), (lab.status(leader).snapshot, 1));
+}
+
+#[test]
+pub fn snapshots_do_not_pile_up_before_a_disk_that_hangs() {
+    let (mut lab, leader, node) = with_a_large_state();
+    lab.start(node);
+    write(&mut lab, leader, 1);
+    lab.net.delay_disk(node, Duration::MAX);
+    for _ in 0..2 {
+        write(&mut lab, leader, 3);
+        lab.pass(100 * ELECTION);
+    }
+    assert_eq!(lab.status(node).counters.installs, 1);
+}
 
 /// A node restarts with a log that is worth a snapshot, or even full, and delivers it in many batches.
 #[test]

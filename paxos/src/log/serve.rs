@@ -1,0 +1,115 @@
+//! Serving nodes that catch up. A node sends what is committed, or its snapshot, and keeps what a transfer still needs.
+
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+
+use quorate_machine::{NodeId, OutboxOf, Time};
+use quorate_quorum::retention::{Compaction, Position, Retention};
+
+use super::{
+    catch_up::PARTS_AT_ONCE,
+    id::{Index, LogId},
+    message::Body,
+    snapshot::Snapshot,
+    state::{Log, State},
+};
+
+/// The nodes that catch up from this one.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Serving {
+    retention: Retention,
+    /// The snapshot that each is receiving. It may be older than the latest one, but the log has the entries after it.
+    transfers: Vec<(NodeId, Snapshot)>,
+}
+
+impl Serving {
+    fn end_transfer(&mut self, to: NodeId) -> Option<Snapshot> {
+        let place = self.transfers.iter().position(|(node, _)| *node == to)?;
+        Some(self.transfers.remove(place).1)
+    }
+
+    /// The log begins after `base` now. Drops the snapshots that lead nowhere, and those of receivers that have stalled.
+    pub(crate) fn prune(&mut self, base: Index) {
+        let retention = &self.retention;
+        self.transfers.retain(|(node, snapshot)| snapshot.last.index >= base && retention.contains(*node));
+    }
+
+    pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
+        self.transfers.hash(&mut hasher);
+    }
+}
+
+impl Log {
+    pub(crate) fn on_fetch(
+        &mut self,
+        now: Time,
+        (from, epoch): (NodeId, Index),
+        (after, held): (Index, Option<(LogId, u32)>),
+        copies_vote: bool,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let base = self.slots.base().index;
+        if epoch > self.epoch() {
+            return self.fetch(now, from, out);
+        }
+        if after >= base {
+            self.serving.end_transfer(from);
+            self.serving.retention.observe(now, from, Position::in_log(after.0));
+        }
+        if epoch == self.epoch() && self.go_back(now, from, after) {
+            return;
+        }
+        if self.disk.epoch < self.epoch() {
+            return; // whoever is answered relies on this node to stay in its epoch
+        }
+        if after < base {
+            return self.send_parts(now, from, held, out);
+        }
+        let last = if copies_vote { self.slots.sealed().index } else { self.committed };
+        if after > last {
+            return;
+        }
+        let (prev, entries) = self.slots.slice(after.next(), last);
+        self.send(from, Body::Fetched { prev, entries }, out);
+    }
+
+    /// Continues the snapshot of which the receiver holds parts, if this node still has it. Otherwise begins the latest one.
+    fn send_parts(&mut self, now: Time, to: NodeId, held: Option<(LogId, u32)>, out: &mut OutboxOf<Self>) {
+        let held_of = |snapshot: &Snapshot| held.filter(|(of, _)| *of == snapshot.last).map(|(_, held)| held);
+        let begun = self.serving.end_transfer(to).filter(|snapshot| held_of(snapshot).is_some());
+        let Some(snapshot) = begun.or_else(|| self.snapshot.clone()) else { return };
+        let (last, parts, held) = (snapshot.last, snapshot.count(), held_of(&snapshot).unwrap_or(0));
+        let epoch = self.epoch_to_send(&snapshot.epoch);
+        for (part, bytes) in
+            (held..parts).zip(snapshot.parts().iter().skip(held as usize).take(PARTS_AT_ONCE as usize))
+        {
+            self.send(to, Body::Part { last, epoch: epoch.clone(), part, parts, bytes: bytes.clone() }, out);
+        }
+        self.serving.retention.observe(now, to, Position::in_snapshot(last.index.0, held));
+        self.serving.transfers.push((to, snapshot));
+    }
+
+    /// Removes the entries that a new snapshot up to `last` includes, except the latest ones and those that a node still needs
+    /// which is catching up.
+    pub(crate) fn trim_log(&mut self, last: Index, snapshot_bytes: usize) {
+        let (now, retention) = (self.clock.latest(), &mut self.serving.retention);
+        // A follower fetches only until its leader takes over. Then its progress shows in what it accepts.
+        if let State::Leader(leading) = &self.state {
+            for (node, peer) in self.epochs.current().voters.ids().iter().zip(&leading.peers) {
+                if retention.contains(*node) {
+                    retention.observe(now, *node, Position::in_log(peer.accepted.0));
+                }
+            }
+        }
+        let compaction = Compaction {
+            base: self.slots.base().index.0,
+            last: last.0,
+            snapshot_bytes,
+            log_keep_entries: self.config.log_keep_entries,
+            log_bytes_max: self.config.log_bytes_max,
+            election_timeout: self.config.election_timeout,
+        };
+        let base = Index(retention.compact(now, compaction, |after| self.slots.bytes_after(Index(after))));
+        self.slots.compact(base);
+    }
+}
