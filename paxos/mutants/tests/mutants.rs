@@ -17,7 +17,10 @@ use std::panic;
 
 use quorate_paxos::mutants::{self, plant};
 use quorate_sim::hunt::{Bag, Generator, Hunt, Row, Seeded};
-use quorate_subjects::paxos::{log, registers};
+use quorate_subjects::{
+    endurance,
+    paxos::{log, registers},
+};
 
 /// The tests that must catch a mutant which random clusters meet too rarely, or which only costs time.
 const TESTS: &[(&str, fn())] = quorate_paxos::named_tests!();
@@ -33,6 +36,7 @@ fn every_mutant_is_caught() {
                 Generator::new("plans", registers::plan),
                 Generator::new("log plans", log::plans::plan),
                 Generator::new("plans with other voters", log::joins::plan),
+                Generator::new("endurance", endurance::plan),
             ],
         )
         .unwrap_or_else(|escaped| panic!("{escaped}"));
@@ -48,6 +52,10 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
         "plans with other voters" => {
             return Seeded::in_plans(mutant, log::Cluster { changes_voters: true }).only_with(by);
         }
+        "endurance" => {
+            let cluster = endurance::Cluster::<quorate_paxos::log::Log>::default();
+            return Seeded::in_plans(mutant, cluster).only_with(by);
+        }
         _ => {}
     }
     let (_, test) = TESTS.iter().find(|(name, _)| *name == by).unwrap_or_else(|| panic!("{by} is unknown"));
@@ -57,7 +65,7 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
 
 fn line(row: &Row) -> String {
     let caught: Vec<_> = row.caught().into_iter().map(|(by, times)| format!("{by} ({times})")).collect();
-    let generators = ["plans", "log plans", "plans with other voters"];
+    let generators = ["plans", "log plans", "plans with other voters", "endurance"];
     let seeds = generators.into_iter().find_map(|name| row.bag(name).and_then(Bag::median_seeds));
     let seeds = seeds.map(|seeds| seeds.to_string());
     format!("| `{}` | {} | {} |", row.bug, caught.join(", "), seeds.unwrap_or_default())

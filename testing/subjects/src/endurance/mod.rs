@@ -6,6 +6,8 @@
 //! One byte of a proposal or snapshot stands for a kibibyte, and the logs have their default limits in that unit.
 
 mod invariants;
+#[cfg(feature = "paxos")]
+mod paxos;
 #[cfg(feature = "raft")]
 mod raft;
 mod server;

@@ -1,0 +1,83 @@
+use bytes::Bytes;
+use quorate_machine::{Durable, NodeId, OutboxOf, Tag, Time};
+use quorate_paxos::log::{
+    Command, Config, Event, Image, Index, Log as Paxos, Message, Record, RecoverError, Role,
+};
+use quorate_quorum::Voters;
+
+use super::{CHUNK_BYTES, JOINING, LOG_BYTES_MAX, Log, Meaning, Progress, Settings};
+
+impl Log for Paxos {
+    fn start(settings: &Settings, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+        let voters = Voters::majority(settings.voters.iter().copied()).expect("distinct ids");
+        let config = Config {
+            joins: settings.id == JOINING,
+            log_bytes_max: LOG_BYTES_MAX,
+            log_keep_entries: settings.log_keep_entries,
+            proposal_bytes_max: CHUNK_BYTES,
+            snapshot_part_bytes_max: CHUNK_BYTES,
+            batch_bytes_max: CHUNK_BYTES + 300,
+            inflight_bytes_max: 8 << 10,
+            ..Config::new(settings.id, voters)
+        };
+        Self::recover(config, image, seed, now)
+    }
+
+    fn proposal(payload: Bytes) -> Command {
+        Command::Propose(payload)
+    }
+
+    fn linearizable_read() -> Command {
+        Command::Read
+    }
+
+    fn compaction(upto: u64, parts: Vec<Bytes>) -> Command {
+        Command::Compact { upto: Index(upto), parts }
+    }
+
+    fn add_voter(&mut self, now: Time, tag: Tag, _: &mut OutboxOf<Self>) {
+        if !self.voters().contains(JOINING) {
+            let voters = Voters::majority([NodeId(1), NodeId(2), NodeId(3), JOINING]).expect("distinct ids");
+            // If it is rejected, the next request tries again.
+            let _ = self.change_voters(now, tag, voters);
+        }
+    }
+
+    fn wants_snapshot(&self) -> bool {
+        self.should_compact()
+    }
+
+    fn progress(&self) -> Progress {
+        let status = self.status();
+        Progress {
+            first: status.first.0,
+            snapshot: status.snapshot.index.0,
+            log_bytes: status.log_bytes,
+            has_joined: self.voters().contains(JOINING),
+        }
+    }
+
+    fn meaning(event: &Event) -> Meaning {
+        match event {
+            Event::Committed { first, entries } => {
+                Meaning::Committed(first.0, entries.iter().map(|it| it.payload.data().cloned()).collect())
+            }
+            Event::Restore { snapshot } => Meaning::Restore(snapshot.parts()[0].clone()),
+            Event::Proposed { tag, .. } => Meaning::Proposed(*tag),
+            Event::Readable { tag, .. }
+            | Event::Compacted { tag, .. }
+            | Event::Refused { tag, .. }
+            | Event::Unknown { tag } => Meaning::Ended(*tag),
+            Event::Role { role: Role::Leader, .. } => Meaning::Leads,
+            Event::Role { .. } | Event::Voters { .. } => Meaning::Other,
+        }
+    }
+
+    fn message_content(message: &Message) -> usize {
+        message.bytes_bound() - Message::OVERHEAD_BYTES
+    }
+
+    fn record_content(record: &Record) -> usize {
+        record.bytes_bound() - Record::OVERHEAD_BYTES
+    }
+}
