@@ -57,11 +57,11 @@ impl<S, Q> Applier<S, Q> {
 }
 
 impl<S: StateMachine, Q: Query<S>> Applier<S, Q> {
-    /// `state` is the state before the first command, which must be the same on all nodes.
+    /// `state` is the state before the first command, which must be the same on all nodes, or the state at `raft.applied`: see [`Config::raft`].
     pub const fn new(state: S, config: &Config) -> Self {
         Self {
             state,
-            progress: Progress::START,
+            progress: Progress::at_start(config),
             jobs: Jobs::new(),
             restoring: None,
             writing: None,

@@ -4,7 +4,7 @@
 //! return what [`Applier::work`] gives back as [`Command::Done`], in the same order. Both may take any time: commands are
 //! refused as [busy](crate::Failure::Busy) while too many of them wait, or while the log is full.
 //!
-//! After a restart, begin with a new `Applier` and the initial state.
+//! After a restart, begin with a new `Applier` and the initial state, or with a state that you have kept (see [`Config::raft`]).
 
 use core::{fmt, hash::Hasher};
 
@@ -63,6 +63,11 @@ impl<S: StateMachine, Q: Query<S>> Detached<S, Q> {
     /// The node's counters.
     pub fn counters(&self) -> Counters {
         self.protocol.counters()
+    }
+
+    /// The `raft.log_bytes_max` that the state needs, if it has outgrown the configured one: see [`Replica::log_bytes_wanted`].
+    pub fn log_bytes_wanted(&self) -> Option<u64> {
+        self.protocol.log_bytes_wanted()
     }
 
     /// How many commands and queries have not ended yet.

@@ -5,7 +5,7 @@ use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
 use quorate_raft::{Entries, Index, Snapshot};
 
-use crate::Broken;
+use crate::{Broken, Config};
 
 /// Work for an [`Applier`](crate::detached::Applier).
 #[derive(Clone, Debug)]
@@ -63,7 +63,10 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub(crate) const START: Self = Self { upto: Index::ZERO, commands: 0, log_bytes: 0 };
+    /// That of the state with which a node is started.
+    pub(crate) const fn at_start(config: &Config) -> Self {
+        Self { upto: config.raft.applied, commands: 0, log_bytes: 0 }
+    }
 }
 
 /// Jobs in order.

@@ -63,18 +63,19 @@ impl<S, Q> Protocol<S, Q> {
     ) -> Result<Self, RecoverError> {
         config.validate()?;
         let mut seeds = Rng::new(seed);
+        let snapshots = Snapshots::recovered(&image, config.raft.applied);
         let raft = Raft::recover_member(config.raft.clone(), image, seeds.draw(), now)?;
         Ok(Self {
+            progress: Progress::at_start(&config),
             config,
             raft,
             origin: seeds.draw(),
             number: 0,
             pending: Pending::default(),
-            snapshots: Snapshots::default(),
+            snapshots,
             changes: Changes::default(),
             jobs: Jobs::new(),
             is_restoring: false,
-            progress: Progress::START,
             is_broken: false,
             scratch: Aside::default(),
             counters: Aside::default(),
@@ -84,6 +85,11 @@ impl<S, Q> Protocol<S, Q> {
 
     pub(crate) fn counters(&self) -> Counters {
         Counters { commands: self.progress.commands, ..*self.counters }
+    }
+
+    pub(crate) fn log_bytes_wanted(&self) -> Option<u64> {
+        let wanted = self.snapshots.latest_bytes().saturating_mul(2);
+        (wanted > self.config.raft.log_bytes_max as u64).then_some(wanted)
     }
 
     pub(crate) const fn is_broken(&self) -> bool {
@@ -182,7 +188,7 @@ impl<S: StateMachine, Q: Query<S>> Protocol<S, Q> {
                 self.is_restoring = false;
                 self.progress = progress;
                 self.counters.restores += 1;
-                self.snapshots.on_restored(progress, bytes);
+                self.snapshots.set_latest(progress, bytes);
                 self.end_skipped_writes(out);
             }
             Outcome::Broken(why) => return self.break_down(why, out),

@@ -5,7 +5,7 @@ use core::mem;
 
 use bytes::Bytes;
 use quorate_machine::{Input, Tag, Time};
-use quorate_raft::Index;
+use quorate_raft::{Image, Index, Raft};
 
 use crate::{
     Config, Event, Query, StateMachine,
@@ -17,6 +17,8 @@ use crate::{
 pub(crate) struct Snapshots {
     /// How many bytes of log the last snapshot includes, counted from the start of the node.
     included_bytes: u64,
+    /// How many bytes of log follow the last snapshot, but were in the state already when the node started (`raft.applied`).
+    skipped_bytes: u64,
     /// How large the last snapshot was.
     snapshot_bytes: u64,
     /// Whether the state is writing a snapshot, or will. It writes one at a time.
@@ -27,14 +29,36 @@ pub(crate) struct Snapshots {
     pub(crate) callers: Vec<(Tag, Index)>,
 }
 
+/// The last entry that Raft can deliver now. It does so in batches, and a snapshot that is taken between two of them is soon outdated.
+pub(crate) fn deliverable(raft: &Raft) -> Index {
+    let status = raft.status();
+    status.committed.min(status.durable).max(status.delivered)
+}
+
 impl Snapshots {
+    /// For a node that starts from this disk, with a state that is `applied` so far.
+    pub(crate) fn recovered(image: &Image, applied: Index) -> Self {
+        let (last, bytes) =
+            image.snapshot.as_ref().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
+        let entries = image.entries.iter().zip(1..).map(|(entry, nth)| (image.base.index.plus(nth), entry));
+        let skipped = entries.take_while(|(at, _)| *at <= applied).filter(|(at, _)| last < *at);
+        let skipped_bytes = skipped.map(|(_, entry)| entry.bytes_bound() as u64).sum();
+        Self { skipped_bytes, snapshot_bytes: bytes as u64, ..Self::default() }
+    }
+
+    pub(crate) const fn latest_bytes(&self) -> u64 {
+        self.snapshot_bytes
+    }
+
     /// Another state replaces the one that is being written. Its callers get a snapshot of the new state.
     pub(crate) const fn on_restore(&mut self) {
         self.is_written = false;
     }
 
-    pub(crate) const fn on_restored(&mut self, progress: Progress, snapshot_bytes: u64) {
-        (self.included_bytes, self.snapshot_bytes) = (progress.log_bytes, snapshot_bytes);
+    /// The state at this progress is the latest snapshot now.
+    pub(crate) const fn set_latest(&mut self, progress: Progress, snapshot_bytes: u64) {
+        (self.included_bytes, self.skipped_bytes) = (progress.log_bytes, 0);
+        self.snapshot_bytes = snapshot_bytes;
     }
 
     pub(crate) fn on_compacted(&mut self, tag: Tag) {
@@ -55,7 +79,7 @@ impl Snapshots {
         let bytes = config.snapshot_log_bytes_min.max(self.snapshot_bytes).min(log_bytes_max / 2);
         // All nodes apply the same log, and should not write their snapshots at the same time: `origin` is random, and makes the
         // threshold up to half smaller.
-        let removed = progress.log_bytes.saturating_sub(self.included_bytes);
+        let removed = progress.log_bytes.saturating_sub(self.included_bytes) + self.skipped_bytes;
         let bytes = if is_full { 0 } else { bytes - bytes / 128 * (origin % 64) };
         self.compacting.is_none() && removed > bytes
     }
@@ -65,8 +89,8 @@ impl<S: StateMachine, Q: Query<S>> Protocol<S, Q> {
     /// Called whenever there may be a reason for a snapshot.
     pub(crate) fn write_snapshot_if_worth_it(&mut self) {
         let Self { snapshots, progress, config, origin, raft, .. } = self;
-        // A slow state may be what fills the log. Then it applies all first, because a snapshot for each command would delay it further.
-        let is_full = raft.needs_snapshot() && progress.upto == raft.status().delivered;
+        // A slow state or a replay may be what fills the log. Then all is applied first, because a snapshot for each batch would delay it further.
+        let is_full = raft.needs_snapshot() && progress.upto >= deliverable(raft);
         let compacts = snapshots.is_worth_it(*progress, is_full, config, *origin);
         if !snapshots.is_written && (compacts || !snapshots.callers.is_empty()) {
             snapshots.is_written = true;
@@ -101,8 +125,7 @@ impl<S: StateMachine, Q: Query<S>> Protocol<S, Q> {
 
     fn compact(&mut self, now: Time, written: Progress, parts: Vec<Bytes>, out: &mut Out<S, Q>) {
         let (tag, upto) = (self.next_number(), written.upto);
-        self.snapshots.included_bytes = written.log_bytes;
-        self.snapshots.snapshot_bytes = parts.iter().map(|part| part.len() as u64).sum();
+        self.snapshots.set_latest(written, parts.iter().map(|part| part.len() as u64).sum());
         self.snapshots.compacting = Some(tag);
         self.counters.compactions += 1;
         self.feed(now, Input::Submit { tag, command: quorate_raft::Command::Compact { upto, parts } }, out);

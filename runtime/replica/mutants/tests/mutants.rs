@@ -14,8 +14,10 @@ mod lab;
 mod limits;
 #[path = "../../tests/node/members.rs"]
 mod members;
-#[path = "../../tests/on_leader.rs"]
+#[path = "../../tests/cluster/on_leader.rs"]
 mod on_leader;
+#[path = "../../tests/node/restarts.rs"]
+mod restarts;
 #[path = "../../tests/node/sessions.rs"]
 mod sessions;
 #[path = "../../tests/node/snapshots.rs"]
@@ -50,6 +52,7 @@ fn seeded(bug: &str, by: &'static str) -> Seeded<'static> {
         "plans" => Seeded::in_plans(bug, Cluster::<Node>::of(Clients::Plain)),
         "sessions" => Seeded::in_plans(bug, Cluster::<Node>::of(Clients::InSession)),
         "late" => Seeded::in_plans(bug, Cluster::<Late>::of(Clients::Plain)),
+        "on leader" => Seeded::in_plans(bug, on_leader::Cluster),
         _ => {
             let test = TESTS.iter().find(|(name, _)| *name == by);
             let (_, test) = test.unwrap_or_else(|| panic!("there is no test {by}"));

@@ -5,13 +5,13 @@ use thiserror::Error;
 /// The settings of one node.
 #[derive(Clone, Debug)]
 pub struct Config<M: Durable> {
-    /// The settings of Raft.
+    /// The settings of Raft. `applied` is ignored: each start rebuilds the machine's image from the snapshot and the log.
     pub raft: quorate_raft::Config,
     /// The settings of the machine. They must be the same on every node, the machine's own id included.
     pub machine: M::Config,
     /// Which command an event of the machine answers, so that the others can be reported as unknown when the instance ends.
     pub tag_of: fn(&M::Event) -> Option<Tag>,
-    /// After how many records the log is compacted.
+    /// After how many records the log is compacted. A node that is replaying its log finishes that first.
     pub records_max: u64,
 }
 

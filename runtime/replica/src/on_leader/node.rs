@@ -6,13 +6,14 @@ use core::{
 
 use bytes::Bytes;
 use quorate_machine::{Aside, Clock, Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
-use quorate_raft::{Command as Asked, Event as Said, Index, Raft, Refusal, Role, Snapshot};
+use quorate_raft::{Command as Asked, Event as Said, Index, LogId, Raft, Refusal, Role, Snapshot, Term};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     event::{Config, Event, Message, RecoverError},
     instance::{Applied, Entry, Instance, encode},
 };
+use crate::snapshots::deliverable;
 
 /// One node of a cluster that runs a machine on its leader.
 pub struct OnLeader<M: Durable> {
@@ -24,9 +25,12 @@ pub struct OnLeader<M: Durable> {
     /// How many commands Raft was given.
     asked: u64,
     leader: Option<NodeId>,
-    leads: bool,
+    /// The term in which this node leads, if it does.
+    leads_in: Option<Term>,
     /// When to try again to begin an instance.
     begins_at: Option<Time>,
+    /// No wake is due before this. A wake can leave records for Raft to send, and must still move the deadline.
+    wakes_from: Time,
     applied: Applied<M::Image>,
     /// The last entry that was applied.
     upto: Index,
@@ -52,7 +56,9 @@ where
 
     fn recover(config: Config<M>, image: Self::Image, seed: u64, now: Time) -> Result<Self, Self::Error> {
         M::recover(config.machine.clone(), M::Image::default(), seed, now).map_err(RecoverError::Machine)?;
-        let raft = Raft::recover(config.raft.clone(), image, seed, now)?;
+        // The machine's image is only in memory, so every start replays the whole log.
+        let raft = quorate_raft::Config { applied: Index::ZERO, ..config.raft.clone() };
+        let raft = Raft::recover(raft, image, seed, now)?;
         Ok(Self {
             config,
             clock: Clock::starting(now),
@@ -61,8 +67,9 @@ where
             seed,
             asked: 0,
             leader: None,
-            leads: false,
+            leads_in: None,
             begins_at: None,
+            wakes_from: now,
             applied: Applied { image: M::Image::default(), instance: 0, records: 0 },
             upto: Index::ZERO,
             since_compaction: 0,
@@ -114,25 +121,8 @@ where
             }
             Input::Submit { tag, command } => out.emit(Event::NotHere { tag, command, leader: self.leader }),
             Input::Persisted(ticket) => self.feed(now, Input::Persisted(ticket), out),
-            Input::Wake => {
-                if self
-                    .instance
-                    .as_ref()
-                    .and_then(|instance| instance.machine.deadline())
-                    .is_some_and(|at| at <= now)
-                {
-                    self.run(now, Input::Wake, out);
-                }
-                if self.begins_at.is_some_and(|at| at <= now) {
-                    self.begins_at = None;
-                    if self.leads && self.instance.is_none() {
-                        self.begin_instance(now, out);
-                    }
-                }
-                if self.raft.deadline().is_some_and(|at| at <= now) {
-                    self.feed(now, Input::Wake, out);
-                }
-            }
+            Input::Wake if self.deadline().is_none_or(|at| now < at) => return,
+            Input::Wake => self.on_wake(now, out),
         }
         self.propose(now, out);
         self.compact_if_due(now, out);
@@ -143,12 +133,13 @@ where
             return None;
         }
         let machine = self.instance.as_ref().and_then(|instance| instance.machine.deadline());
-        self.raft.deadline().into_iter().chain(machine).chain(self.begins_at).min()
+        let earliest = self.raft.deadline().into_iter().chain(machine).chain(self.begins_at).min();
+        earliest.map(|at| at.max(self.wakes_from))
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         self.raft.digest(hasher);
-        (self.applied.instance, self.applied.records, self.leads, self.is_broken).hash(&mut hasher);
+        (self.applied.instance, self.applied.records, self.leads_in, self.is_broken).hash(&mut hasher);
         if let Some(instance) = &self.instance {
             instance.digest(hasher);
         }
@@ -159,6 +150,11 @@ impl<M> OnLeader<M>
 where
     M: Durable<Message: Clone, Record: Clone + Serialize + DeserializeOwned, Event: Clone, Config: Clone>,
 {
+    /// The replicated log.
+    pub const fn raft(&self) -> &Raft {
+        &self.raft
+    }
+
     /// What the committed records add up to on this node.
     pub const fn image(&self) -> &M::Image {
         &self.applied.image
@@ -167,6 +163,24 @@ where
     /// The instance, if it runs on this node.
     pub fn machine(&self) -> Option<&M> {
         self.instance.as_ref().map(|instance| &instance.machine)
+    }
+
+    /// Wakes Raft last, so that it sends the instance's new records in the same step.
+    fn on_wake(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        self.wakes_from = now.next();
+        if self.machine().and_then(M::deadline).is_some_and(|at| at <= now) {
+            self.run(now, Input::Wake, out);
+            self.propose(now, out);
+        }
+        if self.begins_at.take_if(|at| *at <= now).is_some()
+            && self.leads_in.is_some()
+            && self.instance.is_none()
+        {
+            self.begin_instance(now, out);
+        }
+        if self.raft.deadline().is_some_and(|at| at <= now) {
+            self.feed(now, Input::Wake, out);
+        }
     }
 
     /// Has Raft do something, and handles what follows.
@@ -197,12 +211,12 @@ where
 
     fn on_said(&mut self, now: Time, event: Said, out: &mut OutboxOf<Self>) {
         match event {
-            Said::Role { role, leader, .. } => {
+            Said::Role { role, term, leader } => {
                 self.leader = leader;
-                let led = core::mem::replace(&mut self.leads, role == Role::Leader);
-                if !self.leads {
+                let led = core::mem::replace(&mut self.leads_in, (role == Role::Leader).then_some(term));
+                if self.leads_in.is_none() {
                     self.end_instance(out);
-                } else if !led {
+                } else if led != self.leads_in {
                     self.begin_instance(now, out);
                 }
             }
@@ -210,7 +224,7 @@ where
                 let mut index = first.0;
                 for entry in entries.iter() {
                     if let Some(data) = entry.payload.data().filter(|_| !self.is_broken) {
-                        self.apply(now, index, data, out);
+                        self.apply(now, LogId { term: entry.term, index: Index(index) }, data, out);
                     }
                     index += 1;
                 }
@@ -244,13 +258,15 @@ where
         out.emit(Event::Runs(false));
     }
 
-    fn apply(&mut self, now: Time, index: u64, data: &[u8], out: &mut OutboxOf<Self>) {
+    fn apply(&mut self, now: Time, at: LogId, data: &[u8], out: &mut OutboxOf<Self>) {
         match postcard::from_bytes::<Entry<M::Record>>(data) {
             Ok(Entry::Begin { node }) => {
                 self.end_instance(out);
-                (self.applied.instance, self.applied.records) = (index, 0);
-                if node == self.config.raft.id && self.leads {
-                    self.start(now, index, out);
+                (self.applied.instance, self.applied.records) = (at.index.0, 0);
+                // An entry of an earlier term has begun an instance that is gone, perhaps with its process. Its records are still to be
+                // replayed, and a new instance would mistake them for its own.
+                if node == self.config.raft.id && self.leads_in == Some(at.term) {
+                    self.start(now, at.index.0, out);
                 }
             }
             // The fence: only the latest instance writes, and without gaps.
@@ -338,6 +354,9 @@ where
         let is_due = is_long || self.since_compaction >= self.config.records_max;
         if !is_due || self.bytes_since_compaction == 0 || self.is_compacting || self.is_broken {
             return;
+        }
+        if self.upto < deliverable(&self.raft) {
+            return; // one snapshot at the end of a replay will do
         }
         let Ok(machine) = M::recover(self.config.machine.clone(), self.applied.image.clone(), 0, now) else {
             return self.break_down(out);

@@ -97,4 +97,8 @@ impl<M: Durable> Durable for Outside<M> {
     fn checkpoint(&self, record: &mut dyn FnMut(M::Record)) {
         self.machine.checkpoint(record);
     }
+
+    fn expect_checkpoints(&mut self) {
+        self.machine.expect_checkpoints();
+    }
 }

@@ -1,10 +1,10 @@
 //! A node whose state takes its time.
 
-use core::{hash::Hasher, time::Duration};
+use core::{hash::Hasher, mem, time::Duration};
 use std::collections::VecDeque;
 
 use quorate_machine::{Aside, Clock, Durable, Effect, Input, InputOf, Machine, OutboxOf, Rng, Tag, Time};
-use quorate_raft::{Index, Raft};
+use quorate_raft::{Index, Raft, Role};
 use quorate_replica::{
     Config, RecoverError, Response, Seen,
     detached::{Applier, Command, Detached, Done, Event},
@@ -25,6 +25,9 @@ pub(crate) struct Late {
     /// What the state has done, and when the node hears of it.
     done: VecDeque<(Time, Done<Response<i64>, i64>)>,
     rng: Rng,
+    /// Whether a read waits for the next wake, in which the node asks Raft.
+    has_new_read: bool,
+    has_read_by_lease: bool,
     out: Aside<OutboxOf<Inner>>,
 }
 
@@ -44,6 +47,12 @@ impl Late {
                 }
             },
         );
+    }
+
+    /// Whether the node leads other voters, and Raft has no command that waits for them.
+    fn leads_and_waits_for_nobody(&self) -> bool {
+        let (status, voters) = (self.node.raft().status(), self.node.raft().members().voters());
+        status.role == Role::Leader && status.outstanding == 0 && !voters.has_quorum(|id| id == status.id)
     }
 
     fn work(&mut self, now: Time) {
@@ -89,7 +98,13 @@ impl Machine for Late {
             Input::Persisted(ticket) => Input::Persisted(ticket),
             Input::Wake => Input::Wake,
         };
+        let is_read = matches!(input, Input::Submit { command: Command::Ask(Asked::Read(_)), .. });
+        let asks = matches!(input, Input::Wake) && mem::take(&mut self.has_new_read);
+        let outstanding = self.node.outstanding();
         self.feed(now, input, out);
+        self.has_new_read |= is_read && self.node.outstanding() > outstanding;
+        self.has_read_by_lease |=
+            asks && self.node.outstanding() == outstanding && self.leads_and_waits_for_nobody();
         self.work(now);
     }
 
@@ -124,15 +139,38 @@ impl Durable for Late {
         let state = Applier::new(counters, &config);
         let node = Inner::recover(config, image, seed, now)?;
         let (clock, rng, out) = (Clock::starting(now), Rng::new(seed).fork(1), Aside::default());
-        Ok(Self { clock, node, state, works_at: None, done: VecDeque::new(), rng, out })
+        let (works_at, done) = (None, VecDeque::new());
+        Ok(Self {
+            clock,
+            node,
+            state,
+            works_at,
+            done,
+            rng,
+            has_new_read: false,
+            has_read_by_lease: false,
+            out,
+        })
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Self::Record)) {
         self.node.checkpoint(record);
     }
+
+    fn expect_checkpoints(&mut self) {
+        self.node.expect_checkpoints();
+    }
 }
 
 impl Kind for Late {
+    fn use_leases(&mut self, now: Time) {
+        self.node.use_leases(now);
+    }
+
+    fn has_read_by_lease(&self) -> bool {
+        self.has_read_by_lease
+    }
+
     fn raft(&self) -> &Raft {
         self.node.raft()
     }

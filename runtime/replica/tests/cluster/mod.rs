@@ -9,23 +9,26 @@
     reason = "a test fails by panicking, and matches only the events that it needs"
 )]
 
+pub(crate) mod driver;
 mod late;
+pub(crate) mod marks;
+pub(crate) mod options;
 mod travellers;
 
 use core::{marker::PhantomData, time::Duration};
 use std::collections::BTreeMap;
 
 use quorate_consistency::spec::{self, CounterOp, CounterRet};
-use quorate_machine::{Durable, Effect, EffectOf, NodeId, Rng, Tag};
+use quorate_machine::{Durable, NodeId, Rng, Tag, Time};
 use quorate_quorum::Voters;
-use quorate_raft::{Index, Raft, Record};
+use quorate_raft::{Image, Index, Raft, Record};
 use quorate_replica::{
     Change, Command, Config, Event, Failure, Replica, Request, Response, Seen, Sessions, SnapshotReader,
-    SnapshotWriter, StateMachine, Unreadable,
+    SnapshotWriter, StateMachine, Unreadable, replay,
 };
 use quorate_sim::{
-    Answers, App, Bounds, Call, Invariant, Linearizable, Marks, NodeSet, Plan, Step, StepKind, Subject, View,
-    generate,
+    Answers, App, Bounds, Call, Invariant, Linearizable, Marks, NodeSet, Plan, Step, Subject, View, generate,
+    invariant,
 };
 
 /// A counter that writes and restores its state in two pieces, so that other events come between them.
@@ -33,6 +36,10 @@ use quorate_sim::{
 pub(crate) struct Counter {
     sum: i64,
     being_written: i64,
+    /// Whether its snapshots are read back.
+    is_checked: bool,
+    /// How many calls of `tidy` it takes to clean up after the commands.
+    litter: u8,
 }
 
 impl StateMachine for Counter {
@@ -41,6 +48,7 @@ impl StateMachine for Counter {
 
     fn apply(&mut self, by: i64) -> i64 {
         self.sum += by;
+        self.litter = 2;
         self.sum
     }
 
@@ -59,9 +67,20 @@ impl StateMachine for Counter {
         }
         from.read_into(&mut self.sum)
     }
+
+    fn empty(&self) -> Option<Self> {
+        self.is_checked.then(Self::default)
+    }
+
+    fn tidy(&mut self) -> bool {
+        self.litter = self.litter.saturating_sub(1);
+        self.litter > 0
+    }
 }
 
+use driver::{Driven, Start};
 pub(crate) use late::Late;
+use options::{Options, pick};
 use travellers::Travellers;
 
 pub(crate) type Counters = Sessions<Counter>;
@@ -80,9 +99,17 @@ pub(crate) trait Kind:
         Record = Record,
         Event = Told,
         Config = (Config, Counters),
+        Image = Image,
         Error: core::fmt::Debug,
     > + Clone
+    + 'static
 {
+    /// Only a detached node has leases.
+    fn use_leases(&mut self, _: Time) {}
+    /// Whether it has answered a read as a leader without asking another voter.
+    fn has_read_by_lease(&self) -> bool {
+        false
+    }
     fn raft(&self) -> &Raft;
     fn counters(&self) -> quorate_replica::Counters;
     /// The sum, and the last entry that it includes.
@@ -123,18 +150,6 @@ pub(crate) fn look(counters: &Counters) -> i64 {
     counters.state().sum
 }
 
-// What must happen in some of the runs.
-const SNAPSHOT: &str = "wrote a snapshot";
-const RESTORED: &str = "restored a snapshot";
-const ASKED_AGAIN: &str = "submitted a refused command to Raft again";
-const REPEATED: &str = "repeated a command with an unknown outcome";
-const READ_SNAPSHOT: &str = "read the state from a snapshot";
-const SESSION_LOST: &str = "lost a session";
-const REPLACED: &str = "replaced a member";
-const LEARNED: &str = "answered a query without a vote";
-const IN_LOTS: &str = "recorded a snapshot in several lots";
-const FULL: &str = "refused a command because the log was full";
-
 /// What clients do if the outcome of an addition is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(dead_code, reason = "each test binary uses some of them")]
@@ -169,29 +184,47 @@ impl<K: Kind> Cluster<K> {
 }
 
 impl<K: Kind> Subject for Cluster<K> {
-    type Machine = K;
+    type Machine = Driven<K>;
     type App = Client;
 
-    fn config(&self, id: NodeId, plan: &Plan, _: &Client) -> (Config, Counters) {
-        let founding = if self.0 == Clients::Restless { 3 } else { u64::from(plan.nodes) };
-        let voters = Voters::majority((1..=founding).map(NodeId)).unwrap();
-        let mut raft = quorate_raft::Config::new(id, voters);
-        raft.snapshot_part_bytes_max = if self.0 == Clients::Restless { 200 } else { 64 };
-        // In some clusters the log is often full.
-        let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
-        let mut pick = |choices: [usize; 3]| choices[usize::try_from(rng.below(3)).unwrap()];
-        raft.log_bytes_max = pick([600, 3_000, 256 << 20]);
-        raft.log_keep_entries = pick([0, 2, 1_000]) as u64;
-        let snapshot_log_bytes_min = pick([300, 300, raft.log_bytes_max.min(3_000) / 2]) as u64;
-        // Small enough for snapshots of several lots.
-        (raft.proposal_bytes_max, raft.batch_bytes_max) = (200, 400);
-        // Shorter than `give_up_after`, so that the replica submits refused commands and queries to Raft again.
-        raft.outcome_timeout = Duration::from_secs(1);
-        let give_up_after = Duration::from_secs(3);
-        (
-            Config { snapshot_log_bytes_min, give_up_after, ..Config::new(raft) },
-            Counters::new(Counter::default()),
-        )
+    fn config(&self, id: NodeId, plan: &Plan, _: &Client) -> Start<K> {
+        let (options, mut rng) = (Options::of(plan), Rng::new(plan.seed).fork(0x6c69_6d69));
+        let initial = if self.0 == Clients::Restless { 3 } else { u64::from(plan.nodes) };
+        let contact = 1 + rng.below(initial);
+        let known = if id.0 > initial && options.has_one_contact { contact..=contact } else { 1..=initial };
+        let mut raft = quorate_raft::Config::new(id, Voters::majority(known.map(NodeId)).unwrap());
+        options::draw_limits(&mut raft, plan, &mut rng);
+        if self.0 == Clients::Restless {
+            raft.snapshot_part_bytes_max = 200; // the members must fit into one
+        }
+        let mut config = Config {
+            commands_max: pick(&mut rng, [2, 16_384, 16_384]),
+            // Beyond `raft.outcome_timeout`, the replica submits refused commands and queries to Raft again.
+            give_up_after: Duration::from_secs(pick(&mut rng, [1, 3, 3])),
+            retry_after: Duration::from_millis(pick(&mut rng, [1, 10, 200])),
+            snapshot_log_bytes_min: pick(&mut rng, [300, 300, 1_500, u64::MAX])
+                .min(raft.log_bytes_max as u64 / 2),
+            snapshot_piece_bytes: pick(&mut rng, [1, 1 << 20, usize::MAX]),
+            ..Config::new(raft)
+        };
+        let mut state = Counters::new(Counter { is_checked: rng.below(2) == 0, ..Counter::default() });
+        Box::new(move |image, seed, now| {
+            if options.keeps_state {
+                config.raft.applied = load(&mut state, &image, seed);
+            }
+            let mut node = K::recover((config, state), image, seed, now)?;
+            if options.uses_leases {
+                node.use_leases(now);
+            }
+            if options.expects_checkpoints {
+                node.expect_checkpoints();
+            }
+            Ok(node)
+        })
+    }
+
+    fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
+        driver::are_equivalent(checkpoint, records)
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Client {
@@ -243,57 +276,11 @@ impl<K: Kind> Subject for Cluster<K> {
     }
 
     fn marks(&self) -> &'static [&'static str] {
-        match self.0 {
-            Clients::InFewSessions => {
-                &[SNAPSHOT, RESTORED, ASKED_AGAIN, REPEATED, READ_SNAPSHOT, SESSION_LOST]
-            }
-            Clients::InSession => &[SNAPSHOT, RESTORED, ASKED_AGAIN, REPEATED, READ_SNAPSHOT, IN_LOTS, FULL],
-            Clients::Restless => &[SNAPSHOT, RESTORED, ASKED_AGAIN, READ_SNAPSHOT, REPLACED, LEARNED],
-            Clients::Plain | Clients::Careless | Clients::Forgetful => {
-                &[SNAPSHOT, RESTORED, ASKED_AGAIN, REPEATED, READ_SNAPSHOT]
-            }
-        }
+        marks::of(self.0)
     }
 
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
-        let Some(node) = view.node(step.node) else { return };
-        let counters = node.machine().map(K::counters).unwrap_or_default();
-        if counters.compactions > 0 {
-            marks.hit(SNAPSHOT);
-        }
-        if counters.restores > 0 {
-            marks.hit(RESTORED);
-        }
-        if counters.retries > 0 {
-            marks.hit(ASKED_AGAIN);
-        }
-        if node.app().open.values().any(|open| open.repeated) {
-            marks.hit(REPEATED);
-        }
-        if node.app().read_snapshot {
-            marks.hit(READ_SNAPSHOT);
-        }
-        if node.machine().is_some_and(|node| node.raft().needs_snapshot()) {
-            marks.hit(FULL);
-        }
-        let is_part =
-            |effect: &EffectOf<K>| matches!(effect, Effect::Persist { record: Record::Part { .. }, .. });
-        if matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(is_part) {
-            marks.hit(IN_LOTS);
-        }
-        let replaced = |event: &Told| matches!(event, Event::Members { members, are_settled: true } if !members.voters().contains(NodeId(1)));
-        if step.effects.iter().any(|effect| matches!(effect, Effect::Emit(event) if replaced(event))) {
-            marks.hit(REPLACED);
-        }
-        let learns =
-            node.machine().is_some_and(|machine| machine.raft().members().learners().contains(&step.node));
-        if learns && step.effects.iter().any(|effect| matches!(effect, Effect::Emit(Event::Answered { .. })))
-        {
-            marks.hit(LEARNED);
-        }
-        if node.app().lost_session {
-            marks.hit(SESSION_LOST);
-        }
+        marks::mark(view, step, marks);
     }
 
     /// No log stays full.
@@ -310,6 +297,14 @@ impl<K: Kind> Subject for Cluster<K> {
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         let mut invariants: Vec<Box<dyn Invariant<Self>>> = vec![
             Box::new(SameStateAtSameIndex::default()),
+            invariant("reads ask a quorum unless leases are on", |view: &View<'_, Self>, step| {
+                let node = view.node(step.node).and_then(|node| node.machine());
+                if node.is_some_and(|node| node.has_read_by_lease()) && !Options::of(view.plan()).uses_leases
+                {
+                    return Err(format!("{} has answered a read alone", step.node));
+                }
+                Ok(())
+            }),
             Box::new(Linearizable::new(spec::Counter { initial: 0 })),
         ];
         // The reply to a repeated command can be older than what its client has read since.
@@ -318,6 +313,17 @@ impl<K: Kind> Subject for Cluster<K> {
         }
         invariants
     }
+}
+
+/// Brings the state to some committed entry, as an application does that loads it from a disk of its own. Returns that entry's index.
+fn load(state: &mut Counters, image: &Image, seed: u64) -> Index {
+    let first = image.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
+    let applied =
+        first.plus(Rng::new(seed).below(1 + image.committed.min(image.last()).distance_from(first)));
+    let mut image = image.clone();
+    image.entries.truncate(usize::try_from(applied.distance_from(image.base.index)).unwrap());
+    replay(state, &image).unwrap();
+    applied
 }
 
 /// Replaces one of five nodes by another.
@@ -357,7 +363,7 @@ impl Open {
     }
 }
 
-impl<K: Kind> App<K> for Client {
+impl<K: Kind> App<Driven<K>> for Client {
     type Op = Op;
 
     fn on_client(&mut self, _: u64, tag: Tag, command: &Asked, answers: &mut Answers<'_, Asked, Op>) {
@@ -441,7 +447,7 @@ impl<K: Kind> Invariant<Cluster<K>> for SameStateAtSameIndex {
 
     fn after(&mut self, view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster<K>>) -> Result<(), String> {
         let machine = view.node(step.node).and_then(|node| node.machine());
-        let Some((applied, sum)) = machine.and_then(K::sum) else { return Ok(()) };
+        let Some((applied, sum)) = machine.and_then(|node| node.sum()) else { return Ok(()) };
         if *self.sums.entry(applied).or_insert(sum) == sum {
             return Ok(());
         }
@@ -450,7 +456,8 @@ impl<K: Kind> Invariant<Cluster<K>> for SameStateAtSameIndex {
 }
 
 pub(crate) fn plan(seed: u64) -> Plan {
-    generate::mix(seed, &Bounds { nodes: 3..=5, safety: Duration::from_secs(4), ..Bounds::default() })
+    let bounds = Bounds { nodes: 3..=5, safety: Duration::from_secs(4), ..Bounds::default() };
+    options::fit(generate::mix(seed, &bounds))
 }
 
 /// Five nodes that never lose their disks, so that any of them may become the only member.
@@ -458,5 +465,5 @@ pub(crate) fn plan(seed: u64) -> Plan {
 pub(crate) fn five_nodes(seed: u64) -> Plan {
     let bounds =
         Bounds { nodes: 5..=5, disks_lost_max: 0, safety: Duration::from_secs(4), ..Bounds::default() };
-    generate::mix(seed, &bounds)
+    options::fit(generate::mix(seed, &bounds))
 }

@@ -353,3 +353,20 @@ pub(crate) fn small_limits_stop_nothing() {
         }
     }
 }
+
+/// The limit of the log caps the distance between snapshots. The node says so from its first snapshot on, also after a restart.
+#[test]
+pub(crate) fn a_state_that_outgrows_the_log_names_the_limit_that_it_needs() {
+    for (other, wanted) in [(4_000, None), (6_000, Some(2 * (6_000 + 9)))] {
+        let raft = quorate_raft::Config { log_bytes_max: 10_000, ..raft() };
+        let config = Config { snapshot_log_bytes_min: 2_000, ..Config::new(raft) };
+        let mut lab = TextLab::new();
+        lab.start(ID, (config.clone(), Texts { count: 0, other })).unwrap();
+        lab.run(Duration::from_secs(1));
+        assert!((0..10).all(|_| write_text(&mut lab, 1_000)));
+        lab.run(Duration::from_secs(1));
+        assert_eq!(lab.node(ID).unwrap().log_bytes_wanted(), wanted);
+        lab.start(ID, (config, Texts { count: 0, other })).unwrap();
+        assert_eq!(lab.node(ID).unwrap().log_bytes_wanted(), wanted);
+    }
+}

@@ -108,3 +108,28 @@ fn a_state_is_compared_with_what_its_snapshot_brings_back() {
     read_back(&mut state).unwrap();
     assert_eq!(state.value.number, 5);
 }
+
+/// The node has no limit of its own, which would reject commands that are in a log already.
+#[test]
+fn a_deeply_nested_command_is_applied_and_replayed() {
+    #[derive(Serialize, Deserialize)]
+    struct Nested(Option<Box<Self>>);
+    struct Depth(u64);
+    impl StateMachine for Depth {
+        type Command = Nested;
+        type Reply = ();
+        fn apply(&mut self, command: Nested) {
+            self.0 = core::iter::successors(Some(&command), |nested| nested.0.as_deref()).count() as u64;
+        }
+        fn snapshot(&mut self, to: &mut SnapshotWriter) {
+            to.write(&self.0);
+        }
+        fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+            from.read_into(&mut self.0)
+        }
+    }
+    let mut node = Lab::start(config(), Depth(0));
+    node.write((1..300).fold(Nested(None), |inner, _| Nested(Some(Box::new(inner)))));
+    let told = node.restart(config(), Depth(0)).submit(Command::Read(Look(|depth| depth.0)));
+    assert!(matches!(told[..], [Event::Answered { answer: 300, .. }]), "{told:?}");
+}

@@ -1,0 +1,69 @@
+//! What a driver does beside feeding a machine: it starts the machine in a way of its own, and may write checkpoints.
+
+use core::{hash::Hasher, ops::Deref};
+
+use quorate_machine::{Durable, InputOf, Machine, OutboxOf, Time};
+use quorate_raft::Image;
+
+/// A machine whose configuration is the function that starts it. So a simulated cluster can call what follows `recover`, such as `use_leases`.
+#[derive(Clone, Debug)]
+pub(crate) struct Driven<M>(M);
+
+pub(crate) type Start<M> = Box<dyn FnOnce(Image, u64, Time) -> Result<M, <M as Durable>::Error>>;
+
+impl<M> Deref for Driven<M> {
+    type Target = M;
+
+    fn deref(&self) -> &M {
+        &self.0
+    }
+}
+
+impl<M: Machine> Machine for Driven<M> {
+    type Message = M::Message;
+    type Command = M::Command;
+    type Record = M::Record;
+    type Event = M::Event;
+
+    fn step(&mut self, now: Time, input: InputOf<M>, out: &mut OutboxOf<M>) {
+        self.0.step(now, input, out);
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.0.deadline()
+    }
+
+    fn digest(&self, hasher: &mut dyn Hasher) {
+        self.0.digest(hasher);
+    }
+}
+
+impl<M: Durable<Image = Image>> Durable for Driven<M> {
+    type Config = Start<M>;
+    type Image = Image;
+    type Error = M::Error;
+
+    fn absorb(image: &mut Image, record: M::Record) -> Result<(), M::Error> {
+        M::absorb(image, record)
+    }
+
+    fn recover(start: Start<M>, image: Image, seed: u64, now: Time) -> Result<Self, M::Error> {
+        start(image, seed, now).map(Self)
+    }
+
+    fn checkpoint(&self, record: &mut dyn FnMut(M::Record)) {
+        self.0.checkpoint(record);
+    }
+}
+
+/// The checkpoint of a node that expects checkpoints may have a later snapshot than its records, instead of the entries up to there.
+pub(crate) fn are_equivalent(checkpoint: &Image, records: &Image) -> bool {
+    let covered = checkpoint.base.index.distance_from(records.base.index);
+    let rest = records.entries.iter().skip(usize::try_from(covered).unwrap_or(usize::MAX));
+    let votes = |image: &Image| (image.incarnation, image.term, image.vote);
+    let upto = |image: &Image| image.snapshot.as_ref().map(|snapshot| snapshot.last.index);
+    votes(checkpoint) == votes(records)
+        && checkpoint.last() == records.last()
+        && checkpoint.entries.iter().eq(rest)
+        && upto(checkpoint) >= upto(records)
+}

@@ -1,0 +1,82 @@
+//! What must happen in some of the runs.
+
+use quorate_machine::{Effect, NodeId};
+use quorate_raft::{Index, Record, Role};
+use quorate_replica::Event;
+use quorate_sim::{Marks, Step, StepKind, View};
+
+use super::{Clients, Cluster, Kind, Told, options::Options};
+
+const SNAPSHOT: &str = "wrote a snapshot";
+const RESTORED: &str = "restored a snapshot";
+const ASKED_AGAIN: &str = "submitted a refused command to Raft again";
+const REPEATED: &str = "repeated a command with an unknown outcome";
+const READ_SNAPSHOT: &str = "read the state from a snapshot";
+const SESSION_LOST: &str = "lost a session";
+const REPLACED: &str = "replaced a member";
+const LEARNED: &str = "answered a query without a vote";
+const IN_LOTS: &str = "recorded a snapshot in several lots";
+const FULL: &str = "refused a command because the log was full";
+const IN_CHECKPOINT: &str = "restarted from a snapshot that only a checkpoint had";
+const ELECTED_IN_REPLAY: &str = "was elected while it replayed its log";
+const OWN_STATE: &str = "restarted with a state of its own";
+const ONE_CONTACT: &str = "became a voter with a contact list of one member";
+const TRANSFERRED: &str = "completed a leadership transfer";
+/// Only a detached node has leases.
+pub(crate) const BY_LEASE: &str = "answered a read under a lease";
+
+pub(super) const fn of(clients: Clients) -> &'static [&'static str] {
+    macro_rules! common_and {
+        ($($mark:ident),*) => {
+            &[SNAPSHOT, RESTORED, ASKED_AGAIN, READ_SNAPSHOT, IN_CHECKPOINT, ELECTED_IN_REPLAY, OWN_STATE, BY_LEASE, $($mark),*]
+        };
+    }
+    match clients {
+        Clients::InFewSessions => common_and![REPEATED, SESSION_LOST],
+        Clients::InSession => common_and![REPEATED, IN_LOTS, FULL],
+        Clients::Restless => common_and![REPLACED, LEARNED, ONE_CONTACT, TRANSFERRED],
+        Clients::Plain | Clients::Careless | Clients::Forgetful => common_and![],
+    }
+}
+
+pub(super) fn mark<K: Kind>(view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster<K>>, marks: &mut Marks) {
+    let Some(node) = view.node(step.node) else { return };
+    let Some(machine) = node.machine() else { return };
+    let (client, counters, raft) = (node.app(), machine.counters(), machine.raft());
+    let (options, status) = (Options::of(view.plan()), raft.status());
+    let emits = |is_it: &dyn Fn(&Told) -> bool| {
+        step.effects.iter().any(|effect| matches!(effect, Effect::Emit(event) if is_it(event)))
+    };
+    let is_part = |effect: &_| matches!(effect, &Effect::Persist { record: Record::Part { .. }, .. });
+    let has_started = step.kind == StepKind::Started;
+    let is_elected = emits(&|event| matches!(event, Event::Role { role: Role::Leader, .. }));
+    let steps_down = emits(&|event| matches!(event, Event::Role { role: Role::Follower, leader: None, .. }));
+    let replaces = |event: &Told| matches!(event, Event::Members { members, are_settled: true } if !members.voters().contains(NodeId(1)));
+    let is_learner = raft.members().learners().contains(&step.node);
+    let has_joined = step.node.0 > 3 && raft.members().voters().contains(step.node);
+    let reached = [
+        (SNAPSHOT, counters.compactions > 0),
+        (RESTORED, counters.restores > 0),
+        (ASKED_AGAIN, counters.retries > 0),
+        (REPEATED, client.open.values().any(|open| open.repeated)),
+        (READ_SNAPSHOT, client.read_snapshot),
+        (SESSION_LOST, client.lost_session),
+        (FULL, raft.needs_snapshot()),
+        (IN_LOTS, matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(is_part)),
+        (REPLACED, emits(&replaces)),
+        (LEARNED, is_learner && emits(&|event| matches!(event, Event::Answered { .. }))),
+        (ONE_CONTACT, client.clients == Clients::Restless && options.has_one_contact && has_joined),
+        // A transfer is the only command that ends with `Done` because its node steps down.
+        (TRANSFERRED, steps_down && emits(&|event| matches!(event, Event::Done { .. }))),
+        (ELECTED_IN_REPLAY, is_elected && node.incarnation() > 0 && status.delivered < status.committed),
+        (OWN_STATE, has_started && status.delivered > Index::ZERO),
+        (BY_LEASE, machine.has_read_by_lease()),
+        (IN_CHECKPOINT, has_started && is_from_checkpoint(options, &status)),
+    ];
+    reached.into_iter().filter(|(_, is_reached)| *is_reached).for_each(|(mark, _)| marks.hit(mark));
+}
+
+/// A node that expects checkpoints records only snapshots of its leader, and keeps no entries behind these.
+pub(crate) fn is_from_checkpoint(options: Options, status: &quorate_raft::Status) -> bool {
+    options.expects_checkpoints && status.first <= status.snapshot.index
+}

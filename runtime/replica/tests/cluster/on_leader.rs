@@ -1,0 +1,421 @@
+//! A machine that moves with the leader: what it has acknowledged is never lost, and instances that have ended write nothing.
+
+use core::{hash::Hasher, time::Duration};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use quorate_machine::{
+    Durable, Effect, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Tag, Ticket, Time,
+};
+use quorate_quorum::Voters;
+use quorate_raft::{Body, Entry, Image, Index, LogId, Payload, Role, Term};
+use quorate_replica::on_leader::{Config, Event, Message, OnLeader};
+use quorate_sim::{
+    Answers, App, Bounds, Fault, Invariant, Marks, Node, NodeSet, Plan, Portrait, Step, StepKind, Subject,
+    Trigger, View, Who, generate, sweep,
+};
+
+use crate::cluster::{
+    driver::{self, Driven, Start},
+    marks::is_from_checkpoint,
+    options::{self, Options, pick},
+};
+
+/// Adds numbers. It answers once they are durable, with their sum.
+#[derive(Clone, Debug)]
+pub(crate) struct Sum {
+    sum: u64,
+    waiting: VecDeque<(Ticket, Added)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Added {
+    tag: Tag,
+    before: u64,
+    sum: u64,
+}
+
+impl Machine for Sum {
+    type Message = ();
+    type Command = u64;
+    /// A number, and the sum before it: a record that follows from another state is a mistake.
+    type Record = (u64, u64);
+    type Event = Added;
+
+    fn step(&mut self, _: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        match input {
+            Input::Submit { tag, command } => {
+                let ticket = out.persist((command, self.sum));
+                self.waiting.push_back((ticket, Added { tag, before: self.sum, sum: self.sum + command }));
+                self.sum += command;
+            }
+            Input::Persisted(ticket) => {
+                let durable = self.waiting.iter().take_while(|(waiting, ..)| *waiting <= ticket).count();
+                self.waiting.drain(..durable).for_each(|(_, added)| out.emit(added));
+            }
+            Input::Receive { .. } | Input::Wake => {}
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        None
+    }
+
+    fn digest(&self, hasher: &mut dyn Hasher) {
+        hasher.write_u64(self.sum);
+    }
+}
+
+impl Durable for Sum {
+    type Config = ();
+    type Image = u64;
+    type Error = String;
+
+    fn absorb(image: &mut u64, (number, before): (u64, u64)) -> Result<(), String> {
+        if before != *image && before != 0 {
+            return Err(format!("a record follows from {before}, not from {image}"));
+        }
+        *image = before + number;
+        Ok(())
+    }
+
+    fn recover((): (), image: u64, _: u64, _: Time) -> Result<Self, String> {
+        Ok(Self { sum: image, waiting: VecDeque::new() })
+    }
+
+    fn checkpoint(&self, record: &mut dyn FnMut((u64, u64))) {
+        record((self.sum, 0));
+    }
+}
+
+pub(crate) fn config(id: NodeId, nodes: u8) -> Config<Sum> {
+    let voters = Voters::majority((1..=u64::from(nodes)).map(NodeId)).expect("distinct ids");
+    let raft = quorate_raft::Config::new(id, voters);
+    Config { raft, machine: (), tag_of: |event| Some(event.tag), records_max: 10_000 }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Cluster;
+
+impl Subject for Cluster {
+    type Machine = Driven<OnLeader<Sum>>;
+    type App = Eager;
+
+    fn config(&self, id: NodeId, plan: &Plan, _: &Eager) -> Start<OnLeader<Sum>> {
+        let (options, mut rng) = (Options::of(plan), Rng::new(plan.seed).fork(0x6c69_6d69));
+        let mut config = config(id, plan.nodes);
+        options::draw_limits(&mut config.raft, plan, &mut rng);
+        config.raft.snapshot_part_bytes_max = pick(&mut rng, [4, 64]);
+        config.records_max = pick(&mut rng, [1, 10, 10_000, 10_000]);
+        Box::new(move |image, seed, now| {
+            if options.keeps_state {
+                config.raft.applied = image.committed.min(image.last());
+            }
+            let mut node = OnLeader::recover(config, image, seed, now)?;
+            if options.expects_checkpoints {
+                node.expect_checkpoints();
+            }
+            Ok(node)
+        })
+    }
+
+    fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
+        driver::are_equivalent(checkpoint, records)
+    }
+
+    fn app(&self, _: NodeId, plan: &Plan) -> Eager {
+        Eager { commands_max: if Options::of(plan).replays_slowly { 30 } else { 1 } }
+    }
+
+    fn command(&self, _: u64, rng: &mut Rng) -> u64 {
+        1 + rng.below(1_000)
+    }
+
+    fn tag_of(&self, event: &Event<u64, Added>) -> Option<Tag> {
+        match event {
+            Event::Machine(Added { tag, .. }) | Event::NotHere { tag, .. } | Event::Unknown { tag } => {
+                Some(*tag)
+            }
+            Event::Runs(_) | Event::Broken => None,
+        }
+    }
+
+    fn is_leader_event(&self, event: &Event<u64, Added>) -> bool {
+        *event == Event::Runs(true)
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
+        vec![Box::new(Kept::default())]
+    }
+
+    fn marks(&self) -> &'static [&'static str] {
+        MARKS
+    }
+
+    fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
+        if let Some(status) = view.node(step.node).and_then(Node::machine).map(|node| node.raft().status()) {
+            if step.kind == StepKind::Started && is_from_checkpoint(Options::of(view.plan()), &status) {
+                marks.hit(IN_CHECKPOINT);
+            }
+            if status.role == Role::Leader && is_replaying_own_begin(view, step.node) {
+                marks.hit(ELECTED_IN_REPLAY);
+            }
+            if status.counters.installs > 0 {
+                marks.hit(INSTALLED);
+            }
+        }
+        for effect in step.effects {
+            match effect {
+                Effect::Emit(Event::Machine(_)) => marks.hit(ADDED),
+                Effect::Emit(Event::Unknown { .. }) => marks.hit(UNKNOWN),
+                Effect::Emit(Event::Runs(false)) => marks.hit(ENDED),
+                Effect::Send { .. } | Effect::Persist { .. } | Effect::Emit(_) => {}
+            }
+        }
+    }
+
+    fn portrait(&self, node: &Driven<OnLeader<Sum>>) -> Portrait {
+        Portrait { role: String::new(), state: format!("{node:?}") }
+    }
+
+    fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
+        healthy
+    }
+
+    fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
+        let core: Vec<_> = view.core().iter().filter_map(|id| view.node(id)?.machine()).collect();
+        let images: BTreeSet<u64> = core.iter().map(|node| *node.image()).collect();
+        let runs =
+            view.nodes().iter().any(|node| node.machine().is_some_and(|node| node.machine().is_some()));
+        if images.len() == 1 && runs {
+            Ok(())
+        } else {
+            Err(format!("an instance runs: {runs}, images: {images:?}"))
+        }
+    }
+}
+
+/// An application that has commands waiting whenever an instance begins.
+#[derive(Debug)]
+pub(crate) struct Eager {
+    commands_max: u64,
+}
+
+impl App<Driven<OnLeader<Sum>>> for Eager {
+    type Op = ();
+
+    fn on_event(&mut self, event: &Event<u64, Added>, answers: &mut Answers<'_, u64, ()>) {
+        if *event == Event::Runs(true) {
+            for _ in 0..answers.rng().below(self.commands_max + 1) {
+                let number = 1 + answers.rng().below(1_000);
+                answers.submit(number);
+            }
+        }
+    }
+}
+
+const ADDED: &str = "a number was added";
+const UNKNOWN: &str = "an instance ended before it answered";
+const ENDED: &str = "an instance ended on a node that goes on";
+const INSTALLED: &str = "a node installed the snapshot of its leader";
+const IN_CHECKPOINT: &str = "a node restarted from a snapshot that only a checkpoint had";
+const ELECTED_IN_REPLAY: &str = "a leader had yet to replay the beginning of an earlier instance of its own";
+const MARKS: &[&str] = &[ADDED, UNKNOWN, ENDED, INSTALLED, IN_CHECKPOINT, ELECTED_IN_REPLAY];
+
+fn is_replaying_own_begin(view: &View<'_, Cluster>, id: NodeId) -> bool {
+    let Some(raft) = view.node(id).and_then(Node::machine).map(|node| node.raft()) else { return false };
+    let status = raft.status();
+    let mut replayed = raft.entries().filter(|(at, _)| status.delivered < *at && *at <= status.committed);
+    replayed
+        .any(|(_, entry)| entry.term < status.term && entry.payload == Written::Begin { node: id }.payload())
+}
+
+/// What was acknowledged is in the log, and in every later answer.
+#[derive(Debug, Default)]
+struct Kept {
+    /// For each acknowledged addition, the sum before it and the sum after it. No two of these ranges overlap.
+    acknowledged: BTreeMap<u64, u64>,
+}
+
+impl Invariant<Cluster> for Kept {
+    fn name(&self) -> &'static str {
+        "acknowledged is kept"
+    }
+
+    fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
+        let image = view.node(step.node).and_then(Node::machine).map_or(0, |node| *node.image());
+        for effect in step.effects {
+            match effect {
+                Effect::Emit(Event::Machine(Added { before, sum, .. })) => {
+                    if image < *sum {
+                        return Err(format!("{sum} is acknowledged, but the log adds up to {image}"));
+                    }
+                    if let Some(other) =
+                        self.acknowledged.range(..sum).next_back().filter(|(_, to)| *to > before)
+                    {
+                        return Err(format!("{:?} is acknowledged, and so was {other:?}", (before, sum)));
+                    }
+                    self.acknowledged.insert(*before, *sum);
+                }
+                Effect::Emit(Event::Broken) => return Err(format!("{} is broken", step.node)),
+                Effect::Send { .. } | Effect::Persist { .. } | Effect::Emit(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn at_rest(&mut self, view: &View<'_, Cluster>) -> Result<(), String> {
+        let acknowledged = self.acknowledged.last_key_value().map_or(0, |(_, sum)| *sum);
+        let mut images = view.core().iter().filter_map(|id| Some(*view.node(id)?.machine()?.image()));
+        images
+            .find(|image| *image < acknowledged)
+            .map_or(Ok(()), |image| Err(format!("{image} is less than {acknowledged}")))
+    }
+}
+
+/// Leaders come and go while numbers are added.
+pub(crate) fn plan(seed: u64) -> Plan {
+    let bounds = Bounds {
+        nodes: 1..=5,
+        commands_max: 60,
+        latency_max: Duration::from_millis(15),
+        ..Bounds::default()
+    };
+    let mut plan = generate::mix(seed, &bounds);
+    if seed % 3 == 0 {
+        for nth in 1..=6 {
+            plan.faults.push((
+                Trigger::AfterLeader { nth },
+                Fault::Isolate { who: Who::It, span: Duration::from_millis(700) },
+            ));
+        }
+    }
+    options::fit(plan)
+}
+
+/// An entry of the log, as `OnLeader` writes it.
+#[derive(serde::Serialize)]
+enum Written {
+    Begin { node: NodeId },
+    Record { instance: u64, number: u64, record: (u64, u64) },
+}
+
+impl Written {
+    fn payload(&self) -> Payload {
+        Payload::Data(postcard::to_allocvec(self).expect("it encodes").into())
+    }
+}
+
+/// A leader that was deposed may still have had records to propose, and Raft forwards them to the next one.
+#[test]
+pub(crate) fn late_records_of_an_ended_instance_have_no_effect() {
+    let log = [
+        Written::Begin { node: NodeId(2) },
+        Written::Record { instance: 1, number: 0, record: (1, 0) },
+        Written::Begin { node: NodeId(3) },
+        Written::Record { instance: 1, number: 1, record: (2, 1) },
+        Written::Record { instance: 3, number: 0, record: (4, 1) },
+    ];
+    let term = Term(1);
+    let entry = |written: Written| Entry { term, payload: written.payload() };
+    let body = Body::Append {
+        prev: LogId::default(),
+        entries: log.into_iter().map(entry).collect(),
+        committed: Index(5),
+        round: 0,
+    };
+    let mut node =
+        OnLeader::<Sum>::recover(config(NodeId(1), 3), Image::default(), 1, Time::ZERO).expect("a node");
+    let mut inputs = VecDeque::from([Input::Receive {
+        from: NodeId(3),
+        message: Message::Log(quorate_raft::Message { term, body }),
+    }]);
+    let mut out = OutboxOf::<OnLeader<Sum>>::new();
+    while let Some(input) = inputs.pop_front() {
+        node.step(Time::ZERO, input, &mut out);
+        for effect in out.drain() {
+            if let Effect::Persist { ticket: Some(ticket), .. } = effect {
+                inputs.extend([Input::Persisted(ticket), Input::Wake]);
+            }
+        }
+    }
+    assert_eq!(*node.image(), 5);
+}
+
+const ONLY: NodeId = NodeId(1);
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Starts the only node, which replays one entry at a time.
+fn start(lab: &mut Lab<OnLeader<Sum>>, adjust: impl FnOnce(&mut Config<Sum>)) {
+    let mut config = config(ONLY, 1);
+    config.raft.batch_entries_max = 1;
+    adjust(&mut config);
+    lab.start(ONLY, config).expect("a node");
+}
+
+/// A node that has run so many times, and has added 1 a hundred times in each.
+fn after_runs(runs: usize) -> Lab<OnLeader<Sum>> {
+    let mut lab = Lab::new();
+    for _ in 0..runs {
+        start(&mut lab, |_| {});
+        lab.run(SECOND);
+        for _ in 0..100 {
+            lab.submit(ONLY, 1);
+            lab.run(SECOND / 100);
+        }
+    }
+    lab
+}
+
+/// The node leads again long before it has replayed the entry that began its second instance.
+#[test]
+pub(crate) fn a_leader_that_replays_its_log_revives_no_earlier_instance() {
+    let mut lab = after_runs(2);
+    start(&mut lab, |_| {});
+    let mut sums = Vec::new();
+    for _ in 0..1_000 {
+        lab.next_step(lab.now() + SECOND / 1_000);
+        lab.pause(ONLY);
+        lab.run(SECOND / 100);
+        lab.resume(ONLY);
+        for (_, event) in lab.take_events() {
+            if event == Event::Runs(true) {
+                lab.submit(ONLY, 1_000);
+            } else if let Event::Machine(Added { sum, .. }) = event {
+                sums.push(sum);
+            }
+        }
+    }
+    assert_eq!((sums, lab.node(ONLY).map(|node| *node.image())), (vec![1_200], Some(1_200)));
+}
+
+#[test]
+pub(crate) fn a_replay_ends_with_one_snapshot() {
+    let mut lab = after_runs(1);
+    start(&mut lab, |config| config.records_max = 2);
+    let (end, mut snapshots) = (lab.now() + SECOND, BTreeSet::new());
+    while lab.next_step(end).is_some() {
+        snapshots.extend(lab.node(ONLY).map(|node| node.raft().status().snapshot.index));
+        // The disk is as fast as a step.
+        lab.pause(ONLY);
+        lab.run(SECOND / 1_000);
+        lab.resume(ONLY);
+    }
+    snapshots.remove(&Index::ZERO);
+    assert_eq!((snapshots.len(), lab.node(ONLY).map(|node| *node.image())), (1, Some(100)));
+}
+
+/// The image is only in memory, so no part of the log may be skipped.
+#[test]
+pub(crate) fn the_applied_index_of_the_configuration_skips_no_records() {
+    let mut lab = after_runs(1);
+    start(&mut lab, |config| config.raft.applied = Index(50));
+    lab.run(SECOND);
+    assert_eq!(lab.node(ONLY).map(|node| *node.image()), Some(100));
+}
+
+#[test]
+pub(crate) fn what_is_acknowledged_survives_every_leader() {
+    let tally = sweep(&Cluster, 0..2_000, plan).unwrap_or_else(|failure| panic!("{failure}"));
+    println!("{tally}");
+    assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "every listed situation must occur in some run");
+}

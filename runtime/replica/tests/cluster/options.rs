@@ -1,0 +1,89 @@
+//! The options that a plan's seed draws for all nodes of a cluster, and the faults that go with them.
+
+use core::time::Duration;
+
+use quorate_machine::{Rng, Time};
+use quorate_sim::{Fault, Loss, NodeSet, Plan, Trigger, Who};
+
+/// Leases are safe while no clock runs a third faster than another: (1 + 0.14) / (1 − 0.14) is just below that.
+const LEASE_DRIFT_PPM_MAX: u64 = 140_000;
+
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is drawn by itself")]
+pub(crate) struct Options {
+    /// `Detached::use_leases`.
+    pub(crate) uses_leases: bool,
+    /// `Durable::expect_checkpoints`.
+    pub(crate) expects_checkpoints: bool,
+    /// Entries are delivered one by one, and each takes so long that a replay outlasts an election.
+    pub(crate) replays_slowly: bool,
+    /// The application keeps its state on a disk of its own, and sets `raft.applied`.
+    pub(crate) keeps_state: bool,
+    /// A joining node is configured with one member, not with all.
+    pub(crate) has_one_contact: bool,
+}
+
+impl Options {
+    /// A plan that is being reduced may get another seed, so its clocks are checked again.
+    pub(crate) fn of(plan: &Plan) -> Self {
+        let drawn = Self::draw(plan.seed);
+        let is_in_bound = u64::from(plan.clocks.drift_ppm) <= LEASE_DRIFT_PPM_MAX;
+        Self { uses_leases: drawn.uses_leases && is_in_bound && !plan.faults.iter().any(is_jump), ..drawn }
+    }
+
+    fn draw(seed: u64) -> Self {
+        let mut rng = Rng::new(seed).fork(0x6f70_7473);
+        let mut one_in = |count| rng.below(count) == 0;
+        Self {
+            uses_leases: one_in(3),
+            expects_checkpoints: one_in(3),
+            replays_slowly: one_in(4),
+            keeps_state: one_in(4),
+            has_one_contact: one_in(2),
+        }
+    }
+}
+
+const fn is_jump((_, fault): &(Trigger, Fault)) -> bool {
+    matches!(fault, Fault::Jump { .. })
+}
+
+pub(crate) fn pick<T: Copy, const N: usize>(rng: &mut Rng, choices: [T; N]) -> T {
+    choices[usize::try_from(rng.below(N as u64)).unwrap()]
+}
+
+/// Draws Raft's limits. In some clusters the log is often full, and snapshots take several batches.
+pub(crate) fn draw_limits(raft: &mut quorate_raft::Config, plan: &Plan, rng: &mut Rng) {
+    raft.log_bytes_max = pick(rng, [600, 3_000, 256 << 20]);
+    raft.log_keep_entries = pick(rng, [0, 2, 1_000]);
+    raft.batch_entries_max = pick(rng, [2, 4_096, 4_096]);
+    raft.inflight_messages_max = pick(rng, [2, 64, 64]);
+    raft.inflight_bytes_max = pick(rng, [200, 8 << 20, 8 << 20]);
+    raft.outstanding_max = pick(rng, [3, 65_536, 65_536]);
+    (raft.proposal_bytes_max, raft.batch_bytes_max, raft.snapshot_part_bytes_max) = (200, 400, 64);
+    raft.outcome_timeout = Duration::from_secs(1);
+    if Options::of(plan).replays_slowly {
+        (raft.batch_entries_max, raft.log_bytes_max) = (1, pick(rng, [3_000, 256 << 20]));
+    }
+}
+
+/// Fits a plan to the options of its seed.
+pub(crate) fn fit(mut plan: Plan) -> Plan {
+    let (options, mut rng) = (Options::draw(plan.seed), Rng::new(plan.seed).fork(0x66_6974));
+    if options.uses_leases {
+        plan.faults.retain(|fault| !is_jump(fault));
+        plan.clocks.drift_ppm = u32::try_from(rng.below(LEASE_DRIFT_PPM_MAX + 1)).unwrap();
+    }
+    if options.replays_slowly {
+        let step = Duration::from_millis(40 + rng.below(120));
+        (plan.clocks.lateness, plan.batching) = (step, Duration::ZERO..step);
+        // If all nodes restart, the next leader is one that replays.
+        for third in [1, 2] {
+            let at =
+                Trigger::At(Time::ZERO + plan.safety / 3 * third + Duration::from_millis(rng.below(500)));
+            let crash = |node| Fault::Crash { who: Who::Node(node), down: step, loss: Loss::All };
+            plan.faults.extend(NodeSet::first(plan.nodes).iter().map(|node| (at, crash(node))));
+        }
+    }
+    plan
+}

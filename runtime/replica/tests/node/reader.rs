@@ -1,0 +1,46 @@
+//! What reading a snapshot costs.
+
+#[path = "../../src/cursor.rs"]
+mod cursor;
+
+use core::cell::Cell;
+
+use quorate_replica::{Bytes, SnapshotReader};
+
+use self::cursor::Cursor;
+
+/// A part that counts how often it is looked at.
+struct Counted<'a>(&'a Cell<usize>);
+
+impl AsRef<[u8]> for Counted<'_> {
+    fn as_ref(&self) -> &[u8] {
+        self.0.set(self.0.get() + 1);
+        &[7; 10]
+    }
+}
+
+#[test]
+fn reading_value_by_value_takes_linear_time() {
+    let looks = Cell::new(0);
+    let parts: Vec<_> = (0..700).map(|_| Counted(&looks)).collect();
+    let mut cursor = Cursor { parts: &parts, offset: 0 };
+    for _ in 0..1_000 {
+        assert_eq!(cursor.take(7), Ok(vec![7; 7]));
+    }
+    assert!(cursor.parts.is_empty() && looks.get() <= 4 * 1_000, "{} looks at a part", looks.get());
+}
+
+#[test]
+fn a_length_beyond_the_end_is_an_error_that_reads_nothing() {
+    let parts = ["ab", "", "cde", "f"].map(Bytes::from);
+    let mut from = SnapshotReader::new(&parts);
+    assert_eq!(from.take(1).unwrap(), b"a");
+    for length in [6, usize::MAX] {
+        assert_eq!(
+            from.take(length).unwrap_err().to_string(),
+            format!("{length} bytes are to be read, 5 are left")
+        );
+    }
+    assert_eq!([3, 0, 2].map(|length| from.take(length).unwrap()), [&b"bcd"[..], b"", b"ef"]);
+    assert!(from.parts().is_empty());
+}
