@@ -47,13 +47,18 @@ fn every_scenario_passes_without_a_mutant() {
 #[test]
 fn every_mutant_is_caught() {
     let rows = mutants::ALL.iter().flat_map(|(mutant, _, ways)| ways.iter().map(move |by| (*mutant, *by)));
-    let (changes, others): (Vec<_>, Vec<_>) = rows.partition(|(_, by)| *by == "changes");
-    let (lasting, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|(_, by)| *by == "endurance");
+    let generators = [
+        ("plans", plans::plan as fn(u64) -> Plan),
+        ("changes", members::plan),
+        ("leases", members::lease_plan),
+        ("endurance", endurance::plan),
+    ];
+    // Laws and scenarios need no plans, so they go with the first generator.
+    let generator_of = |by: &str| generators.iter().position(|(name, _)| *name == by).unwrap_or(0);
     println!("| mutant | caught by (times) | first seed | median seeds | ms |\n|---|---|---|---|---|");
-    for (rows, generate) in
-        [(others, plans::plan as fn(u64) -> Plan), (changes, members::plan), (lasting, endurance::plan)]
-    {
-        let bugs: Vec<_> = rows.iter().map(|(mutant, by)| seeded(mutant, by).switched_on_by(plant)).collect();
+    for (nth, (_, generate)) in generators.into_iter().enumerate() {
+        let rows = rows.clone().filter(|(_, by)| generator_of(by) == nth);
+        let bugs: Vec<_> = rows.map(|(mutant, by)| seeded(mutant, by).switched_on_by(plant)).collect();
         let hunted = Hunt { seeds: 20_000, hunts: 1, ..Hunt::default() }
             .run(&bugs, &[Generator::new("plans", generate)])
             .unwrap_or_else(|escaped| panic!("{escaped}"));
@@ -65,7 +70,7 @@ fn every_mutant_is_caught() {
 fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
     match by {
         "plans" => Seeded::in_plans(mutant, Cluster),
-        "changes" => Seeded::in_plans(mutant, members::Cluster),
+        "changes" | "leases" => Seeded::in_plans(mutant, members::Cluster),
         "endurance" => Seeded::in_plans(mutant, endurance::Cluster::<quorate_raft::Raft>::default()),
         "deterministic" => Seeded::by_law(mutant, Cluster, by, laws::deterministic),
         "total_on_garbage" => Seeded::by_law(mutant, Cluster, by, laws::total_on_garbage),

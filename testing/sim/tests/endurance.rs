@@ -38,7 +38,10 @@ impl Subject for Loaded {
         &["down", "crash loop", "hung process", "slow disk", "hung disk", "send only", "receive only"]
     }
     fn mark(&self, view: &View<'_, Self>, _: &Step<'_, Self>, marks: &mut Marks) {
-        view.nodes().iter().filter_map(|node| node.lasting_fault()).for_each(|fault| marks.hit(fault.name()));
+        view.nodes()
+            .iter()
+            .filter_map(quorate_sim::Node::lasting_fault)
+            .for_each(|fault| marks.hit(fault.name()));
     }
     fn bandwidth(&self, _: &Plan) -> Bandwidth {
         self.bandwidth
@@ -66,7 +69,9 @@ fn stuck_by(subject: Loaded, seed: u64) -> Option<&'static str> {
     match run(&subject, &Plan { seed, ..Plan::default() }).verdict {
         Verdict::Passed => None,
         Verdict::Stuck { invariant, .. } => Some(invariant),
-        verdict => panic!("{verdict:?}"),
+        Verdict::Violated { .. } | Verdict::Undecided { .. } | Verdict::Unrecoverable { .. } => {
+            unreachable!("the register has no bug, and no disk is lost")
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use litemap::LiteMap;
 use quorate_machine::{Chance, Effect, NodeId, Rng, Time};
-use quorate_raft::{Body, Record, Role, Term};
+use quorate_raft::{Body, Record};
 use quorate_sim::{Fault, Invariant, Node, Plan, Step, StepKind, Trigger, View, Who};
 
 use super::Cluster;
@@ -26,20 +26,22 @@ pub(super) fn are_used(plan: &Plan) -> bool {
     are_drawn(plan.seed) && plan.clocks.drift_ppm <= DRIFT_PPM_MAX && !jumps()
 }
 
-/// Lets the clocks drift as far as leases allow. In some plans, the initial members also pause in turn while old messages
-/// return: then elections begin while a leader may still hold its lease.
-pub(super) fn strain(plan: &mut Plan) {
+/// Lets the clocks drift as far as leases allow, and never jump.
+pub(super) fn allow(plan: &mut Plan) {
     plan.faults.retain(|(_, fault)| !matches!(fault, Fault::Jump { .. }));
     plan.clocks.drift_ppm = DRIFT_PPM_MAX;
+}
+
+/// Pauses the initial members in turn while old messages return, so that elections begin while a leader may hold its lease.
+pub(super) fn strain(plan: &mut Plan) {
     let mut rng = Rng::new(plan.seed).fork(0x7374_7261);
-    if rng.below(3) > 0 {
-        return;
-    }
-    (plan.network.replay, plan.network.replay_span) = (Chance::ppm(400_000), ELECTION_TIMEOUT);
-    plan.disk.sync = Duration::from_millis(1)..Duration::from_millis(60);
+    (plan.network.replay, plan.network.replay_span) = (Chance::ppm(400_000), 2 * ELECTION_TIMEOUT);
+    plan.network.latency = Duration::from_millis(1)..Duration::from_millis(50);
+    plan.disk.sync = Duration::from_millis(1)..Duration::from_millis(120);
     let mut at = 2 * ELECTION_TIMEOUT;
     while at < plan.safety {
-        let (who, span) = (Who::Node(NodeId(1 + rng.below(super::FOUNDING))), 3 * ELECTION_TIMEOUT);
+        let who = Who::Node(NodeId(1 + rng.below(super::FOUNDING)));
+        let span = rng.span(ELECTION_TIMEOUT..3 * ELECTION_TIMEOUT);
         plan.faults.push((Trigger::At(Time::ZERO + at), Fault::Pause { who, span }));
         at += span;
     }
@@ -49,15 +51,15 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(PromisesAreKept::default())]
 }
 
-/// For an election timeout after it has answered a leader, a node casts no vote while that one still leads, even across
-/// restarts and higher terms (thesis §6.4.1). This checks the rule itself, because a stale read needs many coincidences.
+/// For an election timeout after it has answered a leader, a node votes for no other node, even across restarts and higher
+/// terms, unless its leader has told it that it stepped down (thesis §6.4.1). This checks the rule itself, because a stale read
+/// needs many coincidences.
 #[derive(Default)]
-struct PromisesAreKept(LiteMap<NodeId, Promise>);
-
-struct Promise {
-    leader: NodeId,
-    term: Term,
-    at: Time,
+struct PromisesAreKept {
+    /// When each node last answered a leader.
+    promised_at: LiteMap<NodeId, Time>,
+    /// The leader that each node followed after its last step.
+    followed: LiteMap<NodeId, Option<NodeId>>,
 }
 
 impl Invariant<Cluster> for PromisesAreKept {
@@ -66,23 +68,30 @@ impl Invariant<Cluster> for PromisesAreKept {
     }
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
+        let follows = view.node(step.node).and_then(Node::machine).and_then(|member| member.status().leader);
+        let followed = self.followed.insert(step.node, follows).flatten();
+        if followed != follows && followed.is_some_and(|leader| step.kind == StepKind::Receive(leader)) {
+            self.promised_at.remove(&step.node);
+        }
         for effect in step.effects {
             match effect {
                 Effect::Send { to, message } if step.kind == StepKind::Receive(*to) => {
                     if let Body::Appended { .. } | Body::Rejected { .. } | Body::Received { .. } =
                         message.body
                     {
-                        self.0.insert(step.node, Promise { leader: *to, term: message.term, at: step.local });
+                        self.promised_at.insert(step.node, step.local);
                     }
                 }
+                // An invitation to succeed the leader, which releases the node as well.
+                Effect::Persist { record: Record::Vote { vote: Some(own), .. }, .. } if *own == step.node => {
+                    self.promised_at.remove(own);
+                }
                 Effect::Persist { record: Record::Vote { vote: Some(candidate), .. }, .. } => {
-                    let Some(&Promise { leader, term, at }) = self.0.get(&step.node) else { continue };
-                    let status = view.node(leader).and_then(Node::machine).map(|member| member.status());
-                    let leads = status.is_some_and(|it| it.role == Role::Leader && it.term == term);
-                    let waited = step.local.since(at);
-                    if leads && waited < ELECTION_TIMEOUT && are_used(view.plan()) {
+                    let waited = self.promised_at.get(&step.node).map(|at| step.local.since(*at));
+                    if let Some(waited) = waited.filter(|it| *it < ELECTION_TIMEOUT && are_used(view.plan()))
+                    {
                         return Err(format!(
-                            "{} votes for {candidate} {waited:?} after confirming {leader}",
+                            "{} votes for {candidate} {waited:?} after confirming a leader",
                             step.node
                         ));
                     }

@@ -88,8 +88,17 @@ pub struct Cluster;
 pub fn plan(seed: u64) -> Plan {
     let mut plan = crate::plans::five_nodes(seed);
     if leases::are_drawn(seed) {
-        leases::strain(&mut plan);
+        leases::allow(&mut plan);
     }
+    plan
+}
+
+/// Plans that all use leases, and are hard on them.
+pub fn lease_plan(seed: u64) -> Plan {
+    let mut rng = Rng::new(seed);
+    let mut plan =
+        plan(core::iter::repeat_with(|| rng.draw()).find(|it| leases::are_drawn(*it)).unwrap_or(seed));
+    leases::strain(&mut plan);
     plan
 }
 
