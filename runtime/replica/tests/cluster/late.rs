@@ -179,9 +179,13 @@ impl Kind for Late {
         self.node.counters()
     }
 
-    fn sum(&self) -> Option<(Index, i64)> {
+    fn applied(&self) -> Index {
+        self.node.applied()
+    }
+
+    fn sum(&self) -> Option<i64> {
         // Otherwise the state is ahead of what the node knows.
-        self.done.is_empty().then(|| (self.node.applied(), look(self.state.state())))
+        self.done.is_empty().then(|| look(self.state.state()))
     }
 
     fn sum_with(&self, seen: Seen) -> Option<i64> {

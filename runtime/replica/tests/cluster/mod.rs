@@ -31,7 +31,7 @@ use quorate_sim::{
     invariant,
 };
 
-/// A counter that writes and restores its state in two pieces, so that other events come between them.
+/// A counter that writes and restores its state in two pieces or more, so that other events come between them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counter {
     sum: i64,
@@ -40,6 +40,17 @@ pub(crate) struct Counter {
     is_checked: bool,
     /// How many calls of `tidy` it takes to clean up after the commands.
     litter: u8,
+    /// How many bytes its snapshot has before the sum, and how many of these are still to be written or read.
+    ballast: usize,
+    unwritten: usize,
+    unread: usize,
+}
+
+impl Counter {
+    #[allow(dead_code, reason = "each test binary uses some of them")]
+    pub(crate) fn large(ballast: usize) -> Self {
+        Self { ballast, ..Self::default() }
+    }
 }
 
 impl StateMachine for Counter {
@@ -54,14 +65,24 @@ impl StateMachine for Counter {
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         if to.is_new() {
-            self.being_written = self.sum;
+            (self.being_written, self.unwritten) = (self.sum, self.ballast);
+            return to.to_be_continued();
+        }
+        let piece = self.unwritten.min(to.piece_bytes());
+        to.put(&vec![0; piece]);
+        self.unwritten -= piece;
+        if self.unwritten > 0 {
             return to.to_be_continued();
         }
         to.write(&self.being_written);
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        if from.is_new() && from.piece_bytes() < usize::MAX {
+        if from.is_new() {
+            self.unread = self.ballast;
+        }
+        self.unread -= from.take(self.unread.min(from.piece_bytes()))?.len();
+        if self.unread > 0 || from.is_new() && from.piece_bytes() < usize::MAX {
             from.to_be_continued();
             return Ok(());
         }
@@ -112,8 +133,9 @@ pub(crate) trait Kind:
     }
     fn raft(&self) -> &Raft;
     fn counters(&self) -> quorate_replica::Counters;
-    /// The sum, and the last entry that it includes.
-    fn sum(&self) -> Option<(Index, i64)>;
+    fn applied(&self) -> Index;
+    /// The sum after the last applied entry, if it is known.
+    fn sum(&self) -> Option<i64>;
     /// The sum that a client of this node reads from its own state.
     fn sum_with(&self, seen: Seen) -> Option<i64>;
     fn seen(&self) -> Seen;
@@ -128,8 +150,12 @@ impl Kind for Node {
         self.counters()
     }
 
-    fn sum(&self) -> Option<(Index, i64)> {
-        Some((self.applied(), look(self.state())))
+    fn applied(&self) -> Index {
+        self.applied()
+    }
+
+    fn sum(&self) -> Option<i64> {
+        Some(look(self.state()))
     }
 
     fn sum_with(&self, seen: Seen) -> Option<i64> {
@@ -447,7 +473,9 @@ impl<K: Kind> Invariant<Cluster<K>> for SameStateAtSameIndex {
 
     fn after(&mut self, view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster<K>>) -> Result<(), String> {
         let machine = view.node(step.node).and_then(|node| node.machine());
-        let Some((applied, sum)) = machine.and_then(|node| node.sum()) else { return Ok(()) };
+        let Some((applied, sum)) = machine.and_then(|node| Some((node.applied(), node.sum()?))) else {
+            return Ok(());
+        };
         if *self.sums.entry(applied).or_insert(sum) == sum {
             return Ok(());
         }

@@ -24,7 +24,17 @@ use crate::cluster::{
 #[derive(Clone, Debug)]
 pub(crate) struct Sum {
     sum: u64,
+    settings: Settings,
+    ticks_at: Option<Time>,
     waiting: VecDeque<(Ticket, Added)>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Settings {
+    /// About how many bytes of records its checkpoint has that add nothing.
+    pub(crate) ballast: usize,
+    /// How often it adds zero by itself.
+    pub(crate) tick: Option<Duration>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -41,7 +51,7 @@ impl Machine for Sum {
     type Record = (u64, u64);
     type Event = Added;
 
-    fn step(&mut self, _: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+    fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match input {
             Input::Submit { tag, command } => {
                 let ticket = out.persist((command, self.sum));
@@ -52,12 +62,16 @@ impl Machine for Sum {
                 let durable = self.waiting.iter().take_while(|(waiting, ..)| *waiting <= ticket).count();
                 self.waiting.drain(..durable).for_each(|(_, added)| out.emit(added));
             }
+            Input::Wake if self.ticks_at.is_some_and(|at| at <= now) => {
+                out.note((0, self.sum));
+                self.ticks_at = self.settings.tick.map(|tick| now + tick);
+            }
             Input::Receive { .. } | Input::Wake => {}
         }
     }
 
     fn deadline(&self) -> Option<Time> {
-        None
+        self.ticks_at
     }
 
     fn digest(&self, hasher: &mut dyn Hasher) {
@@ -66,7 +80,7 @@ impl Machine for Sum {
 }
 
 impl Durable for Sum {
-    type Config = ();
+    type Config = Settings;
     type Image = u64;
     type Error = String;
 
@@ -78,11 +92,18 @@ impl Durable for Sum {
         Ok(())
     }
 
-    fn recover((): (), image: u64, _: u64, _: Time) -> Result<Self, String> {
-        Ok(Self { sum: image, waiting: VecDeque::new() })
+    fn recover(settings: Settings, image: u64, _: u64, now: Time) -> Result<Self, String> {
+        Ok(Self {
+            sum: image,
+            settings,
+            ticks_at: settings.tick.map(|tick| now + tick),
+            waiting: VecDeque::new(),
+        })
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut((u64, u64))) {
+        // Each takes 11 bytes, and is replaced by the next.
+        (0..self.settings.ballast / 11).for_each(|_| record((u64::MAX, 0)));
         record((self.sum, 0));
     }
 }
@@ -90,7 +111,7 @@ impl Durable for Sum {
 pub(crate) fn config(id: NodeId, nodes: u8) -> Config<Sum> {
     let voters = Voters::majority((1..=u64::from(nodes)).map(NodeId)).expect("distinct ids");
     let raft = quorate_raft::Config::new(id, voters);
-    Config { raft, machine: (), tag_of: |event| Some(event.tag), records_max: 10_000 }
+    Config { raft, machine: Settings::default(), tag_of: |event| Some(event.tag), records_max: 10_000 }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -105,6 +126,7 @@ impl Subject for Cluster {
         let mut config = config(id, plan.nodes);
         options::draw_limits(&mut config.raft, plan, &mut rng);
         config.raft.snapshot_part_bytes_max = pick(&mut rng, [4, 64]);
+        config.machine.tick = pick(&mut rng, [None, None, Some(Duration::from_millis(400))]);
         config.records_max = pick(&mut rng, [1, 10, 10_000, 10_000]);
         Box::new(move |image, seed, now| {
             if options.keeps_state {

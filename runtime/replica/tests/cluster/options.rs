@@ -67,13 +67,19 @@ pub(crate) fn draw_limits(raft: &mut quorate_raft::Config, plan: &Plan, rng: &mu
     }
 }
 
+/// If the plan's seed draws leases, its clocks drift within their bound and never jump.
+pub(crate) fn fit_clocks(plan: &mut Plan) {
+    if Options::draw(plan.seed).uses_leases {
+        plan.faults.retain(|fault| !is_jump(fault));
+        let drift_ppm = Rng::new(plan.seed).fork(0x64_7269).below(LEASE_DRIFT_PPM_MAX + 1);
+        plan.clocks.drift_ppm = u32::try_from(drift_ppm).unwrap();
+    }
+}
+
 /// Fits a plan to the options of its seed.
 pub(crate) fn fit(mut plan: Plan) -> Plan {
-    let (options, mut rng) = (Options::draw(plan.seed), Rng::new(plan.seed).fork(0x66_6974));
-    if options.uses_leases {
-        plan.faults.retain(|fault| !is_jump(fault));
-        plan.clocks.drift_ppm = u32::try_from(rng.below(LEASE_DRIFT_PPM_MAX + 1)).unwrap();
-    }
+    fit_clocks(&mut plan);
+    let (options, mut rng) = (Options::of(&plan), Rng::new(plan.seed).fork(0x66_6974));
     if options.replays_slowly {
         let step = Duration::from_millis(40 + rng.below(120));
         (plan.clocks.lateness, plan.batching) = (step, Duration::ZERO..step);

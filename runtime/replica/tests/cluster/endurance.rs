@@ -1,0 +1,365 @@
+//! A large state, slow links, a node that has to catch up, and a voter that stays broken while clients never pause.
+//!
+//! Sizes are scaled down. A snapshot takes six seconds on a link, and the log is compacted every two to four.
+#![allow(
+    clippy::panic,
+    clippy::unwrap_used,
+    clippy::wildcard_enum_match_arm,
+    reason = "a test fails by panicking, and matches only the events that it needs"
+)]
+
+use core::{fmt::Debug, marker::PhantomData, time::Duration};
+use std::collections::BTreeMap;
+
+use quorate_machine::{Durable, NodeId, Rng, Tag, Time};
+use quorate_quorum::Voters;
+use quorate_raft::{Image, Index, Raft, Record};
+use quorate_replica::{
+    Change, Command, Config, Event, Request,
+    on_leader::{self, OnLeader},
+};
+use quorate_sim::{
+    Bandwidth, Bounds, Endurance, Fault, Invariant, Loss, Marks, Node, NodeSet, Plan, PlannedCommand, Step,
+    Subject, Trigger, View, Who, generate, invariant, sweep,
+};
+
+use crate::{
+    cluster::{
+        self, Counter, Counters, Kind, Late,
+        driver::{self, Driven, Start},
+        look,
+        options::{self, Options, pick},
+    },
+    on_leader::{Settings, Sum},
+};
+
+const STATE_BYTES: usize = 64 << 10;
+const LOG_BYTES_MAX: usize = 8 << 10;
+const LINK_BYTES_PER_SECOND: u64 = 11 << 10;
+/// The time between two commands that reach the log.
+const INTERVAL: Duration = Duration::from_millis(50);
+/// A node has caught up if it lacks at most so many entries, which is two seconds of the load.
+const LAG_MAX: u64 = 40;
+/// The number of the endurance phase's first command.
+const FIRST_UNDER_LOAD: u64 = 1 << 32;
+
+/// A replica, or a machine on the leader.
+pub(crate) trait Server:
+    Durable<
+        Image = Image,
+        Record = Record,
+        Message: Clone + Debug,
+        Command: Clone + Debug,
+        Event: Clone + Debug,
+        Error: Debug,
+    > + Clone
+    + 'static
+{
+    /// The last of these nodes is down until the endurance phase. It joins then, unless it is among the initial members.
+    const NODES: u8;
+    const INITIAL: u8;
+    /// One of so many commands reaches the log.
+    const COMMANDS_PER_ENTRY: u32;
+
+    fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Start<Self>;
+    fn command(k: u64, rng: &mut Rng) -> Self::Command;
+    /// The command that an event answers, and whether it has succeeded.
+    fn outcome(event: &Self::Event) -> Option<(Tag, bool)>;
+    fn of_log(message: &Self::Message) -> Option<&quorate_raft::Message>;
+    fn log(&self) -> &Raft;
+    /// The last entry whose effect is in the state.
+    fn applied(&self) -> u64;
+    /// The state after that entry, if it is known.
+    fn total(&self) -> Option<u64>;
+}
+
+impl<K: Kind> Server for K {
+    const NODES: u8 = 4;
+    const INITIAL: u8 = 3;
+    const COMMANDS_PER_ENTRY: u32 = 1;
+
+    fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Start<Self> {
+        // With short pieces, writing or restoring the state takes a second.
+        let (snapshot_log_bytes_min, snapshot_piece_bytes) = (2 << 10, pick(rng, [64, 4 << 10, 4 << 10]));
+        let config = Config { snapshot_log_bytes_min, snapshot_piece_bytes, ..Config::new(raft) };
+        Box::new(move |image, seed, now| {
+            let mut node =
+                K::recover((config, Counters::new(Counter::large(STATE_BYTES))), image, seed, now)?;
+            if options.uses_leases {
+                node.use_leases(now);
+            }
+            Ok(node)
+        })
+    }
+
+    fn command(k: u64, rng: &mut Rng) -> cluster::Asked {
+        match rng.below(32) {
+            0 if k >= FIRST_UNDER_LOAD => {
+                Command::Change(Change { add: vec![(NodeId(4), "".into())], remove: vec![] })
+            }
+            1 => Command::Read(look),
+            _ => Command::Write(Request::Plain(1)),
+        }
+    }
+
+    fn outcome(event: &cluster::Told) -> Option<(Tag, bool)> {
+        match event {
+            Event::Applied { tag, .. } => Some((*tag, true)),
+            Event::Answered { tag, .. } | Event::Done { tag } | Event::Failed { tag, .. } => {
+                Some((*tag, false))
+            }
+            Event::Broken(why) => panic!("{why}"),
+            _ => None,
+        }
+    }
+
+    fn of_log(message: &quorate_raft::Message) -> Option<&quorate_raft::Message> {
+        Some(message)
+    }
+
+    fn log(&self) -> &Raft {
+        self.raft()
+    }
+
+    fn applied(&self) -> u64 {
+        Kind::applied(self).0
+    }
+
+    fn total(&self) -> Option<u64> {
+        self.sum().map(i64::unsigned_abs)
+    }
+}
+
+impl Server for OnLeader<Sum> {
+    const NODES: u8 = 5;
+    const INITIAL: u8 = 5;
+    const COMMANDS_PER_ENTRY: u32 = 4;
+
+    fn start(raft: quorate_raft::Config, _: Options, _: &mut Rng) -> Start<Self> {
+        // The simulator's clients avoid broken nodes. Without records of its own, a leader would never notice that its disk hangs.
+        let machine = Settings { ballast: STATE_BYTES, tick: Some(Duration::from_secs(1)) };
+        let config = on_leader::Config { raft, machine, ..crate::on_leader::config(NodeId(1), 1) };
+        Box::new(|image, seed, now| Self::recover(config, image, seed, now))
+    }
+
+    fn command(_: u64, _: &mut Rng) -> u64 {
+        1
+    }
+
+    fn outcome(event: &Self::Event) -> Option<(Tag, bool)> {
+        assert_ne!(*event, on_leader::Event::Broken);
+        Some((crate::on_leader::Cluster.tag_of(event)?, matches!(event, on_leader::Event::Machine(_))))
+    }
+
+    fn of_log(message: &Self::Message) -> Option<&quorate_raft::Message> {
+        if let on_leader::Message::Log(message) = message { Some(message) } else { None }
+    }
+
+    fn log(&self) -> &Raft {
+        self.raft()
+    }
+
+    fn applied(&self) -> u64 {
+        self.raft().status().delivered.0
+    }
+
+    fn total(&self) -> Option<u64> {
+        Some(*self.image())
+    }
+}
+
+struct Cluster<S>(PhantomData<fn() -> S>);
+
+const RETAINED: &str = "the log is kept behind a snapshot transfer";
+
+impl<S: Server> Subject for Cluster<S> {
+    type Machine = Driven<S>;
+    type App = ();
+
+    fn config(&self, id: NodeId, plan: &Plan, (): &()) -> Start<S> {
+        let (options, mut rng) = (Options::of(plan), Rng::new(plan.seed).fork(0x6c69_6d69));
+        let known = if id.0 > S::INITIAL.into() && options.has_one_contact { 1 } else { S::INITIAL };
+        let raft = quorate_raft::Config {
+            log_bytes_max: LOG_BYTES_MAX,
+            log_keep_entries: pick(&mut rng, [0, 4_096]),
+            proposal_bytes_max: 256,
+            snapshot_part_bytes_max: 256,
+            batch_bytes_max: 512,
+            inflight_bytes_max: 1 << 10,
+            inflight_messages_max: 4,
+            ..quorate_raft::Config::new(id, Voters::majority(NodeSet::first(known).iter()).unwrap())
+        };
+        let start = S::start(raft, options, &mut rng);
+        Box::new(move |image, seed, now| {
+            let mut server = start(image, seed, now)?;
+            if options.expects_checkpoints {
+                server.expect_checkpoints();
+            }
+            Ok(server)
+        })
+    }
+
+    fn app(&self, _: NodeId, _: &Plan) {}
+
+    fn command(&self, k: u64, rng: &mut Rng) -> S::Command {
+        S::command(k, rng)
+    }
+
+    fn tag_of(&self, event: &S::Event) -> Option<Tag> {
+        S::outcome(event).map(|(tag, _)| tag)
+    }
+
+    fn is_success(&self, event: &S::Event) -> bool {
+        S::outcome(event).is_some_and(|(_, has_succeeded)| has_succeeded)
+    }
+
+    fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
+        driver::are_equivalent(checkpoint, records)
+    }
+
+    fn bandwidth(&self, _: &Plan) -> Bandwidth {
+        Bandwidth::default().link(LINK_BYTES_PER_SECOND).disk(30 * LINK_BYTES_PER_SECOND)
+    }
+
+    /// Only entries and snapshots are scaled, so headers count for nothing.
+    fn message_bytes(&self, message: &S::Message) -> usize {
+        S::of_log(message).map_or(0, |message| message.bytes_bound() - quorate_raft::Message::OVERHEAD_BYTES)
+    }
+
+    fn record_bytes(&self, record: &Record) -> usize {
+        record.bytes_bound() - Record::OVERHEAD_BYTES
+    }
+
+    fn endurance(&self, _: &Plan) -> Option<Endurance> {
+        let endurance = Endurance::new(Duration::from_secs(40), INTERVAL / S::COMMANDS_PER_ENTRY);
+        Some(endurance.stall_max(Duration::from_secs(8)).breaking(1, NodeSet::first(S::NODES - 1)))
+    }
+
+    fn under_load(&self, view: &View<'_, Self>) -> Result<(), String> {
+        have_caught_up(view, LAG_MAX)
+    }
+
+    fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
+        healthy
+    }
+
+    fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
+        have_caught_up(view, 0)
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
+        let mut totals = BTreeMap::new();
+        let same_states = invariant("same state at the same index", move |view: &View<'_, Self>, step| {
+            let Some(server) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
+            match server.total() {
+                Some(total) if *totals.entry(server.applied()).or_insert(total) != total => {
+                    Err(format!("{} differs from another node at {}", step.node, server.applied()))
+                }
+                _ => Ok(()),
+            }
+        });
+        // A follower holds up to twice the limit. The snapshot's size and the limit may be kept for a transfer.
+        let bounded_log = invariant("memory is bounded", |view: &View<'_, Self>, step| {
+            let server = view.node(step.node).and_then(Node::machine);
+            let bytes = server.map_or(0, |server| server.log().status().log_bytes);
+            if bytes > STATE_BYTES + 3 * LOG_BYTES_MAX {
+                Err(format!("{} holds {bytes} bytes of log", step.node))
+            } else {
+                Ok(())
+            }
+        });
+        vec![same_states, bounded_log]
+    }
+
+    fn marks(&self) -> &'static [&'static str] {
+        &[
+            RETAINED,
+            "down",
+            "crash loop",
+            "hung process",
+            "slow disk",
+            "hung disk",
+            "send only",
+            "receive only",
+        ]
+    }
+
+    fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
+        view.nodes().iter().filter_map(Node::lasting_fault).for_each(|fault| marks.hit(fault.name()));
+        let Some(server) = view.node(step.node).and_then(Node::machine) else { return };
+        let included = server.log().status().snapshot.index;
+        // `log_keep_entries` keeps half of the limit at most.
+        if server.log().status().log_bytes > LOG_BYTES_MAX && server.log().status().first < included {
+            let kept = server.log().entries().take_while(|(at, _)| *at <= included);
+            if kept.map(|(_, entry)| entry.bytes_bound()).sum::<usize>() > LOG_BYTES_MAX / 2 {
+                marks.hit(RETAINED);
+            }
+        }
+    }
+}
+
+/// The last node votes, and all healthy nodes keep up.
+fn have_caught_up<S: Server>(view: &View<'_, Cluster<S>>, lag_max: u64) -> Result<(), String> {
+    let core = || view.core().iter().filter_map(|id| view.node(id)?.machine());
+    // A `Replica` begins the first membership change only once each initial member has answered: it may run an earlier version.
+    if S::INITIAL < S::NODES && core().all(|server| server.log().members().at() == Index::ZERO) {
+        return Ok(());
+    }
+    let latest = core().map(|server| server.applied()).max().unwrap_or(0);
+    let has_joined = |raft: &Raft| {
+        raft.members().voters().contains(NodeId(S::NODES.into())) && !raft.members().are_changing()
+    };
+    match core().find(|server| latest - server.applied() > lag_max || !has_joined(server.log())) {
+        Some(server) => {
+            Err(format!("{} of {latest} entries are applied: {:?}", server.applied(), server.log().status()))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Random faults under steady load, until the logs are compacted. No disk is lost, so that a voter may be broken afterwards.
+fn plan<S: Server>(seed: u64) -> Plan {
+    let (quick, safety) = (Duration::from_millis(15), Duration::from_secs(10));
+    let (nodes, liveness) = (S::NODES..=S::NODES, Duration::from_secs(60));
+    let bounds = Bounds {
+        nodes,
+        safety,
+        liveness,
+        latency_max: quick,
+        sync_max: quick,
+        disks_lost_max: 0,
+        ..Bounds::default()
+    };
+    let mut plan = generate::mix(seed, &bounds);
+    options::fit_clocks(&mut plan);
+    plan.disk.checkpoint_every = if Options::of(&plan).expects_checkpoints { 300 } else { 0 };
+    let times = (0..).map(|nth| Time::ZERO + INTERVAL / S::COMMANDS_PER_ENTRY * nth);
+    let nodes = (1..u64::from(S::NODES)).map(NodeId).cycle();
+    let commands = times.take_while(|at| *at < Time::ZERO + safety).zip(nodes).zip(0..);
+    plan.commands = commands.map(|((at, node), k)| PlannedCommand { at, node, k }).collect();
+    let down = Fault::Crash { who: Who::Node(NodeId(S::NODES.into())), down: safety, loss: Loss::All };
+    plan.faults.push((Trigger::At(Time::ZERO), down));
+    plan
+}
+
+fn endure<S: Server>() {
+    let tally =
+        sweep(&Cluster::<S>(PhantomData), 0..20, plan::<S>).unwrap_or_else(|failure| panic!("{failure}"));
+    println!("{tally}");
+    assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "no run has tested this");
+}
+
+#[test]
+fn a_replica_joins_under_load() {
+    endure::<cluster::Node>();
+}
+
+#[test]
+fn a_replica_whose_state_works_late_joins_under_load() {
+    endure::<Late>();
+}
+
+#[test]
+fn a_node_of_a_machine_on_the_leader_catches_up_under_load() {
+    endure::<OnLeader<Sum>>();
+}
