@@ -304,36 +304,54 @@ fn create_private(path: &Path) -> io::Result<()> {
 
 fn lock(path: &Path) -> Result<File, FolderError> {
     let file = path.join(LOCK);
-    let unwritable = FolderError::unwritable(&file);
-    let lock = match OpenOptions::new().create(true).truncate(false).write(true).open(&file) {
-        Ok(lock) => lock,
-        Err(source) => return Err(unwritable(source)),
+    let lock = OpenOptions::new().create(true).truncate(false).write(true).open(&file);
+    let lock = lock.map_err(FolderError::unwritable(&file))?;
+    FileExt::try_lock(&lock).map_err(|error| not_locked(path, error))?;
+    Ok(lock)
+}
+
+/// Locks the directory against writers. Returns `None` if it has no lock file, which this does not create.
+pub(crate) fn lock_shared(path: &Path) -> Result<Option<File>, FolderError> {
+    let file = path.join(LOCK);
+    let lock = match File::open(&file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(_) if path.is_file() => return Err(FolderError::NotAFolder { path: path.to_owned() }),
+        opened => opened.map_err(FolderError::unwritable(&file))?,
     };
-    match FileExt::try_lock(&lock) {
-        Ok(()) => Ok(lock),
-        Err(TryLockError::WouldBlock) => Err(FolderError::Locked { path: path.to_owned() }),
-        Err(TryLockError::Error(source)) => Err(unwritable(source)),
+    FileExt::try_lock_shared(&lock).map_err(|error| not_locked(path, error))?;
+    Ok(Some(lock))
+}
+
+fn not_locked(path: &Path, error: TryLockError) -> FolderError {
+    match error {
+        TryLockError::WouldBlock => FolderError::Locked { path: path.to_owned() },
+        TryLockError::Error(source) => FolderError::Unwritable { path: path.join(LOCK), source },
     }
 }
 
 fn check_format(path: &Path, identity: &Identity) -> Result<(), FolderError> {
-    let file = path.join(FORMAT);
-    let Some(text) = read_text(&file).map_err(FolderError::unwritable(&file))? else {
+    let Some(found) = read_format(path)? else {
         let Identity { cluster, node } = identity;
         let text =
             format!("quorate data folder\nformat {FORMAT_VERSION}\ncluster {cluster}\nnode {}\n", node.0);
-        return publish(path, FORMAT, &text).map_err(FolderError::unwritable(&file));
+        return publish(path, FORMAT, &text).map_err(FolderError::unwritable(&path.join(FORMAT)));
     };
+    if found != *identity {
+        return Err(FolderError::Foreign { expected: identity.clone(), found });
+    }
+    Ok(())
+}
+
+/// The owner of a directory whose format this version can read, or `None` if it has never been opened.
+pub(crate) fn read_format(path: &Path) -> Result<Option<Identity>, FolderError> {
+    let file = path.join(FORMAT);
+    let Some(text) = read_text(&file).map_err(FolderError::unwritable(&file))? else { return Ok(None) };
     let damaged = || FolderError::Damaged { path: file.clone() };
     let found: u32 = field(&text, "format").and_then(|value| value.parse().ok()).ok_or_else(damaged)?;
     if found > FORMAT_VERSION {
         return Err(FolderError::NewerFormat { found, known: FORMAT_VERSION });
     }
-    let found = parse_owner(&text).ok_or_else(damaged)?;
-    if found != *identity {
-        return Err(FolderError::Foreign { expected: identity.clone(), found });
-    }
-    Ok(())
+    parse_owner(&text).map(Some).ok_or_else(damaged)
 }
 
 fn parse_owner(format: &str) -> Option<Identity> {

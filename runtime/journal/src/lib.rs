@@ -16,6 +16,7 @@ mod journal;
 mod limits;
 mod members;
 mod open;
+mod read_only;
 mod recover;
 mod report;
 mod runner;
@@ -36,6 +37,7 @@ pub use crate::{
     journal::Journal,
     limits::Limits,
     open::Recovery,
+    read_only::{DroppedTail, ReadOnlyFolder},
     recover::read_image,
     report::Report,
     runner::{Output, OutputOf, Runner},

@@ -7,10 +7,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorate_wire::journal::{End, Frame, HEADER_BYTES, Header, JournalError, Scan};
+use quorate_wire::journal::{End, Frame, HEADER_BYTES, Header, JournalError, Salvage, Scan};
 
 use crate::{
-    Folder, JournalFolderError,
+    DroppedTail, Folder, JournalFolderError,
     disk::Disk,
     files::{self, CURRENT, Create, Marker},
 };
@@ -95,9 +95,21 @@ fn open_with(folder: &Folder, create: &Create<'_>) -> Result<Opened, JournalFold
     Ok(Opened { sources, generation: last, file, header, end, torn_bytes, journal_bytes, checkpoint_bytes })
 }
 
-/// Creates the first generation of a new folder. `CURRENT` is written before any record, so if there are records without it, it was
-/// lost. Then this fails instead of starting with an empty journal.
-fn begin(folder: &Path) -> Result<Marker, JournalFolderError> {
+/// Checks all files as [`open`] does, and writes nothing.
+pub(crate) fn read_only(folder: &Path) -> Result<(Vec<Source>, Option<DroppedTail>), JournalFolderError> {
+    let Some(marker) = Marker::read(folder)? else {
+        return check_empty(folder).map(|()| (Vec::new(), None));
+    };
+    let checkpoint = (marker.generation > 0).then(|| read_checkpoint(folder, &marker)).transpose()?;
+    let journals = read_journals(folder, &marker, latest_generation(folder, marker.generation)?)?;
+    let dropped = journals.last().and_then(JournalFile::dropped_tail);
+    let journals = journals.into_iter().filter_map(JournalFile::into_source);
+    Ok((checkpoint.map(|(source, _)| source).into_iter().chain(journals).collect(), dropped))
+}
+
+/// Checks a directory without `CURRENT`. That file is written before any record, so if there are records without it, it was lost, and
+/// the journal must not be treated as empty.
+fn check_empty(folder: &Path) -> Result<(), JournalFolderError> {
     let io = JournalFolderError::io;
     let first = files::journal_path(folder, 0);
     let lost = || JournalFolderError::Missing { path: folder.join(CURRENT) };
@@ -112,8 +124,15 @@ fn begin(folder: &Path) -> Result<Marker, JournalFolderError> {
     if first.exists() && fs::metadata(&first).map_err(io(&first))?.len() > HEADER_BYTES as u64 {
         return Err(lost());
     }
+    Ok(())
+}
+
+/// Creates the first generation of a new folder.
+fn begin(folder: &Path) -> Result<Marker, JournalFolderError> {
+    check_empty(folder)?;
+    let io = JournalFolderError::io;
     let header = files::new_header(1);
-    files::create(folder, 0, &header).map_err(io(&first))?;
+    files::create(folder, 0, &header).map_err(io(&files::journal_path(folder, 0)))?;
     let marker = Marker { generation: 0, checkpoint_frames: 0, journal_first: header.first() };
     marker.publish(folder).map_err(io(&folder.join(CURRENT)))?;
     Ok(marker)
@@ -217,6 +236,14 @@ impl JournalFile {
 
     fn torn_bytes(&self) -> u64 {
         self.read.as_ref().and_then(|(_, end)| end.torn).map_or(0, |torn| torn.bytes)
+    }
+
+    fn dropped_tail(&self) -> Option<DroppedTail> {
+        let offset = self.valid_bytes();
+        let bytes = self.bytes.len() as u64 - offset;
+        let salvage = |(scan, _): &(Scan, End)| Salvage::new(self.bytes.clone(), scan.header(), offset);
+        let intact_records = self.read.as_ref().map_or(0, |read| salvage(read).count() as u64);
+        (bytes > 0).then(|| DroppedTail { path: self.path.clone(), offset, bytes, intact_records })
     }
 
     fn valid_bytes(&self) -> u64 {

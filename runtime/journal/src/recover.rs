@@ -1,6 +1,6 @@
 //! Recovers a machine from its journal, and opens the journal for more.
 
-use std::sync::Arc;
+use std::{mem, sync::Arc};
 
 use quorate_machine::{Durable, Machine};
 use quorate_wire::{Codec, journal::Writer};
@@ -9,7 +9,7 @@ use crate::{
     Folder, Journal, Limits, OpenError, Recovery, Report,
     disk::Tail,
     journal::Sizes,
-    open::{self, Opened},
+    open::{self, Opened, Source},
     thread::JournalThread,
 };
 
@@ -47,6 +47,8 @@ impl Journal {
 
 /// Reads a journal without a machine: the sum of its records, from which a machine would be recovered.
 ///
+/// Like [`Journal::open`], this rewrites the journal and truncates a torn tail. [`ReadOnlyFolder`](crate::ReadOnlyFolder) changes nothing.
+///
 /// # Errors
 /// [`OpenError`]. Its variants say what has changed on disk.
 pub fn read_image<M, C>(folder: &Folder) -> Result<M::Image, OpenError<M::Error>>
@@ -66,14 +68,27 @@ where
     M: Durable,
     C: Codec<<M as Machine>::Record>,
 {
-    let mut image = M::Image::default();
     let mut recovery = Recovery {
         torn_bytes: opened.torn_bytes,
         journal_bytes: opened.journal_bytes,
         incarnation: folder.incarnation(),
         ..Recovery::default()
     };
-    for source in opened.sources.drain(..) {
+    let image = absorb::<M, C>(mem::take(&mut opened.sources), &mut recovery)?;
+    Ok((image, recovery))
+}
+
+/// Combines the records of these files, and counts them in `recovery`.
+pub(crate) fn absorb<M, C>(
+    sources: Vec<Source>,
+    recovery: &mut Recovery,
+) -> Result<M::Image, OpenError<M::Error>>
+where
+    M: Durable,
+    C: Codec<<M as Machine>::Record>,
+{
+    let mut image = M::Image::default();
+    for source in sources {
         let path = source.path().to_owned();
         let is_checkpoint = source.is_checkpoint();
         for frame in source.frames() {
@@ -92,5 +107,5 @@ where
             recovery.checkpoint_records += u64::from(is_checkpoint);
         }
     }
-    Ok((image, recovery))
+    Ok(image)
 }

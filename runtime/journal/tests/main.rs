@@ -11,5 +11,6 @@
 )]
 
 mod folder;
+mod read_only;
 mod readme;
 mod runner;

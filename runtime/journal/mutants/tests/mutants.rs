@@ -15,6 +15,8 @@ extern crate quorate_journal_mutants as quorate_journal;
 
 #[path = "../../tests/folder.rs"]
 mod folder;
+#[path = "../../tests/read_only.rs"]
+mod read_only;
 #[path = "../../tests/runner.rs"]
 mod runner;
 

@@ -1,0 +1,93 @@
+//! Reads a data directory without writing to it.
+
+use std::{
+    fmt,
+    fs::File,
+    path::{Path, PathBuf},
+};
+
+use quorate_machine::{Durable, Machine};
+use quorate_wire::Codec;
+
+use crate::{FolderError, Identity, OpenError, Recovery, folder, open, recover};
+
+/// The data directory of a node that has stopped, opened read-only. No file is created, changed or deleted, so this works on a full or read-only disk.
+///
+/// The node cannot start until this value is dropped. Other readers can open the directory.
+///
+/// ```no_run
+/// use quorate_journal::{Postcard, ReadOnlyFolder};
+///
+/// let folder = ReadOnlyFolder::open("data".as_ref())?.ok_or("no node has used this directory")?;
+/// let (log, dropped) = folder.read_image::<quorate_raft::Raft, Postcard>()?;
+/// println!("the log ends at {:?}", log.last());
+/// if let Some(dropped) = dropped {
+///     eprintln!("{dropped}");
+/// }
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Debug)]
+pub struct ReadOnlyFolder {
+    path: PathBuf,
+    identity: Identity,
+    /// Holds a shared lock. A copy of a directory may lack the lock file.
+    _lock: Option<File>,
+}
+
+/// The end of a write-ahead log (WAL) that was left out because it is torn or corrupt. The file still contains it.
+///
+/// A write that was interrupted by a crash was never acknowledged. But corruption of the last synced records looks the same, and those may have been.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct DroppedTail {
+    /// The WAL file.
+    pub path: PathBuf,
+    /// Where the first unreadable record begins, in bytes from the start of the file.
+    pub offset: u64,
+    /// The number of bytes from there to the end of the file.
+    pub bytes: u64,
+    /// How many intact records these bytes contain. They cannot be applied without the unreadable one before them.
+    pub intact_records: u64,
+}
+
+impl ReadOnlyFolder {
+    /// Opens a data directory. Returns `None` if it does not exist, or no node has ever opened it.
+    ///
+    /// # Errors
+    /// [`FolderError::Locked`] if its node is running. Others if it cannot be read, or has a later format.
+    pub fn open(path: &Path) -> Result<Option<Self>, FolderError> {
+        let lock = folder::lock_shared(path)?;
+        Ok(folder::read_format(path)?.map(|identity| Self { path: path.to_owned(), identity, _lock: lock }))
+    }
+
+    /// The node that the directory belongs to.
+    pub const fn identity(&self) -> &Identity {
+        &self.identity
+    }
+
+    /// Reads the image that the node would recover from, and reports a tail of the WAL that it would drop.
+    ///
+    /// # Errors
+    /// [`OpenError`], as at a start of the node. Corruption of a record that is known to have been synced is an error, not a dropped tail.
+    #[allow(clippy::type_complexity, reason = "an alias would hide the pair from the documentation")]
+    pub fn read_image<M, C>(&self) -> Result<(M::Image, Option<DroppedTail>), OpenError<M::Error>>
+    where
+        M: Durable,
+        C: Codec<<M as Machine>::Record>,
+    {
+        let (sources, dropped) = open::read_only(&self.path)?;
+        Ok((recover::absorb::<M, C>(sources, &mut Recovery::default())?, dropped))
+    }
+}
+
+impl fmt::Display for DroppedTail {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { path, offset, bytes, intact_records } = self;
+        write!(
+            f,
+            "{}: dropped {bytes} bytes from byte {offset} on (intact records among them: {intact_records}). \
+             This is a write that a crash interrupted, or corruption of records that may have been acknowledged",
+            path.display()
+        )
+    }
+}

@@ -1,0 +1,98 @@
+//! Data directories that are read and must not change.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use quorate_journal::{
+    DroppedTail, Folder, FolderError, Identity, Journal, JournalFolderError, Limits, NodeId, OpenError,
+    Postcard, ReadOnlyFolder, Ticket, Time,
+};
+use quorate_quorum::Voters;
+use quorate_raft::{Config, Raft, Record, RecoverError, Term};
+
+fn open(data: &Path) -> Result<Folder, FolderError> {
+    Folder::open(data, Identity { cluster: "test".into(), node: NodeId(1) })
+}
+
+/// Writes a record for each term, with one sync, and returns the WAL.
+fn write(data: &Path, terms: &[u64]) -> Vec<u8> {
+    let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
+    let recover = |image| Raft::recover_member(config, image, 0, Time::ZERO);
+    let (_, mut journal, _) =
+        Journal::open::<Raft, Postcard>(open(data).unwrap(), Limits::default(), recover, |_| {}).unwrap();
+    for &term in terms {
+        let record = Record::Vote { term: Term(term), vote: None };
+        journal.persist::<_, Postcard>(Some(Ticket(term)), record).unwrap();
+    }
+    journal.finish().unwrap();
+    fs::read(data.join("journal-0")).unwrap()
+}
+
+fn files(data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let paths = fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path());
+    paths.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+}
+
+/// The last term. Also checks that no file changes.
+fn read(data: &Path) -> Result<(u64, Option<DroppedTail>), OpenError<RecoverError>> {
+    let before = files(data);
+    let read = ReadOnlyFolder::open(data).unwrap().unwrap().read_image::<Raft, Postcard>();
+    assert!(files(data) == before, "the directory has changed");
+    read.map(|(image, dropped)| (image.term.0, dropped))
+}
+
+#[test]
+pub(crate) fn a_corrupt_tail_is_reported_and_stays() {
+    let holder = tempfile::tempdir().unwrap();
+    let (data, wal) = (holder.path(), holder.path().join("journal-0"));
+    let first = write(data, &[1]).len();
+    let mut bytes = write(data, &[2, 3, 4]);
+    // A start would delete or create these.
+    fs::write(data.join("checkpoint-1"), "unfinished").unwrap();
+    fs::remove_file(data.join("LOCK")).unwrap();
+    assert_eq!(read(data).unwrap(), (4, None));
+
+    fs::write(data.join("journal-1"), [0; 100]).unwrap();
+    let dropped = read(data).unwrap().1.unwrap();
+    assert_eq!((&dropped.path, dropped.offset, dropped.bytes), (&data.join("journal-1"), 0, 100));
+    fs::remove_file(dropped.path).unwrap();
+
+    bytes[first + 5] ^= 1;
+    fs::write(&wal, &bytes).unwrap();
+    let (term, dropped) = read(data).unwrap();
+    let DroppedTail { path, offset, bytes: length, intact_records, .. } = dropped.unwrap();
+    assert_eq!((term, path, intact_records), (1, wal.clone(), 2));
+    assert_eq!((offset, offset + length), (first as u64, bytes.len() as u64));
+
+    // Later records prove that the first one was synced.
+    bytes[first - 1] ^= 1;
+    fs::write(&wal, &bytes).unwrap();
+    assert!(matches!(read(data), Err(OpenError::Journal(JournalFolderError::Damaged { .. }))));
+}
+
+#[test]
+pub(crate) fn a_reader_and_a_node_exclude_each_other() {
+    let holder = tempfile::tempdir().unwrap();
+    let node = open(holder.path()).unwrap();
+    assert!(matches!(ReadOnlyFolder::open(holder.path()), Err(FolderError::Locked { .. })));
+    drop(node);
+    let _readers = [(); 2].map(|()| ReadOnlyFolder::open(holder.path()).unwrap().unwrap());
+    assert!(matches!(open(holder.path()), Err(FolderError::Locked { .. })));
+}
+
+#[test]
+fn directories_without_a_usable_log() {
+    let holder = tempfile::tempdir().unwrap();
+    let data = holder.path().join("data");
+    assert!(ReadOnlyFolder::open(&data).unwrap().is_none() && !data.exists());
+    drop(open(&data).unwrap());
+    assert_eq!(read(&data).unwrap(), (0, None));
+    write(&data, &[1]);
+    fs::remove_file(data.join("CURRENT")).unwrap();
+    assert!(matches!(read(&data), Err(OpenError::Journal(JournalFolderError::Missing { .. }))));
+    fs::write(data.join("FORMAT"), "format 2\n").unwrap();
+    assert!(matches!(ReadOnlyFolder::open(&data), Err(FolderError::NewerFormat { .. })));
+}
