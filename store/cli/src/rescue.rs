@@ -3,9 +3,14 @@
 use std::{path::PathBuf, process::ExitCode};
 
 use clap::Args;
-use quorate_kv::rescue::{RescueError, Rescued, rescue};
+use quorate_host::FolderError;
+use quorate_kv::rescue::{Report, RescueError, Rescued, rescue_with_report};
 
-use crate::{dump, problem::Problem, terminal::count};
+use crate::{
+    dump,
+    problem::Problem,
+    terminal::{self, count},
+};
 
 const EXAMPLES: &str = "\
 Example, after two of three nodes were lost for good:
@@ -14,8 +19,12 @@ Example, after two of three nodes were lost for good:
   quorate restore n1.quorate
 
 Use this only if the majority of the nodes can never come back: otherwise start them. Stop the node first. If several nodes are left, \
-rescue all, and restore the dump of the one with the highest term, and of these the one with the most entries. Give the new cluster \
-another name (`quorate serve --cluster-id`), so that old nodes stay out if somebody starts them: with the same name, an old node ends the new ones. The data folder stays as it is.";
+rescue all, and restore the dump of the one with the highest term, and of these the one with the most entries. That is the best \
+guess, but a node with a lower term can have acknowledged writes that it lacks, so keep all dumps. Give the new cluster \
+another name (`quorate serve --cluster-id`), so that old nodes stay out if somebody starts them: with the same name, an old node ends the new ones.
+
+The data directory is only read, so its disk may be full or read-only, and the dump must go elsewhere. A torn or corrupt end of \
+the write-ahead log is left out, with a warning.";
 
 /// Save what a node has left if most of its cluster is lost
 #[derive(Debug, Args)]
@@ -29,7 +38,8 @@ pub(crate) struct Options {
 
 pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let Options { data, file } = options;
-    let Rescued { summary, term, entries } = rescue(data, file).map_err(|error| explain(&error))?;
+    let Report { rescued: Rescued { summary, term, entries }, dropped_tail, .. } =
+        rescue_with_report(data, file).map_err(|error| explain(&error))?;
     let (keys, bytes) = (count(summary.keys), count(summary.bytes));
     dump::tell(
         file,
@@ -37,13 +47,17 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     );
     dump::tell(file, format_args!("the node's log ends in term {term}, after {} entries", count(entries)));
     dump::tell(file, "writes that only the lost nodes had are missing, also acknowledged ones");
+    if let Some(dropped) = dropped_tail {
+        terminal::remark(format_args!("warning: {dropped}"));
+    }
     Ok(ExitCode::SUCCESS)
 }
 
 fn explain(error: &RescueError) -> Problem {
     match error {
         RescueError::Dump(error) => dump::explain(error),
-        RescueError::Folder(_) => Problem::new(error).hint("stop the node first, if it runs"),
+        RescueError::Folder(FolderError::Locked { .. }) => Problem::new(error).hint("stop the node first"),
+        RescueError::OutputInData { .. } => Problem::new(error).hint("write the dump to another directory"),
         RescueError::NoNode => Problem::new(error)
             .hint("`quorate cluster` keeps those of its nodes in quorate-data/n1 and so on"),
         _ => Problem::new(error),

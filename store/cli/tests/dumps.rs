@@ -1,9 +1,10 @@
 //! `quorate dump`, `restore` and `rescue`.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, File, Permissions},
     os::unix::fs::{FileTypeExt as _, PermissionsExt as _, symlink},
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Output},
 };
 
@@ -111,4 +112,58 @@ fn only_the_owner_can_read_a_new_dump() {
     let data = nodes.data(1);
     assert!(output(&["rescue", data.to_str().unwrap(), rescued.to_str().unwrap()]).status.success());
     assert_eq!(mode(&rescued), 0o600);
+}
+
+/// A node with one key that was killed.
+fn killed() -> Nodes {
+    let mut nodes = Nodes::start(1);
+    assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
+    nodes.kill(1);
+    nodes
+}
+
+fn files(data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let paths = fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path());
+    paths.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+}
+
+#[test]
+fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
+    let nodes = killed();
+    let (data, file) = (nodes.data(1), nodes.folder.path().join("rescued"));
+    let rescue = || output(&["rescue", data.to_str().unwrap(), file.to_str().unwrap()]);
+    assert_eq!(stderr(&rescue()), "");
+    let wal = data.join("journal-0");
+    let intact = fs::read(&wal).unwrap();
+    fs::write(&wal, [&intact[..], b"torn"].concat()).unwrap();
+
+    let before = files(&data);
+    let rescued = rescue();
+    assert!(files(&data) == before, "the data directory has changed");
+    assert!(rescued.status.success() && stdout(&rescued).starts_with("1 key"), "{}", stderr(&rescued));
+    let warning = format!("journal-0: dropped 4 bytes from byte {} on", intact.len());
+    assert!(stderr(&rescued).contains(&warning), "{}", stderr(&rescued));
+}
+
+#[test]
+fn a_rescue_never_writes_its_dump_into_the_data_directory() {
+    let nodes = killed();
+    let (data, outside) = (nodes.data(1), |name: &str| nodes.folder.path().join(name));
+    let wal = data.join("journal-0");
+    symlink(&wal, outside("to-wal")).unwrap();
+    symlink(data.join("journal-1"), outside("dangling")).unwrap();
+    symlink(&data, outside("to-data")).unwrap();
+    fs::rename(data.join("CURRENT"), outside("moved")).unwrap();
+    symlink(outside("moved"), data.join("CURRENT")).unwrap();
+
+    let before = files(&data);
+    let linked = ["to-wal", "dangling", "to-data/new", "moved"].map(outside);
+    for file in [wal.clone(), data.join("new"), "/dev/stdout".into()].into_iter().chain(linked) {
+        let mut rescue = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        rescue.arg("rescue").args([&data, &file]).stdout(File::options().append(true).open(&wal).unwrap());
+        let rejected = rescue.output().unwrap();
+        assert!(files(&data) == before, "{} has changed the data directory", file.display());
+        assert_eq!(rejected.status.code(), Some(1));
+        assert!(stderr(&rejected).contains("belongs to the data directory"), "{}", stderr(&rejected));
+    }
 }

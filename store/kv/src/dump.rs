@@ -5,7 +5,7 @@
 //! checksum: a header with the format, the parts, and an end with their number. Without the end the file is
 //! incomplete. Restoring uses ordinary commands, and needs an empty store.
 
-mod output;
+pub(crate) mod output;
 
 use std::{
     io,

@@ -1,9 +1,10 @@
 //! Saves what one node has left if the majority of its cluster is lost for good.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use quorate_journal::{Folder, FolderError, OpenError, RunError, read_image};
+pub use quorate_journal::DroppedTail;
+use quorate_journal::{FolderError, OpenError, ReadOnlyFolder, RunError};
 use quorate_raft::{Image, LogId, Raft};
 use quorate_replica::{Broken, replay, write_state};
 use quorate_wire::Postcard;
@@ -11,7 +12,7 @@ use thiserror::Error;
 
 use crate::{
     Store,
-    dump::{DumpError, Summary, write_parts},
+    dump::{DumpError, Summary, output, write_parts},
 };
 
 /// The parts of a dump, in bytes.
@@ -22,11 +23,23 @@ const PART_BYTES_MAX: usize = 1 << 20;
 pub struct Rescued {
     /// The keys in the dump.
     pub summary: Summary,
-    /// The last term of the node's log. Of two nodes of one cluster, the one with the higher term has more of what was acknowledged; if they are equal,
-    /// the one with more entries.
+    /// The term of the last entry in the node's log.
+    ///
+    /// Of two nodes with the same term, the one with more [`entries`](Self::entries) has the whole log of the other. If the terms differ, the higher one is
+    /// the better guess, but the other node can have acknowledged writes that it lacks (figure 8 of the Raft paper). Keep the dumps of both.
     pub term: u64,
     /// How many entries the log has had.
     pub entries: u64,
+}
+
+/// What a rescue has saved, and what it has left out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Report {
+    /// What the dump contains.
+    pub rescued: Rescued,
+    /// A torn or corrupt end of the write-ahead log (WAL), which the dump does not include.
+    pub dropped_tail: Option<DroppedTail>,
 }
 
 /// Why nothing can be rescued. The data folder is as before.
@@ -51,19 +64,44 @@ pub enum RescueError {
     /// The data folder cannot be written. Only a [node](crate::Node) that is started on a copy does that.
     #[error(transparent)]
     Write(#[from] RunError),
+    /// The file for the dump is in the data directory, or is another name for one of its files.
+    #[error("{} belongs to the data directory, which a rescue must not change", path.display())]
+    OutputInData {
+        /// The file for the dump.
+        path: PathBuf,
+    },
 }
 
-/// Writes the store of a node that has stopped to a dump, from its data folder alone. It includes all of the node's log. So it can lack writes that were
-/// acknowledged, if only other nodes had them, and it can have some whose outcome was never known.
+/// Like [`rescue_with_report`], but only logs a warning about a dropped tail.
 ///
 /// # Errors
 /// [`RescueError`]
 pub fn rescue(data: &Path, file: &Path) -> Result<Rescued, RescueError> {
-    let owner = Folder::owner(data)?.ok_or(RescueError::NoNode)?;
-    let disk = read_image::<Raft, Postcard>(&Folder::open(data, owner)?)?;
+    let Report { rescued, dropped_tail } = rescue_with_report(data, file)?;
+    if let Some(dropped) = dropped_tail {
+        tracing::warn!("{dropped}");
+    }
+    Ok(rescued)
+}
+
+/// Writes the store of a node that has stopped to a dump, from its data directory alone. It includes all of the node's log. So it can lack writes that were
+/// acknowledged, if only other nodes had them, and it can have some whose outcome was never known.
+///
+/// The directory is opened read-only, so its disk may be full or read-only. `file` must be outside of it.
+///
+/// # Errors
+/// [`RescueError`]. Corruption before the tail of the WAL is an error that names the file and the byte.
+pub fn rescue_with_report(data: &Path, file: &Path) -> Result<Report, RescueError> {
+    let folder = ReadOnlyFolder::open(data)?.ok_or(RescueError::NoNode)?;
+    let unreadable = |source| FolderError::Unwritable { path: data.to_owned(), source };
+    if output::would_change(file, data).map_err(unreadable)? {
+        return Err(RescueError::OutputInData { path: file.to_owned() });
+    }
+    let (disk, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
+    drop(folder); // a pipe may block for a long time
     let summary = write_parts(file, &state(&disk, PART_BYTES_MAX)?)?;
     let LogId { term, index } = last(&disk);
-    Ok(Rescued { summary, term: term.0, entries: index.0 })
+    Ok(Report { rescued: Rescued { summary, term: term.0, entries: index.0 }, dropped_tail })
 }
 
 /// The store after all of a node's log, as a snapshot.

@@ -7,6 +7,7 @@ mod laws;
 mod locks;
 mod operation;
 mod redis;
+mod rescue;
 mod roles;
 mod server;
 mod session;

@@ -18,6 +18,8 @@ mod clock;
 mod disk;
 #[path = "../../tests/locks.rs"]
 mod locks;
+#[path = "../../tests/rescue.rs"]
+mod rescue;
 #[path = "../../tests/server.rs"]
 mod server;
 #[path = "../../tests/session.rs"]

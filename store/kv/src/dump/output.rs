@@ -22,6 +22,33 @@ pub(super) fn put(file: &Path, bytes: &[u8]) -> io::Result<()> {
     }
 }
 
+/// Whether [`put`] would create a file in this directory or below it, or change one of its files, under whatever name.
+pub(crate) fn would_change(file: &Path, directory: &Path) -> io::Result<bool> {
+    if let Ok(parent) = fs::canonicalize(folder_of(&target(file))) {
+        if parent.ancestors().any(|ancestor| is_same(ancestor, directory)) {
+            return Ok(true);
+        }
+    }
+    for entry in fs::read_dir(directory)? {
+        if is_same(&entry?.path(), file) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Whether both paths exist and lead to one file or directory. Inodes also reveal hard links and bind mounts.
+fn is_same(one: &Path, other: &Path) -> bool {
+    #[cfg(unix)]
+    let id = |path: &Path| {
+        use std::os::unix::fs::MetadataExt as _;
+        fs::metadata(path).map(|found| (found.dev(), found.ino()))
+    };
+    #[cfg(not(unix))]
+    let id = |path: &Path| fs::canonicalize(path);
+    matches!((id(one), id(other)), (Ok(one), Ok(other)) if one == other)
+}
+
 /// Whether this names a file that the process has open, to which others may write as well.
 fn is_output(file: &Path) -> bool {
     file.starts_with("/dev") || file.starts_with("/proc")
