@@ -31,6 +31,8 @@ pub(crate) struct Cluster {
     id: Mutex<Option<ClusterId>>,
     /// Whether the id is that of the first member that tells one.
     is_joining: bool,
+    /// Whether this node is an initial member of a cluster that began [from data](begin_from).
+    is_restored: bool,
     /// Peers that belong to another cluster.
     strangers: watch::Sender<BTreeSet<NodeId>>,
 }
@@ -54,7 +56,12 @@ impl Cluster {
             None => None,
         };
         let strangers = watch::Sender::default();
-        Ok(Self { folder: Arc::downgrade(folder), id: Mutex::new(id), is_joining, strangers })
+        let is_restored = !is_joining && id.is_some_and(|id| id != begun_by(founders, []));
+        Ok(Self { folder: Arc::downgrade(folder), id: Mutex::new(id), is_joining, is_restored, strangers })
+    }
+
+    pub(crate) const fn is_restored(&self) -> bool {
+        self.is_restored
     }
 
     pub(crate) fn id(&self) -> Option<ClusterId> {
@@ -95,6 +102,9 @@ impl Cluster {
 }
 
 /// Says that the cluster of a new folder does not begin empty, but from some data, such as a backup. Nodes that begin from something else refuse this one.
+///
+/// Two clusters that begin from the same data tell their nodes apart by the ids of their data directories, and reject each other's messages. Such a node does not
+/// stop with [`RunError::OtherFolder`](crate::RunError::OtherFolder), since the peer that knows it by another directory may be left over from an earlier restore.
 ///
 /// # Errors
 /// If this cannot be written.

@@ -2,6 +2,9 @@
 //!
 //! A member that returns with an empty folder has forgotten its votes and the records that it has acknowledged. Together with a node that lags
 //! behind, it could elect a leader that lacks acknowledged writes. So the other members refuse it.
+//!
+//! Two restores from one backup have the same cluster id, so only these ids tell their nodes apart. Restored nodes therefore share the ids of all initial
+//! members. Otherwise a node that has met neither cluster could become a member of both.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,28 +15,36 @@ use std::{
 use quorate_journal::FolderId;
 use quorate_machine::NodeId;
 
-use crate::{Folder, FolderError};
+use crate::{Folder, FolderError, transport::Notice};
 
 pub(crate) const PEERS: &str = "PEERS";
 
+/// The ids of some nodes' data directories.
+pub(crate) type FolderIds = BTreeMap<NodeId, FolderId>;
+
 /// The id of this node's folder, and those of the peers that it has met.
 pub(crate) struct PeerFolders {
+    node: NodeId,
     own: FolderId,
     /// Upgraded to write the file. The journal's thread keeps the folder open and locked for as long as the host runs.
     folder: Weak<Folder>,
-    known: Mutex<BTreeMap<NodeId, FolderId>>,
+    known: Mutex<FolderIds>,
+    /// The nodes whose ids are shared with peers: the initial members of a restored cluster, otherwise none.
+    shared: BTreeSet<NodeId>,
     /// Peers that are connected and have not told the id yet. Those of an earlier version never do.
     silent: Mutex<BTreeSet<NodeId>>,
 }
 
 impl PeerFolders {
-    pub(crate) fn open(folder: &Arc<Folder>) -> Result<Self, FolderError> {
+    pub(crate) fn open(folder: &Arc<Folder>, shared: BTreeSet<NodeId>) -> Result<Self, FolderError> {
         let text = folder.read_text(PEERS)?.unwrap_or_default();
         let known = parse(&text).ok_or_else(|| FolderError::Damaged { path: folder.path().join(PEERS) })?;
         Ok(Self {
+            node: folder.identity().node,
             own: folder.id(),
             folder: Arc::downgrade(folder),
             known: Mutex::new(known),
+            shared,
             silent: Mutex::default(),
         })
     }
@@ -44,6 +55,11 @@ impl PeerFolders {
 
     pub(crate) fn of(&self, peer: NodeId) -> Option<FolderId> {
         self.lock().get(&peer).copied()
+    }
+
+    /// The known ids that are shared with peers. They only grow.
+    pub(crate) fn shared(&self) -> FolderIds {
+        self.shared.iter().filter_map(|node| Some((*node, self.of(*node)?))).collect()
     }
 
     /// Has the peer introduce itself again, because it may have gone back to a version without these ids.
@@ -72,21 +88,42 @@ impl PeerFolders {
         Ok(true)
     }
 
+    /// Whether a peer is of the same restore as this node: it knows no node, this one included, by another directory. If so, its ids are stored, so the
+    /// answer for a node of another restore is final.
+    pub(crate) fn meet_restored(&self, peer: NodeId, notice: &Notice) -> io::Result<bool> {
+        let shared = notice.shared.iter().map(|(node, id)| (*node, *id));
+        let claims = shared.filter(|(node, _)| self.shared.contains(node)).chain([(peer, notice.folder)]);
+        let mut known = self.lock();
+        let mut merged = known.clone();
+        for (node, id) in claims.chain(notice.known.map(|id| (self.node, id))) {
+            let expected = if node == self.node { self.own } else { *merged.entry(node).or_insert(id) };
+            if id != expected {
+                return Ok(false);
+            }
+        }
+        if merged != *known {
+            let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
+            store(&folder, &merged)?;
+            *known = merged;
+        }
+        Ok(true)
+    }
+
     fn silent(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
         self.silent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, FolderId>> {
+    fn lock(&self) -> MutexGuard<'_, FolderIds> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn store(folder: &Folder, known: &BTreeMap<NodeId, FolderId>) -> io::Result<()> {
+fn store(folder: &Folder, known: &FolderIds) -> io::Result<()> {
     let lines: Vec<String> = known.iter().map(|(peer, id)| format!("{} {id}\n", peer.0)).collect();
     folder.write_text(PEERS, &lines.concat())
 }
 
-fn parse(text: &str) -> Option<BTreeMap<NodeId, FolderId>> {
+fn parse(text: &str) -> Option<FolderIds> {
     let line = |line: &str| {
         let (peer, id) = line.split_once(' ')?;
         Some((NodeId(peer.parse().ok()?), FolderId::parse(id)?))

@@ -17,4 +17,5 @@ mod network;
 mod peers;
 mod recovery;
 mod replaced;
+mod restored;
 mod secured;

@@ -20,6 +20,8 @@ mod common;
 mod network;
 #[path = "../../tests/replaced.rs"]
 mod replaced;
+#[path = "../../tests/restored.rs"]
+mod restored;
 #[path = "../../tests/secured.rs"]
 mod secured;
 

@@ -78,6 +78,13 @@ impl Guests {
         Ok(newest.connection.subscribe())
     }
 
+    /// The newest connection is not from this peer, but from a node with the same id in another cluster. Its incarnation must not keep the peer out.
+    pub(crate) fn forget_incarnation(&self, peer: NodeId) {
+        if let Some(newest) = self.lock().invited.get_mut(&peer) {
+            newest.incarnation = 0;
+        }
+    }
+
     /// This node is connected to the peer from now on, or no longer.
     pub(crate) fn reach(&self, peer: NodeId, is_reached: bool) {
         if let Some(newest) = self.lock().invited.get_mut(&peer) {

@@ -10,7 +10,7 @@ use super::{Directory, Members};
 use crate::{
     Address,
     cluster::{Cluster, ClusterId},
-    peer_folders::PeerFolders,
+    peer_folders::{FolderIds, PeerFolders},
     wall_clock::WallClock,
 };
 
@@ -43,6 +43,7 @@ impl Facts {
             clock: self.clock.own(),
             members,
             cluster: self.cluster.id(),
+            shared: self.folders.shared(),
         }
     }
 }
@@ -60,6 +61,8 @@ pub(crate) struct Notice {
     pub(crate) members: Members,
     /// The sender's cluster, if it knows the id.
     pub(crate) cluster: Option<ClusterId>,
+    /// The ids that the sender knows of the initial members' directories, if it was restored from a backup. At most 255 are sent.
+    pub(crate) shared: FolderIds,
 }
 
 impl Notice {
@@ -73,6 +76,12 @@ impl Notice {
             body.extend_from_slice(&micros.to_le_bytes());
             encode_members(&self.members, body);
             body.extend_from_slice(&self.cluster.map_or([0; 8], ClusterId::to_bytes));
+            let count = u8::try_from(self.shared.len()).unwrap_or(u8::MAX);
+            body.push(count);
+            for (node, id) in self.shared.iter().take(count.into()) {
+                body.extend_from_slice(&node.0.to_le_bytes());
+                body.extend_from_slice(&id.to_bytes());
+            }
             Ok::<_, Infallible>(())
         });
         debug_assert!(encoded.is_ok(), "all fields together are within the limit");
@@ -86,11 +95,20 @@ impl Notice {
         let (micros, rest) = rest.split_first_chunk()?;
         let clock = Duration::from_micros(u64::from_le_bytes(*micros));
         let (folder, known) = (FolderId::from_bytes(*folder)?, FolderId::from_bytes(*known));
-        // Earlier versions end here, or after the members.
+        // Earlier versions end here, after the members, or after the cluster.
         let (members, rest) = parse_members(rest).unwrap_or_default();
         let cluster = rest.first_chunk().and_then(|id| ClusterId::from_bytes(*id));
-        Some(Self { folder, known, clock, members, cluster })
+        let shared = rest.get(8..).and_then(parse_shared).unwrap_or_default();
+        Some(Self { folder, known, clock, members, cluster, shared })
     }
+}
+
+fn parse_shared(rest: &[u8]) -> Option<FolderIds> {
+    let (count, rest) = rest.split_first()?;
+    let pair = |pair: &[u8]| {
+        Some((NodeId(u64::from_le_bytes(*pair.first_chunk()?)), FolderId::from_bytes(*pair.last_chunk()?)?))
+    };
+    rest.get(..usize::from(*count) * 16)?.chunks(16).map(pair).collect()
 }
 
 /// Appends the length of the list, and for each member its id, the length of its address, and the address.
@@ -145,14 +163,16 @@ mod tests {
         let folder = FolderId::from_bytes([7; 8]).unwrap();
         let (clock, members) = (Duration::from_micros(1_700_000_000_123_456), Members::new());
         for known in [None, FolderId::from_bytes([1; 8])] {
-            let notice = Notice { folder, known, clock, members: members.clone(), cluster: known };
+            let notice =
+                Notice { folder, known, clock, members: members.clone(), cluster: known, shared: [].into() };
             let mut bytes = body(&notice).to_vec();
             assert_eq!(Notice::parse(&bytes), Some(notice.clone()));
-            // Earlier versions do not tell the cluster.
+            // Earlier versions share no ids, or do not even send the cluster.
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 1]), Some(notice.clone()));
             let earlier = Notice { cluster: None, ..notice.clone() };
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 8]), Some(earlier.clone()));
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 10]), Some(earlier));
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 11]), None);
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 9]), Some(earlier.clone()));
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 11]), Some(earlier));
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 12]), None);
             bytes.extend_from_slice(b"a later field");
             assert_eq!(Notice::parse(&bytes), Some(notice));
         }
@@ -163,6 +183,7 @@ mod tests {
             clock,
             members: [NodeId(2), NodeId(7)].into_iter().zip(addresses).collect(),
             cluster: None,
+            shared: [(NodeId(2), folder), (NodeId(7), folder)].into(),
         };
         let mut bytes = body(&notice).to_vec();
         bytes.extend_from_slice(b"a later field");
@@ -178,6 +199,7 @@ mod tests {
             clock: Duration::ZERO,
             members: Members::new(),
             cluster: None,
+            shared: [].into(),
         });
         assert!(<Postcard as Codec<quorate_raft::Message>>::decode(&body).is_err());
         assert!(<Postcard as Codec<(u64, Vec<u8>)>>::decode(&body).is_err());

@@ -1,0 +1,77 @@
+//! Two clusters that were restored from the same backup.
+
+use std::fs;
+
+use quorate_host::{Folder, Listener, begin_from};
+use quorate_machine::{NodeId, Tag};
+
+use crate::common::{Cluster, Node, loopback, run, until};
+
+/// Gives a node a new data directory.
+fn restore(cluster: &Cluster, node: u64) {
+    let (data, founders) = (cluster.data(node), cluster.addresses.keys().copied().collect());
+    if data.exists() {
+        fs::remove_dir_all(&data).unwrap();
+    }
+    let folder = Folder::open_for(&data, cluster.config(node).identity, &founders).unwrap();
+    begin_from(&folder, &founders, [&b"backup"[..]]).unwrap();
+}
+
+fn start_restored(cluster: &mut Cluster, node: u64) -> Node {
+    restore(cluster, node);
+    cluster.start(node)
+}
+
+/// Waits until `node` has rejected a message, accepted one, or stopped, and returns whether it has only rejected.
+async fn rejects(node: &Node) -> bool {
+    let has_failed = || node.metrics.messages_received() > 0 || node.running.is_finished();
+    until("a message", || node.metrics.dropped_other_folder() > 0 || has_failed()).await;
+    !has_failed()
+}
+
+#[test]
+pub(crate) fn a_leftover_node_neither_stops_nor_displaces_its_successors() {
+    run(async {
+        let mut cluster = Cluster::new(2);
+        let (mut writer, second) = (start_restored(&mut cluster, 1), start_restored(&mut cluster, 2));
+        writer.write(1).await;
+        writer.stop().await;
+        second.stop().await;
+
+        // The first writer continues at another address, with a higher incarnation than its successor will have.
+        let mut config = cluster.config(1);
+        config.data = cluster.folder.path().join("leftover");
+        fs::rename(cluster.data(1), &config.data).unwrap();
+        let leftover = cluster.open_with(config, Listener::bind(loopback()).unwrap()).unwrap().start();
+        let second = start_restored(&mut cluster, 2);
+        leftover.handle.submit(Tag(2), 2).await.unwrap();
+        assert!(rejects(&second).await);
+
+        let mut writer = start_restored(&mut cluster, 1);
+        assert_eq!(writer.write(3).await.number, 1);
+        assert_eq!(second.metrics.connections_closed(), 0);
+        writer.stop().await;
+        second.stop().await;
+    });
+}
+
+/// The third node did not run in the first restore, and meets one of its nodes before the writer of the second one.
+#[test]
+pub(crate) fn a_node_is_a_member_of_only_one_of_two_restores() {
+    run(async {
+        let mut cluster = Cluster::new(3);
+        let (mut writer, leftover) = (start_restored(&mut cluster, 1), start_restored(&mut cluster, 2));
+        writer.write(1).await;
+        writer.stop().await;
+        let third = start_restored(&mut cluster, 3);
+        until("the two to meet", || third.handle.has_met(NodeId(2))).await;
+        leftover.stop().await;
+        third.stop().await;
+
+        let third = cluster.start(3);
+        let writer = start_restored(&mut cluster, 1);
+        writer.handle.submit(Tag(2), 2).await.unwrap();
+        assert!(rejects(&third).await);
+        third.stop().await;
+    });
+}
