@@ -1,7 +1,8 @@
 //! Sessions: repeated commands, commands that were given up, and sessions that end.
 
 use quorate_replica::{
-    Config, Request, Response, Sessions, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    Bytes, Config, Request, Response, Sessions, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    read_state, write_state,
 };
 
 use crate::lab::{Lab, config};
@@ -84,4 +85,65 @@ pub(crate) fn a_snapshot_has_the_sessions_with_their_last_replies() {
     let mut node = node.restart(config, Sessions::new(Counter(0)));
     assert_eq!(node.write(add(5, session, 1)), Response::Reply(5));
     assert_eq!(node.replica().counters().restores, 1);
+}
+
+/// Uses whole parts, of which the first is empty, and adds one to a backup.
+#[derive(Default)]
+struct Blobs(Vec<Bytes>);
+
+impl StateMachine for Blobs {
+    type Command = u8;
+    type Reply = u8;
+
+    fn apply(&mut self, byte: u8) -> u8 {
+        self.0.push(vec![byte; self.0.len().min(1)].into());
+        byte
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        self.0.iter().for_each(|blob| to.put_part(blob.clone()));
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        self.0 = from.parts().to_vec();
+        Ok(())
+    }
+
+    fn snapshot_to_backup(parts: Vec<Bytes>) -> Vec<Bytes> {
+        [parts, vec![Bytes::from_static(b"b")]].concat()
+    }
+}
+
+#[test]
+pub(crate) fn a_backup_keeps_the_sessions_and_skips_the_ids_of_later_ones() {
+    let open = |state: &mut Sessions<Blobs>| match state.apply(Request::Open { sessions_max: 10 }) {
+        Response::Opened(session) => session,
+        Response::Reply(_) | Response::Expired => panic!("no session"),
+    };
+    let restore = |state: &mut Sessions<Blobs>, part_bytes_max| {
+        let parts = Sessions::<Blobs>::snapshot_to_backup(write_state(state, part_bytes_max).unwrap());
+        assert!(parts.iter().all(|part| part.len() <= part_bytes_max));
+        let mut restored = Sessions::new(Blobs::default());
+        read_state(&mut restored, &parts).unwrap();
+        assert_eq!(restored.state().0, Blobs::snapshot_to_backup(state.state().0.clone()));
+        restored
+    };
+    let once = |session, command| Request::Once { session, number: 1, command };
+    for part_bytes_max in (1..20).chain([1_000]) {
+        let mut state = Sessions::new(Blobs::default());
+        for generation in 0..3 {
+            let earlier = open(&mut state);
+            state.apply(once(earlier, 1));
+            state.apply(Request::Plain(2));
+            let mut restored = restore(&mut state, part_bytes_max);
+            let later = open(&mut state);
+            let fresh = open(&mut restored);
+            assert!((later + (1 << 40)..1 << 53).contains(&fresh), "{later}, {fresh} in {generation}");
+            assert_eq!(restored.apply(once(later, 3)), Response::Expired);
+            assert_eq!(restored.apply(once(earlier, 4)), Response::Reply(1));
+            let of_next_backup = open(&mut restore(&mut state, part_bytes_max));
+            assert!(of_next_backup.abs_diff(fresh) > 1 << 30);
+            state = restored;
+        }
+    }
 }
