@@ -6,7 +6,7 @@ mod found;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use quorate_journal::{Folder, FolderError, Identity, OpenError, RunError, read_image};
+use quorate_journal::{DroppedTail, FolderError, Identity, OpenError, ReadOnlyFolder, RunError};
 use quorate_machine::NodeId;
 use quorate_raft::{Raft, RecoverError};
 use quorate_replica::{Broken, Failure, StateMachine, Unreadable, read_state, replay, write_state};
@@ -16,13 +16,23 @@ pub(crate) use self::found::check_complete;
 use crate::{Config, Node, StartError};
 
 /// The state of a cluster at one moment, from which another cluster can start: [`Node::backup`], [`Node::start_from`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Backup {
     /// The cluster's name, for people.
     cluster: String,
     last: (u64, u64),
     parts: Vec<Bytes>,
+    dropped_tail: Option<DroppedTail>,
 }
+
+/// Compares what [`Backup::write_to`] stores.
+impl PartialEq for Backup {
+    fn eq(&self, other: &Self) -> bool {
+        (&self.cluster, self.last, &self.parts) == (&other.cluster, other.last, &other.parts)
+    }
+}
+
+impl Eq for Backup {}
 
 /// Why there is no backup, or why no node can start from it.
 #[derive(Debug, thiserror::Error)]
@@ -92,17 +102,26 @@ impl Backup {
     /// Saves what is left if most nodes of a cluster are lost for good, from the data folder of a node that has stopped. `state` is the state before the first
     /// command. Start a new cluster from the result, under another name, so that the old nodes stay out if one of them comes back.
     ///
-    /// Do this on all nodes that are left, and use the backup whose [`last`](Self::last) is the highest. **It can lack writes that were acknowledged**, if only
-    /// lost nodes had them, and it can have writes whose outcome was never known.
+    /// Do this on all nodes that are left, and choose by [`last`](Self::last). **The backup can lack writes that were acknowledged**, and it can have writes whose
+    /// outcome was never known.
+    ///
+    /// The directory is opened read-only, so its disk may be full or read-only. Store the backup elsewhere. A torn or corrupt end of the write-ahead log (WAL) is
+    /// left out: that is logged as a warning, and reported by [`dropped_tail`](Self::dropped_tail).
     ///
     /// # Errors
-    /// [`BackupError`]. The data folder stays as it is.
+    /// [`BackupError`]. Corruption before the tail of the WAL is an error that names the file and the byte.
     pub fn rescue<S: StateMachine>(config: &Config, mut state: S) -> Result<Self, BackupError> {
-        if Folder::owner(&config.data)?.is_none() {
-            return Err(BackupError::NoNode { path: config.data.clone() });
+        let folder = ReadOnlyFolder::open(&config.data)?;
+        check_complete(&config.data)?;
+        let folder = folder.ok_or_else(|| BackupError::NoNode { path: config.data.clone() })?;
+        let (expected, found) = (config.identity(), folder.identity().clone());
+        if found != expected {
+            return Err(FolderError::Foreign { expected, found }.into());
         }
-        let folder = Folder::open(&config.data, config.identity())?;
-        let disk = read_image::<Raft, Postcard>(&folder)?;
+        let (disk, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
+        if let Some(dropped) = &dropped_tail {
+            tracing::warn!("{dropped}");
+        }
         replay(&mut state, &disk)?;
         let last = disk.entries.back().map_or(disk.base.term, |entry| entry.term);
         let parts = write_state(&mut state, config.replica.raft.snapshot_part_bytes_max);
@@ -110,12 +129,23 @@ impl Backup {
         Ok(Self {
             cluster: config.cluster.clone(),
             last: (last.0, disk.last().0),
-            parts: parts.map_err(why)?,
+            parts: S::snapshot_to_backup(parts.map_err(why)?),
+            dropped_tail,
         })
     }
 
-    /// The last term of the log, and the index of the last entry that the state includes. Of two rescued nodes of one cluster, the one with the higher pair has all that was
-    /// acknowledged and is left.
+    /// The torn or corrupt end of the WAL that [`rescue`](Self::rescue) has left out. [`write_to`](Self::write_to) does not store this.
+    pub const fn dropped_tail(&self) -> Option<&DroppedTail> {
+        self.dropped_tail.as_ref()
+    }
+
+    /// The term and the index of the last log entry that a [rescued](Self::rescue) state includes. For [`Node::backup`], the term is the node's current one.
+    ///
+    /// Among the rescued nodes of one cluster, the highest pair is the best guess:
+    ///
+    /// - If two terms are equal, the backup with the higher index includes the whole log of the other.
+    /// - If they differ, **the backup with the lower term can have acknowledged writes that the other lacks** (figure 8 of the Raft paper). Keep both, and
+    ///   compare their states with [`read`](Self::read).
     pub const fn last(&self) -> (u64, u64) {
         self.last
     }
@@ -161,11 +191,22 @@ where
         let entered = self.handle.enter(|callers, commands| callers.copy(copy, commands)).await;
         entered.map_err(|_| Failure::Stopped)?;
         let (last, parts) = copied.await.unwrap_or(Err(Failure::Stopped))?;
-        Ok(Backup { cluster: self.cluster.to_string(), last, parts })
+        Ok(Backup {
+            cluster: self.cluster.to_string(),
+            last,
+            parts: S::snapshot_to_backup(parts),
+            dropped_tail: None,
+        })
     }
 
-    /// Starts a new node of a new cluster with the state of a backup. Start all nodes of its list from the same backup: they refuse each other otherwise. Once this has
-    /// returned a node, use [`start`](Self::start) from then on; until then, also after a crash, try this again.
+    /// Starts a new node of a new cluster with the state of a backup. Start all nodes of its list from the same backup: they reject each other otherwise. Once this has
+    /// returned a node, use [`start`](Self::start) from then on. Until then, after an error or a crash, retry with the same backup and the same node ids.
+    /// [`BackupError::NotNew`] means that the node has run after all, or that the directory holds something else.
+    ///
+    /// Sessions that were open at the time of the backup continue. Later sessions of the original cluster expire.
+    ///
+    /// Give the new cluster a new name if you can. With the same name, a node that is left over from an earlier restore of this backup is still rejected, but
+    /// only by the nodes that it has met and by their peers.
     ///
     /// # Errors
     /// [`StartError::Backup`], and those of [`start`](Self::start).

@@ -52,6 +52,10 @@ impl Backup {
         let mut next = || frame::decode(u32::MAX, &mut rest).ok().flatten().ok_or(BackupError::Damaged);
         let (cluster, last, count): Head = Postcard::decode(&next()?).map_err(|_| BackupError::Damaged)?;
         let parts = (0..count).map(|_| next()).collect::<Result<_, _>>()?;
-        if rest.is_empty() { Ok(Self { cluster, last, parts }) } else { Err(BackupError::Damaged) }
+        if rest.is_empty() {
+            Ok(Self { cluster, last, parts, dropped_tail: None })
+        } else {
+            Err(BackupError::Damaged)
+        }
     }
 }

@@ -1,14 +1,16 @@
 //! Fills the data folder of a new node, as if the cluster had begun with a snapshot.
 
 use std::{
-    fs::{self, File},
+    collections::BTreeSet,
+    fs::{self, DirBuilder, File},
     io,
     path::Path,
+    sync::Arc,
 };
 
 use quorate_host::begin_from;
-use quorate_journal::{Folder, Journal, Limits};
-use quorate_machine::{Ticket, Time};
+use quorate_journal::{Folder, Journal, Limits, ReadOnlyFolder};
+use quorate_machine::{NodeId, Ticket, Time};
 use quorate_raft::{Index, LogId, Raft, Record, Term};
 use quorate_replica::snapshot_records;
 use quorate_wire::Postcard;
@@ -18,6 +20,9 @@ use crate::Config;
 
 /// Stands in a data folder that has only a part of a backup. What is in such a folder can be deleted.
 const INTERRUPTED: &str = "TEMPORARY-BACKUP";
+
+/// The file that is locked while a process uses the directory.
+const LOCK: &str = "LOCK";
 
 /// Where the log of a new cluster begins: after a first entry that the backup stands for.
 const FIRST: LogId = LogId { term: Term(1), index: Index(1) };
@@ -39,21 +44,39 @@ impl Backup {
             return Err(BackupError::PartTooLong { bytes });
         }
         let identity = config.identity();
-        if !raft.voters.contains(identity.node) || !clear(&config.data)? {
-            return Err(BackupError::NotNew { path: config.data.clone() });
+        let not_new = || BackupError::NotNew { path: config.data.clone() };
+        if !raft.voters.contains(identity.node) {
+            return Err(not_new());
         }
-        let folder = Folder::open_for(&config.data, identity, &founders)?;
+        if !clear(&config.data)? {
+            return self.is_in(config, &founders).then_some(()).ok_or_else(not_new);
+        }
+        let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
         begin_from(&folder, &founders, self.parts.iter().map(|part| &part[..]))?;
         let recover = |image| Raft::recover_member(raft.clone(), image, 0, Time::ZERO);
+        let mut limits = Limits::default();
+        limits.record_bytes_max = limits.record_bytes_max.max(config.host.record_bytes_max);
         let (_, mut journal, _) =
-            Journal::open::<Raft, Postcard>(folder, Limits::default(), recover, |_| {})?;
+            Journal::open::<Raft, Postcard>(Arc::clone(&folder), limits, recover, |_| {})?;
         for (record, ticket) in self.records().zip(1..) {
             journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;
         }
         journal.finish()?;
         drop(journal);
+        // `folder` still holds the lock, so no other attempt is deleting the files.
         fs::remove_file(config.data.join(INTERRUPTED))?;
-        Ok(File::open(&config.data)?.sync_all()?)
+        Ok(sync_directory(&config.data)?)
+    }
+
+    /// Whether an earlier attempt has written this backup for this node, and nothing has followed it in the log. The node then starts from these files. They are
+    /// not written anew, because it may have voted.
+    fn is_in(&self, config: &Config, founders: &BTreeSet<NodeId>) -> bool {
+        let Ok(Some(folder)) = ReadOnlyFolder::open(&config.data) else { return false };
+        let Ok((disk, _)) = folder.read_image::<Raft, Postcard>() else { return false };
+        *folder.identity() == config.identity()
+            && Folder::founders(&config.data).is_ok_and(|found| found.as_ref() == Some(founders))
+            && disk.last() == FIRST.index
+            && disk.snapshot.is_some_and(|snapshot| snapshot.parts() == self.parts)
     }
 
     fn records(&self) -> impl Iterator<Item = Record> {
@@ -62,21 +85,40 @@ impl Backup {
     }
 }
 
-/// Prepares an empty folder, or one with a part of a backup. Returns `false` if it has anything else.
-fn clear(data: &Path) -> io::Result<bool> {
-    let is_interrupted = data.join(INTERRUPTED).exists();
-    fs::create_dir_all(data)?;
+/// Prepares an empty directory, or one with a part of a backup. Returns `false` if it has anything else.
+fn clear(data: &Path) -> Result<bool, BackupError> {
+    create_private(data)?;
+    let is_interrupted = || data.join(INTERRUPTED).exists();
+    // Fails if the attempt that has left the marker is still running.
+    let lock = is_interrupted().then(|| ReadOnlyFolder::open(data)).transpose()?;
+    let may_delete = lock.is_some() && is_interrupted();
     for entry in fs::read_dir(data)? {
         let entry = entry?;
-        if entry.file_name() == "lost+found" || entry.file_name() == INTERRUPTED {
+        if ["lost+found", INTERRUPTED, LOCK].iter().any(|kept| entry.file_name() == *kept) {
             continue;
         }
-        if !is_interrupted {
+        if !may_delete {
             return Ok(false);
         }
         fs::remove_file(entry.path())?;
     }
     File::create(data.join(INTERRUPTED))?.sync_all()?;
-    File::open(data)?.sync_all()?;
+    sync_directory(data)?;
     Ok(true)
+}
+
+/// Durably creates a directory and its missing parents, for their owner only.
+fn create_private(directory: &Path) -> io::Result<()> {
+    let directory = std::path::absolute(directory)?;
+    let missing = directory.ancestors().take_while(|ancestor| !ancestor.exists()).count();
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.recursive(true).create(&directory)?;
+    directory.ancestors().skip(1).take(missing).try_for_each(sync_directory)
+}
+
+/// Makes created and deleted files durable. Only Unix opens a directory as a file.
+fn sync_directory(directory: &Path) -> io::Result<()> {
+    if cfg!(unix) { File::open(directory)?.sync_all() } else { Ok(()) }
 }

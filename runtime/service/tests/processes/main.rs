@@ -18,11 +18,15 @@ mod cluster;
 #[cfg(unix)]
 mod node;
 #[cfg(unix)]
+mod restore;
+#[cfg(unix)]
 mod scenario;
 
 fn main() {
     #[cfg(unix)]
     if !node::run_if_asked() {
+        restore::crash_if_asked();
+        restore::a_restore_can_be_retried_after_a_crash();
         std::thread::scope(|scope| {
             for kind in [client::Kind::Plain, client::Kind::InSession] {
                 scope.spawn(move || scenario::additions_survive_killed_leaders(kind));

@@ -18,7 +18,7 @@ use crate::cluster::socket;
 /// The first argument of a process that is to run a node. The others are its id, the folder, and the addresses of all nodes.
 pub(crate) const NODE: &str = "run-a-node";
 
-struct Counter(i64);
+pub(crate) struct Counter(pub(crate) i64);
 
 impl StateMachine for Counter {
     type Command = i64;

@@ -1,0 +1,215 @@
+//! Restores that fail, are repeated, or meet the clients and nodes of an earlier cluster.
+
+use std::{fs, net::TcpListener, path::Path};
+
+use quorate_service::{
+    Backup, BackupError, Config, Error, Node, Request, Response, Session, Sessions, StartError, block_on,
+};
+
+use crate::node::{Counter, cluster};
+
+type Counters = Node<Sessions<Counter>>;
+
+/// Written by 1be35dc3 after one plain write of 12.
+const RELEASED_BACKUP: &[u8] = b"quorate backup 1\n\x01\n\x00\x00\x00\xff4R@\xde)\x84c\x06source\x01\x02\x01\
+    \x01\x14\x00\x00\x00=\x16\xce?\x7f\x17v\xf0\x03\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x18";
+
+fn counter() -> Sessions<Counter> {
+    Sessions::new(Counter(0))
+}
+
+fn restore(backup: &Backup, config: &Config) -> Counters {
+    Node::start_from(backup, config.clone(), counter()).unwrap()
+}
+
+fn single(folder: &Path, name: &str) -> Config {
+    cluster(&folder.join(name), 1).remove(0)
+}
+
+fn sum(node: &Counters) -> Result<i64, Error> {
+    block_on(node.read(|counter| counter.state().0))
+}
+
+fn open(node: &Counters) -> Session<Counter> {
+    block_on(Session::open(node, 10)).unwrap()
+}
+
+/// A backup whose sum is 12.
+fn twelve(folder: &Path) -> Backup {
+    let node = Node::start(single(folder, "source"), counter()).unwrap();
+    block_on(node.write_plain(12)).unwrap();
+    let backup = block_on(node.backup()).unwrap();
+    block_on(node.stop()).unwrap();
+    backup
+}
+
+/// These clients number their commands from 1, as those behind an HTTP interface do.
+#[test]
+fn a_session_from_before_a_backup_continues_and_a_later_one_expires() {
+    let folder = tempfile::tempdir().unwrap();
+    let config = single(folder.path(), "old");
+    let write = |node: &Counters, session, command| {
+        block_on(node.write(Request::Once { session, number: 1, command })).unwrap()
+    };
+    let old = Node::start(config.clone(), counter()).unwrap();
+    let earlier = open(&old).id;
+    assert_eq!(write(&old, earlier, 5), Response::Reply(5));
+    let online = block_on(old.backup()).unwrap();
+    block_on(old.stop()).unwrap();
+    let rescued = Backup::rescue(&config, counter()).unwrap();
+    let old = Node::start(config, counter()).unwrap();
+    let later = open(&old);
+    assert_eq!(later.number, 0);
+    block_on(old.stop()).unwrap();
+
+    for (name, backup) in [("online", online), ("rescued", rescued)] {
+        let new = restore(&backup, &single(folder.path(), name));
+        let fresh = open(&new).id;
+        assert_eq!(write(&new, later.id, 1), Response::Expired, "{name}");
+        assert_eq!(write(&new, earlier, 5), Response::Reply(5), "a retry, {name}");
+        assert_eq!(write(&new, fresh, 100), Response::Reply(105), "{name}");
+        block_on(new.stop()).unwrap();
+    }
+}
+
+#[test]
+fn a_client_of_a_first_restore_does_not_swallow_a_write_after_a_second_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = twelve(folder.path());
+    let first = restore(&backup, &single(folder.path(), "first"));
+    let mut leftover = open(&first);
+    block_on(first.stop()).unwrap();
+
+    // A restart does not make a node forget that it was restored.
+    let config = single(folder.path(), "second");
+    block_on(restore(&backup, &config).stop()).unwrap();
+    let second = Node::start(config, counter()).unwrap();
+    let mut fresh = open(&second);
+    leftover.node = second.clone();
+    assert_eq!(block_on(fresh.write(100)), Ok(112));
+    assert_eq!(block_on(leftover.write(1)), Err(Error::Expired));
+    assert_eq!(block_on(fresh.write(100)), Ok(212));
+    block_on(second.stop()).unwrap();
+}
+
+#[test]
+fn a_node_that_joins_a_restored_cluster_keeps_its_clients_apart_too() {
+    let folder = tempfile::tempdir().unwrap();
+    let config = single(folder.path(), "new");
+    let founder = restore(&twelve(folder.path()), &config);
+    let addresses = [config.listen, single(folder.path(), "free").listen].map(|address| address.to_string());
+    let nodes = (1..).zip(addresses.iter().map(String::as_str));
+    let joined =
+        Node::start(Config::joining("new", 2, folder.path().join("2"), nodes).unwrap(), counter()).unwrap();
+    block_on(founder.add(2, addresses[1].parse().unwrap())).unwrap();
+
+    let mut fresh = open(&joined);
+    let mut leftover = Session { node: founder.clone(), id: fresh.id, number: 0, attempts_max: 1 };
+    assert_eq!(block_on(leftover.write(1)), Ok(13));
+    assert_eq!(block_on(fresh.write(100)), Ok(113));
+    for node in [joined, founder] {
+        block_on(node.stop()).unwrap();
+    }
+}
+
+/// Nodes of 1be35dc3 may be restored from the same file, and apply the same log.
+#[test]
+fn a_released_backup_gives_the_released_ids_and_loses_no_write() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = restore(&Backup::read_from(RELEASED_BACKUP).unwrap(), &single(folder.path(), "new"));
+    let mut fresh = open(&node);
+    assert_eq!(fresh.id, 2);
+    let mut leftover = Session { node: node.clone(), id: 2, number: 0, attempts_max: 1 };
+    assert_eq!(block_on(leftover.write(1)), Ok(13));
+    assert_eq!(block_on(fresh.write(100)), Ok(113));
+    assert_eq!(block_on(leftover.write(1)), Err(Error::Expired));
+    block_on(node.stop()).unwrap();
+}
+
+#[test]
+fn a_failed_restore_can_be_retried_with_the_same_backup_and_nodes() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = twelve(folder.path());
+    let config = single(folder.path(), "new");
+    let taken = TcpListener::bind(config.listen).unwrap();
+    for _ in 0..2 {
+        let failed = Node::start_from(&backup, config.clone(), counter());
+        assert!(matches!(failed, Err(StartError::Listen(_))), "{failed:?}");
+    }
+    drop(taken);
+
+    let other_backup = Backup::read_from(RELEASED_BACKUP).unwrap();
+    let other_nodes = cluster(&folder.path().join("new"), 3).remove(0);
+    for (backup, config) in [(&other_backup, config.clone()), (&backup, other_nodes)] {
+        let rejected = Node::start_from(backup, config, counter());
+        assert!(matches!(rejected, Err(StartError::Backup(BackupError::NotNew { .. }))), "{rejected:?}");
+    }
+    let node = restore(&backup, &config);
+    assert_eq!(sum(&node), Ok(12));
+    block_on(node.stop()).unwrap();
+}
+
+/// The marker is there for as long as a process writes the backup.
+#[test]
+fn a_retry_does_not_delete_the_files_of_a_process_that_still_runs() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = twelve(folder.path());
+    let node = restore(&backup, &single(folder.path(), "new"));
+    let data = folder.path().join("new/1");
+    fs::write(data.join("TEMPORARY-BACKUP"), "").unwrap();
+    let id = fs::read(data.join("ID")).unwrap();
+    let second = Node::start_from(&backup, single(folder.path(), "new"), counter());
+    assert!(second.is_err_and(|error| error.to_string().contains("in use by another process")));
+    assert_eq!(fs::read(data.join("ID")).unwrap(), id);
+    block_on(node.stop()).unwrap();
+}
+
+#[cfg(unix)]
+#[test]
+fn only_the_owner_can_read_the_directories_of_a_restore() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let folder = tempfile::tempdir().unwrap();
+    block_on(restore(&twelve(folder.path()), &single(folder.path(), "new")).stop()).unwrap();
+    for created in ["new", "new/1"] {
+        let mode = fs::metadata(folder.path().join(created)).unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, 0o700, "{created}");
+    }
+}
+
+fn has_rejected_a_message(node: &Counters) -> bool {
+    let metrics = block_on(node.metrics()).unwrap();
+    metrics.lines().any(|line| line.contains("other_folder") && !line.ends_with(" 0"))
+}
+
+#[test]
+fn a_node_of_a_first_restore_does_not_stop_those_of_a_second_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = twelve(folder.path());
+    let configs = cluster(folder.path(), 3);
+    let restore_again = |nth: usize| {
+        fs::remove_dir_all(folder.path().join((nth + 1).to_string())).unwrap();
+        restore(&backup, &configs[nth])
+    };
+    let first: Vec<_> = configs.iter().map(|config| restore(&backup, config)).collect();
+    for node in &first {
+        block_on(open(node).write(1)).unwrap();
+        block_on(node.read(|_| ())).unwrap();
+    }
+    for node in &first {
+        block_on(node.stop()).unwrap();
+    }
+    // After this restart, its incarnation is higher than that of its successor.
+    let leftover = Node::start(configs[2].clone(), counter()).unwrap();
+
+    let second = [restore_again(0), restore_again(1)];
+    assert!((0..100_000).any(|_| sum(&second[0]) == Ok(12) && second.iter().all(has_rejected_a_message)));
+    assert_eq!(block_on(open(&second[1]).write(100)), Ok(112));
+    assert_eq!(block_on(leftover.read_stale(|counter| counter.state().0 < 100)), Ok(true));
+    block_on(leftover.stop()).unwrap();
+
+    let successor = restore_again(2);
+    assert_eq!(sum(&successor), Ok(112));
+    for node in second.iter().chain([&successor]) {
+        block_on(node.stop()).unwrap();
+    }
+}
