@@ -94,7 +94,7 @@ impl Retention {
         self.peers.iter().any(|peer| peer.id == id)
     }
 
-    /// Keeps nothing more for this peer.
+    /// Forgets this peer. If it is observed again, that counts as progress.
     pub fn release(&mut self, id: NodeId) {
         self.peers.retain(|peer| peer.id != id);
     }

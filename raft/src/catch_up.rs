@@ -15,12 +15,17 @@ impl Raft {
     /// Notes the progress of followers that receive a snapshot, were catching up before, or are `lagging`.
     pub(crate) fn observe_followers(&mut self, now: Time, lagging: impl Fn(&Progress) -> bool) {
         let State::Leader(leading) = &mut self.state else { return };
-        for (peer, id) in leading.peers.iter().zip(self.roster.receivers()) {
-            let position = match &peer.flow {
-                Flow::Snapshot(transfer) => transfer.position(),
-                Flow::Replicate if lagging(peer) || leading.retention.contains(*id) => {
-                    Some(Position::in_log(peer.matched.0))
+        for (peer, id) in leading.peers.iter_mut().zip(self.roster.receivers()) {
+            let is_behind = lagging(peer) || leading.retention.contains(*id);
+            let position = match &mut peer.flow {
+                Flow::Snapshot(transfer) => {
+                    // A disk may be far slower than the link, and shows no progress. Only the bound in bytes limits that wait.
+                    if transfer.take_is_being_written() {
+                        leading.retention.release(*id);
+                    }
+                    transfer.position()
                 }
+                Flow::Replicate if is_behind => Some(Position::in_log(peer.matched.0)),
                 Flow::Replicate | Flow::Probe { .. } => None,
             };
             if let Some(position) = position {
@@ -48,12 +53,13 @@ impl Raft {
         Index(retention.compact(now, compaction, |after| self.log.bytes_after(Index(after))))
     }
 
-    /// Transfers that have not begun or have stalled get this new snapshot, which frees their old one.
+    /// Transfers that have not begun, have stalled, or have lost the log after their snapshot get this new one, which frees the old one.
     pub(crate) fn renew_idle_transfers(&mut self, snapshot: &Snapshot) {
         let State::Leader(leading) = &mut self.state else { return };
         for (peer, id) in leading.peers.iter_mut().zip(self.roster.receivers()) {
             let Flow::Snapshot(transfer) = &peer.flow else { continue };
-            if !transfer.has_begun() || !leading.retention.contains(*id) {
+            let is_obsolete = transfer.last().index < self.log.base().index;
+            if is_obsolete || !transfer.has_begun() || !leading.retention.contains(*id) {
                 peer.transfer(Transfer::waiting(snapshot.clone()));
             }
         }

@@ -93,6 +93,42 @@ pub fn a_dead_member_holds_no_obsolete_snapshot() -> bool {
     is_freed && lab.status(id(3)).counters.installs == 1
 }
 
+/// n3 dies during a transfer, and the writes exceed the bound before it returns. The rest of that snapshot is of no use.
+pub fn a_snapshot_without_its_log_is_not_sent() -> bool {
+    let mut lab = in_mid_transfer();
+    lab.isolate(id(3));
+    (0..20).for_each(|_| write_and_compact(&mut lab));
+    lab.heal();
+    lab.beat(id(1), 10);
+    lab.assert_agreed();
+    lab.status(id(3)).counters.installs == 1
+}
+
+/// n3 has received the snapshot at once, and its disk takes more than 100 election timeouts to write it.
+pub fn a_slow_disk_needs_one_snapshot() -> bool {
+    let mut lab = with_n3_behind();
+    lab.hold_disk(id(3), true);
+    lab.heal();
+    lab.beat(id(1), 700);
+    write_and_compact(&mut lab);
+    lab.hold_disk(id(3), false);
+    lab.beat(id(1), 10);
+    lab.assert_agreed();
+    lab.status(id(3)).counters.installs == 1
+}
+
+/// n3 dies while its disk writes the snapshot.
+pub fn a_follower_that_dies_while_it_writes_keeps_no_log() -> bool {
+    let mut lab = with_n3_behind();
+    lab.hold_disk(id(3), true);
+    lab.heal();
+    lab.beat(id(1), 10);
+    lab.isolate(id(3));
+    lab.beat(id(1), 700);
+    write_and_compact(&mut lab);
+    is_compacted(&lab)
+}
+
 /// The link to n3 carries one chunk per four heartbeats, and the answers to heartbeats arrive a heartbeat after those to chunks.
 pub fn a_slow_link_carries_each_chunk_once() -> bool {
     let mut lab = with_n3_behind();
@@ -119,8 +155,8 @@ pub fn a_hung_disk_takes_one_snapshot() -> bool {
     lab.hold_disk(id(3), true);
     lab.heal();
     for _ in 0..3 {
-        lab.beat(id(1), 700);
-        write_and_compact(&mut lab);
+        lab.beat(id(1), 10);
+        (0..20).for_each(|_| write_and_compact(&mut lab));
     }
     let installs = lab.status(id(3)).counters.installs;
     lab.hold_disk(id(3), false);
