@@ -27,6 +27,8 @@ pub(crate) struct Partial {
     last: LogId,
     /// When its first part arrived.
     since: Aside<Time>,
+    /// Whether the sender has dropped the snapshot before this one, as it does in a crash. Then any other sender is preferred.
+    is_restarted: bool,
     parts: Vec<Bytes>,
     /// What these parts take in memory, at most.
     bytes: usize,
@@ -59,6 +61,9 @@ impl Log {
         if self.is_installing() {
             return;
         }
+        if self.partial.as_ref().is_some_and(|partial| partial.is_restarted && partial.from != to) {
+            return self.request(now, to, out);
+        }
         // A candidate needs the entries of one particular node.
         let is_bound = self.partial.is_some() || !matches!(self.state, State::Preparing(_));
         if !(is_bound && self.source.is_some_and(|source| now < source.busy_until)) {
@@ -81,10 +86,13 @@ impl Log {
         (now.since(source.heard_at) < patience).then_some(source.node)
     }
 
-    /// The node that has sent something new within the longest election timeout.
+    /// The node that has sent something new within the longest election timeout, unless another one is preferred.
     pub(crate) fn recent_source(&self, now: Time) -> Option<NodeId> {
         let recent = self.config.election_timeout.saturating_mul(2);
-        self.source.filter(|source| now.since(source.heard_at) <= recent).map(|source| source.node)
+        let is_reliable = self.partial.as_ref().is_none_or(|partial| !partial.is_restarted);
+        self.source
+            .filter(|source| is_reliable && now.since(source.heard_at) <= recent)
+            .map(|source| source.node)
     }
 
     /// `node` has sent a part or new entries. If `more` will come, waits for that twice as long as this has taken, so that a
@@ -95,6 +103,9 @@ impl Log {
         let patience = took.clamp(self.config.heartbeat, self.config.election_timeout).saturating_mul(2);
         let busy_until = if more { now + patience } else { now };
         self.source = Some(Source { node, heard_at: now, busy_until });
+        if more && self.own_slot.is_none() && self.recent_source(now).is_some() {
+            self.election_at = busy_until; // no heartbeat reminds this node to retry
+        }
     }
 
     fn request(&mut self, now: Time, to: NodeId, out: &mut OutboxOf<Self>) {
@@ -189,13 +200,17 @@ impl Log {
             return;
         }
         let same = |partial: &Partial| partial.from == from && partial.last == last;
-        // Another snapshot takes the place of an incomplete one only if its sender has dropped that, or is unresponsive.
+        // Another snapshot takes the place of an incomplete one only if its sender has dropped one, or is unresponsive.
         let is_over = |partial: &Partial| {
-            (partial.from == from && partial.last.index < last.index) || self.snapshot_source(now).is_none()
+            let is_over =
+                if partial.from == from { partial.last.index < last.index } else { partial.is_restarted };
+            is_over || self.snapshot_source(now).is_none()
         };
         if self.partial.as_ref().is_none_or(|partial| part == 0 && !same(partial) && is_over(partial)) {
             let (since, early) = (Aside::new(now), BTreeMap::new());
-            self.partial = Some(Partial { from, last, since, parts: Vec::new(), bytes: 0, early });
+            let is_restarted = self.partial.as_ref().is_some_and(|partial| partial.from == from);
+            self.partial =
+                Some(Partial { from, last, since, is_restarted, parts: Vec::new(), bytes: 0, early });
         }
         if self.refuses_snapshot().is_some() {
             return;

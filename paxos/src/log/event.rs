@@ -23,8 +23,8 @@ pub enum Command {
     ProposeAll(Vec<Bytes>),
     /// A membership change: the old voters decide up to this entry, the new ones all that follow. Works on any voter.
     ///
-    /// It waits, while other proposals go on, until a quorum of the new voters responds to this node and has the log. So start
-    /// the joining nodes and connect this node to them first. After `outcome_timeout` it ends with [`Refusal::NotReady`].
+    /// It waits, while other proposals go on, until a quorum of the new voters responds to this node and has the log, and so has
+    /// each joining node that responds. So start the joining nodes and connect this node to them first. After `outcome_timeout` it ends with [`Refusal::NotReady`].
     ChangeVoters(Voters),
     /// Asks when this node's application may answer a linearizable read. Works on any node that reaches a quorum.
     Read,
@@ -157,8 +157,8 @@ pub enum Refusal {
     /// The voters have changed since this change of them was submitted, so that it would undo the other one.
     #[error("the voters have changed since this change was submitted")]
     Outdated,
-    /// No quorum of the new voters has responded and caught up in time, so the membership change would have stopped the
-    /// cluster. Retry while joining nodes catch up.
-    #[error("no quorum of the new voters is reachable and has the log")]
+    /// No quorum of the new voters has responded in time, or a joining node is still behind, so the membership change could
+    /// have stopped the cluster. Retry while joining nodes catch up.
+    #[error("the new voters are unreachable or have not caught up")]
     NotReady,
 }

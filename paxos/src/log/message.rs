@@ -121,7 +121,8 @@ pub enum Body {
         /// The end of the sender's log on disk, or what it knows to be committed.
         upto: Index,
     },
-    /// Tells the receiver the sender's epoch and ballot, in answer to an outdated request.
+    /// Tells the receiver the sender's epoch and ballot, in answer to an outdated request. A node that does not vote also
+    /// sends it if it lacks what [`Body::Fetch`] asks for.
     Nudge,
 }
 

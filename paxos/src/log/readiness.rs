@@ -1,11 +1,14 @@
 //! A membership change waits on the node that received it until a quorum of the new voters is up and has the log.
 //! Otherwise the change would stop the cluster, and no later one could undo it.
+//!
+//! It also waits for each joining node that responds, because one that is far behind would make the quorum larger and not help
+//! to reach it. Those that do not respond may be started later.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use core::hash::{Hash, Hasher};
 
 use quorate_machine::{NodeId, OutboxOf, Tag, Time};
-use quorate_quorum::{Outcome, Tally, Voters};
+use quorate_quorum::Voters;
 
 use super::{
     entry::Entries,
@@ -32,14 +35,16 @@ struct Waiting {
     since: Time,
 }
 
-/// Responses count for one election timeout.
+/// Responses count for `election_timeout` plus `disk_timeout`.
 #[derive(Clone, Debug)]
 struct Round {
     /// What the leader had committed when the round began.
     target: Index,
     /// The new voters that have reached it.
-    ready: Tally,
-    ends_at: Time,
+    ready: BTreeSet<NodeId>,
+    /// The joining nodes that have responded at all.
+    alive: BTreeSet<NodeId>,
+    began_at: Time,
     probe_at: Time,
 }
 
@@ -60,7 +65,7 @@ impl Readiness {
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
         self.waiting.iter().for_each(|change| change.voters.hash(&mut hasher));
-        self.round.as_ref().map(|round| (round.target, &round.ready)).hash(&mut hasher);
+        self.round.as_ref().map(|round| (round.target, &round.ready, &round.alive)).hash(&mut hasher);
     }
 }
 
@@ -78,14 +83,15 @@ impl Log {
         (leader, committed): (NodeId, Index),
         out: &mut OutboxOf<Self>,
     ) {
-        let ends_at = now + self.config.election_timeout;
-        self.proposals.readiness.round.take_if(|round| round.ends_at <= now);
+        let length = self.config.election_timeout.saturating_add(self.config.disk_timeout);
+        self.proposals.readiness.round.take_if(|round| round.began_at + length <= now);
         // These two may be a quorum. Then the next change has its turn.
         while self.proposals.readiness.len() > 0 {
-            let first = Round { target: committed, ready: Tally::default(), ends_at, probe_at: now };
+            let (ready, alive) = (BTreeSet::new(), BTreeSet::new());
+            let first = Round { target: committed, ready, alive, began_at: now, probe_at: now };
             self.proposals.readiness.round.get_or_insert(first);
             self.count_ready(now, leader, committed);
-            self.count_ready(now, self.config.id, self.committed);
+            self.count_ready(now, self.config.id, self.committed.min(self.disk.log));
             if self.proposals.readiness.round.is_some() {
                 break;
             }
@@ -99,7 +105,7 @@ impl Log {
         }
     }
 
-    /// A node responds once it has `target`. No leader sends the log to a joining node, so that is told that there is more to
+    /// A node responds once it has `target` on disk. No leader sends the log to a joining node, so that is told that there is more to
     /// fetch. Like every `Fetched`, this needs the epoch on disk.
     fn probe(&self, node: NodeId, target: Index, out: &mut OutboxOf<Self>) {
         if !self.voters().contains(node) && self.disk.epoch == self.epoch() {
@@ -108,12 +114,31 @@ impl Log {
         self.send(node, Body::Fetch { after: target, held: None }, out);
     }
 
-    /// `node` is up, and has the log up to `committed`. With a quorum of such nodes, the change is queued like a proposal.
-    pub(crate) fn count_ready(&mut self, now: Time, node: NodeId, committed: Index) {
+    /// Whether the first waiting change would make this node a voter.
+    pub(crate) fn is_probing(&self, node: NodeId) -> bool {
+        let change = self.proposals.readiness.waiting.front();
+        change.is_some_and(|change| change.voters.contains(node) && !self.voters().contains(node))
+    }
+
+    pub(crate) fn count_alive(&mut self, node: NodeId) {
+        let is_probing = self.is_probing(node);
+        if let Some(round) = self.proposals.readiness.round.as_mut().filter(|_| is_probing) {
+            round.alive.insert(node);
+        }
+    }
+
+    /// `node` is up, and has the log on disk up to `durable`. Once enough nodes have, the change is queued like a proposal.
+    pub(crate) fn count_ready(&mut self, now: Time, node: NodeId, durable: Index) {
         let Readiness { waiting, round: Some(round) } = &mut self.proposals.readiness else { return };
-        let Some(change) = waiting.front().filter(|_| committed >= round.target) else { return };
-        round.ready.record(&change.voters, node, true);
-        if round.ready.outcome(&change.voters) != Outcome::Won {
+        let Some(Waiting { voters, .. }) = waiting.front() else { return };
+        if durable >= round.target && voters.contains(node) {
+            round.ready.insert(node);
+        }
+        let has_waited = round.began_at + self.config.election_timeout <= now;
+        let is_down = |id: &NodeId| has_waited && !round.alive.contains(id);
+        let mut joining = voters.ids().iter().filter(|id| !self.epochs.current().voters.contains(**id));
+        let is_any_behind = joining.any(|id| !round.ready.contains(id) && !is_down(id));
+        if is_any_behind || !voters.has_quorum(|id| round.ready.contains(&id)) {
             return;
         }
         let Some(Waiting { tag, voters, .. }) = self.proposals.readiness.pop() else { return };

@@ -49,6 +49,9 @@ impl Log {
         out: &mut OutboxOf<Self>,
     ) {
         let base = self.slots.base().index;
+        if self.own_slot.is_none() && after > self.committed.min(self.disk.log) {
+            self.send(from, Body::Nudge, out); // a membership change waits for a joining node that is up but behind
+        }
         if epoch > self.epoch() {
             return self.fetch(now, from, out);
         }
@@ -66,7 +69,8 @@ impl Log {
             return self.send_parts(now, from, held, out);
         }
         let last = if copies_vote { self.slots.sealed().index } else { self.committed };
-        if after > last {
+        // A response shows that this node has the log up to `after` on disk. A membership change waits for that.
+        if after > last.min(self.disk.log) {
             return;
         }
         let (prev, entries) = self.slots.slice(after.next(), last);

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_paxos::log::{Body, Command, Event, Index};
 
-use super::lab::{ELECTION, Lab, id};
+use super::lab::{ELECTION, Lab, id, voters};
 
 const LOG_BYTES: usize = 2_000;
 const PARTS: usize = 800;
@@ -56,6 +56,23 @@ pub fn a_node_catches_up_although_a_transfer_outlasts_many_compactions() {
         assert!(end.distance_from(status.delivered) < 30, "{status:?} of {end}");
         assert_eq!(status.counters.installs, 1);
     }
+}
+
+/// The only contact loses its transfers in each restart. The leader offers its log while a membership change waits.
+#[test]
+pub fn a_joining_node_leaves_a_sender_that_keeps_restarting() {
+    let (mut lab, leader, down) = with_a_large_state();
+    let contact = id(down.0 % 3 + 1);
+    lab.start(down);
+    write(&mut lab, leader, 4);
+    lab.join(id(4), &[contact.0]);
+    for _ in 0..6 {
+        write(&mut lab, leader, 1);
+        lab.crash(contact);
+        lab.start(contact);
+        lab.net.submit(leader, Command::ChangeVoters(voters(&[1, 2, 3, 4])));
+    }
+    assert!(lab.log(id(4)).voters().contains(id(4)), "{:?}", lab.status(id(4)));
 }
 
 /// The receiver crashes during the transfer.

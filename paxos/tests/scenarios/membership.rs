@@ -48,6 +48,18 @@ pub fn a_new_leader_does_not_count_on_a_dead_voter() {
 }
 
 #[test]
+pub fn a_change_does_not_count_on_a_voter_whose_disk_hangs() {
+    let mut lab = Lab::new(3);
+    let leader = lab.elect();
+    let [hung, _] = others(leader);
+    lab.pass(ELECTION);
+    lab.net.delay_disk(hung, Duration::MAX);
+    lab.propose(leader, "a");
+    lab.pass(ELECTION);
+    assert_eq!(change(&mut lab, leader, &[leader.0, hung.0]), Some("refused"));
+}
+
+#[test]
 pub fn a_change_waits_until_the_new_voters_have_the_log() {
     let mut lab = Lab::with(&[1], &[1], |config| config.batch_entries_max = 1);
     lab.elect();
@@ -62,6 +74,20 @@ pub fn a_change_waits_until_the_new_voters_have_the_log() {
     assert_eq!(outcome(&lab, id(1), proposal), Some("proposed"), "the cluster has stopped");
     lab.pass(8 * ELECTION);
     assert_eq!(outcome(&lab, id(1), change), Some("proposed"));
+}
+
+/// The others would be a quorum without it, but only as long as none of them fails.
+#[test]
+pub fn a_joining_node_gets_no_vote_while_it_is_far_behind() {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.batch_entries_max = 1);
+    let leader = lab.elect();
+    (0..250).for_each(|_| _ = lab.propose(leader, "a"));
+    lab.pass(ELECTION);
+    lab.net.delay(|_, _, _| Duration::from_millis(10)); // fetching takes 5 s
+    lab.join(id(4), &[others(leader)[0].0]);
+    lab.pass(2 * ELECTION);
+    assert_eq!(change(&mut lab, leader, &[1, 2, 3, 4]), Some("refused"));
+    assert_eq!(change(&mut lab, leader, &[1, 2, 3, 4]), Some("proposed"));
 }
 
 /// A leader steps down with each membership change. Proposals arrive before, during and after that.
