@@ -108,6 +108,12 @@ impl Log {
         }
     }
 
+    /// Frees an incomplete snapshot if the log is committed as far as it reaches.
+    #[cold]
+    pub(crate) fn drop_obsolete_parts(&mut self) {
+        self.partial.take_if(|partial| partial.last.index <= self.committed);
+    }
+
     fn request(&mut self, now: Time, to: NodeId, out: &mut OutboxOf<Self>) {
         let after = self.known_from(to);
         let partial = self.partial.as_ref().filter(|partial| partial.from == to);
@@ -241,11 +247,6 @@ impl Partial {
             self.bytes = self.bytes.saturating_add(Record::OVERHEAD_BYTES + bytes.len());
             self.parts.push(bytes);
         }
-    }
-
-    /// Whether the log is `committed` as far as the snapshot reaches.
-    pub(crate) fn is_obsolete(&self, committed: Index) -> bool {
-        self.last.index <= committed
     }
 
     pub(crate) const fn bytes(&self) -> usize {

@@ -75,6 +75,25 @@ pub fn a_joining_node_leaves_a_sender_that_keeps_restarting() {
     assert!(lab.log(id(4)).voters().contains(id(4)), "{:?}", lab.status(id(4)));
 }
 
+/// One node's snapshot exceeds the receiver's limit. The leader still has the entries.
+#[test]
+pub fn an_incomplete_snapshot_is_freed_when_the_entries_arrive() {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| {
+        (config.log_keep_entries, config.snapshot_part_bytes_max, config.snapshot_parts_max) = (0, 100, 1);
+    });
+    let leader = lab.elect();
+    let (node, other) = (id(leader.0 % 3 + 1), id((leader.0 + 1) % 3 + 1));
+    lab.net.lose(move |from, to, _| (from, to) == (leader, node));
+    lab.propose(leader, "a");
+    lab.pass(ELECTION / 3);
+    lab.net.submit(other, Command::Compact { upto: Index(1), parts: vec![Bytes::from_static(PART); 4] });
+    lab.pass(4 * ELECTION);
+    assert!(lab.log(node).refuses_snapshot().is_some());
+    lab.net.lose(|_, _, _| false);
+    lab.pass(4 * ELECTION);
+    assert_eq!((lab.applied(node).len(), lab.log(node).refuses_snapshot()), (1, None));
+}
+
 /// The receiver crashes during the transfer.
 fn with_an_interrupted_transfer() -> (Lab, NodeId, NodeId) {
     let (mut lab, leader, node) = with_a_large_state();

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use quorate_machine::NodeId;
-use quorate_paxos::log::{Body, Command};
+use quorate_paxos::log::{Body, Command, Index};
 
 use super::{
     lab::{ELECTION, Lab, id, voters},
@@ -88,6 +88,33 @@ pub fn a_joining_node_gets_no_vote_while_it_is_far_behind() {
     lab.pass(2 * ELECTION);
     assert_eq!(change(&mut lab, leader, &[1, 2, 3, 4]), Some("refused"));
     assert_eq!(change(&mut lab, leader, &[1, 2, 3, 4]), Some("proposed"));
+}
+
+#[test]
+pub fn a_waiting_read_asks_the_new_voters() {
+    let mut lab = Lab::new(3);
+    let leader = lab.elect();
+    lab.net.lose(|_, _, message| matches!(message.body, Body::AskRead { .. }));
+    let read = lab.net.submit(leader, Command::Read);
+    lab.pass(ELECTION);
+    assert_eq!(change(&mut lab, leader, &[leader.0]), Some("proposed"));
+    assert_eq!(outcome(&lab, leader, read), Some("readable"));
+}
+
+#[test]
+pub fn the_only_voter_reads_what_is_committed_but_not_on_its_disk() {
+    let mut lab = Lab::new(3);
+    let leader = lab.elect();
+    let [only, _] = others(leader);
+    lab.pass(ELECTION);
+    lab.net.delay_disk(only, 2 * ELECTION);
+    lab.net.submit(leader, Command::ChangeVoters(voters(&[only.0])));
+    lab.pass(ELECTION / 10);
+    let read = lab.net.submit(only, Command::Read);
+    lab.pass(ELECTION);
+    assert_eq!((lab.status(only).epoch, outcome(&lab, only, read)), (Index(1), None));
+    lab.pass(8 * ELECTION);
+    assert_eq!(outcome(&lab, only, read), Some("readable"));
 }
 
 /// A leader steps down with each membership change. Proposals arrive before, during and after that.

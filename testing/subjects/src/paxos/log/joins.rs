@@ -13,12 +13,12 @@ use crate::plans;
 /// The contact list of a joining node: all initial members, one of them, or one or two of any other nodes.
 pub(super) fn contacts(id: NodeId, initial: &Voters, plan: &Plan) -> Voters {
     let mut rng = Rng::new(plan.seed).fork(0x636f_6e74).fork(id.0);
-    let (among, draws) = match rng.below(6) {
+    let (among, count) = match rng.below(6) {
         0 => return initial.clone(),
         1..4 => (initial.len() as u64, 1),
         kind => (u64::from(plan.nodes), kind - 3),
     };
-    let drawn: NodeSet = (0..draws).map(|_| NodeId(1 + rng.below(among))).collect();
+    let drawn: NodeSet = (0..count).map(|_| NodeId(1 + rng.below(among))).collect();
     Voters::majority(drawn.without(id).iter()).unwrap_or_else(|_| initial.clone())
 }
 
