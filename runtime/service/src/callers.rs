@@ -38,11 +38,21 @@ pub(crate) struct Callers<S: StateMachine> {
     view: Show,
     state: mpsc::Sender<Task<S>>,
     roster: Roster,
+    /// Whether the log says that the state has outgrown `raft.log_bytes_max`.
+    has_warned: bool,
 }
 
 impl<S: StateMachine> Callers<S> {
     pub(crate) const fn new(view: Show, state: mpsc::Sender<Task<S>>, roster: Roster) -> Self {
-        Self { waiting: BTreeMap::new(), copies: BTreeMap::new(), last_tag: 0, view, state, roster }
+        Self {
+            waiting: BTreeMap::new(),
+            copies: BTreeMap::new(),
+            last_tag: 0,
+            view,
+            state,
+            roster,
+            has_warned: false,
+        }
     }
 
     pub(crate) fn submit(
@@ -144,6 +154,12 @@ impl<S: StateMachine> Application for Callers<S> {
         _: &mut OutboxOf<Self::Machine>,
         commands: &mut Commands<Told<S>>,
     ) {
+        if let Some(wanted) = node.log_bytes_wanted().filter(|_| !self.has_warned) {
+            self.has_warned = true;
+            tracing::warn!(
+                "the state has outgrown the log, so writes get slower: raise `replica.raft.log_bytes_max` to {wanted} or more"
+            );
+        }
         let (raft, leader) = (node.raft(), node.raft().status().leader);
         self.roster.part(now, leader, commands);
         if leader.is_none() || !raft.are_members_settled() {

@@ -192,6 +192,25 @@ fn an_emptied_store_gives_its_memory_back() {
 }
 
 #[test]
+fn a_store_that_outgrows_its_log_is_warned_of_once() {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
+    let (client, peer) = (port.to_string(), format!("1={}", port + 100));
+    let mut command = quorate(&["serve", "--id", "1", "--client", &client, "--peer", &peer, "--data"]);
+    command.arg(folder.path().join("n1")).args(["--snapshot-log-bytes-min", "1M", "--log-bytes-max", "4M"]);
+    let mut node = Running::start(command, folder.path().join("log"));
+    node.wait_until_it_says("role=leader");
+    let (mut client, value) = (Client::open(port).unwrap(), "x".repeat(200_000));
+    for (keys, warnings) in [(0..8, 0), (8..60, 1)] {
+        for key in keys {
+            eventually("a write", || {
+                client.call(&["SET", &key.to_string(), &value]).filter(|reply| reply == "OK")
+            });
+        }
+        assert_eq!(node.said().matches("raise --log-bytes-max").count(), warnings);
+    }
+}
+
+#[test]
 fn systemd_is_told_when_it_is_ready_and_when_it_stops() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
     let socket = folder.path().join("notify");

@@ -45,6 +45,8 @@ impl Subject for Kv {
         // Small enough for snapshots of several lots.
         (raft.proposal_bytes_max, raft.batch_bytes_max) = (300, 500);
         raft.log_keep_entries = 2;
+        // The store is only in memory, so it must ignore this.
+        raft.applied = Index(plan.seed % 4);
         Config { snapshot_log_bytes_min: 300, snapshot_piece_bytes: 200, ..Config::new(raft) }
     }
 

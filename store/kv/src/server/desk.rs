@@ -35,6 +35,8 @@ pub struct Desk {
     told: Option<(Index, bool)>,
     roster: Roster,
     disk: Option<Disk>,
+    /// Whether the log says that the store has outgrown `raft.log_bytes_max`.
+    has_warned: bool,
 }
 
 /// The state of a node, for display.
@@ -75,7 +77,20 @@ impl Desk {
         let unknown = RoleView { role: Role::Follower, term: Term(0), leader: None, broken: false };
         let (role, watched) = watch::channel(unknown);
         let (waiting, usage) = (BTreeMap::new(), watch::Sender::default());
-        (Self { waiting, last_tag: 0, tasks: Vec::new(), role, usage, told: None, roster, disk }, watched)
+        (
+            Self {
+                waiting,
+                last_tag: 0,
+                tasks: Vec::new(),
+                role,
+                usage,
+                told: None,
+                roster,
+                disk,
+                has_warned: false,
+            },
+            watched,
+        )
     }
 
     /// The size of the store, with all changes.
@@ -191,6 +206,12 @@ impl Application for Desk {
         self.usage.send_if_modified(|usage| core::mem::replace(usage, core.store().usage()) != *usage);
         if let Some(disk) = &mut self.disk {
             disk.watch(now, core);
+        }
+        if let Some(wanted) = core.log_bytes_wanted().filter(|_| !self.has_warned) {
+            self.has_warned = true;
+            tracing::warn!(
+                "the store has outgrown the log, so writes get slower: raise --log-bytes-max (`core.raft.log_bytes_max`) to {wanted} or more"
+            );
         }
         self.follow_members(now, core, commands);
         let (raft, leader) = (core.raft(), core.raft().status().leader);
