@@ -12,6 +12,7 @@
 
 mod cluster;
 mod common;
+mod dialer;
 mod folder;
 mod network;
 mod peers;

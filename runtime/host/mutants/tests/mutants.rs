@@ -16,6 +16,8 @@ extern crate quorate_host_mutants as quorate_host;
 
 #[path = "../../tests/common/mod.rs"]
 mod common;
+#[path = "../../tests/dialer.rs"]
+mod dialer;
 #[path = "../../tests/network.rs"]
 mod network;
 #[path = "../../tests/replaced.rs"]

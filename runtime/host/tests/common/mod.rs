@@ -155,12 +155,23 @@ impl Cluster {
     }
 
     pub fn open_on(&self, network: &Network, config: Config, listener: Listener) -> Opening {
-        let (events_in, events) = mpsc::unbounded_channel();
-        let known_at_start = self.known_at_start.clone();
-        let teller = Teller { events: events_in, heard: 0, pending: false, known_at_start };
+        let (teller, events) = self.teller();
         let register = self.register(config.identity.node.0);
         let host = Host::open_on(network, config, listener, register, teller)?;
         Ok(Opened { host, events })
+    }
+
+    pub fn open_with_dialer(&self, node: u64, dialer: quorate_host::Dialer) -> Opening {
+        let (teller, events) = self.teller();
+        let (network, register) = (Network::default(), self.register(node));
+        let host = Host::open_with_dialer(&network, self.config(node), dialer, register, teller)?;
+        Ok(Opened { host, events })
+    }
+
+    fn teller(&self) -> (Teller, mpsc::UnboundedReceiver<Event>) {
+        let (events_in, events) = mpsc::unbounded_channel();
+        let known_at_start = self.known_at_start.clone();
+        (Teller { events: events_in, heard: 0, pending: false, known_at_start }, events)
     }
 
     pub fn start(&mut self, node: u64) -> Node {

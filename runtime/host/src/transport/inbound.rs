@@ -1,0 +1,79 @@
+//! Where incoming connections come from: the host's own socket, or the application's transport.
+
+use std::{fmt, io, net::SocketAddr, time::Duration};
+
+use bytes::BytesMut;
+use quorate_tls::Stream;
+use tokio::{
+    io::AsyncReadExt as _,
+    net::{TcpListener, TcpStream},
+    sync::mpsc,
+    time::{sleep, timeout},
+};
+
+use super::{ByteStream, Connection, Listener, gate::SILENCE_MAX};
+
+/// The source of incoming connections. `L` is the listening socket, before and after it is registered with the runtime.
+pub(crate) enum Acceptor<L = Listener> {
+    Socket(L),
+    Application(mpsc::Receiver<Connection>),
+}
+
+/// An incoming connection. `S` is a socket before TLS, and its stream afterwards.
+pub(crate) enum Inbound<S = Stream> {
+    Socket(S, SocketAddr),
+    Authenticated(Connection),
+}
+
+impl Acceptor {
+    /// Must be called within a tokio runtime.
+    pub(crate) fn into_tokio(self) -> io::Result<Acceptor<TcpListener>> {
+        match self {
+            Self::Socket(listener) => listener.into_tokio().map(Acceptor::Socket),
+            Self::Application(connections) => Ok(Acceptor::Application(connections)),
+        }
+    }
+}
+
+impl Acceptor<TcpListener> {
+    /// `None` once the application has dropped all handles.
+    pub(crate) async fn next(&mut self) -> Option<Inbound<TcpStream>> {
+        match self {
+            Self::Socket(listener) => loop {
+                if let Ok((socket, address)) = listener.accept().await {
+                    return Some(Inbound::Socket(socket, address));
+                }
+                // No file descriptor is free, so an immediate retry would spin.
+                sleep(Duration::from_millis(100)).await;
+            },
+            Self::Application(connections) => connections.recv().await.map(Inbound::Authenticated),
+        }
+    }
+}
+
+impl Inbound {
+    pub(crate) fn bytes(&mut self) -> &mut dyn ByteStream {
+        match self {
+            Self::Socket(stream, _) => stream,
+            Self::Authenticated(connection) => &mut connection.stream,
+        }
+    }
+
+    /// Reads more bytes. Fails if the peer is unreachable: TCP detects that on the host's own sockets. On other streams, the
+    /// notices that a peer sends each second stop arriving.
+    pub(crate) async fn read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
+        match self {
+            Self::Socket(stream, _) => stream.read_buf(buffer).await,
+            Self::Authenticated(it) => timeout(SILENCE_MAX, it.stream.read_buf(buffer)).await?,
+        }
+    }
+}
+
+impl<S> fmt::Display for Inbound<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Socket(_, address) => address.fmt(f),
+            Self::Authenticated(connection) => connection.peer.fmt(f),
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! A counter whose peers and clients share one port, with a custom transport.
+//!
+//! Peers connect with mutual TLS, which the first byte of a connection reveals. Any other connection is a client, which sends one number per line
+//! and receives the sum. Clients are not authenticated, so use loopback addresses. `docs/transport.md` shows how to run it.
+
+use std::{env, error::Error, io, sync::Arc, time::Duration};
+
+use quorate_host::{Identity, NodeId};
+use quorate_service::{
+    Address, CertificateFiles, Config, Connection, Dialer, Node, SnapshotReader, SnapshotWriter,
+    StateMachine, Unreadable,
+};
+use quorate_tls::Mutual;
+use tokio::{
+    io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
+    net::{TcpListener, TcpStream},
+    time::timeout,
+};
+
+/// The first byte of a TLS handshake.
+const TLS_HANDSHAKE: u8 = 22;
+const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+const LINE_BYTES_MAX: u64 = 64;
+
+pub(crate) struct Counter(pub(crate) i64);
+
+impl StateMachine for Counter {
+    type Command = i64;
+    type Reply = i64;
+
+    fn apply(&mut self, number: i64) -> i64 {
+        self.0 = self.0.saturating_add(number);
+        self.0
+    }
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
+/// Mutual TLS between the nodes 1 to `nodes` of a cluster.
+pub(crate) struct Transport {
+    tls: Mutual,
+    cluster: String,
+    nodes: u64,
+}
+
+impl Transport {
+    pub(crate) fn open(
+        files: &CertificateFiles,
+        cluster: &str,
+        id: u64,
+        nodes: u64,
+    ) -> Result<Arc<Self>, Box<dyn Error>> {
+        let tls = Mutual::open(files, &certificate_name(cluster, id))?;
+        Ok(Arc::new(Self { tls, cluster: cluster.to_owned(), nodes }))
+    }
+
+    pub(crate) fn dialer(self: Arc<Self>) -> Dialer {
+        Dialer::new(move |peer, address| Arc::clone(&self).dial(peer, address))
+    }
+
+    async fn dial(self: Arc<Self>, peer: u64, address: Address) -> io::Result<Connection> {
+        let socket = TcpStream::connect(address.to_string()).await?;
+        socket.set_nodelay(true)?;
+        let stream = self.tls.connect(&certificate_name(&self.cluster, peer), socket).await?;
+        Ok(Connection::authenticated_as(peer, stream))
+    }
+
+    /// The peer's id comes from its certificate, never from what it says.
+    async fn authenticate(&self, socket: TcpStream) -> io::Result<Connection> {
+        let stream = timeout(HANDSHAKE_MAX, self.tls.accept(socket)).await??;
+        let peer = (1..=self.nodes).find(|id| stream.shows(&certificate_name(&self.cluster, *id)));
+        Ok(Connection::authenticated_as(peer.ok_or(io::ErrorKind::PermissionDenied)?, stream))
+    }
+
+    pub(crate) async fn serve(self: Arc<Self>, listener: TcpListener, node: Node<Counter>) -> io::Result<()> {
+        loop {
+            let (socket, _) = listener.accept().await?;
+            tokio::spawn(Arc::clone(&self).route(socket, node.clone()));
+        }
+    }
+
+    async fn route(self: Arc<Self>, socket: TcpStream, node: Node<Counter>) -> io::Result<()> {
+        let mut first = [0];
+        socket.peek(&mut first).await?;
+        if first == [TLS_HANDSHAKE] {
+            node.accept(self.authenticate(socket).await?).map_err(io::Error::other)
+        } else {
+            serve_client(socket, &node).await
+        }
+    }
+}
+
+fn certificate_name(cluster: &str, id: u64) -> String {
+    Identity { cluster: cluster.to_owned(), node: NodeId(id) }.certificate_name()
+}
+
+async fn serve_client(socket: TcpStream, node: &Node<Counter>) -> io::Result<()> {
+    let (mut socket, mut line) = (BufReader::new(socket), String::new());
+    while (&mut socket).take(LINE_BYTES_MAX).read_line(&mut line).await? > 0 && line.ends_with('\n') {
+        let reply = match line.trim().parse() {
+            Ok(number) => {
+                node.write(number).await.map_or_else(|error| format!("error: {error}"), |sum| sum.to_string())
+            }
+            Err(error) => format!("error: {error}"),
+        };
+        socket.write_all(format!("{reply}\n").as_bytes()).await?;
+        line.clear();
+    }
+    Ok(())
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let [id, certificates, addresses @ ..] = &arguments[..] else {
+        return Err("usage: shared_port NUMBER CERTIFICATES ADDRESS [ADDRESS…]".into());
+    };
+    let (id, nodes) = (id.parse()?, (1..).zip(addresses.iter().map(String::as_str)));
+    let config = Config::new("quorate", id, format!("quorate-data/shared-port-{id}"), nodes)?;
+    let files = CertificateFiles::in_folder(certificates);
+    let transport = Transport::open(&files, "quorate", id, addresses.len() as u64)?;
+    let listener = TcpListener::bind(config.listen).await?;
+    let node = Node::start(config.with_dialer(Arc::clone(&transport).dialer()), Counter(0))?;
+    Ok(transport.serve(listener, node).await?)
+}
