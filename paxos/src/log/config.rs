@@ -28,7 +28,7 @@ pub struct Config {
     /// lead. Set it well above the slowest sync of a healthy disk.
     pub disk_timeout: Duration,
     /// How long a command may wait for its outcome. After that, a proposal ends as unknown, or as refused if it was never
-    /// sent, and a read as refused. A membership change may first wait as long for its voters.
+    /// sent, and a read as refused. [`change_voters_when_ready`](super::Log::change_voters_when_ready) may first wait as long for the voters.
     pub outcome_timeout: Duration,
     /// The largest proposal, in bytes.
     pub proposal_bytes_max: usize,

@@ -23,8 +23,8 @@ pub enum Command {
     ProposeAll(Vec<Bytes>),
     /// A membership change: the old voters decide up to this entry, the new ones all that follow. Works on any voter.
     ///
-    /// It waits, while other proposals go on, until a quorum of the new voters responds to this node and has the log, and so has
-    /// each joining node that responds. So start the joining nodes and connect this node to them first. After `outcome_timeout` it ends with [`Refusal::NotReady`].
+    /// If no quorum of the new voters is up and has the log, the cluster stops until there is one.
+    /// [`Log::change_voters_when_ready`](super::Log::change_voters_when_ready) prevents that.
     ChangeVoters(Voters),
     /// Asks when this node's application may answer a linearizable read. Works on any node that reaches a quorum.
     Read,

@@ -1,4 +1,4 @@
-//! A membership change waits on the node that received it until a quorum of the new voters is up and has the log.
+//! A membership change of [`Log::change_voters_when_ready`] waits on the node that received it until a quorum of the new voters is up and has the log.
 //! Otherwise the change would stop the cluster, and no later one could undo it.
 //!
 //! It also waits for each joining node that responds, because one that is far behind would make the quorum larger and not help

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_paxos::log::{Body, Command, Event, Index};
 
-use super::lab::{ELECTION, Lab, id, voters};
+use super::lab::{ELECTION, Lab, id};
 
 const LOG_BYTES: usize = 2_000;
 const PARTS: usize = 800;
@@ -70,7 +70,7 @@ pub fn a_joining_node_leaves_a_sender_that_keeps_restarting() {
         write(&mut lab, leader, 1);
         lab.crash(contact);
         lab.start(contact);
-        lab.net.submit(leader, Command::ChangeVoters(voters(&[1, 2, 3, 4])));
+        lab.change_when_ready(leader, &[1, 2, 3, 4]);
     }
     assert!(lab.log(id(4)).voters().contains(id(4)), "{:?}", lab.status(id(4)));
 }

@@ -99,6 +99,14 @@ impl Lab {
         self.net.submit(id, Command::Propose(text.into()))
     }
 
+    pub(super) fn change_when_ready(&mut self, id: NodeId, ids: &[u64]) -> Tag {
+        let now = self.net.now();
+        let tag = Tag(u64::MAX - now.as_nanos()); // far from those of `submit`
+        let log = self.net.node_mut(id).expect("a node that is up");
+        log.change_voters_when_ready(now, tag, voters(ids)).expect("few commands are outstanding");
+        tag
+    }
+
     /// Lets time pass.
     pub(super) fn pass(&mut self, span: Duration) {
         let end = self.net.now() + span;

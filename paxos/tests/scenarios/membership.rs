@@ -16,7 +16,7 @@ fn others(than: NodeId) -> [NodeId; 2] {
 
 /// Submits a change, and returns its outcome. The cluster must commit while it waits, and afterwards.
 fn change(lab: &mut Lab, node: NodeId, ids: &[u64]) -> Option<&'static str> {
-    let change = lab.net.submit(node, Command::ChangeVoters(voters(ids)));
+    let change = lab.change_when_ready(node, ids);
     for _ in 0..2 {
         lab.pass(3 * ELECTION);
         let proposal = lab.propose(node, "b");
@@ -35,6 +35,21 @@ pub fn a_change_to_nodes_that_are_down_is_rejected() {
         assert_eq!(change(&mut lab, node, &[1, 2, 3, 4, 5, 6]), Some("refused"));
         assert_eq!(change(&mut lab, node, &[1, 2, 3, 4, 5]), Some("proposed"), "a majority is up");
     }
+}
+
+/// The plain command does not wait, so a node can be added first and started afterwards.
+#[test]
+pub fn the_command_commits_before_the_new_voter_is_started() {
+    let mut lab = Lab::with(&[1], &[1], |_| {});
+    lab.elect();
+    lab.net.submit(id(1), Command::ChangeVoters(voters(&[1, 2])));
+    lab.pass(20 * ELECTION);
+    assert!(lab.log(id(1)).voters().contains(id(2)));
+    lab.join(id(2), &[1]);
+    lab.pass(10 * ELECTION);
+    let proposal = lab.propose(id(2), "a");
+    lab.pass(ELECTION);
+    assert_eq!(outcome(&lab, id(2), proposal), Some("proposed"));
 }
 
 /// The new leader has not yet missed the old one.
@@ -67,7 +82,7 @@ pub fn a_change_waits_until_the_new_voters_have_the_log() {
     lab.pass(ELECTION);
     lab.net.delay(|_, _, _| Duration::from_millis(10)); // fetching takes 2.4 s
     lab.join(id(2), &[1]);
-    let change = lab.net.submit(id(1), Command::ChangeVoters(voters(&[1, 2])));
+    let change = lab.change_when_ready(id(1), &[1, 2]);
     lab.pass(2 * ELECTION);
     let proposal = lab.propose(id(1), "b");
     lab.pass(ELECTION);

@@ -39,7 +39,7 @@ impl Log for Paxos {
         if !self.voters().contains(JOINING) {
             let voters = Voters::majority([NodeId(1), NodeId(2), NodeId(3), JOINING]).expect("distinct ids");
             // If it is rejected, the next request tries again.
-            let _ = self.change_voters(now, tag, voters);
+            let _ = self.change_voters_when_ready(now, tag, voters);
         }
     }
 

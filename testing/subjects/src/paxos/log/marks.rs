@@ -39,14 +39,13 @@ marks! {
 
 const OUTDATED: &str = "a change came after another one";
 const REPORTED_BY_REMOVED: &str = "a node that is no longer a voter reported its change";
-const NOT_READY: &str = "a change was rejected because its voters were down or behind";
 const LATE_FORWARD: &str = "a former leader rejected forwarded proposals";
 const FROM_JOINED: &str = "an initial member installed a joined node's snapshot from before the first change";
 const BETWEEN_JOINING: &str = "a joining node installed another one's snapshot from before the first change";
 
 /// Those of clusters whose voters change.
 pub(super) const OF_CHANGES: &[&str] =
-    &[OUTDATED, REPORTED_BY_REMOVED, NOT_READY, LATE_FORWARD, FROM_JOINED, BETWEEN_JOINING];
+    &[OUTDATED, REPORTED_BY_REMOVED, LATE_FORWARD, FROM_JOINED, BETWEEN_JOINING];
 
 pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &mut Marks) {
     let Some(node) = view.node(step.node) else { return };
@@ -126,7 +125,6 @@ fn effect_mark(
                 Refusal::NoLeader => Some(NO_LEADER),
                 Refusal::Unconfirmed => Some(UNCONFIRMED),
                 Refusal::Busy => Some(BUSY),
-                Refusal::NotReady => Some(NOT_READY),
                 Refusal::Outdated => Some(OUTDATED),
                 _ => None,
             },
