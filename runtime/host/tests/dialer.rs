@@ -1,10 +1,13 @@
 //! Hosts with a custom transport.
 
-use std::future::{pending, ready};
+use std::{
+    future::{pending, ready},
+    time::Duration,
+};
 
 use quorate_host::{AcceptError, Connection, Dialer};
 use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _, duplex},
+    io::{AsyncReadExt as _, AsyncWriteExt as _, duplex, join},
     sync::mpsc,
 };
 
@@ -56,6 +59,24 @@ fn a_connection_on_which_nothing_arrives_is_closed() {
         node.handle.accept(Connection::authenticated_as(2, far)).unwrap();
         soon("the end", near.read_to_end(&mut Vec::new())).await.unwrap();
         assert_eq!(node.metrics.connections_accepted(), 1);
+        node.stop().await;
+    });
+}
+
+/// Unlike a socket, a stream with flow control may not even take the reply to the introduction.
+#[test]
+fn a_connection_that_is_stuck_in_the_handshake_is_closed() {
+    run(async {
+        let mut cluster = Cluster::new(2);
+        let introduction = capture_introduction(&cluster).await; // of node 2
+        cluster.limits.handshake_max = Duration::from_millis(50);
+        let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+        for accepted_or_rejected in [2, 3] {
+            let ((mut near, far), (_unread, full)) = (duplex(1_024), duplex(1));
+            near.write_all(&introduction).await.unwrap();
+            node.handle.accept(Connection::authenticated_as(accepted_or_rejected, join(far, full))).unwrap();
+            assert_eq!(soon("the end", near.read(&mut [0])).await.unwrap(), 0);
+        }
         node.stop().await;
     });
 }
