@@ -1,9 +1,9 @@
 //! A counter whose peers and clients share one port, with a custom transport.
 //!
 //! Peers connect with mutual TLS, which the first byte of a connection reveals. Any other connection is a client, which sends one number per line
-//! and receives the sum. Clients are not authenticated, so use loopback addresses. `docs/transport.md` shows how to run it.
+//! and receives the sum. Clients are not authenticated, so it listens only on loopback. `docs/transport.md` shows how to run it.
 
-use std::{env, error::Error, io, sync::Arc, time::Duration};
+use std::{env, error::Error, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use quorate_host::{Identity, NodeId};
 use quorate_service::{
@@ -113,6 +113,14 @@ async fn serve_client(socket: TcpStream, node: &Node<Counter>) -> io::Result<()>
     Ok(())
 }
 
+/// Clients are not authenticated. For a host name, even `localhost`, `config.listen` stands for all interfaces.
+pub(crate) fn loopback_address(config: &Config) -> Result<SocketAddr, &'static str> {
+    let is_loopback = config.listen.ip().is_loopback();
+    is_loopback
+        .then_some(config.listen)
+        .ok_or("clients are not authenticated, so use an address like 127.0.0.1:9201")
+}
+
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -123,7 +131,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let config = Config::new("quorate", id, format!("quorate-data/shared-port-{id}"), nodes)?;
     let files = CertificateFiles::in_folder(certificates);
     let transport = Transport::open(&files, "quorate", id, addresses.len() as u64)?;
-    let listener = TcpListener::bind(config.listen).await?;
+    let listener = TcpListener::bind(loopback_address(&config)?).await?;
     let node = Node::start(config.with_dialer(Arc::clone(&transport).dialer()), Counter(0))?;
     Ok(transport.serve(listener, node).await?)
 }
