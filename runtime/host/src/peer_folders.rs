@@ -5,6 +5,9 @@
 //!
 //! Two restores from one backup have the same cluster id, so only these ids tell their nodes apart. Restored nodes therefore share the ids of all initial
 //! members. Otherwise a node that has met neither cluster could become a member of both.
+//!
+//! They also share the ids that they have rejected. Otherwise a member that lost its directory and was restored again could form a majority with one that
+//! was down, and has therefore never met the lost directory.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,6 +34,8 @@ pub(crate) struct PeerFolders {
     known: Mutex<FolderIds>,
     /// The nodes whose ids are shared with peers: the initial members of a restored cluster, otherwise none.
     shared: BTreeSet<NodeId>,
+    /// The latest directory of each peer that turned out to belong to another restore. Not stored: such a peer keeps connecting while it runs.
+    rejected: Mutex<FolderIds>,
     /// Peers that are connected and have not told the id yet. Those of an earlier version never do.
     silent: Mutex<BTreeSet<NodeId>>,
 }
@@ -45,6 +50,7 @@ impl PeerFolders {
             folder: Arc::downgrade(folder),
             known: Mutex::new(known),
             shared,
+            rejected: Mutex::default(),
             silent: Mutex::default(),
         })
     }
@@ -60,6 +66,11 @@ impl PeerFolders {
     /// The known ids that are shared with peers. They only grow.
     pub(crate) fn shared(&self) -> FolderIds {
         self.shared.iter().filter_map(|node| Some((*node, self.of(*node)?))).collect()
+    }
+
+    /// The directories that this node knows to belong to another restore.
+    pub(crate) fn rejected(&self) -> FolderIds {
+        self.rejected.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Has the peer introduce itself again, because it may have gone back to a version without these ids.
@@ -88,18 +99,25 @@ impl PeerFolders {
         Ok(true)
     }
 
-    /// Whether a peer is of the same restore as this node: it knows no node, this one included, by another directory. If so, its ids are stored, so the
-    /// answer for a node of another restore is final.
+    /// Whether a peer is of the same restore as this node: it knows no node, this one included, by another directory, and neither of the two has accepted
+    /// a directory that the other has rejected. If so, its ids are stored, so the answer for a node of another restore is final.
     pub(crate) fn meet_restored(&self, peer: NodeId, notice: &Notice) -> io::Result<bool> {
         let shared = notice.shared.iter().map(|(node, id)| (*node, *id));
         let claims = shared.filter(|(node, _)| self.shared.contains(node)).chain([(peer, notice.folder)]);
         let mut known = self.lock();
         let mut merged = known.clone();
-        for (node, id) in claims.chain(notice.known.map(|id| (self.node, id))) {
-            let expected = if node == self.node { self.own } else { *merged.entry(node).or_insert(id) };
-            if id != expected {
-                return Ok(false);
+        let agrees = claims.chain(notice.known.map(|id| (self.node, id))).all(|(node, id)| {
+            id == if node == self.node { self.own } else { *merged.entry(node).or_insert(id) }
+        });
+        let mut rejected = self.rejected.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_disputed =
+            rejected.iter().chain(&notice.rejected).any(|(node, id)| merged.get(node) == Some(id));
+        if !agrees || is_disputed {
+            // Rejecting a directory that was accepted before would turn this node against all its peers.
+            if known.get(&peer) != Some(&notice.folder) {
+                rejected.insert(peer, notice.folder);
             }
+            return Ok(false);
         }
         if merged != *known {
             let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;

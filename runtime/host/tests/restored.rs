@@ -5,7 +5,7 @@ use std::fs;
 use quorate_host::{Folder, Listener, begin_from};
 use quorate_machine::{NodeId, Tag};
 
-use crate::common::{Cluster, Node, loopback, run, until};
+use crate::common::{Cluster, Node, loopback, run, soon, until};
 
 /// Gives a node a new data directory.
 fn restore(cluster: &Cluster, node: u64) {
@@ -73,5 +73,35 @@ pub(crate) fn a_node_is_a_member_of_only_one_of_two_restores() {
         writer.handle.submit(Tag(2), 2).await.unwrap();
         assert!(rejects(&third).await);
         third.stop().await;
+    });
+}
+
+/// The writer is down while the third node runs for the first time, loses its directory, and is restored again. Together, the two lack what the
+/// second node and the lost directory have acknowledged.
+#[test]
+pub(crate) fn a_node_that_was_restored_again_forms_no_majority_with_a_lagging_member() {
+    run(async {
+        let mut cluster = Cluster::new(3);
+        let (mut writer, second) = (start_restored(&mut cluster, 1), start_restored(&mut cluster, 2));
+        writer.write(1).await;
+        writer.stop().await;
+        let third = start_restored(&mut cluster, 3);
+        until("the two to meet", || second.handle.has_met(NodeId(3))).await;
+        third.stop().await;
+        let third = start_restored(&mut cluster, 3);
+        until("a notice of the second node", || third.metrics.bytes_received() > 0).await;
+        second.stop().await;
+
+        let mut writer = cluster.start(1);
+        writer.handle.submit(Tag(2), 2).await.unwrap();
+        assert!(rejects(&third).await);
+        until("a notice of the third node", || writer.metrics.bytes_received() > 0).await;
+        third.stop().await;
+
+        // The writer has not stored the new directory, so the two healthy members still agree.
+        let second = cluster.start(2);
+        soon("the write", writer.events.recv()).await.unwrap();
+        writer.stop().await;
+        second.stop().await;
     });
 }

@@ -23,6 +23,8 @@ const PREFIX: [u8; 24] =
 pub(crate) const NOTICE_BYTES_MAX: u32 = 16 << 10;
 /// The longest list of members in a notice, in bytes. Those that do not fit are left out.
 const MEMBERS_BYTES_MAX: usize = 8 << 10;
+/// The longest list of directory ids in a notice.
+const IDS_MAX: u8 = 250;
 
 /// What notices are made of, and where the facts in them go.
 #[derive(Clone, Debug)]
@@ -44,6 +46,7 @@ impl Facts {
             members,
             cluster: self.cluster.id(),
             shared: self.folders.shared(),
+            rejected: self.folders.rejected(),
         }
     }
 }
@@ -61,8 +64,10 @@ pub(crate) struct Notice {
     pub(crate) members: Members,
     /// The sender's cluster, if it knows the id.
     pub(crate) cluster: Option<ClusterId>,
-    /// The ids that the sender knows of the initial members' directories, if it was restored from a backup. At most 255 are sent.
+    /// The ids that the sender knows of the initial members' directories, if it was restored from a backup.
     pub(crate) shared: FolderIds,
+    /// The directories that the sender has rejected, because they belong to another restore.
+    pub(crate) rejected: FolderIds,
 }
 
 impl Notice {
@@ -76,12 +81,8 @@ impl Notice {
             body.extend_from_slice(&micros.to_le_bytes());
             encode_members(&self.members, body);
             body.extend_from_slice(&self.cluster.map_or([0; 8], ClusterId::to_bytes));
-            let count = u8::try_from(self.shared.len()).unwrap_or(u8::MAX);
-            body.push(count);
-            for (node, id) in self.shared.iter().take(count.into()) {
-                body.extend_from_slice(&node.0.to_le_bytes());
-                body.extend_from_slice(&id.to_bytes());
-            }
+            encode_ids(&self.shared, body);
+            encode_ids(&self.rejected, body);
             Ok::<_, Infallible>(())
         });
         debug_assert!(encoded.is_ok(), "all fields together are within the limit");
@@ -98,17 +99,29 @@ impl Notice {
         // Earlier versions end here, after the members, or after the cluster.
         let (members, rest) = parse_members(rest).unwrap_or_default();
         let cluster = rest.first_chunk().and_then(|id| ClusterId::from_bytes(*id));
-        let shared = rest.get(8..).and_then(parse_shared).unwrap_or_default();
-        Some(Self { folder, known, clock, members, cluster, shared })
+        let (shared, rest) = rest.get(8..).and_then(parse_ids).unwrap_or_default();
+        let (rejected, _) = parse_ids(rest).unwrap_or_default();
+        Some(Self { folder, known, clock, members, cluster, shared, rejected })
     }
 }
 
-fn parse_shared(rest: &[u8]) -> Option<FolderIds> {
+fn encode_ids(ids: &FolderIds, body: &mut Vec<u8>) {
+    let count = u8::try_from(ids.len()).unwrap_or(u8::MAX).min(IDS_MAX);
+    body.push(count);
+    for (node, id) in ids.iter().take(count.into()) {
+        body.extend_from_slice(&node.0.to_le_bytes());
+        body.extend_from_slice(&id.to_bytes());
+    }
+}
+
+/// Also returns what follows the list.
+fn parse_ids(rest: &[u8]) -> Option<(FolderIds, &[u8])> {
     let (count, rest) = rest.split_first()?;
     let pair = |pair: &[u8]| {
         Some((NodeId(u64::from_le_bytes(*pair.first_chunk()?)), FolderId::from_bytes(*pair.last_chunk()?)?))
     };
-    rest.get(..usize::from(*count) * 16)?.chunks(16).map(pair).collect()
+    let (list, rest) = rest.split_at_checked(usize::from(*count) * 16)?;
+    Some((list.chunks(16).map(pair).collect::<Option<_>>()?, rest))
 }
 
 /// Appends the length of the list, and for each member its id, the length of its address, and the address.
@@ -163,16 +176,23 @@ mod tests {
         let folder = FolderId::from_bytes([7; 8]).unwrap();
         let (clock, members) = (Duration::from_micros(1_700_000_000_123_456), Members::new());
         for known in [None, FolderId::from_bytes([1; 8])] {
-            let notice =
-                Notice { folder, known, clock, members: members.clone(), cluster: known, shared: [].into() };
+            let notice = Notice {
+                folder,
+                known,
+                clock,
+                members: members.clone(),
+                cluster: known,
+                shared: [].into(),
+                rejected: [].into(),
+            };
             let mut bytes = body(&notice).to_vec();
             assert_eq!(Notice::parse(&bytes), Some(notice.clone()));
             // Earlier versions share no ids, or do not even send the cluster.
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 1]), Some(notice.clone()));
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 2]), Some(notice.clone()));
             let earlier = Notice { cluster: None, ..notice.clone() };
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 9]), Some(earlier.clone()));
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 11]), Some(earlier));
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 12]), None);
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 10]), Some(earlier.clone()));
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 12]), Some(earlier));
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 13]), None);
             bytes.extend_from_slice(b"a later field");
             assert_eq!(Notice::parse(&bytes), Some(notice));
         }
@@ -184,6 +204,7 @@ mod tests {
             members: [NodeId(2), NodeId(7)].into_iter().zip(addresses).collect(),
             cluster: None,
             shared: [(NodeId(2), folder), (NodeId(7), folder)].into(),
+            rejected: [(NodeId(3), folder)].into(),
         };
         let mut bytes = body(&notice).to_vec();
         bytes.extend_from_slice(b"a later field");
@@ -200,6 +221,7 @@ mod tests {
             members: Members::new(),
             cluster: None,
             shared: [].into(),
+            rejected: [].into(),
         });
         assert!(<Postcard as Codec<quorate_raft::Message>>::decode(&body).is_err());
         assert!(<Postcard as Codec<(u64, Vec<u8>)>>::decode(&body).is_err());
