@@ -342,6 +342,7 @@ fn plan<S: Server>(seed: u64) -> Plan {
     plan
 }
 
+#[expect(clippy::print_stdout, reason = "a test prints its tally")]
 fn endure<S: Server>() {
     let tally =
         sweep(&Cluster::<S>(PhantomData), 0..20, plan::<S>).unwrap_or_else(|failure| panic!("{failure}"));

@@ -8,7 +8,7 @@ use quorate_machine::{
 };
 use quorate_quorum::Voters;
 use quorate_raft::{Body, Entry, Image, Index, LogId, Payload, Role, Term};
-use quorate_replica::on_leader::{Config, Event, Message, OnLeader};
+use quorate_replica::on_leader::{Config, Event, Group, Message, OnLeader, Outside};
 use quorate_sim::{
     Answers, App, Bounds, Fault, Invariant, Marks, Node, NodeSet, Plan, Portrait, Step, StepKind, Subject,
     Trigger, View, Who, generate, sweep,
@@ -23,7 +23,8 @@ use crate::cluster::{
 /// Adds numbers. It answers once they are durable, with their sum.
 #[derive(Clone, Debug)]
 pub(crate) struct Sum {
-    sum: u64,
+    total: u64,
+    expects_checkpoints: bool,
     settings: Settings,
     ticks_at: Option<Time>,
     waiting: VecDeque<(Ticket, Added)>,
@@ -54,16 +55,17 @@ impl Machine for Sum {
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match input {
             Input::Submit { tag, command } => {
-                let ticket = out.persist((command, self.sum));
-                self.waiting.push_back((ticket, Added { tag, before: self.sum, sum: self.sum + command }));
-                self.sum += command;
+                let ticket = out.persist((command, self.total));
+                self.waiting
+                    .push_back((ticket, Added { tag, before: self.total, sum: self.total + command }));
+                self.total += command;
             }
             Input::Persisted(ticket) => {
                 let durable = self.waiting.iter().take_while(|(waiting, ..)| *waiting <= ticket).count();
                 self.waiting.drain(..durable).for_each(|(_, added)| out.emit(added));
             }
             Input::Wake if self.ticks_at.is_some_and(|at| at <= now) => {
-                out.note((0, self.sum));
+                out.note((0, self.total));
                 self.ticks_at = self.settings.tick.map(|tick| now + tick);
             }
             Input::Receive { .. } | Input::Wake => {}
@@ -75,7 +77,7 @@ impl Machine for Sum {
     }
 
     fn digest(&self, hasher: &mut dyn Hasher) {
-        hasher.write_u64(self.sum);
+        hasher.write_u64(self.total);
     }
 }
 
@@ -94,7 +96,8 @@ impl Durable for Sum {
 
     fn recover(settings: Settings, image: u64, _: u64, now: Time) -> Result<Self, String> {
         Ok(Self {
-            sum: image,
+            total: image,
+            expects_checkpoints: false,
             settings,
             ticks_at: settings.tick.map(|tick| now + tick),
             waiting: VecDeque::new(),
@@ -104,7 +107,11 @@ impl Durable for Sum {
     fn checkpoint(&self, record: &mut dyn FnMut((u64, u64))) {
         // Each takes 11 bytes, and is replaced by the next.
         (0..self.settings.ballast / 11).for_each(|_| record((u64::MAX, 0)));
-        record((self.sum, 0));
+        record((self.total, 0));
+    }
+
+    fn expect_checkpoints(&mut self) {
+        self.expects_checkpoints = true;
     }
 }
 
@@ -433,6 +440,14 @@ pub(crate) fn the_applied_index_of_the_configuration_skips_no_records() {
     start(&mut lab, |config| config.raft.applied = Index(50));
     lab.run(SECOND);
     assert_eq!(lab.node(ONLY).map(|node| *node.image()), Some(100));
+}
+
+#[test]
+fn a_machine_outside_learns_that_its_driver_writes_checkpoints() {
+    let config = (Settings::default(), Group { id: NodeId(9), members: vec![ONLY] });
+    let mut outside = Outside::<Sum>::recover(config, 0, 1, Time::ZERO).expect("a machine");
+    outside.expect_checkpoints();
+    assert!(outside.machine().expects_checkpoints);
 }
 
 #[test]
