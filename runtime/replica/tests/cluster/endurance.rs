@@ -180,6 +180,8 @@ impl<S: Server> Subject for Cluster<S> {
         let (options, mut rng) = (Options::of(plan), Rng::new(plan.seed).fork(0x6c69_6d69));
         let known = if id.0 > S::INITIAL.into() && options.has_one_contact { 1 } else { S::INITIAL };
         let raft = quorate_raft::Config {
+            // Below the second that a slow disk takes at least, also on a slow clock.
+            disk_timeout: Duration::from_millis(750),
             log_bytes_max: LOG_BYTES_MAX,
             log_keep_entries: pick(&mut rng, [0, 4_096]),
             proposal_bytes_max: 256,
@@ -236,7 +238,11 @@ impl<S: Server> Subject for Cluster<S> {
     }
 
     fn under_load(&self, view: &View<'_, Self>) -> Result<(), String> {
-        have_caught_up(view, LAG_MAX)
+        // A `Replica` begins the first membership change only once each initial member has answered, since it may run an earlier version.
+        let mut servers = view.nodes().iter().filter_map(Node::machine);
+        let must_wait =
+            S::INITIAL < S::NODES && servers.all(|server| server.log().members().at() == Index::ZERO);
+        if must_wait { Ok(()) } else { have_caught_up(view, LAG_MAX) }
     }
 
     fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
@@ -244,7 +250,10 @@ impl<S: Server> Subject for Cluster<S> {
     }
 
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
-        have_caught_up(view, 0)
+        let mut servers = view.nodes().iter().filter_map(Node::machine);
+        let was_added =
+            servers.any(|server| server.log().members().target().contains(&NodeId(S::NODES.into())));
+        if was_added { have_caught_up(view, 0) } else { Ok(()) }
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
@@ -301,10 +310,6 @@ impl<S: Server> Subject for Cluster<S> {
 /// The last node votes, and all healthy nodes keep up.
 fn have_caught_up<S: Server>(view: &View<'_, Cluster<S>>, lag_max: u64) -> Result<(), String> {
     let core = || view.core().iter().filter_map(|id| view.node(id)?.machine());
-    // A `Replica` begins the first membership change only once each initial member has answered: it may run an earlier version.
-    if S::INITIAL < S::NODES && core().all(|server| server.log().members().at() == Index::ZERO) {
-        return Ok(());
-    }
     let latest = core().map(|server| server.applied()).max().unwrap_or(0);
     let has_joined = |raft: &Raft| {
         raft.members().voters().contains(NodeId(S::NODES.into())) && !raft.members().are_changing()

@@ -152,7 +152,7 @@ impl Subject for Cluster {
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Eager {
-        Eager { commands_max: if Options::of(plan).replays_slowly { 30 } else { 1 } }
+        Eager { commands_max: if Options::of(plan).replays_slowly { 30 } else { 1 }, bursts: 4 }
     }
 
     fn command(&self, _: u64, rng: &mut Rng) -> u64 {
@@ -227,13 +227,16 @@ impl Subject for Cluster {
 #[derive(Debug)]
 pub(crate) struct Eager {
     commands_max: u64,
+    /// How often it still does so. A slow node would otherwise never come to rest.
+    bursts: u8,
 }
 
 impl App<Driven<OnLeader<Sum>>> for Eager {
     type Op = ();
 
     fn on_event(&mut self, event: &Event<u64, Added>, answers: &mut Answers<'_, u64, ()>) {
-        if *event == Event::Runs(true) {
+        if *event == Event::Runs(true) && self.bursts > 0 {
+            self.bursts -= 1;
             for _ in 0..answers.rng().below(self.commands_max + 1) {
                 let number = 1 + answers.rng().below(1_000);
                 answers.submit(number);
