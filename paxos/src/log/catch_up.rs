@@ -59,7 +59,7 @@ impl Log {
     /// Asks `to` for what follows on this node's log, unless another transfer is going on.
     pub(crate) fn fetch(&mut self, now: Time, to: NodeId, out: &mut OutboxOf<Self>) {
         if self.is_installing() {
-            return;
+            return self.report_installing(now, out);
         }
         if self.partial.as_ref().is_some_and(|partial| partial.is_restarted && partial.from != to) {
             return self.request(now, to, out);
@@ -72,8 +72,25 @@ impl Log {
     }
 
     /// Whether a fetched snapshot is not on disk yet. With a slow disk, further ones would pile up in memory.
-    fn is_installing(&self) -> bool {
+    pub(crate) fn is_installing(&self) -> bool {
         self.disk.log < self.slots.base().index
+    }
+
+    /// A disk may be far slower than the link, and shows no progress. So the node that will send the entries after the snapshot
+    /// is told to keep them.
+    #[cold]
+    pub(crate) fn report_installing(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        if let Some(node) = self.leader.or(self.source.map(|source| source.node)) {
+            self.keep_source(now, node);
+            self.send(node, Body::Nudge, out);
+        }
+    }
+
+    /// This node cannot take more at the moment. That is no reason to leave its source.
+    fn keep_source(&mut self, now: Time, node: NodeId) {
+        if let Some(source) = self.source.as_mut().filter(|source| source.node == node) {
+            source.heard_at = now;
+        }
     }
 
     /// The sender of the incomplete snapshot, unless it has been unresponsive for two election timeouts and a quarter of the
@@ -171,7 +188,7 @@ impl Log {
             return;
         }
         if self.write(prev.index, entries, committed, out).is_none() {
-            return;
+            return self.keep_source(now, from);
         }
         let (epoch, is_new) = (self.epoch(), committed.min(end) > self.committed);
         self.advance_commit(now, committed.min(end), out);

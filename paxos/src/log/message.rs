@@ -122,7 +122,7 @@ pub enum Body {
         upto: Index,
     },
     /// Tells the receiver the sender's epoch and ballot, in answer to an outdated request. A node that does not vote also
-    /// sends it if it lacks what [`Body::Fetch`] asks for.
+    /// sends it if it lacks what [`Body::Fetch`] asks for, and any node while it writes a fetched snapshot to disk.
     Nudge,
 }
 

@@ -77,6 +77,15 @@ impl Log {
         self.send(from, Body::Fetched { prev, entries }, out);
     }
 
+    /// `node` is up and has the log up to `committed`. It may be writing a snapshot, so this counts as progress. Only the bound in
+    /// bytes limits what a hung disk costs.
+    pub(crate) fn keep_log_for(&mut self, now: Time, node: NodeId, committed: Index) {
+        if (self.slots.base().index..self.committed).contains(&committed) {
+            self.serving.retention.release(node);
+            self.serving.retention.observe(now, node, Position::in_log(committed.0));
+        }
+    }
+
     /// Continues the snapshot of which the receiver holds parts, if this node still has it. Otherwise begins the latest one.
     fn send_parts(&mut self, now: Time, to: NodeId, held: Option<(LogId, u32)>, out: &mut OutboxOf<Self>) {
         let held_of = |snapshot: &Snapshot| held.filter(|(of, _)| *of == snapshot.last).map(|(_, held)| held);

@@ -122,16 +122,80 @@ pub fn a_node_that_restarts_gets_the_latest_snapshot() {
     assert_eq!((status.snapshot, status.counters.installs), (lab.status(leader).snapshot, 1));
 }
 
+/// The receiver has all parts, and its disk has been writing them for more than 100 election timeouts.
+fn with_a_slow_disk(joins: bool) -> (Lab, NodeId, NodeId) {
+    let (mut lab, leader, down) = with_a_large_state();
+    let node = if joins { id(4) } else { down };
+    if joins {
+        lab.join(node, &[1, 2, 3]);
+    } else {
+        lab.start(node);
+    }
+    write(&mut lab, leader, 1);
+    lab.net.delay_disk(node, Duration::MAX);
+    write(&mut lab, leader, 4);
+    assert_eq!(lab.status(node).counters.installs, 1);
+    lab.pass(101 * ELECTION);
+    write(&mut lab, leader, 1);
+    (lab, leader, node)
+}
+
+#[test]
+pub fn a_slow_disk_needs_one_snapshot() {
+    for joins in [false, true] {
+        let (mut lab, leader, node) = with_a_slow_disk(joins);
+        lab.net.delay_disk(node, Duration::ZERO);
+        write(&mut lab, leader, 6);
+        let (status, end) = (lab.status(node), lab.status(leader).committed);
+        assert!(end.distance_from(status.delivered) < 30, "{status:?} of {end}");
+        assert_eq!(status.counters.installs, 1, "{node}");
+    }
+}
+
+#[test]
+pub fn no_log_is_kept_for_a_node_that_dies_while_it_writes_the_snapshot() {
+    let (mut lab, leader, node) = with_a_slow_disk(false);
+    assert!(lab.status(leader).log_bytes > 2 * LOG_BYTES);
+    lab.crash(node);
+    lab.pass(101 * ELECTION);
+    write(&mut lab, leader, 1);
+    assert!(lab.status(leader).log_bytes <= LOG_BYTES);
+}
+
+/// The entries after the snapshot fill the joining node's log, and its application takes seconds to compact that.
+#[test]
+pub fn a_joining_node_with_a_full_log_stays_with_its_sender() {
+    let (mut lab, leader, _) = with_a_large_state();
+    let node = id(5);
+    lab.join(node, &[1, 2, 3]);
+    lab.adjust(node, |config| config.log_bytes_max = LOG_BYTES);
+    write(&mut lab, leader, 4);
+    assert!(lab.status(node).counters.full > 0);
+    write(&mut lab, leader, 6);
+    assert_eq!(lab.status(node).counters.installs, 1);
+}
+
+/// The link fails during the transfer, and the writes exceed what the sender keeps.
+#[test]
+pub fn a_transfer_ends_when_the_log_after_it_is_gone() {
+    let (mut lab, leader, node) = with_a_large_state();
+    lab.start(node);
+    write(&mut lab, leader, 1);
+    lab.net.lose(move |from, to, _| from == node || to == node);
+    write(&mut lab, leader, 22);
+    lab.net.lose(|_, _, _| false);
+    lab.pass(20 * ELECTION);
+    let status = lab.status(node);
+    assert_eq!((status.delivered, status.counters.installs), (lab.status(leader).committed, 1));
+}
+
 #[test]
 pub fn snapshots_do_not_pile_up_before_a_disk_that_hangs() {
     let (mut lab, leader, node) = with_a_large_state();
     lab.start(node);
     write(&mut lab, leader, 1);
     lab.net.delay_disk(node, Duration::MAX);
-    for _ in 0..2 {
-        write(&mut lab, leader, 3);
-        lab.pass(100 * ELECTION);
-    }
+    write(&mut lab, leader, 25); // more than the sender keeps
     assert_eq!(lab.status(node).counters.installs, 1);
 }
 

@@ -110,6 +110,24 @@ pub fn a_stored_snapshot_makes_no_joining_node_a_voter() {
     }
 }
 
+/// Node 1 has installed a snapshot and node 2 has taken one, which replaces the record of the initial voters.
+#[test]
+pub fn an_initial_member_with_a_snapshot_ignores_another_list() {
+    let (mut lab, last) = with_a_lagging_member();
+    for node in [2, 3].map(id) {
+        lab.net.submit(node, Command::Compact { upto: last.index, parts: vec!["a".into()] });
+    }
+    lab.net.lose(|_, _, _| false);
+    lab.pass(4 * ELECTION);
+    assert_eq!(lab.status(id(1)).counters.installs, 1);
+    for node in [1, 2] {
+        for list in [&[node][..], &[3], &[node, 4, 5]] {
+            lab.adjust(id(node), |config| (config.voters, config.joins) = (voters(list), true));
+            assert_eq!(*lab.log(id(node)).voters(), voters(&[1, 2, 3]), "{node} with {list:?}");
+        }
+    }
+}
+
 /// Each of two joining nodes is the other one's contact. They are no quorum.
 #[test]
 pub fn contacts_confirm_no_read() {
