@@ -43,7 +43,7 @@ impl Log {
     pub(crate) fn on_fetch(
         &mut self,
         now: Time,
-        (from, epoch): (NodeId, Index),
+        (from, epoch, committed): (NodeId, Index, Index),
         (after, held): (Index, Option<(LogId, u32)>),
         copies_vote: bool,
         out: &mut OutboxOf<Self>,
@@ -57,7 +57,11 @@ impl Log {
         }
         if after >= base {
             self.serving.end_transfer(from);
-            self.serving.retention.observe(now, from, Position::in_log(after.0));
+            if committed < self.committed {
+                self.serving.retention.observe(now, from, Position::in_log(after.0));
+            } else {
+                self.serving.retention.release(from); // it has caught up, or only probes
+            }
         }
         if epoch == self.epoch() && self.go_back(now, from, after) {
             return;
@@ -65,9 +69,11 @@ impl Log {
         if self.disk.epoch < self.epoch() {
             return; // whoever is answered relies on this node to stay in its epoch
         }
-        if after < base {
+        // A membership change probes with an old index, although its node needs no snapshot.
+        if after.max(committed) < base {
             return self.send_parts(now, from, held, out);
         }
+        let after = after.max(base);
         let last = if copies_vote { self.slots.sealed().index } else { self.committed };
         // A response shows that this node has the log up to `after` on disk. A membership change waits for that.
         if after > last.min(self.disk.log) {

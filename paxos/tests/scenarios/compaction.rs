@@ -225,3 +225,12 @@ pub fn a_replay_takes_few_snapshots() {
         assert!((1..=snapshots_max).contains(&snapshots), "{snapshots} with a limit of {log_bytes_max}");
     }
 }
+
+/// A waiting membership change asks the new voters for entries, although its node lacks none.
+#[test]
+pub fn no_log_is_kept_for_a_node_that_only_probes() {
+    let (mut lab, leader, down) = with_a_large_state();
+    lab.change_when_ready(leader, &[1, 2, 3, 7, 8, 9]);
+    write(&mut lab, leader, 5);
+    assert!(lab.status(id(down.0 % 3 + 1)).log_bytes <= LOG_BYTES);
+}
