@@ -50,12 +50,13 @@ fn is_compacted(lab: &Lab) -> bool {
 
 pub fn one_snapshot_is_enough_despite_compactions() -> bool {
     let mut lab = in_mid_transfer();
+    let begun = lab.status(id(1)).snapshot;
     (0..10).for_each(|_| write_and_compact(&mut lab));
     lab.heal();
     lab.beat(id(1), 10);
     lab.assert_agreed();
     write_and_compact(&mut lab);
-    lab.status(id(3)).counters.installs == 1 && is_compacted(&lab)
+    lab.status(id(3)).snapshot == begun && is_compacted(&lab)
 }
 
 /// The bound is the snapshot of 40 bytes plus `log_bytes_max`.
