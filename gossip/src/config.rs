@@ -18,7 +18,7 @@ pub struct Config {
     pub probe_timeout: Duration,
     /// How often news is passed on, while there is any.
     pub gossip_every: Duration,
-    /// How often this node tries to reach one that is down, to heal a group that was split.
+    /// How often this node pings a few of those that are down, and one address of a `Join`, to heal a partition.
     pub heal_every: Duration,
     /// How long a node that is down or has left is remembered. Longer than messages can be on their way, and than a node can be
     /// paused.

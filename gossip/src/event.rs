@@ -71,7 +71,7 @@ pub enum Event {
         /// The address.
         address: Bytes,
     },
-    /// Another live process uses this node's id, and has done so for longer, or has replaced this one while it was frozen. This one is silent
+    /// Another live process uses this node's id, and has done so for longer, or has replaced this one while it was frozen or isolated. This one is silent
     /// from now on: end it, or give it an id of its own.
     Replaced {
         /// Where the other one is reached.
@@ -121,7 +121,8 @@ pub enum Refusal {
         /// The limit in bytes.
         max: usize,
     },
-    /// This node publishes as much as it may. Deleted keys still count, since others must hear of them.
+    /// The write would grow this node's state beyond its limit. Removed keys still count, since others must learn of them. A removal, or a value that is no
+    /// longer than the one it replaces, is never rejected.
     #[error("this node publishes as much as it may")]
     Full,
     /// Too many messages are on their way to everybody. Retry when some have arrived.

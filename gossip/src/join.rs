@@ -1,7 +1,4 @@
-//! Who is in the group: how claims change the table, how a new node finds the others, and how a group that was split heals.
-//!
-//! Only a node itself raises its version, so its word always outranks what others say about it. A restarted process goes far above its predecessor, and
-//! if that one answers, the newcomer gives up.
+//! Who is in the group: how a new node finds the others, how claims change the table, and when a node that is gone is forgotten.
 
 use alloc::vec::Vec;
 
@@ -12,52 +9,29 @@ use crate::{
     claim::{Claim, Status},
     config::ADDRESS_BYTES_MAX,
     event::{Event, Refusal, Why},
-    node::{Gossip, Presence},
-    task::Task,
+    node::Gossip,
 };
 
 /// The ids from here on stand for addresses whose node is not known yet.
 pub(crate) const FIRST_CONTACT: NodeId = NodeId(u64::MAX - 63);
 /// How many addresses of each kind are kept to find the group again: those that the caller has given, and those of forgotten nodes.
-const CONTACTS_MAX: usize = 32;
+pub(crate) const CONTACTS_MAX: usize = 32;
 /// Higher numbers are nonsense: no node lives long enough to reach them.
 const NUMBER_MAX: u64 = 1 << 60;
-/// How far a new process goes above its predecessor's number. Later claims about the predecessor stay below.
-const LIVES_APART: u64 = 1 << 20;
 
-/// Keeps an address, if need be instead of another one, and returns its place.
-fn remember(contacts: &mut Vec<Bytes>, address: Bytes, rng: &mut Rng) -> usize {
-    if let Some(place) = contacts.iter().position(|known| *known == address) {
-        return place;
+/// Keeps an address as the latest one, if need be instead of a random other one.
+fn remember(contacts: &mut Vec<Bytes>, address: Bytes, rng: &mut Rng) {
+    contacts.retain(|known| *known != address);
+    if contacts.len() == CONTACTS_MAX {
+        contacts.remove(usize::try_from(rng.below(CONTACTS_MAX as u64)).unwrap_or(0));
     }
-    if contacts.len() < CONTACTS_MAX {
-        contacts.push(address);
-        return contacts.len() - 1;
-    }
-    let place = usize::try_from(rng.below(CONTACTS_MAX as u64)).unwrap_or(0);
-    contacts[place] = address;
-    place
-}
-
-/// Another process with this node's id, which this one has taken for dead and overtaken.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Predecessor {
-    life: u32,
-    /// Until when it may object, because it was there first. Not at all if the others had already taken it for dead.
-    until: Time,
-}
-
-/// Without the time, which belongs to one run.
-impl core::hash::Hash for Predecessor {
-    fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
-        self.life.hash(state);
-    }
+    contacts.push(address);
 }
 
 /// A node that is not up any more.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Gone {
-    since: Time,
+    pub(crate) since: Time,
     /// The node that gets no answer from it.
     pub(crate) by: NodeId,
 }
@@ -68,32 +42,13 @@ impl Gossip {
         if addresses.len() > CONTACTS_MAX || addresses.iter().any(is_long) {
             return Err(Refusal::Addresses);
         }
-        for address in addresses {
+        for (nth, address) in (0..).zip(addresses) {
             if *address != self.config.address {
-                let place = remember(&mut self.contacts, address.clone(), &mut self.rng);
-                self.ping_at(NodeId(FIRST_CONTACT.0 + place as u64), address.clone(), out);
+                remember(&mut self.contacts, address.clone(), &mut self.rng);
+                self.ping_at(NodeId(FIRST_CONTACT.0 + nth), address.clone(), out);
             }
         }
         Ok(())
-    }
-
-    pub(crate) fn on_heal_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        self.agenda.add(now + self.config.heal_every, Task::Heal);
-        self.forget_old(now);
-        self.reach_out(out);
-    }
-
-    /// Tries a node that is gone, or a contact. If it lives after all, both sides learn of each other's members.
-    pub(crate) fn reach_out(&mut self, out: &mut OutboxOf<Self>) {
-        let contacts = self.contacts.len() + self.forgotten.len();
-        let pick = usize::try_from(self.rng.below((self.gone.len() + contacts) as u64)).unwrap_or(0);
-        if let Some(address) = self.contacts.iter().chain(&self.forgotten).nth(pick).cloned() {
-            return self.ping_at(NodeId(FIRST_CONTACT.0 + pick as u64), address, out);
-        }
-        let gone = self.gone.keys().nth(pick - contacts.min(pick)).copied();
-        if let Some(row) = gone.and_then(|id| self.table.get(id)).filter(|row| row.status == Status::Down) {
-            self.ping_at(row.id, row.address.clone(), out);
-        }
     }
 
     /// Hears a claim from `teller`. News is passed on; what a comparison of tables has shown is not, since others compare, too.
@@ -142,6 +97,9 @@ impl Gossip {
     fn meet(&mut self, now: Time, teller: NodeId, claim: &Claim, is_news: bool, out: &mut OutboxOf<Self>) {
         if !is_news && !claim.status.is_live() {
             return self.remember_address(claim.status, &claim.address);
+        }
+        if !claim.status.is_live() && claim.address == self.config.address {
+            return; // no news either: others ping a node that is down until they forget it, and this node has its address now
         }
         if self.table.len() >= self.config.members_max && !self.forget_one() {
             if !core::mem::replace(&mut self.is_full, true) {
@@ -205,7 +163,7 @@ impl Gossip {
         }
     }
 
-    fn forget_old(&mut self, now: Time) {
+    pub(crate) fn forget_old(&mut self, now: Time) {
         let old = self.gone.iter().filter(|(_, gone)| gone.since + self.config.forget_after <= now);
         for id in old.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.forget(id);
@@ -232,35 +190,5 @@ impl Gossip {
         if status == Status::Down {
             remember(&mut self.forgotten, address.clone(), &mut self.rng);
         }
-    }
-
-    /// Objects to claims that this node is suspect or gone, and takes over from an earlier process with its id.
-    fn hear_of_self(&mut self, now: Time, claim: &Claim, out: &mut OutboxOf<Self>) {
-        let own = self.own();
-        if !claim.replaces(own.version, own.status) || !matches!(self.presence, Presence::Here) {
-            return;
-        }
-        let number = claim.version.number;
-        if claim.version.life == own.version.life {
-            self.counters.objections += 1;
-            self.worsen(1);
-            self.renew(now, number + 1, |_| {});
-        } else if self.predecessor.is_some_and(|it| it.life == claim.version.life && now < it.until) {
-            // This process has gone far above the number of the other one, which has answered: it lives, and was first.
-            out.emit(Event::Replaced { by: claim.address.clone() });
-            self.fall_silent(out);
-        } else {
-            self.overtake(now, claim);
-        }
-    }
-
-    /// Goes far above the number of another process with this node's id. If that one lives, it hears of it and objects. If it does so too late,
-    /// it was frozen, and has been replaced meanwhile: this process overtakes it once more, so that the other one gives way.
-    fn overtake(&mut self, now: Time, claim: &Claim) {
-        let life = claim.version.life;
-        let is_late = self.predecessor.is_some_and(|it| it.life == life);
-        let until = if claim.status.is_live() || is_late { now + self.longest_wait() } else { now };
-        self.predecessor = Some(Predecessor { life, until });
-        self.renew(now, claim.version.number + LIVES_APART, |_| {});
     }
 }

@@ -33,6 +33,16 @@ impl Published {
         }
     }
 
+    /// The latest change of a key.
+    fn get(&self, key: &Bytes) -> Option<Entry> {
+        self.entries.get(key).map(|(at, value)| Entry { at: *at, key: key.clone(), value: value.clone() })
+    }
+
+    /// By how many bytes a change would grow the state.
+    fn growth(&self, entry: &Entry) -> usize {
+        entry.bytes().saturating_sub(self.get(&entry.key).map_or(0, |old| old.bytes()))
+    }
+
     /// The changes after a version, oldest first.
     fn after(&self, after: u64) -> Vec<Entry> {
         let newer = self.entries.iter().filter(|(_, (at, _))| *at > after);
@@ -55,12 +65,19 @@ impl Gossip {
         let entry = Entry { at, key, value };
         let empty = Body::Keys { node: self.config.id, life: 0, after: 0, upto: 0, entries: Vec::new() };
         let (bytes, max) = (entry.bytes(), self.room_for_claims(&empty));
-        if bytes > max {
-            return Err(Refusal::TooLarge { bytes, max });
-        }
         let published = self.published.entry(self.config.id).or_default();
-        if published.bytes + bytes > self.config.state_bytes_max {
-            return Err(Refusal::Full);
+        let old = published.get(&entry.key);
+        if old.is_none() && entry.value.is_none() {
+            return Ok(()); // no member has this key, so it needs no tombstone
+        }
+        // A higher version may take another byte. That does not count, or a full node could not even overwrite a key.
+        if old.is_none_or(|old| bytes > Entry { at, ..old }.bytes()) {
+            if bytes > max {
+                return Err(Refusal::TooLarge { bytes, max });
+            }
+            if published.bytes + published.growth(&entry) > self.config.state_bytes_max {
+                return Err(Refusal::Full);
+            }
         }
         published.apply(entry);
         published.upto = at;
@@ -109,7 +126,9 @@ impl Gossip {
             left -= entry.bytes().min(left);
             fits
         };
-        let fitting = entries.iter().take_while(|entry| fits(entry)).count();
+        // An entry that fitted when it was written can exceed the estimate once versions are longer. The estimate has slack for that.
+        let fitting =
+            entries.iter().take_while(|entry| fits(entry)).count().max(usize::from(node == self.config.id));
         if fitting < entries.len() {
             entries.truncate(fitting);
             upto = entries.last().map_or(after, |entry| entry.at);
@@ -136,7 +155,9 @@ impl Gossip {
             return;
         }
         let news = entries.into_iter().filter(|entry| entry.at > published.upto).collect::<Vec<_>>();
-        if published.bytes + news.iter().map(Entry::bytes).sum::<usize>() > max.saturating_mul(2) {
+        if published.bytes + news.iter().map(|entry| published.growth(entry)).sum::<usize>()
+            > max.saturating_mul(2)
+        {
             self.counters.nonsense += 1;
             return;
         }

@@ -8,13 +8,14 @@ use crate::{
     claim::{Claim, Status, Version},
     config::{Config, ConfigError},
     event::Event,
-    join::{Gone, Predecessor},
+    join::Gone,
     keys::Published,
     leave::Leaving,
     message::{Body, Message},
     probe::{IndirectProbe, Probe},
     rumours::Rumours,
     status::Counters,
+    succession::Predecessor,
     suspicion::Suspicion,
     table::Table,
     task::Task,
@@ -22,6 +23,8 @@ use crate::{
 };
 
 /// One member of a group, as a [`Machine`](quorate_machine::Machine). It keeps nothing on disk.
+///
+/// The seed of [`Durable::recover`] identifies the process, so it must differ at every start.
 #[derive(Clone, Debug)]
 pub struct Gossip {
     pub(crate) config: Config,
@@ -43,7 +46,7 @@ pub struct Gossip {
 
     /// The addresses that the caller has given, to meet somebody at if everybody is gone.
     pub(crate) contacts: Vec<Bytes>,
-    /// Those of forgotten nodes that were down, for the same.
+    /// Those of forgotten nodes that were down, for the same. The latest is at the end.
     pub(crate) forgotten: Vec<Bytes>,
     /// Nodes that are down or have left.
     pub(crate) gone: BTreeMap<NodeId, Gone>,
@@ -54,6 +57,8 @@ pub struct Gossip {
     /// A node that may be spoken to in this step although it is not up: its address was given to the driver.
     pub(crate) contact: Option<NodeId>,
     pub(crate) predecessor: Option<Predecessor>,
+    /// How many more probes must succeed until this process counts as established again, after it was frozen or isolated.
+    pub(crate) probation: u32,
     /// The life of another process with this node's id that wanted to join this one.
     pub(crate) joined_by: Option<u32>,
     pub(crate) presence: Presence,
@@ -123,6 +128,7 @@ impl Durable for Gossip {
             is_new: true,
             contact: None,
             predecessor: None,
+            probation: 0,
             joined_by: None,
             presence: Presence::Here,
             published: BTreeMap::new(),
@@ -188,11 +194,11 @@ impl Gossip {
         self.config.message_bytes_max.saturating_sub(taken)
     }
 
-    /// Sends to an address that may not belong to a live node.
+    /// Sends to an address that may not belong to a live node. The ping carries no updates, since each is sent only a few times.
     pub(crate) fn ping_at(&mut self, id: NodeId, address: Bytes, out: &mut OutboxOf<Self>) {
         self.reach(id, address, out);
         let number = self.next_number();
-        self.send(id, Body::Ping(number), out);
+        self.send_claims(id, Body::Ping(number), self.claim_about(id).into_iter().collect(), out);
         self.contact = None;
     }
 

@@ -24,8 +24,13 @@ const INDIRECT_PROBES_MAX: usize = 1_024;
 pub(crate) struct Probe {
     target: NodeId,
     version: Version,
+    /// The number of the pings to the target. Only the target's response counts, because another member may have its address by now.
     number: u64,
+    /// The number of the requests for indirect probes, once they are sent.
+    indirect: Option<u64>,
     is_answered: bool,
+    /// Whether another member has responded at the target's address.
+    is_displaced: bool,
     /// How many others were asked, and have not said that the target is silent.
     missing: u32,
 }
@@ -34,6 +39,7 @@ pub(crate) struct Probe {
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct IndirectProbe {
     asker: NodeId,
+    target: NodeId,
     /// The asker's number for it.
     number: u64,
 }
@@ -43,11 +49,20 @@ impl Gossip {
         self.judge_probe(now, out);
         self.agenda.add(now + self.patient(self.config.probe_every), Task::Probe);
         let Some(target) = self.table.next_to_probe(&mut self.rng) else {
-            return self.reach_out(out); // nobody is left
+            self.note_absence(); // nobody is left
+            return self.reach_out(out);
         };
         let version = self.table.get(target).map(|row| row.version).unwrap_or_default();
         let number = self.next_number();
-        self.probe = Some(Probe { target, version, number, is_answered: false, missing: 0 });
+        self.probe = Some(Probe {
+            target,
+            version,
+            number,
+            indirect: None,
+            is_answered: false,
+            is_displaced: false,
+            missing: 0,
+        });
         self.agenda.add(now + self.patient(self.config.probe_timeout), Task::AskOthers { number });
         self.send(target, Body::Ping(number), out);
     }
@@ -68,14 +83,18 @@ impl Gossip {
     }
 
     /// The target has not answered in time. Perhaps only the link to it is broken.
+    ///
+    /// If another member has its address, indirect probes are pointless. Version 0.1.0 would even acknowledge them.
     pub(crate) fn on_ask_others_due(&mut self, number: u64, out: &mut OutboxOf<Self>) {
-        let open = |probe: &&mut Probe| probe.number == number && !probe.is_answered;
+        let indirect = self.next_number();
+        let open = |probe: &&mut Probe| probe.number == number && !probe.is_answered && !probe.is_displaced;
         let Some(probe) = self.probe.as_mut().filter(open) else { return };
         let target = probe.target;
         let relays = self.table.sample(&mut self.rng, RELAYS, Some(target));
         probe.missing = u32::try_from(relays.len()).unwrap_or(0);
+        probe.indirect = Some(indirect);
         for relay in relays {
-            self.send(relay, Body::Relay { number, target }, out);
+            self.send(relay, Body::Relay { number: indirect, target }, out);
         }
         self.send(target, Body::Ping(number), out); // the first one may be lost
     }
@@ -94,31 +113,36 @@ impl Gossip {
             return;
         }
         let own = self.next_number();
-        self.indirect_probes.insert(own, IndirectProbe { asker, number });
+        self.indirect_probes.insert(own, IndirectProbe { asker, target, number });
         // The asker judges after at least another `probe_timeout`.
         self.agenda.add(now + self.config.probe_timeout / 5 * 4, Task::Silent { number: own });
         self.send(target, Body::Ping(own), out);
     }
 
     pub(crate) fn on_silent_due(&mut self, number: u64, out: &mut OutboxOf<Self>) {
-        if let Some(IndirectProbe { asker, number }) = self.indirect_probes.remove(&number) {
+        if let Some(IndirectProbe { asker, number, .. }) = self.indirect_probes.remove(&number) {
             self.send(asker, Body::Silent(number), out);
         }
     }
 
-    pub(crate) fn on_pong(&mut self, number: u64, out: &mut OutboxOf<Self>) {
-        if let Some(IndirectProbe { asker, number }) = self.indirect_probes.remove(&number) {
-            return self.send(asker, Body::Pong(number), out);
+    pub(crate) fn on_pong(&mut self, from: NodeId, number: u64, out: &mut OutboxOf<Self>) {
+        let is_for_other = self.indirect_probes.get(&number).is_some_and(|probe| probe.target == from);
+        if let Some(probe) = is_for_other.then(|| self.indirect_probes.remove(&number)).flatten() {
+            return self.send(probe.asker, Body::Pong(probe.number), out);
         }
-        if let Some(probe) = self.probe.as_mut().filter(|probe| probe.number == number && !probe.is_answered)
-        {
+        let Some(probe) = self.probe.as_mut().filter(|probe| !probe.is_answered) else { return };
+        let is_direct = probe.number == number;
+        if is_direct && from != probe.target {
+            probe.is_displaced = true;
+        } else if is_direct || probe.indirect == Some(number) {
             probe.is_answered = true;
             self.trouble = self.trouble.saturating_sub(1);
+            self.probation = self.probation.saturating_sub(1);
         }
     }
 
     pub(crate) fn on_silent(&mut self, number: u64) {
-        if let Some(probe) = self.probe.as_mut().filter(|probe| probe.number == number) {
+        if let Some(probe) = self.probe.as_mut().filter(|probe| probe.indirect == Some(number)) {
             probe.missing = probe.missing.saturating_sub(1);
         }
     }

@@ -19,6 +19,11 @@ impl Machine for Gossip {
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let now = self.clock.advance(now);
+        // Messages that have queued up can come before the overdue wake.
+        let is_overdue = self.agenda.deadline().is_some_and(|due| now.since(due) >= self.shortest_wait());
+        if is_overdue && matches!(input, Input::Receive { .. } | Input::Wake) {
+            self.note_absence(); // the process was frozen
+        }
         match input {
             Input::Receive { from, message } => self.on_message(now, from, message, out),
             Input::Submit { tag, command } => self.on_command(now, tag, command, out),
@@ -43,7 +48,8 @@ impl Machine for Gossip {
         self.rumours.digest(hasher);
         (&self.probe, &self.indirect_probes, self.trouble, self.number).hash(&mut hasher);
         (&self.contacts, &self.forgotten).hash(&mut hasher);
-        (self.is_new, self.predecessor, self.joined_by, &self.presence, self.is_full).hash(&mut hasher);
+        (self.is_new, self.probation, self.predecessor, self.joined_by).hash(&mut hasher);
+        (&self.presence, self.is_full).hash(&mut hasher);
         (&self.published, self.told, &self.broadcasts, &self.heard, &self.newest).hash(&mut hasher);
         for (node, suspicion) in &self.suspicions {
             (node, suspicion.suspected_by()).hash(&mut hasher);
@@ -89,7 +95,7 @@ impl Gossip {
             Body::Ping(number) => self.send(from, Body::Pong(number), out),
             Body::Pong(number) => {
                 self.on_witness(number, out);
-                self.on_pong(number, out);
+                self.on_pong(from, number, out);
             }
             Body::Relay { number, target } => self.on_relay(now, from, (number, target), out),
             Body::Silent(number) => self.on_silent(number),

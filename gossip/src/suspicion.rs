@@ -90,7 +90,7 @@ impl Gossip {
     }
 
     /// Grows with the size of the group, as the way of an objection does.
-    fn shortest_wait(&self) -> Duration {
+    pub(crate) fn shortest_wait(&self) -> Duration {
         let nodes = self.table.live() as u64 + 1;
         self.config.probe_every.saturating_mul(4.max(5 * nodes.ilog2() / 4))
     }

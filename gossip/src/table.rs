@@ -84,7 +84,7 @@ impl Row {
         }
         let (id, Version { number, life }) = (self.id.0, self.version);
         let mut hasher = SipHasher13::new_with_keys(id, life.into());
-        hasher.write_u64(number);
+        hasher.write(&number.to_le_bytes()); // `write_u64` depends on the byte order of the host
         hasher.finish()
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! A node can pass a message on only to those whom it knows. So the members that came last have shares of their own.
 
-use alloc::vec::Vec;
+use alloc::{vec, vec::Vec};
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, OutboxOf, Tag, Time};
@@ -23,6 +23,8 @@ const NEWEST_MAX: usize = 64;
 const PASSED_MAX: usize = 4_096;
 /// How often a node tries to pass on a part for somebody else, who then asks another node.
 const ATTEMPTS_MAX: u32 = 3;
+/// Through how many other members the origin retries a share after as many attempts have failed.
+const DETOURS: usize = 3;
 
 /// Identifies a broadcast, or a share of one: the message, and the range of members that it is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -208,11 +210,14 @@ impl Gossip {
         let is_own = matches!(broadcast.above, Above::Caller(_));
         for (share, delegate) in delegates {
             broadcast.open.push(share);
-            // If only the link to a member is broken, somebody else can reach it.
+            // If only the link to a member is broken, somebody else can reach it. If most links are, finding that node takes more tries.
             let is_detour = is_own && broadcast.attempts % 2 == 1;
-            let detour = if is_detour { self.table.sample(&mut self.rng, 1, None).pop() } else { None };
-            let to = detour.unwrap_or(delegate);
-            self.send(to, Body::Tell { errand: share, message: broadcast.message.clone() }, out);
+            let count = if broadcast.attempts < ATTEMPTS_MAX { 1 } else { DETOURS };
+            let receivers =
+                if is_detour { self.table.sample(&mut self.rng, count, None) } else { vec![delegate] };
+            for to in receivers {
+                self.send(to, Body::Tell { errand: share, message: broadcast.message.clone() }, out);
+            }
         }
         if broadcast.open.is_empty() {
             // Nobody but the member itself can confirm that it was told. The teller may know it although this node does not.

@@ -1,5 +1,5 @@
 //! Two processes with one id that speak to each other directly. If they share an acquaintance instead, its claims tell them: see
-//! `hear_of_self`.
+//! `succession.rs`.
 
 use quorate_machine::OutboxOf;
 

@@ -1,5 +1,9 @@
 //! All tests of gossip in one program, so that what they share is compiled and linked once.
 
+mod checksums;
+mod churn;
+mod deployments;
+mod fleet;
 mod groups;
 mod laws;
 mod scenarios;

@@ -469,6 +469,18 @@ pub(crate) fn a_newcomer_is_told_whom_another_member_does_not_know() {
 }
 
 #[test]
+pub(crate) fn a_member_that_only_one_other_can_reach_is_told() {
+    let mut lab = Lab::of(6);
+    lab.lose(|from, to| to == 1 && from != 2);
+    for round in 0..30 {
+        let tag = Tag(1_000_000 + round);
+        lab.0.submit(0, tag, Command::Tell(round.to_string().into()));
+        lab.0.run_for(40 * SECOND);
+        assert_eq!(lab.heard(&Event::Done { tag }), 1, "round {round}");
+    }
+}
+
+#[test]
 pub(crate) fn a_full_table_is_reported_once() {
     let mut lab = Lab::of(3);
     let small = lab.start(9, |config| config.members_max = 3);

@@ -5,6 +5,12 @@
 extern crate quorate_gossip_mutants as quorate_gossip;
 extern crate quorate_subjects_mutants as quorate_subjects;
 
+#[path = "../../tests/churn.rs"]
+mod churn;
+#[path = "../../tests/deployments.rs"]
+mod deployments;
+#[path = "../../tests/fleet.rs"]
+mod fleet;
 #[path = "../../tests/scenarios.rs"]
 mod scenarios;
 

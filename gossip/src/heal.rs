@@ -1,0 +1,68 @@
+//! Heals partitions: a node regularly pings some addresses that it has lost. If one responds, both sides learn each other's members.
+//!
+//! A node cannot tell an unreachable member from a dead one, and in an old group nearly all are dead. So it ranks the addresses, the most recently lost
+//! first, and pings one from each of the ranges 0, 1..5, 5..21, and so on. How often an address is tried depends only on how many were lost after it, and
+//! the number of pings is logarithmic.
+
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+
+use quorate_machine::{NodeId, OutboxOf, Time};
+
+use crate::{
+    claim::Status,
+    join::{CONTACTS_MAX, FIRST_CONTACT},
+    node::Gossip,
+    task::Task,
+};
+
+/// Each range of ranks is this many times as long as the one before.
+const GROWTH: usize = 4;
+
+impl Gossip {
+    pub(crate) fn on_heal_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        self.agenda.add(now + self.config.heal_every, Task::Heal);
+        self.forget_old(now);
+        self.reach_out(out);
+    }
+
+    /// Pings one of the addresses that the caller has given, and a sample of the lost ones.
+    pub(crate) fn reach_out(&mut self, out: &mut OutboxOf<Self>) {
+        let pick = self.pick(self.contacts.len());
+        if let Some(address) = self.contacts.get(pick).cloned() {
+            self.ping_at(NodeId(FIRST_CONTACT.0 + pick as u64), address, out);
+        }
+        let down = self.down_by_recency();
+        let lost = down.len() + self.forgotten.len();
+        let (mut first, mut length) = (0, 1);
+        while first < lost {
+            let rank = first + self.pick(length.min(lost - first));
+            self.ping_lost(&down, rank, out);
+            (first, length) = (first + length, length.saturating_mul(GROWTH));
+        }
+    }
+
+    /// The nodes that are down, the latest first. Those that have left are not behind a partition.
+    fn down_by_recency(&self) -> Vec<NodeId> {
+        let is_down = |id: NodeId| self.table.get(id).is_some_and(|row| row.status == Status::Down);
+        let mut down: Vec<_> = self.gone.iter().filter(|(id, _)| is_down(**id)).collect();
+        down.sort_by_key(|(_, gone)| Reverse(gone.since));
+        down.into_iter().map(|(id, _)| *id).collect()
+    }
+
+    /// The addresses of forgotten nodes rank after the nodes that are down.
+    fn ping_lost(&mut self, down: &[NodeId], rank: usize, out: &mut OutboxOf<Self>) {
+        if let Some(row) = down.get(rank).and_then(|id| self.table.get(*id)) {
+            return self.ping_at(row.id, row.address.clone(), out);
+        }
+        let nth = rank.saturating_sub(down.len());
+        if let Some(address) = self.forgotten.iter().rev().nth(nth).cloned() {
+            self.ping_at(NodeId(FIRST_CONTACT.0 + (CONTACTS_MAX + nth) as u64), address, out);
+        }
+    }
+
+    /// A random index into a list of this length.
+    fn pick(&mut self, length: usize) -> usize {
+        usize::try_from(self.rng.below(length as u64)).unwrap_or(0)
+    }
+}

@@ -1,0 +1,139 @@
+//! Random histories of one group: churn, reuse of ids and addresses, partitions, zombies and short-lived keys, in any order.
+//!
+//! After each incident all views must be right within a time that does not depend on what happened before.
+
+use std::collections::BTreeSet;
+
+use quorate_gossip::Refusal;
+
+use super::fleet::Fleet;
+
+/// The situations that some history must reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Mark {
+    AddressReusedByAnotherId,
+    PartitionAfterManyDeparted,
+    ZombieRemembered,
+    ZombieForgotten,
+    StateFull,
+}
+
+struct History {
+    fleet: Fleet,
+    seed: u64,
+    marks: BTreeSet<Mark>,
+}
+
+impl History {
+    fn run(seed: u64) -> BTreeSet<Mark> {
+        let fleet = Fleet::new(seed, 3 + seed % 4, |config| config.state_bytes_max = 400);
+        let mut history = Self { fleet, seed, marks: BTreeSet::new() };
+        let incidents: [fn(&mut Self); 5] =
+            [Self::churn, Self::replace, Self::partition, Self::zombie, Self::write_keys];
+        for _ in 0..8 {
+            let incident = incidents[history.below(5) as usize];
+            incident(&mut history);
+            assert!(history.fleet.crowd.around.replaced.is_empty(), "seed {seed}: a member was replaced");
+        }
+        history.marks
+    }
+
+    fn below(&mut self, limit: u32) -> u32 {
+        u32::try_from(self.fleet.rng.below(limit.into())).expect("less than the limit")
+    }
+
+    fn flip(&mut self) -> bool {
+        self.below(2) == 0
+    }
+
+    fn converge_within(&mut self, seconds: u32, after: &str) {
+        self.fleet.converge_within(seconds, &format!("{after} with seed {}", self.seed));
+    }
+
+    fn churn(&mut self) {
+        let (batches, leave) = (self.below(40), self.flip());
+        self.fleet.churn(batches.into(), leave);
+    }
+
+    /// The successor keeps the id, the address, both or neither.
+    fn replace(&mut self) {
+        let (old, leave) = (self.fleet.any_member(), self.below(4) == 0);
+        self.fleet.stop(&[old], leave);
+        let [id, address] =
+            [old.id, old.address].map(|it| if self.flip() { it } else { self.fleet.unused() });
+        if !leave && id != old.id && address == old.address {
+            self.marks.insert(Mark::AddressReusedByAnotherId);
+        }
+        self.fleet.start(id, address);
+        self.converge_within(40, "a replacement");
+    }
+
+    fn partition(&mut self) {
+        let member = self.fleet.any_member();
+        if self.fleet.gossip(member).summary().gone >= 200 {
+            self.marks.insert(Mark::PartitionAfterManyDeparted);
+        }
+        let side = (0..=self.below(3)).map(|_| self.fleet.any_member().number).collect();
+        self.fleet.crowd.around.cut_off = side;
+        let seconds = self.below(120);
+        self.fleet.run(seconds);
+        self.fleet.crowd.around.cut_off.clear();
+        // Verdicts from before the end of the partition can still arrive.
+        self.fleet.run(10);
+        self.converge_within(30, "a partition");
+    }
+
+    /// A member is frozen or isolated, declared dead and replaced, and then returns.
+    fn zombie(&mut self) {
+        let (zombie, freeze, restart) = (self.fleet.any_member(), self.flip(), self.flip());
+        let overlap = 2 + self.below(40);
+        self.fleet.lose(zombie, 200 + overlap, freeze);
+        let start = self.fleet.crowd.now();
+        self.fleet.run(160);
+        if restart {
+            self.fleet.rolling_restart();
+        }
+        self.marks.insert(if restart { Mark::ZombieForgotten } else { Mark::ZombieRemembered });
+        let elapsed = self.fleet.crowd.now().since(start).as_secs();
+        self.fleet.run(200 - u32::try_from(elapsed).expect("a few minutes"));
+        let address = self.fleet.unused();
+        self.fleet.start(zombie.id, address);
+        self.fleet.run(overlap);
+        self.fleet.crowd.around.cut_off.clear();
+        self.fleet.run(40);
+        let replaced = std::mem::take(&mut self.fleet.crowd.around.replaced);
+        assert_eq!(replaced, [zombie.number], "seed {}: only the zombie stops", self.seed);
+        self.fleet.crash(zombie);
+        self.converge_within(30, "a zombie's return");
+    }
+
+    /// A key that was accepted can be overwritten with as many bytes, and removed.
+    fn write_keys(&mut self) {
+        let member = self.fleet.any_member();
+        for _ in 0..self.below(100) {
+            let (key, bytes) = (self.below(200).to_string(), self.below(20) as usize);
+            if self.fleet.set(member, &key, Some(&"a".repeat(bytes))) == Err(Refusal::Full) {
+                self.marks.insert(Mark::StateFull);
+                continue;
+            }
+            assert_eq!(self.fleet.set(member, &key, Some(&"b".repeat(bytes))), Ok(()), "seed {}", self.seed);
+            if self.below(8) > 0 {
+                assert_eq!(self.fleet.set(member, &key, None), Ok(()), "seed {}", self.seed);
+            }
+        }
+        self.converge_within(10, "writes");
+    }
+}
+
+#[test]
+pub(crate) fn views_converge_after_any_history() {
+    let marks: Vec<_> = (0..40).flat_map(History::run).collect::<BTreeSet<_>>().into_iter().collect();
+    let all = [
+        Mark::AddressReusedByAnotherId,
+        Mark::PartitionAfterManyDeparted,
+        Mark::ZombieRemembered,
+        Mark::ZombieForgotten,
+        Mark::StateFull,
+    ];
+    assert_eq!(marks, all, "every listed situation must occur in some run");
+}

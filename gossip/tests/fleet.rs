@@ -1,0 +1,197 @@
+//! A group with the default timing whose processes, ids and addresses are independent, so that tests can reuse ids and addresses.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Refusal};
+use quorate_machine::{Chance, Durable, NodeId, Rng, Tag, Time};
+use quorate_sim::{Around, Crowd};
+use quorate_subjects::gossip::Driven;
+
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
+
+/// Routes messages by address, and records what the tests ask about.
+#[derive(Default)]
+pub(crate) struct Network {
+    /// The process that listens at each address.
+    listeners: BTreeMap<u64, usize>,
+    /// One side of a partition. All other processes are the other side.
+    pub(crate) cut_off: BTreeSet<usize>,
+    /// The round-trip time grows by twice this.
+    pub(crate) delay: Duration,
+    /// The processes that got `Event::Replaced`.
+    pub(crate) replaced: Vec<usize>,
+    /// Who has asked for an indirect probe of which member.
+    pub(crate) relays: BTreeSet<(usize, NodeId)>,
+    /// How many messages went to an address without a listener, and how many claims they carried.
+    pub(crate) undelivered: (usize, usize),
+    refusal: Option<Refusal>,
+}
+
+impl Around<Driven> for Network {
+    fn on_send(&mut self, _: Time, from: usize, to: NodeId, message: &Message) -> Option<(usize, Duration)> {
+        if let Body::Relay { target, .. } = message.body {
+            self.relays.insert((from, target));
+        }
+        let Some(&to) = self.listeners.get(&to.0) else {
+            self.undelivered = (self.undelivered.0 + 1, self.undelivered.1 + message.claims.len());
+            return None;
+        };
+        (self.cut_off.contains(&from) == self.cut_off.contains(&to)).then_some((to, self.delay))
+    }
+
+    fn on_event(&mut self, _: Time, process: usize, event: Event) {
+        match event {
+            Event::Replaced { .. } => self.replaced.push(process),
+            Event::Refused { refusal, .. } => self.refusal = Some(refusal),
+            _ => {}
+        }
+    }
+}
+
+/// A process that was started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Process {
+    pub(crate) number: usize,
+    pub(crate) id: u64,
+    pub(crate) address: u64,
+}
+
+pub(crate) struct Fleet {
+    pub(crate) crowd: Crowd<Driven, Network>,
+    /// The processes that are expected to be members.
+    pub(crate) members: Vec<Process>,
+    pub(crate) rng: Rng,
+    adjust: fn(&mut Config),
+    last_name: u64,
+}
+
+impl Fleet {
+    pub(crate) fn new(seed: u64, size: u64, adjust: fn(&mut Config)) -> Self {
+        let latency = Duration::from_millis(1)..Duration::from_millis(10);
+        let crowd = Crowd::new(seed, latency, Chance::NEVER, Network::default());
+        let mut fleet =
+            Self { crowd, members: Vec::new(), rng: Rng::new(seed).fork(1), adjust, last_name: 0 };
+        for _ in 0..size {
+            let name = fleet.unused();
+            fleet.start(name, name);
+        }
+        fleet.run(10);
+        fleet
+    }
+
+    /// A number that has been neither an id nor an address.
+    pub(crate) const fn unused(&mut self) -> u64 {
+        self.last_name += 1;
+        self.last_name
+    }
+
+    pub(crate) fn any_member(&mut self) -> Process {
+        self.members[usize::try_from(self.rng.below(self.members.len() as u64)).expect("an index")]
+    }
+
+    /// Starts a process, which joins the oldest member.
+    pub(crate) fn start(&mut self, id: u64, address: u64) -> Process {
+        let process = self.start_alone(id, address);
+        let contact = self.members[0].address.to_string();
+        self.crowd.submit(process.number, Tag(0), Command::Join(vec![contact.into()]));
+        process
+    }
+
+    pub(crate) fn start_alone(&mut self, id: u64, address: u64) -> Process {
+        let mut config = Config::new(NodeId(id), address.to_string());
+        (self.adjust)(&mut config);
+        let machine = Driven::recover(config, (), self.rng.below(u64::MAX), self.crowd.now());
+        let number = self.crowd.start(NodeId(id), machine.expect("a valid configuration"));
+        self.crowd.around.listeners.insert(address, number);
+        self.members.push(Process { number, id, address });
+        Process { number, id, address }
+    }
+
+    pub(crate) fn crash(&mut self, process: Process) {
+        self.crowd.stop(process.number);
+        self.crowd.around.listeners.remove(&process.address);
+        self.members.retain(|member| *member != process);
+    }
+
+    /// Stops the processes, either after a `Leave` or without notice.
+    pub(crate) fn stop(&mut self, processes: &[Process], leave: bool) {
+        if leave {
+            processes.iter().for_each(|process| self.crowd.submit(process.number, Tag(0), Command::Leave));
+            self.run(1);
+        }
+        processes.iter().for_each(|process| self.crash(*process));
+    }
+
+    /// Lets `5 * batches` short-lived members join and stop.
+    pub(crate) fn churn(&mut self, batches: u64, leave: bool) {
+        for _ in 0..batches {
+            let batch = [(); 5].map(|()| {
+                let name = self.unused();
+                self.start(name, name)
+            });
+            self.run(2);
+            self.stop(&batch, leave);
+            self.converge_within(300, "a batch of short-lived members");
+        }
+    }
+
+    /// Restarts all members in place, one after the other.
+    pub(crate) fn rolling_restart(&mut self) {
+        for old in self.members.clone() {
+            self.crash(old);
+            self.start(old.id, old.address);
+            self.run(5);
+        }
+    }
+
+    /// Disconnects a member for this many seconds, and freezes it if `freeze`. The caller reconnects it.
+    pub(crate) fn lose(&mut self, process: Process, seconds: u32, freeze: bool) {
+        self.members.retain(|member| *member != process);
+        self.crowd.around.cut_off.insert(process.number);
+        if freeze {
+            self.crowd.pause(process.number, seconds * SECOND);
+        }
+    }
+
+    pub(crate) fn set(&mut self, process: Process, key: &str, value: Option<&str>) -> Result<(), Refusal> {
+        let bytes = |text: &str| Bytes::from(text.to_owned());
+        self.crowd.submit(process.number, Tag(0), Command::Set { key: bytes(key), value: value.map(bytes) });
+        self.crowd.around.refusal.take().map_or(Ok(()), Err)
+    }
+
+    pub(crate) fn run(&mut self, seconds: u32) {
+        self.crowd.run_for(seconds * SECOND);
+    }
+
+    pub(crate) fn gossip(&self, process: Process) -> &Gossip {
+        self.crowd.machine(process.number).expect("a running process").gossip()
+    }
+
+    /// Whether `member` knows exactly the other members, with their current processes and keys.
+    fn has_full_view(&self, member: Process) -> bool {
+        let gossip = self.gossip(member);
+        let knows = |other: &Process| {
+            let (id, it) = (NodeId(other.id), self.gossip(*other));
+            let is_it =
+                |known: quorate_gossip::Member| (known.id, known.life) == (id, it.summary().version.life);
+            gossip.members().any(is_it) && gossip.published(id).eq(it.published(id))
+        };
+        gossip.summary().is_member
+            && gossip.summary().live == self.members.len() - 1
+            && self.members.iter().filter(|other| **other != member).all(knows)
+    }
+
+    /// Runs until all views are right, and fails if that takes more than `seconds`.
+    pub(crate) fn converge_within(&mut self, seconds: u32, after: &str) {
+        for _ in 0..seconds {
+            self.run(1);
+            if self.members.iter().all(|member| self.has_full_view(*member)) {
+                return;
+            }
+        }
+        let views: Vec<_> = self.members.iter().map(|member| self.gossip(*member).summary()).collect();
+        panic!("views are wrong {seconds} s after {after}: {views:#?}");
+    }
+}
