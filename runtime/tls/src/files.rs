@@ -10,7 +10,7 @@ use tokio_rustls::rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject as _},
 };
 
-use crate::{TlsError, life::Life};
+use crate::{TlsError, life::Life, text};
 
 /// Where certificates and their key are. All files are in PEM format.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,9 @@ pub(crate) struct Content {
 
 impl Content {
     pub(crate) fn read(path: &Path) -> Self {
-        Self { path: path.to_owned(), bytes: fs::read(path).map_err(|error| error.kind()) }
+        // What cannot be decoded is rejected later, because it has no PEM section.
+        let decoded = |bytes: Vec<u8>| text::decode(&bytes).map(Vec::from).unwrap_or(bytes);
+        Self { path: path.to_owned(), bytes: fs::read(path).map(decoded).map_err(|error| error.kind()) }
     }
 
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {

@@ -12,6 +12,8 @@ mod mutual;
 mod one_sided;
 mod renewed;
 mod stream;
+#[doc(hidden)]
+pub mod text;
 
 #[cfg(feature = "issue")]
 pub use crate::issue::{Authority, IssueError, new_key};
