@@ -410,7 +410,25 @@ fn publish_through(folder: &Path, temporary: &str, name: &str, text: &str) -> io
     sync_folder(folder)
 }
 
-/// Makes created, renamed and deleted files in the folder durable.
+/// Makes created, renamed and deleted files in the directory durable, if its file system can sync directories. Some network and shared file systems
+/// cannot, and answer with `EINVAL` or `ENOTSUP`.
 pub(crate) fn sync_folder(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
+    match File::open(folder)?.sync_all() {
+        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => {
+            Ok(())
+        }
+        synced => synced,
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::sync_folder;
+
+    /// Like the shared folders of many virtual machines, procfs answers with `EINVAL`.
+    #[test]
+    fn a_file_system_that_cannot_sync_directories_is_no_error() {
+        sync_folder("/proc".as_ref()).unwrap();
+        assert!(sync_folder("/proc/missing".as_ref()).is_err());
+    }
 }

@@ -120,5 +120,11 @@ fn create_private(directory: &Path) -> io::Result<()> {
 
 /// Makes created and deleted files durable. Only Unix opens a directory as a file.
 fn sync_directory(directory: &Path) -> io::Result<()> {
-    if cfg!(unix) { File::open(directory)?.sync_all() } else { Ok(()) }
+    match if cfg!(unix) { File::open(directory)?.sync_all() } else { Ok(()) } {
+        // Some network and shared file systems cannot sync directories.
+        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => {
+            Ok(())
+        }
+        synced => synced,
+    }
 }
