@@ -6,8 +6,10 @@ use quorate_machine::NodeId;
 
 /// By how much a clock may change at once, or differ from others, without being suspect. In microseconds.
 const TOLERANCE: u64 = 1_000_000;
-/// How long a jump of the own clock must last before it counts.
+/// How long a jump of the own clock must last before it counts without a majority.
 const JUMP_LASTS: Duration = Duration::from_secs(60);
+/// How long after a jump of the own clock the peers have reported theirs. They do so once a second.
+const REPORTS_TAKE: Duration = Duration::from_millis(1_500);
 /// For how long a peer's clock counts after it was heard.
 const HEARD_COUNTS: Duration = Duration::from_secs(10);
 
@@ -26,6 +28,8 @@ struct Own {
     offset: i64,
     /// Another offset, which the clock has had since it jumped.
     jump: Option<Heard>,
+    /// When the clock left `offset`, however often it has jumped since then.
+    left_at: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -35,20 +39,37 @@ struct Heard {
 }
 
 impl Clocks {
-    /// The median of this node's clock and those of its peers; of two, the earlier.
+    /// The median of this node's clock and those of its peers; of two, the earlier. So a forward jump counts as soon as a majority reports it. Without
+    /// peers, nobody can confirm a jump, and it has to last.
     pub(crate) fn median(&mut self, at: Duration, wall: Duration) -> Duration {
-        let own = self.follow(at, wall);
-        let peers = self.peers.values().filter(|heard| at.saturating_sub(heard.at) <= HEARD_COUNTS);
-        let mut offsets: Vec<i64> = peers.map(|heard| heard.offset).chain([own]).collect();
-        offsets.sort_unstable();
-        let middle = (offsets.len() - 1) / 2;
-        shown(at, offsets.get(middle).copied().unwrap_or(own))
+        let mut times: Vec<Duration> = self.heard(at).map(|offset| shown(at, offset)).collect();
+        if times.is_empty() {
+            return shown(at, self.follow(at, wall));
+        }
+        times.push(self.own(at, wall));
+        times.sort_unstable();
+        times[(times.len() - 1) / 2]
     }
 
-    /// This node's clock without short jumps, which is what peers are told.
+    /// The median, unless the own clock has just jumped forward and the peers may be about to report the same.
+    pub(crate) fn settled(&mut self, at: Duration, wall: Duration) -> Option<Duration> {
+        let median = self.median(at, wall);
+        let left_at = self.own.as_ref().and_then(|own| own.left_at);
+        let is_recent = left_at.is_some_and(|left_at| at.saturating_sub(left_at) < REPORTS_TAKE);
+        let is_open =
+            is_recent && wall > median && are_far_apart(wall, median) && self.heard(at).next().is_some();
+        (!is_open).then_some(median)
+    }
+
+    /// This node's clock without short backward jumps, which is what peers are told. They have to see a forward jump to find a majority for it.
     pub(crate) fn own(&mut self, at: Duration, wall: Duration) -> Duration {
-        let offset = self.follow(at, wall);
-        shown(at, offset)
+        shown(at, self.follow(at, wall).max(offset(at, wall)))
+    }
+
+    /// The offsets of the peers that count.
+    fn heard(&self, at: Duration) -> impl Iterator<Item = i64> {
+        let recent = self.peers.values().filter(move |heard| at.saturating_sub(heard.at) <= HEARD_COUNTS);
+        recent.map(|heard| heard.offset)
     }
 
     /// Takes what a peer's clock has just shown.
@@ -59,13 +80,14 @@ impl Clocks {
     /// Follows small changes of the own clock at once, and a jump once it has lasted for a while.
     fn follow(&mut self, at: Duration, wall: Duration) -> i64 {
         let offset = offset(at, wall);
-        let own = self.own.get_or_insert(Own { offset, jump: None });
+        let own = self.own.get_or_insert(Own { offset, jump: None, left_at: None });
         let is_near = |other: i64| offset.abs_diff(other) <= TOLERANCE;
         let jump = own.jump.filter(|jump| is_near(jump.offset)).unwrap_or(Heard { offset, at });
         if is_near(own.offset) || at.saturating_sub(jump.at) >= JUMP_LASTS {
-            *own = Own { offset, jump: None };
+            *own = Own { offset, jump: None, left_at: None };
         } else {
             own.jump = Some(jump);
+            own.left_at.get_or_insert(at);
         }
         own.offset
     }
@@ -94,7 +116,7 @@ mod tests {
 
     use quorate_machine::NodeId;
 
-    use super::{Clocks, HEARD_COUNTS, JUMP_LASTS, are_far_apart};
+    use super::{Clocks, HEARD_COUNTS, JUMP_LASTS, REPORTS_TAKE, are_far_apart};
 
     const SECOND: Duration = Duration::from_secs(1);
     const HOUR: Duration = Duration::from_secs(3600);
@@ -154,6 +176,61 @@ mod tests {
             let end = begin + JUMP_LASTS;
             assert_eq!(clocks.median(end, jumped(end)), jumped(end));
         }
+    }
+
+    /// Three nodes exchange their clocks. Returns the time that each goes by.
+    fn exchange(
+        nodes: &mut [Clocks; 3],
+        at: Duration,
+        walls: [fn(Duration) -> Duration; 3],
+    ) -> [Duration; 3] {
+        for (from, id) in (0..3).zip(1..) {
+            let told = nodes[from].own(at, walls[from](at));
+            (0..3).filter(|to| *to != from).for_each(|to| nodes[to].hear(at, NodeId(id), told));
+        }
+        [0, 1, 2].map(|nth| nodes[nth].median(at, walls[nth](at)))
+    }
+
+    #[test]
+    fn only_a_forward_jump_of_a_majority_counts_immediately() {
+        type Wall = fn(Duration) -> Duration;
+        let cases: [([Wall; 3], Wall); 5] = [
+            ([ahead, ahead, ahead], ahead),
+            ([ahead, right, ahead], ahead),
+            ([ahead, right, right], right),
+            ([ahead, behind, right], right),
+            ([behind, behind, behind], right),
+        ];
+        for (walls, expected) in cases {
+            let mut nodes = <[Clocks; 3]>::default();
+            assert_eq!(exchange(&mut nodes, SECOND, [right; 3]), [right(SECOND); 3]);
+            for at in [2 * SECOND, JUMP_LASTS] {
+                assert_eq!(exchange(&mut nodes, at, walls), [expected(at); 3]);
+            }
+        }
+    }
+
+    #[test]
+    fn after_a_forward_jump_the_time_is_open_until_peers_can_have_reported() {
+        let at = 2 * SECOND;
+        let jumped = || {
+            let mut nodes = <[Clocks; 3]>::default();
+            exchange(&mut nodes, SECOND, [right; 3]);
+            assert_eq!(nodes[1].settled(at, behind(at)), Some(right(at)));
+            assert_eq!(nodes[0].settled(at, ahead(at)), None);
+            nodes
+        };
+        let [mut confirmed, ..] = jumped();
+        confirmed.hear(at, NodeId(2), ahead(at));
+        assert_eq!(confirmed.settled(at, ahead(at)), Some(ahead(at)));
+
+        // Further jumps do not prolong the wait.
+        let ([mut wrong, ..], end) = (jumped(), at + REPORTS_TAKE);
+        assert_eq!(wrong.settled(end, ahead(end) + HOUR), Some(right(end)));
+
+        let mut single = Clocks::default();
+        single.median(SECOND, right(SECOND));
+        assert_eq!(single.settled(at, ahead(at)), Some(right(at)));
     }
 
     #[test]

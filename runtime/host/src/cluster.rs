@@ -2,7 +2,7 @@
 //! with a longer list instead of having them join. Messages between the two would destroy the data of one of them.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     hash::{BuildHasher as _, Hasher as _, RandomState},
     io,
     path::Path,
@@ -35,6 +35,9 @@ pub(crate) struct Cluster {
     is_restored: bool,
     /// Peers that belong to another cluster.
     strangers: watch::Sender<BTreeSet<NodeId>>,
+    node: NodeId,
+    /// The id that each peer has reported last.
+    reported: Mutex<BTreeMap<NodeId, Option<ClusterId>>>,
 }
 
 impl Cluster {
@@ -57,7 +60,16 @@ impl Cluster {
         };
         let strangers = watch::Sender::default();
         let is_restored = !is_joining && id.is_some_and(|id| id != begun_by(founders, []));
-        Ok(Self { folder: Arc::downgrade(folder), id: Mutex::new(id), is_joining, is_restored, strangers })
+        let (node, reported) = (folder.identity().node, Mutex::default());
+        Ok(Self {
+            folder: Arc::downgrade(folder),
+            id: Mutex::new(id),
+            is_joining,
+            is_restored,
+            strangers,
+            node,
+            reported,
+        })
     }
 
     pub(crate) const fn is_restored(&self) -> bool {
@@ -70,6 +82,7 @@ impl Cluster {
 
     /// Whether a peer that tells this id may be of the same cluster. A node that joins takes it over, which blocks once.
     pub(crate) fn meet(&self, peer: NodeId, told: Option<ClusterId>) -> io::Result<bool> {
+        self.reported.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, told);
         let mut id = self.lock();
         if let (None, Some(told), true) = (*id, told, self.is_joining) {
             let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
@@ -81,6 +94,15 @@ impl Cluster {
             if is_stranger { strangers.insert(peer) } else { strangers.remove(&peer) }
         });
         Ok(!is_stranger)
+    }
+
+    /// Whether a majority of these nodes has this node's id, and no peer is without one. This node's id alone proves nothing: it may be an initial member that
+    /// starts late, in a cluster from before there were ids.
+    pub(crate) fn is_shared_by_majority(&self, voters: &[NodeId]) -> bool {
+        let Some(id) = self.id() else { return false };
+        let reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        let has_it = |voter: &&NodeId| **voter == self.node || reported.get(voter) == Some(&Some(id));
+        reported.values().all(Option::is_some) && voters.iter().filter(has_it).count() > voters.len() / 2
     }
 
     /// A peer has disconnected. It may come back with another folder.

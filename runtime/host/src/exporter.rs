@@ -5,7 +5,6 @@ use std::{io, sync::Arc, time::Duration};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
-    sync::Semaphore,
     task::JoinSet,
     time::timeout,
 };
@@ -15,6 +14,8 @@ use crate::{Listener, transport::require_loopback};
 const REQUEST_BYTES_MAX: usize = 4096;
 const CONNECTIONS_MAX: usize = 16;
 const EXCHANGE_MAX: Duration = Duration::from_secs(5);
+/// If all connections are taken and none ends in this time, they are closed. Idle clients must not make a health check fail.
+const STALL_MAX: Duration = Duration::from_millis(200);
 
 /// Whether a node serves, or a sentence that says why not.
 type Health = Result<(), String>;
@@ -27,12 +28,15 @@ struct Pages {
 
 /// Answers `GET /metrics` with the text that `source` returns, for as long as this future is polled. Each connection gets one answer.
 ///
+/// `HEAD` and `OPTIONS` get the same status as `GET`. A query string is ignored.
+///
 /// # Errors
 /// If the listener is not on loopback, or the runtime does not accept it.
 pub async fn serve_metrics<F>(listener: Listener, source: F) -> io::Result<()>
 where
     F: Fn() -> String + Send + Sync + 'static,
 {
+    require_loopback(listener.address()).map_err(io::Error::other)?;
     serve(listener, Pages { metrics: Box::new(source), health: None }).await
 }
 
@@ -45,51 +49,71 @@ where
     F: Fn() -> String + Send + Sync + 'static,
     H: Fn() -> Result<(), String> + Send + Sync + 'static,
 {
+    require_loopback(listener.address()).map_err(io::Error::other)?;
+    serve_public_metrics_and_health(listener, source, health).await
+}
+
+/// Like [`serve_metrics_and_health`], on any address ([`Listener::bind_any`]), for Prometheus, a load balancer or a kubelet on another host. There is neither
+/// TLS nor authentication: anyone who can reach the port can read both pages.
+///
+/// # Errors
+/// If the runtime does not accept the listener.
+pub async fn serve_public_metrics_and_health<F, H>(listener: Listener, source: F, health: H) -> io::Result<()>
+where
+    F: Fn() -> String + Send + Sync + 'static,
+    H: Fn() -> Result<(), String> + Send + Sync + 'static,
+{
     serve(listener, Pages { metrics: Box::new(source), health: Some(Box::new(health)) }).await
 }
 
 async fn serve(listener: Listener, pages: Pages) -> io::Result<()> {
-    require_loopback(listener.address()).map_err(io::Error::other)?;
     let listener = listener.into_tokio()?;
     let pages = Arc::new(pages);
-    let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut exchanges = JoinSet::new();
     loop {
-        while exchanges.try_join_next().is_some() {}
-        let Ok(permit) = Arc::clone(&room).acquire_owned().await else { return Ok(()) };
         let Ok((stream, _)) = listener.accept().await else {
             // No file descriptor is free. Wait a moment instead of trying again at once.
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
+        while exchanges.try_join_next().is_some() {}
+        if exchanges.len() >= CONNECTIONS_MAX && timeout(STALL_MAX, exchanges.join_next()).await.is_err() {
+            exchanges.shutdown().await;
+        }
         let pages = Arc::clone(&pages);
         exchanges.spawn(async move {
             // Errors of a slow or disconnected client do not matter to the server.
             let _ = timeout(EXCHANGE_MAX, exchange(stream, &pages)).await;
-            drop(permit);
         });
     }
 }
 
 async fn exchange(mut stream: TcpStream, pages: &Pages) -> io::Result<()> {
     let mut request = Vec::with_capacity(REQUEST_BYTES_MAX);
-    while !request.windows(4).any(|end| end == b"\r\n\r\n") {
+    while !has_empty_line(&request) {
         if request.len() >= REQUEST_BYTES_MAX {
-            return answer(&mut stream, "431 Request Header Fields Too Large", "the request is too long\n")
-                .await;
+            let too_long = ("431 Request Header Fields Too Large", "the request is too long\n".to_owned());
+            return answer(&mut stream, too_long, true).await;
         }
         let mut limited = (&mut stream).take((REQUEST_BYTES_MAX - request.len()) as u64);
         if limited.read_buf(&mut request).await? == 0 {
             return Ok(());
         }
     }
-    let line = request.split(|&byte| byte == b'\r').next().unwrap_or_default();
-    let mut words = line.split(|&byte| byte == b' ');
-    let (status, body) = match (words.next(), words.next()) {
-        (Some(b"GET"), Some(path)) => pages.page(path),
-        _ => ("405 Method Not Allowed", "the only method is GET\n".to_owned()),
+    let mut words = request.split(u8::is_ascii_whitespace);
+    let (method, target) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+    let page = match method {
+        b"GET" | b"HEAD" | b"OPTIONS" => {
+            pages.page(target.split(|&byte| byte == b'?').next().unwrap_or_default())
+        }
+        _ => ("405 Method Not Allowed", "the methods are GET, HEAD and OPTIONS\n".to_owned()),
     };
-    answer(&mut stream, status, &body).await
+    answer(&mut stream, page, method != b"HEAD").await
+}
+
+/// Probes that are shell scripts often end their lines without CR.
+fn has_empty_line(request: &[u8]) -> bool {
+    request.split_inclusive(|&byte| byte == b'\n').any(|line| matches!(line, b"\n" | b"\r\n"))
 }
 
 impl Pages {
@@ -106,12 +130,12 @@ impl Pages {
     }
 }
 
-async fn answer(stream: &mut TcpStream, status: &str, body: &str) -> io::Result<()> {
-    let length = body.len();
-    let head = format!(
-        "HTTP/1.1 {status}\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
+async fn answer(stream: &mut TcpStream, (status, body): (&str, String), with_body: bool) -> io::Result<()> {
+    let (length, body) = (body.len(), if with_body { body.as_str() } else { "" });
+    let response = format!(
+        "HTTP/1.1 {status}\r\nAllow: GET, HEAD, OPTIONS\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: {length}\r\n\
+         Connection: close\r\n\r\n{body}"
     );
-    stream.write_all(head.as_bytes()).await?;
-    stream.write_all(body.as_bytes()).await?;
+    stream.write_all(response.as_bytes()).await?;
     stream.shutdown().await
 }

@@ -128,7 +128,19 @@ impl Sample {
 impl Metrics {
     /// All metrics in the Prometheus text format.
     pub fn prometheus(&self) -> String {
-        Sample::page(self.samples())
+        let mut page = Sample::page(self.samples());
+        // Seconds are the base unit of Prometheus. The names in nanoseconds stay for existing dashboards.
+        for Sample { family, kind, help, value, .. } in self.samples() {
+            let Some((before, after)) = family.split_once("_nanoseconds") else { continue };
+            let family = format!("{before}_seconds{after}");
+            let (seconds, nanos) = (value / 1_000_000_000, value % 1_000_000_000);
+            // Writing to a string cannot fail.
+            let _ = writeln!(
+                page,
+                "# HELP {family} {help}\n# TYPE {family} {kind}\n{family} {seconds}.{nanos:09}"
+            );
+        }
+        page
     }
 }
 
@@ -144,6 +156,22 @@ mod tests {
             let row = page.lines().find(|line| line.starts_with(&row)).unwrap_or_else(|| panic!("{row}"));
             let label = sample.labels.split('"').nth(1).unwrap_or_default();
             assert!(row.contains(label) && row.contains(sample.help), "{label}: {row}");
+        }
+    }
+
+    #[test]
+    fn each_duration_is_also_in_seconds() {
+        let metrics = Metrics::default();
+        metrics.journal_sync_nanos.add(12_000_000_345);
+        metrics.journal_sync_nanos_max.raise(5_000_000);
+        let text = metrics.prometheus();
+        for line in [
+            "# TYPE quorate_journal_sync_seconds_total counter\nquorate_journal_sync_seconds_total 12.000000345\n",
+            "\nquorate_journal_sync_nanoseconds_total 12000000345\n",
+            "\nquorate_journal_sync_seconds_max 0.005000000\n",
+            "\nquorate_loop_turn_seconds_max 0.000000000\n",
+        ] {
+            assert!(text.contains(line), "{line} is not in {text}");
         }
     }
 

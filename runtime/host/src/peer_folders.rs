@@ -83,6 +83,11 @@ impl PeerFolders {
         !self.silent().contains(&peer) && self.of(peer).is_some()
     }
 
+    /// Whether a peer has connected, and not told the id of its folder.
+    pub(crate) fn has_silent(&self) -> bool {
+        !self.silent().is_empty()
+    }
+
     /// Compares the id of a peer's folder with the known one, and returns whether they are the same. The id of a new peer is stored first, which
     /// blocks, but happens only once for each peer.
     pub(crate) fn meet(&self, peer: NodeId, found: FolderId) -> io::Result<bool> {

@@ -2,7 +2,7 @@
 
 use std::{
     sync::{Mutex, PoisonError},
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 use quorate_machine::NodeId;
@@ -15,18 +15,28 @@ pub(crate) const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// The clocks of this node and its peers, shared by the event loop, the connections and the application.
 #[derive(Debug)]
 pub(crate) struct WallClock {
-    begun: Instant,
+    begun: Duration,
     clocks: Mutex<Clocks>,
 }
 
 impl WallClock {
     pub(crate) fn new() -> Self {
-        Self { begun: Instant::now(), clocks: Mutex::default() }
+        Self { begun: uptime(), clocks: Mutex::default() }
     }
 
     /// The time since the Unix epoch that this host goes by.
     pub(crate) fn now(&self) -> Duration {
         self.with(|clocks, at| clocks.median(at, system()))
+    }
+
+    /// The same, once peers have had the time to confirm a forward jump of the own clock.
+    pub(crate) async fn settled(&self) -> Duration {
+        loop {
+            if let Some(now) = self.with(|clocks, at| clocks.settled(at, system())) {
+                return now;
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
     }
 
     /// What this host tells its peers.
@@ -60,8 +70,26 @@ impl WallClock {
 
     fn with<R>(&self, act: impl FnOnce(&mut Clocks, Duration) -> R) -> R {
         let mut clocks = self.clocks.lock().unwrap_or_else(PoisonError::into_inner);
-        act(&mut clocks, self.begun.elapsed())
+        act(&mut clocks, uptime().saturating_sub(self.begun))
     }
+}
+
+/// A monotonic clock that goes on while the system is suspended, so that waking up is no jump of the wall clock. `Instant` does not on these systems.
+#[cfg(any(target_os = "linux", target_os = "macos"))]
+fn uptime() -> Duration {
+    use rustix::time::{ClockId, clock_gettime};
+
+    #[cfg(target_os = "linux")]
+    let clock = ClockId::Boottime;
+    #[cfg(target_os = "macos")]
+    let clock = ClockId::Monotonic;
+    clock_gettime(clock).try_into().unwrap_or_default()
+}
+
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
+fn uptime() -> Duration {
+    static FIRST: std::sync::OnceLock<std::time::Instant> = std::sync::OnceLock::new();
+    FIRST.get_or_init(std::time::Instant::now).elapsed()
 }
 
 /// Zero if the clock is set to a time before the Unix epoch.

@@ -238,6 +238,42 @@ fn metrics_are_served_over_http() {
     });
 }
 
+#[test]
+fn the_usual_probes_get_the_status_of_the_page() {
+    run(async {
+        for (health, status) in [(Ok(()), "HTTP/1.1 200 "), (Err("no leader".to_owned()), "HTTP/1.1 503 ")] {
+            let listener = Listener::bind(loopback()).unwrap();
+            let address = listener.address();
+            let pages = quorate_host::serve_metrics_and_health(listener, String::new, move || health.clone());
+            let server = tokio::spawn(pages);
+            for probe in ["HEAD /health", "OPTIONS /health", "GET /health?from=balancer"] {
+                let page = get(address, &format!("{probe} HTTP/1.0\r\n\r\n")).await;
+                assert!(page.starts_with(status), "{probe}: {page}");
+                assert_eq!(page.ends_with("\r\n\r\n"), probe.starts_with("HEAD"), "{probe}: {page}");
+            }
+            assert!(get(address, "GET /health HTTP/1.0\n\n").await.starts_with(status));
+            assert!(get(address, "GET /metrics?a=b HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 200 "));
+            server.abort();
+        }
+    });
+}
+
+/// If each of them could wait for its timeout, the probe would take longer than any test does.
+#[test]
+fn idle_connections_do_not_keep_a_probe_waiting() {
+    run(async {
+        let listener = Listener::bind(loopback()).unwrap();
+        let address = listener.address();
+        let server = tokio::spawn(quorate_host::serve_metrics(listener, String::new));
+        let mut idle = Vec::new();
+        for _ in 0..120 {
+            idle.push(TcpStream::connect(address).await.unwrap());
+        }
+        assert!(get(address, "GET /metrics HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 200 "));
+        server.abort();
+    });
+}
+
 async fn get(address: SocketAddr, request: &str) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
     stream.write_all(request.as_bytes()).await.unwrap();

@@ -58,6 +58,7 @@ impl Listener {
 
     /// Binds any address. Whatever accepts connections there must encrypt them and know who connects: a [`Host`](crate::Host) needs
     /// [`Network::with_certificates`](crate::Network::with_certificates), and [`serve_metrics`](crate::serve_metrics) takes no such listener.
+    /// Only [`serve_public_metrics_and_health`](crate::serve_public_metrics_and_health) does without.
     ///
     /// # Errors
     /// [`AddressError::Bind`]
