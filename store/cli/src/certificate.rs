@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    io::{ErrorKind, Write as _},
+    io::Write as _,
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
     process::ExitCode,
@@ -15,7 +15,7 @@ use quorate_machine::NodeId;
 use quorate_tls::{Authority, Mutual, new_key};
 use tempfile::NamedTempFile;
 
-use crate::{problem::Problem, terminal};
+use crate::{problem::Problem, terminal, text};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -95,10 +95,7 @@ fn certify(
     needed: SystemTime,
     until: SystemTime,
 ) -> Result<bool, Problem> {
-    let old = match fs::read_to_string(file) {
-        Err(error) if error.kind() == ErrorKind::NotFound => None,
-        old => Some(old.map_err(|error| Problem::new(error).of(file))?),
-    };
+    let old = read_if_exists(file)?;
     if let Some(old) = &old {
         // The certificate of another authority is refused when it does not fit to those of the nodes.
         if authority.end_of(old).is_none_or(|end| end >= needed) {
@@ -130,7 +127,7 @@ fn issue(
     let key = key_in(&files.key)?;
     let certificate = authority.sign(&key, &names, until).map_err(Problem::new)?;
     write(&files.certificate, &certificate)?;
-    write(&files.authority, &fs::read_to_string(trusted).map_err(|error| Problem::new(error).of(trusted))?)?;
+    write(&files.authority, &text::open(trusted)?)?;
     // The authority's certificate may be for another key.
     Mutual::open(&files, &own).map_err(Problem::new)?;
     let (days, names) = (options.days, names.join(" "));
@@ -144,9 +141,8 @@ fn key_in(file: &Path) -> Result<String, Problem> {
     if let Some(folder) = file.parent() {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(failed)?;
     }
-    match fs::read_to_string(file) {
-        Err(error) if error.kind() == ErrorKind::NotFound => {}
-        key => return key.map_err(failed),
+    if let Some(key) = read_if_exists(file)? {
+        return Ok(key);
     }
     let key = new_key().map_err(Problem::new)?;
     // Only its owner may read a temporary file.
@@ -154,6 +150,11 @@ fn key_in(file: &Path) -> Result<String, Problem> {
     new.write_all(key.as_bytes()).and_then(|()| new.as_file().sync_all()).map_err(failed)?;
     new.persist_noclobber(file).map_err(|error| failed(error.error))?;
     Ok(key)
+}
+
+fn read_if_exists(file: &Path) -> Result<Option<String>, Problem> {
+    let exists = file.try_exists().map_err(|error| Problem::new(error).of(file))?;
+    exists.then(|| text::open(file)).transpose()
 }
 
 /// Replaces a file at once, because a running node may read it. A link stays.

@@ -1,7 +1,7 @@
 //! `quorate client`: one command, or a prompt.
 
 use std::{
-    io::{self, BufRead as _, IsTerminal as _, Write as _},
+    io::{self, IsTerminal as _, Write as _},
     process::ExitCode,
     time::Duration,
 };
@@ -14,7 +14,7 @@ use crate::{
     display,
     problem::Problem,
     reply::Reply,
-    terminal, units, words,
+    terminal, text, units, words,
 };
 
 const EXAMPLES: &str = "\
@@ -83,16 +83,12 @@ fn lost(error: CallError) -> Problem {
 fn prompt(session: &mut Session<'_>) -> Result<ExitCode, Problem> {
     let interactive = io::stdin().is_terminal() && io::stdout().is_terminal();
     let mut failed = false;
-    let mut line = String::new();
+    let mut lines = text::input_lines();
     loop {
         if interactive {
             let _ = write!(io::stdout(), "quorate> ").and_then(|()| io::stdout().flush());
         }
-        line.clear();
-        let read = io::stdin().lock().read_line(&mut line);
-        if read.map_err(|error| Problem::new(format!("standard input: {error}")))? == 0 {
-            return Ok(exit_code(failed && !interactive));
-        }
+        let Some(line) = lines.next().transpose()? else { return Ok(exit_code(failed && !interactive)) };
         let command = match words::split(&line) {
             Ok(command) => command,
             Err(error) => {

@@ -2,12 +2,14 @@
 
 use std::{
     fmt::Display,
+    io::{self, IsTerminal as _},
     path::{Path, PathBuf},
     process::ExitCode,
 };
 
 use clap::Args;
 use quorate_kv::dump::{DumpError, Server};
+use rustix::fs::{Stat, fstat, stat};
 
 use crate::{
     connection::{Access, Pass},
@@ -20,7 +22,7 @@ const EXAMPLES: &str = "\
 Examples:
   quorate dump store.quorate                         from the first node of `quorate cluster`
   quorate dump store.quorate --client 7002           from this node
-  quorate dump /dev/stdout | gzip > store.gz         into a pipe; a device works as well
+  quorate dump - | gzip > store.gz                   to standard output
 
 The file holds all keys, values and expiry times of one moment, with checksums. You can ask any node. An existing file is \
 replaced when the dump is complete, and keeps its permissions. A new one is readable by its owner only.";
@@ -29,7 +31,7 @@ replaced when the dump is complete, and keeps its permissions. A new one is read
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// The file
+    /// The file, or - for standard output
     file: PathBuf,
     /// Address of a node for clients
     #[arg(long, value_name = "ADDRESS", value_parser = units::reachable, default_value = "127.0.0.1:7001")]
@@ -40,6 +42,7 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let Options { file, client, access } = &options;
+    let file = destination(file)?;
     let summary =
         quorate_kv::dump::dump_from(server(client, access)?, file).await.map_err(|error| explain(&error))?;
     let (keys, bytes) = (count(summary.keys), count(summary.bytes));
@@ -47,9 +50,22 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints a line about a dump. If that is no regular file, standard output may be the dump itself.
+/// The path that a dump is written to.
+pub(crate) fn destination(file: &Path) -> Result<&Path, Problem> {
+    if file.as_os_str() != "-" {
+        return Ok(file);
+    }
+    if io::stdout().is_terminal() {
+        return Err(Problem::new("a dump is binary, and standard output is a terminal")
+            .hint("name a file, or redirect the output"));
+    }
+    Ok(Path::new("/dev/stdout"))
+}
+
+/// Prints a line about a dump, but never into it.
 pub(crate) fn tell(dump: &Path, line: impl Display) {
-    if dump.is_file() {
+    let id = |file: Stat| (file.st_dev, file.st_ino);
+    if dump.is_file() && stat(dump).map(id) != fstat(io::stdout()).map(id) {
         terminal::say(line);
     } else {
         terminal::remark(line);
@@ -70,6 +86,9 @@ pub(crate) fn explain(error: &DumpError) -> Problem {
         DumpError::Answer => problem.hint("is this the address of a node of quorate?"),
         DumpError::NotEmpty { .. } => problem.hint("FLUSHALL empties it: `quorate client FLUSHALL`"),
         DumpError::NotADump { .. } | DumpError::Damaged { .. } => problem.hint("nothing was restored"),
+        DumpError::OtherFormat { .. } => problem.hint(
+            "nothing was restored; only the output of `quorate dump` can be, unchanged: unpack it first, as in `gunzip -c FILE | quorate restore -`",
+        ),
         _ => problem,
     }
 }

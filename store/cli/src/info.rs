@@ -24,6 +24,7 @@ pub(crate) struct NodeInfo {
     pub(crate) clients: u64,
     pub(crate) uptime_seconds: u64,
     pub(crate) process: u64,
+    pub(crate) disk_full: bool,
 }
 
 /// Asks a node.
@@ -58,6 +59,7 @@ fn parse(text: &str) -> Option<NodeInfo> {
         clients: number("connected_clients")?,
         uptime_seconds: number("uptime_in_seconds")?,
         process: number("process_id")?,
+        disk_full: number("disk_full") == Some(1),
     })
 }
 
@@ -83,8 +85,10 @@ mod tests {
             clients: 2,
             uptime_seconds: 7,
             process: 9,
+            disk_full: false,
         };
         assert_eq!(parse(text), Some(expected));
+        assert!(parse(&format!("{text}disk_full:1\r\n")).unwrap().disk_full);
         assert_eq!(parse("redis_version:7.0.0\r\n"), None);
     }
 }

@@ -32,12 +32,13 @@ the write-ahead log is left out, with a warning.";
 pub(crate) struct Options {
     /// The data folder of the node
     data: PathBuf,
-    /// The file for the dump
+    /// The file for the dump, or - for standard output
     file: PathBuf,
 }
 
 pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let Options { data, file } = options;
+    let file = dump::destination(file)?;
     let Report { rescued: Rescued { summary, term, entries }, dropped_tail, .. } =
         rescue_with_report(data, file).map_err(|error| explain(&error))?;
     let (keys, bytes) = (count(summary.keys), count(summary.bytes));

@@ -1,6 +1,9 @@
 //! `quorate restore`: loads a dump into an empty store.
 
-use std::{path::PathBuf, process::ExitCode};
+use std::{
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
 use clap::Args;
 
@@ -16,6 +19,7 @@ const EXAMPLES: &str = "\
 Examples:
   quorate restore store.quorate                      into the store of `quorate cluster`
   quorate restore store.quorate --client 8001        into the store of this node
+  gunzip -c store.gz | quorate restore -             from standard input
 
 The whole file is checked before anything is written. The store must be empty; FLUSHALL empties it.";
 
@@ -23,7 +27,7 @@ The whole file is checked before anything is written. The store must be empty; F
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// File from `quorate dump`
+    /// File from `quorate dump`, or - for standard input
     file: PathBuf,
     /// Address of a node for clients
     #[arg(long, value_name = "ADDRESS", value_parser = units::reachable, default_value = "127.0.0.1:7001")]
@@ -34,6 +38,7 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let Options { file, client, access } = &options;
+    let file = if file.as_os_str() == "-" { Path::new("/dev/stdin") } else { file };
     let summary = quorate_kv::dump::restore_to(dump::server(client, access)?, file)
         .await
         .map_err(|error| dump::explain(&error))?;

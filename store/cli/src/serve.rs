@@ -2,15 +2,17 @@
 
 mod explain;
 mod network;
+mod notify;
 mod options;
 
 use std::{
-    env, fs,
+    fs,
     future::pending,
+    hint,
     io::{self, IsTerminal as _, Read as _},
-    os::unix::net::UnixDatagram,
     process::ExitCode,
     thread,
+    time::Duration,
 };
 
 use quorate_kv::{Node, server::RoleView};
@@ -26,6 +28,7 @@ use tracing_subscriber::{
     util::SubscriberInitExt as _,
 };
 
+use self::notify::notify;
 use crate::{
     problem::Problem,
     process::{READY, ROLE},
@@ -40,6 +43,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     raise_open_files_limit();
     let (network, config) = options.config()?;
     let mut node = Node::start_on(network, config).await.map_err(|error| explain::start(&error, &options))?;
+    tokio::spawn(release_free_memory());
     announce(&node, &options);
     notify("READY=1");
     tell_roles_until_asked_to_stop(&mut node, &mut signals, &options).await?;
@@ -97,11 +101,12 @@ fn role_line(id: u64, view: RoleView) -> String {
     format!("{ROLE} node={id} role={role} term={} leader={leader}", view.term.0)
 }
 
-/// Tells systemd about the state of the node, if it wants to know: `Type=notify` in the unit file.
-fn notify(state: &str) {
-    if let Some(socket) = env::var_os("NOTIFY_SOCKET") {
-        // If this fails, systemd says what it has waited for.
-        let _ = UnixDatagram::unbound().and_then(|sender| sender.send_to(state.as_bytes(), socket));
+/// The allocator returns free pages to the system a second after they became free, but only when it frees another page. An idle node frees none, so
+/// this does: a large block has a page of its own.
+async fn release_free_memory() {
+    loop {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        drop(hint::black_box(Vec::<u8>::with_capacity(8 << 20)));
     }
 }
 

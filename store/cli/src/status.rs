@@ -70,6 +70,12 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
         terminal::say(table(&lines));
     }
     let answers: Vec<&NodeInfo> = lines.iter().filter_map(|line| line.info.as_ref()).collect();
+    for info in answers.iter().filter(|info| info.disk_full) {
+        terminal::remark(format_args!(
+            "warning: the disk of node {} is full, so it rejects writes that add data",
+            info.node
+        ));
+    }
     if answers.iter().any(|info| info.leader.is_none()) {
         let cluster =
             Cluster { clients: options.clients, pass: Pass::clone(&pass), timeout: options.timeout };

@@ -8,7 +8,7 @@ use std::{
     process::{Command, Output},
 };
 
-use crate::common::{Nodes, output, stderr, stdout};
+use crate::common::{Nodes, free_ports, output, output_of, quorate, stderr, stdout};
 
 #[test]
 fn a_dump_is_restored_into_an_empty_store_only() {
@@ -98,6 +98,62 @@ fn a_dump_replaces_regular_files_only() {
     }
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn a_regular_file_below_dev_or_proc_is_replaced() {
+    let (nodes, memory) = (Nodes::start(1), tempfile::tempdir_in("/dev/shm").unwrap());
+    let through_proc = format!("/proc/self/root{}/dump", nodes.folder.path().display());
+    for file in [memory.path().join("dump"), through_proc.into()] {
+        assert!(dump(&nodes, &file).status.success());
+        let first = fs::read(&file).unwrap();
+        assert!(dump(&nodes, &file).status.success());
+        assert_eq!(fs::read(&file).unwrap(), first, "{}", file.display());
+    }
+}
+
+#[test]
+fn standard_output_gets_the_dump_alone_and_standard_input_restores_it() {
+    let nodes = Nodes::start(1);
+    assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
+    let [file, link, redirected] = ["file", "link", "redirected"].map(|name| nodes.folder.path().join(name));
+    assert!(dump(&nodes, &file).status.success());
+    let dumped = fs::read(&file).unwrap();
+    symlink("/dev/stdout", &link).unwrap();
+    let call = |arguments: [&str; 2]| {
+        let mut command = quorate(&arguments);
+        command.args(["--client", &nodes.address(1)]).current_dir(nodes.folder.path());
+        command
+    };
+    for name in ["/dev/stdout", "/dev/fd/1", "link", "-"] {
+        assert_eq!(output_of(call(["dump", name])).stdout, dumped, "{name}");
+        let said = call(["dump", name]).stdout(File::create(&redirected).unwrap()).output().unwrap();
+        assert_eq!(fs::read(&redirected).unwrap(), dumped, "{name}");
+        assert!(stderr(&said).starts_with("1 keys"), "{name}: {}", stderr(&said));
+    }
+    assert_eq!(nodes.client(1).call(&["FLUSHALL"]).as_deref(), Some("OK"));
+    let restored = call(["restore", "-"]).stdin(File::open(&redirected).unwrap()).output().unwrap();
+    assert!(restored.status.success(), "{}", stderr(&restored));
+    assert_eq!(nodes.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
+}
+
+#[test]
+fn a_file_of_another_format_is_named_and_not_called_corrupt() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("file");
+    for (start, named) in [
+        (&b"\x1f\x8b\x08\x08\x01\x02\x03\x04\0\x03store.quorate\0"[..], "compressed with gzip"),
+        (b"\x28\xb5\x2f\xfd", "compressed with zstd"),
+        (b"REDIS0010\xfa", "an RDB file"),
+        (b"*2\r\n$6\r\nSELECT\r\n", "an append-only file"),
+        (b"SET a 1\n", "not a whole dump"),
+    ] {
+        fs::write(&file, [start, &[b'x'; 100]].concat()).unwrap();
+        // The file is checked before a connection is made.
+        let rejected = output(&["restore", file.to_str().unwrap(), "--client", &free_ports(1).to_string()]);
+        assert!(stderr(&rejected).contains(named), "{named}: {}", stderr(&rejected));
+    }
+}
+
 #[test]
 fn only_the_owner_can_read_a_new_dump() {
     let mut nodes = Nodes::start(1);
@@ -158,10 +214,10 @@ fn a_rescue_never_writes_its_dump_into_the_data_directory() {
 
     let before = files(&data);
     let linked = ["to-wal", "dangling", "to-data/new", "moved"].map(outside);
-    for file in [wal.clone(), data.join("new"), "/dev/stdout".into()].into_iter().chain(linked) {
+    for file in [wal.clone(), data.join("new"), "/dev/stdout".into(), "-".into()].into_iter().chain(linked) {
         let mut rescue = Command::new(env!("CARGO_BIN_EXE_quorate"));
         rescue.arg("rescue").args([&data, &file]).stdout(File::options().append(true).open(&wal).unwrap());
-        let rejected = rescue.output().unwrap();
+        let rejected = rescue.current_dir(nodes.folder.path()).output().unwrap();
         assert!(files(&data) == before, "{} has changed the data directory", file.display());
         assert_eq!(rejected.status.code(), Some(1));
         assert!(stderr(&rejected).contains("belongs to the data directory"), "{}", stderr(&rejected));

@@ -152,7 +152,7 @@ fn a_cluster_whose_output_nobody_reads_can_be_stopped() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn an_emptied_store_gives_its_memory_back() {
+fn an_emptied_store_gives_its_memory_back_while_it_is_idle() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
     let (data, client) = (folder.path().join("n1"), port.to_string());
     let peer = format!("1={}", port + 100);
@@ -167,7 +167,7 @@ fn an_emptied_store_gives_its_memory_back() {
         "--peer",
         &peer,
     ]);
-    command.args(["--snapshot-log-bytes-min", "1M", "--log-bytes-max", "4M"]);
+    command.args(["--snapshot-log-bytes-min", "8M", "--log-bytes-max", "16M"]);
     let mut node = Running::start(command, folder.path().join("log"));
     node.wait_until_it_says("role=leader");
     let statistics = format!("/proc/{}/statm", node.child.id());
@@ -183,12 +183,7 @@ fn an_emptied_store_gives_its_memory_back() {
     }
     let full = pages();
     assert_eq!(client.call(&["FLUSHALL"]).as_deref(), Some("OK"));
-    let value = "y".repeat(100_000);
-    eventually("half of the memory", || {
-        // The latest snapshot has the old keys until another one replaces it.
-        assert_eq!(client.call(&["SET", "a", &value]).as_deref(), Some("OK"));
-        (pages() < full / 2).then_some(())
-    });
+    eventually("half of the memory", || (pages() < full / 2).then_some(()));
 }
 
 #[test]
@@ -212,12 +207,26 @@ fn a_store_that_outgrows_its_log_is_warned_of_once() {
 
 #[test]
 fn systemd_is_told_when_it_is_ready_and_when_it_stops() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+    let folder = tempfile::tempdir().unwrap();
     let socket = folder.path().join("notify");
-    let systemd = UnixDatagram::bind(&socket).unwrap();
+    assert_notifies(&UnixDatagram::bind(&socket).unwrap(), socket.to_str().unwrap());
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn systemd_is_notified_at_an_abstract_socket() {
+    use std::os::{linux::net::SocketAddrExt as _, unix::net::SocketAddr};
+
+    let name = format!("quorate-test-{}", std::process::id());
+    let systemd = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
+    assert_notifies(&systemd, &format!("@{name}"));
+}
+
+fn assert_notifies(systemd: &UnixDatagram, socket: &str) {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
     systemd.set_read_timeout(Some(PATIENCE)).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    command.args(alone(&folder.path().join("n1"), port)).env("NOTIFY_SOCKET", &socket);
+    command.args(alone(&folder.path().join("n1"), port)).env("NOTIFY_SOCKET", socket);
     let mut node = Running::start(command, folder.path().join("log"));
     let told = || {
         let mut text = [0; 64];
@@ -254,6 +263,25 @@ fn other_addresses_than_loopback_are_refused() {
         "is not a loopback address: traffic is neither authenticated nor encrypted",
         "127.0.0.1",
     );
+}
+
+#[test]
+fn metrics_are_served_beyond_loopback_only_on_request() {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
+    let (data, everywhere) = (folder.path().join("n1"), format!("0.0.0.0:{}", port + 200));
+    let data = data.to_str().unwrap();
+    assert_explains(&refused(data, port, &["--metrics", &everywhere]), "loopback", "--public-metrics");
+
+    let (client, peer) = (port.to_string(), format!("1={}", port + 100));
+    let mut command = quorate(&["serve", "--id", "1", "--data", data, "--client", &client, "--peer", &peer]);
+    command.args(["--metrics", &everywhere, "--public-metrics"]);
+    let mut node = Running::start(command, folder.path().join("log"));
+    node.wait_until_it_says("role=leader");
+    let mut page = String::new();
+    let mut stream = TcpStream::connect(("127.0.0.1", port + 200)).unwrap();
+    stream.write_all(b"GET /health HTTP/1.1\r\n\r\n").unwrap();
+    stream.read_to_string(&mut page).unwrap();
+    assert!(page.starts_with("HTTP/1.1 200 "), "{page}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod ends;
 mod error;
 mod keys;
 mod local;
+mod manual;
 mod scripts;
 mod session;
 mod strings;
@@ -13,6 +14,7 @@ mod table;
 
 use bytes::Bytes;
 
+pub(crate) use self::scripts::{MANUAL_SHA1, sha1_if_of_manual};
 pub(crate) use self::{
     conditional::{Conditional, Held},
     local::DEFAULT_USER,

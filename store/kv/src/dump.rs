@@ -5,6 +5,7 @@
 //! checksum: a header with the format, the parts, and an end with their number. Without the end the file is
 //! incomplete. Restoring uses ordinary commands, and needs an empty store.
 
+mod input;
 pub(crate) mod output;
 
 use std::{
@@ -113,6 +114,14 @@ pub enum DumpError {
     NotADump {
         /// The file.
         path: PathBuf,
+    },
+    /// The file has another well-known format. Nothing was restored.
+    #[error("{} is {format}, and not a dump of quorate", path.display())]
+    OtherFormat {
+        /// The file.
+        path: PathBuf,
+        /// What it is, such as "compressed with gzip".
+        format: &'static str,
     },
     /// The frames are intact, but do not hold a store. Nothing was restored.
     #[error(transparent)]
@@ -225,7 +234,12 @@ fn write(file: &Path, parts: &[Bytes]) -> io::Result<()> {
 
 fn read(file: &Path) -> Result<Vec<Bytes>, DumpError> {
     let path = || file.to_owned();
-    let bytes = std::fs::read(file).map_err(|source| DumpError::File { path: path(), source })?;
+    let bytes = input::get(file).map_err(|source| DumpError::File { path: path(), source })?;
+    let not_a_dump = || DumpError::NotADump { path: path() };
+    if bytes.get(frame::HEADER_BYTES..).is_none_or(|body| !body.starts_with(HEADER)) {
+        let other = |format| DumpError::OtherFormat { path: path(), format };
+        return Err(input::other_format(&bytes).map_or_else(not_a_dump, other));
+    }
     let mut bytes = BytesMut::from(Bytes::from(bytes));
     let mut bodies = Vec::new();
     while let Some(body) = frame::decode(FRAME_BYTES_MAX, &mut bytes)
@@ -233,7 +247,6 @@ fn read(file: &Path) -> Result<Vec<Bytes>, DumpError> {
     {
         bodies.push(body);
     }
-    let not_a_dump = || DumpError::NotADump { path: path() };
     let end = bodies.pop().ok_or_else(not_a_dump)?;
     let count = end.strip_prefix(END).and_then(|count| core::str::from_utf8(count).ok());
     let whole = bytes.is_empty() && count.and_then(|count| count.parse().ok()) == bodies.len().checked_sub(1);

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io, net::SocketAddr, path::PathBuf, pin::Pin};
 
 use quorate_host::{
     AddressError, CertificateFiles, Folder, FolderError, Handle, Host, Identity, Listener, OpenError, Roster,
-    RunError, Sample, TlsError, serve_metrics_and_health,
+    RunError, Sample, TlsError, serve_metrics_and_health, serve_public_metrics_and_health,
 };
 use quorate_machine::NodeId;
 use quorate_quorum::{QuorumError, Voters};
@@ -20,7 +20,7 @@ use crate::{
     core::{self, Command},
     health::Health,
     rescue::RescueError,
-    server::{Desk, Disk, Entrance, Known, Limits, LimitsError, Password, RoleView, Server, Task},
+    server::{Desk, Disk, Entrance, Gauges, Known, Limits, LimitsError, Password, RoleView, Server, Task},
     store::Usage,
     wall,
 };
@@ -36,7 +36,7 @@ pub struct NodeConfig {
     pub client: SocketAddr,
     /// The addresses of all nodes for each other, including this one, on loopback. Empty if [`Network`] has them.
     pub peers: BTreeMap<NodeId, SocketAddr>,
-    /// Address for metrics, on loopback.
+    /// Address for metrics and health checks, on loopback unless [`Network::public_metrics`] is set.
     pub metrics: Option<SocketAddr>,
     /// The seed of all randomness. It is mixed with the node's id and its incarnation.
     pub seed: u64,
@@ -128,6 +128,8 @@ pub struct Network {
     pub client_certificate: Option<CertificateFiles>,
     /// What clients must know.
     pub client_password: Option<Password>,
+    /// Whether [`NodeConfig::metrics`] may be beyond loopback. Its pages have neither TLS nor a password, and show no keys or values.
+    pub public_metrics: bool,
 }
 
 impl Network {
@@ -253,7 +255,9 @@ impl Node {
         let peer = peer.ok_or(StartError::NoOwnAddress { node: own.0 })?;
         let clients = network.entrance(config.client)?;
         let peers = network.nodes.listen(peer)?;
-        let metrics = config.metrics.map(Listener::bind).transpose()?;
+        let is_public = network.public_metrics;
+        let metrics =
+            config.metrics.map(if is_public { Listener::bind_any } else { Listener::bind }).transpose()?;
         let (peer, metrics_address) = (peers.address(), metrics.as_ref().map(Listener::address));
 
         let members = config.core.raft.voters.clone();
@@ -273,7 +277,7 @@ impl Node {
         let batch_bytes_max = config.core.batch_bytes_max();
         let peers_max = config.host.connections_max + config.core.raft.voters.len();
         let (desk, role) = Desk::with_roster(roster, Some(Disk::new(&config)));
-        let usage = desk.usage();
+        let gauges = desk.gauges();
         let host = quorate_host::Config {
             identity: config.identity,
             data: config.data,
@@ -305,9 +309,14 @@ impl Node {
         let exporter = metrics.map(|listener| {
             let (clients, host) = (server.metrics(), host.metrics());
             let role = role.clone();
-            let store = move || role_metrics(&role.borrow()) + &store_metrics(*usage.borrow());
+            let store = move || role_metrics(&role.borrow()) + &store_metrics(*gauges.borrow());
             let source = move || host.prometheus() + &clients() + &store();
-            tokio::spawn(serve_metrics_and_health(listener, source, move || health.check()))
+            let health = move || health.check();
+            if is_public {
+                tokio::spawn(serve_public_metrics_and_health(listener, source, health))
+            } else {
+                tokio::spawn(serve_metrics_and_health(listener, source, health))
+            }
         });
         let client = server.address();
         let host = tokio::spawn(host.run());
@@ -406,11 +415,17 @@ fn role_metrics(view: &RoleView) -> String {
     ])
 }
 
-fn store_metrics(usage: Usage) -> String {
-    let Usage { keys, keys_with_end, bytes } = usage;
+fn store_metrics(gauges: Gauges) -> String {
+    let Gauges { usage: Usage { keys, keys_with_end, bytes }, is_disk_full } = gauges;
     Sample::page([
         Sample::new("quorate_keys", "gauge", "Keys in the store.", keys),
         Sample::new("quorate_keys_expiring", "gauge", "Keys that will expire.", keys_with_end),
         Sample::new("quorate_memory_bytes", "gauge", "Memory of keys and values, as limited.", bytes),
+        Sample::new(
+            "quorate_disk_full",
+            "gauge",
+            "Whether writes that add data are rejected for lack of disk space.",
+            is_disk_full.into(),
+        ),
     ])
 }

@@ -16,6 +16,7 @@ mod request;
 mod respond;
 mod role;
 mod room;
+mod scripts;
 mod session;
 mod transaction;
 mod watched;
@@ -42,13 +43,17 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-pub(crate) use self::{desk::Task, disk::Disk, members::Known};
 pub use self::{
     desk::{Desk, RoleView},
     limits::{Limits, LimitsError},
     password::{Password, PasswordError},
 };
-use self::{pipeline::Group, room::Room};
+pub(crate) use self::{
+    desk::{Gauges, Task},
+    disk::Disk,
+    members::Known,
+};
+use self::{pipeline::Group, room::Room, scripts::Scripts};
 use crate::{
     core::{Command, Failure},
     reply::Reply,
@@ -94,6 +99,7 @@ struct Shared {
     started: Instant,
     counters: Counters,
     room: Arc<Room>,
+    scripts: Scripts,
 }
 
 #[derive(Debug, Default)]
@@ -148,6 +154,7 @@ impl Server {
             started,
             counters,
             room,
+            scripts: Scripts::default(),
         };
         Ok(Self { listener, shared: Arc::new(shared), drain_max })
     }
@@ -244,7 +251,7 @@ impl Shared {
     /// includes what was seen.
     async fn ask(&self, group: Group, reads_here: Option<Seen>) -> Result<Vec<Reply>, Cow<'static, str>> {
         let may_have_happened = matches!(group, Group::Writes(_));
-        let command = group.into_command(wall::stamp_ms(self.handle.wall_clock()));
+        let command = group.into_command(wall::stamp_ms(self.handle.settled_wall_clock().await));
         let (outcome, answered) = oneshot::channel();
         let entered = self.handle.enter(move |desk, commands| match (command, reads_here) {
             (Command::Read { queries, .. }, Some(seen)) => {

@@ -10,7 +10,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::server::{connect, expect, start};
+use crate::server::{any_port, connect, expect, page, start};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -37,6 +37,7 @@ fn limit(config: &mut NodeConfig) {
     config.host.checkpoint_bytes_min = 4 << 20;
     config.core.snapshot_log_bytes_min = 4 << 20;
     config.core.raft.log_bytes_max = 16 << 20;
+    config.metrics = Some(any_port());
 }
 
 /// Sets a key to 50,000 bytes, and returns the reply. A command after it in the same pipeline needs no room.
@@ -64,12 +65,14 @@ pub(crate) async fn a_node_with_a_full_disk_reads_and_deletes_and_can_be_started
     let (node, _unused) = begin().await;
     let mut client = connect(&node).await;
     expect(&mut client, b"SET lock mine PX 600000\r\nSET count 1\r\n", b"+OK\r\n+OK\r\n").await;
+    assert!(page(&node, "/metrics").await.contains("\nquorate_disk_full 0\n"));
     let (mut keys, mut reply) = (0, set(&mut client, 0).await);
     while reply == "+OK\r\n" && keys < 1_000 {
         keys += 1;
         reply = set(&mut client, keys).await;
     }
     assert!(keys > 50 && reply.starts_with("-OOM the disk of this node is full"), "{keys}: {reply}");
+    assert!(page(&node, "/metrics").await.contains("\nquorate_disk_full 1\n"));
     // What makes the store no larger.
     expect(&mut client, b"SET lock mine IFEQ mine PX 600000\r\nINCR count\r\n", b"+OK\r\n:2\r\n").await;
     node.stop().await.unwrap();

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use quorate_kv::Node;
 use tokio::{
     io::{AsyncWriteExt as _, BufReader},
     net::TcpStream,
@@ -10,13 +11,14 @@ use tokio::{
 
 use crate::{
     server::{connect, expect, start},
-    session::cluster,
+    session::{cluster, configs},
     watch::line,
 };
 
 const REFUSED: &str = "-ERR a command that compares values cannot be part of a transaction";
 const NO_SCRIPTS: &str = "-ERR scripts are not supported, except the locks of redis-py, redlock and redsync. Release a lock with DELEX key IFEQ \
     value, renew it with SET key value IFEQ value PX milliseconds, and use WATCH, MULTI and EXEC for other scripts";
+const NOT_LOADED: &str = "-NOSCRIPT No matching script. Please use EVAL.";
 
 /// Sends each command by itself, and expects these lines.
 async fn talk(client: &mut TcpStream, calls: &[(&str, &str)]) {
@@ -98,13 +100,83 @@ async fn scripts_that_keep_locks_do_what_they_mean() {
         ("MGET a b", "*2 $3 you $-1"),
         ("EVALSHA c3f8721cbb97f72bc19e972846bd7aaf91901658 2 lock", "-ERR syntax error"),
         (&format!("{renew} me soon"), "-ERR value is not an integer or out of range"),
-        ("EVALSHA 0000000000000000000000000000000000000000 0", NO_SCRIPTS),
+        ("EVALSHA 0000000000000000000000000000000000000000 0", NOT_LOADED),
         ("EVAL return 0", NO_SCRIPTS),
         ("SCRIPT LOAD return", NO_SCRIPTS),
         ("SCRIPT FLUSH", NO_SCRIPTS),
     ];
     talk(&mut client, &calls).await;
     node.stop().await.unwrap();
+}
+
+/// People paste it into their programs, so each has another hash.
+#[tokio::test]
+pub(crate) async fn the_release_script_of_the_manual_is_accepted_in_any_layout() {
+    let (node, _folder) = start(|_| {}).await;
+    let (mut client, mut other) = (connect(&node).await, connect(&node).await);
+    let line =
+        "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
+    let quoted = |script: &str| format!("{script:?}");
+    for script in [
+        line.to_owned(),
+        line.replace('\'', "\"").replace(" return", "\r\n\treturn").replace(',', ", "),
+        format!("-- unlock\n{};\n", line.replace("get", "GET").replace(" == ", "==")),
+    ] {
+        let eval = format!("EVAL {} 2 lock second", quoted(&script));
+        let calls = [
+            ("MSET lock me second me", "+OK"),
+            (&format!("{eval} you"), ":0"),
+            (&format!("{eval} me"), ":1"),
+            ("MGET lock second", "*2 $-1 $2 me"),
+        ];
+        talk(&mut client, &calls).await;
+    }
+    for (part, changed) in
+        [("==", "~="), ("'del'", "'d el'"), ("KEYS", "keys"), ("return 0", "return0"), ("end", "end more")]
+    {
+        let eval = format!("EVAL {} 1 lock me", quoted(&line.replace(part, changed)));
+        talk(&mut client, &[(&eval, NO_SCRIPTS)]).await;
+    }
+
+    // Libraries try the hash first, then load the script, and may go on with another connection.
+    let (load, hash) =
+        (format!("SCRIPT LOAD {}", quoted(&format!(" {line}"))), "92f14be1e07f7cd33cd0f430d3d0b5e1b80076b6");
+    let (by_hash, loaded) = (format!("EVALSHA {hash} 1 lock me"), format!("$40 {hash}"));
+    talk(&mut client, &[("SET lock me", "+OK"), (&by_hash, NOT_LOADED), (&load, &loaded)]).await;
+    talk(&mut other, &[(&by_hash, ":1"), (&by_hash, ":0")]).await;
+    node.stop().await.unwrap();
+}
+
+/// Starts nodes 1 and 2 of three, and takes a lock. A directory without a cluster id is one that the first releases have created.
+async fn two_of_three(folder: &std::path::Path, upgraded: &[usize]) -> (Vec<Node>, TcpStream) {
+    let mut nodes = Vec::new();
+    for (nth, config) in configs(folder).into_iter().take(2).enumerate() {
+        if upgraded.contains(&nth) {
+            Node::start(config.clone()).await.unwrap().stop().await.unwrap();
+            std::fs::remove_file(config.data.join("CLUSTER")).unwrap();
+        }
+        nodes.push(Node::start(config).await.unwrap());
+    }
+    let mut client = connect(&nodes[0]).await;
+    talk(&mut client, &[("SET lock me NX", "+OK")]).await;
+    (nodes, client)
+}
+
+#[tokio::test]
+async fn a_majority_of_a_new_cluster_releases_locks() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_nodes, mut client) = two_of_three(folder.path(), &[]).await;
+    talk(&mut client, &[("DELEX lock IFEQ me", ":1"), ("WATCH lock", "+OK")]).await;
+}
+
+#[tokio::test]
+pub(crate) async fn in_an_upgraded_cluster_the_missing_node_may_be_older() {
+    let check = async |upgraded: &[usize]| {
+        let folder = tempfile::tempdir().unwrap();
+        let (_nodes, mut client) = two_of_three(folder.path(), upgraded).await;
+        expect(&mut client, b"DELEX lock IFEQ me\r\n", b"-ERR node 3 may run an earlier version").await;
+    };
+    tokio::join!(check(&[0]), check(&[1]));
 }
 
 /// The log entry would have the value for each of the keys.

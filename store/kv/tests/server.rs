@@ -59,7 +59,7 @@ pub(crate) async fn connect(node: &Node) -> TcpStream {
 }
 
 /// A page of the node's metrics address.
-async fn page(node: &Node, path: &str) -> String {
+pub(crate) async fn page(node: &Node, path: &str) -> String {
     let mut stream = TcpStream::connect(node.metrics_address().unwrap()).await.unwrap();
     stream.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).await.unwrap();
     let mut page = String::new();
@@ -192,6 +192,8 @@ pub(crate) async fn clients_change_from_one_password_to_the_next_while_the_node_
         ("old\r\nnew\r\n", true, true),
         ("new", false, true),
         ("", false, true),
+        ("# old\n#\n \n", false, true),
+        ("\u{feff}old\r\n", true, false),
         ("\nnext\n\n", false, false),
     ] {
         std::fs::write(&file, text).unwrap();
@@ -203,6 +205,7 @@ pub(crate) async fn clients_change_from_one_password_to_the_next_while_the_node_
     }
     std::fs::remove_file(&file).unwrap();
     expect(&mut connect(&node).await, b"AUTH next\r\n", b"+OK\r\n").await;
+    expect(&mut connect(&node).await, "AUTH \u{feff}next\r\n".as_bytes(), b"+OK\r\n").await;
     node.stop().await.unwrap();
 }
 

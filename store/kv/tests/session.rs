@@ -13,17 +13,24 @@ use tokio::{
 
 use crate::server::{connect, expect, start};
 
-pub(crate) async fn cluster(folder: &Path) -> Vec<Node> {
+/// The configurations of three nodes.
+pub(crate) fn configs(folder: &Path) -> Vec<NodeConfig> {
     let free: Vec<_> = (0..3).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
     let addresses = free.iter().map(|socket| socket.local_addr().unwrap());
     let peers: BTreeMap<_, _> = (1..).map(NodeId).zip(addresses).collect();
     drop(free);
-    let mut nodes = Vec::new();
-    for node in peers.keys().copied() {
+    let config = |node: NodeId| {
         let identity = Identity { cluster: "test".to_owned(), node };
         let any_port = ([127, 0, 0, 1], 0).into();
         let data = folder.join(node.0.to_string());
-        let config = NodeConfig::new(identity, data, any_port, peers.clone()).unwrap();
+        NodeConfig::new(identity, data, any_port, peers.clone()).unwrap()
+    };
+    peers.keys().copied().map(config).collect()
+}
+
+pub(crate) async fn cluster(folder: &Path) -> Vec<Node> {
+    let mut nodes = Vec::new();
+    for config in configs(folder) {
         nodes.push(Node::start(config).await.unwrap());
     }
     nodes

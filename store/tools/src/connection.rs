@@ -1,9 +1,14 @@
 //! A client's connection to one node.
 
-use std::{fs, io, path::PathBuf, time::Duration};
+use std::{
+    fmt::Display,
+    fs, io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use clap::Args;
-use quorate_tls::{Client, Stream};
+use quorate_tls::{Client, Stream, text::Passwords};
 use respite::{RespConfig, RespError, RespReader, RespWriter};
 use tokio::{
     io::{BufWriter, ReadHalf, WriteHalf, split},
@@ -11,7 +16,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{problem::Problem, reply::Reply};
+use crate::{problem::Problem, reply::Reply, terminal};
 
 /// The nodes of `quorate cluster`.
 pub const DEFAULT_CLIENTS: [&str; 3] = ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"];
@@ -23,7 +28,7 @@ pub struct Access {
     /// Connect with TLS; the file has the certificate of the nodes' authority (ca.crt)
     #[arg(long, value_name = "FILE")]
     pub authority: Option<PathBuf>,
-    /// File with the password in its first line
+    /// File with the password in its first line that is neither blank nor a `# comment`
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
 }
@@ -38,12 +43,22 @@ pub struct Pass {
 impl Access {
     pub fn pass(&self) -> Result<Pass, Problem> {
         let tls = self.authority.as_deref().map(Client::open).transpose().map_err(Problem::new)?;
-        let read = |file: &PathBuf| fs::read_to_string(file).map_err(|error| Problem::new(error).of(file));
-        let text = self.password_file.as_ref().map(read).transpose()?;
-        // Nodes accept the passwords of all lines, so a client may have the same file.
-        let first = |text: String| text.lines().find(|line| !line.is_empty()).unwrap_or_default().to_owned();
-        Ok(Pass { tls, password: text.map(first) })
+        Ok(Pass { tls, password: self.password_file.as_deref().map(first_password).transpose()? })
     }
+}
+
+/// Nodes accept the passwords of all lines, so a client may have the same file.
+fn first_password(file: &Path) -> Result<String, Problem> {
+    let failed = |what: &dyn Display| Problem::new(what).of(file);
+    let bytes = fs::read(file).map_err(|error| failed(&error))?;
+    let found = Passwords::parse(&bytes).map_err(|error| failed(&error))?;
+    for warning in found.warnings {
+        terminal::remark(format_args!("warning: {}: {warning}", file.display()));
+    }
+    let first = found.passwords.into_iter().next();
+    let first = first
+        .ok_or_else(|| Problem::new(format!("{} must have a line with the password", file.display())))?;
+    String::from_utf8(first).map_err(|_| failed(&"the password is not UTF-8"))
 }
 
 pub struct Connection {
@@ -62,7 +77,7 @@ pub enum CallError {
     Late,
 }
 
-impl std::fmt::Display for CallError {
+impl Display for CallError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Connect(error) => write!(f, "cannot connect: {}", plain(error)),

@@ -1,37 +1,70 @@
 //! Reads text files in the encodings and with the line ends that editors and spreadsheets write.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    io::{self, BufRead, Cursor},
+    path::Path,
+};
+
+use quorate_tls::text::{BOM, decode, is_utf16};
 
 use crate::problem::{Mistake, Problem};
 
 pub fn open(file: &Path) -> Result<String, Problem> {
     let bytes = fs::read(file).map_err(|error| Problem::new(error).of(file))?;
-    decoded(bytes).map_err(|mistake| mistake.of(file).hint("save the file as UTF-8"))
+    decoded(&bytes).map_err(|mistake| mistake.of(file).hint("save the file as UTF-8"))
 }
 
-/// Converts UTF-8, or UTF-16 with a byte order mark. The mark is removed.
-pub fn decoded(bytes: Vec<u8>) -> Result<String, Mistake> {
-    let text = match bytes.as_slice() {
-        [0xff, 0xfe, rest @ ..] => from_utf16(rest, u16::from_le_bytes)?,
-        [0xfe, 0xff, rest @ ..] => from_utf16(rest, u16::from_be_bytes)?,
-        _ => String::from_utf8(bytes).map_err(|error| {
-            let valid = error.as_bytes().iter().take(error.utf8_error().valid_up_to());
-            let line = valid.filter(|byte| **byte == b'\n').count() + 1;
-            Mistake { line, what: "this is not UTF-8".into() }
-        })?,
-    };
-    let text = if text.starts_with('\u{feff}') { text.replacen('\u{feff}', "", 1) } else { text };
+/// Converts UTF-8 or UTF-16. A byte order mark is removed.
+fn decoded(bytes: &[u8]) -> Result<String, Mistake> {
+    let bytes = decode(bytes).map_err(|error| Mistake { line: 1, what: error.to_string() })?;
+    let text = String::from_utf8(bytes.into_owned()).map_err(|error| {
+        let valid = error.as_bytes().iter().take(error.utf8_error().valid_up_to());
+        let line = valid.filter(|byte| **byte == b'\n').count() + 1;
+        Mistake { line, what: "this is not UTF-8".into() }
+    })?;
     // Some spreadsheets end lines as old Macs did.
     Ok(if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text })
 }
 
-fn from_utf16(bytes: &[u8], unit: impl Fn([u8; 2]) -> u16) -> Result<String, Mistake> {
-    let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-    let text: Result<String, _> = char::decode_utf16(units).collect();
-    match text {
-        Ok(text) if bytes.len() % 2 == 0 => Ok(text),
-        _ => Err(Mistake { line: 1, what: "this begins like UTF-16, and is not".into() }),
+/// The same for a stream. UTF-8 with the usual line ends is passed on as it arrives. Anything else is read to its end first.
+pub fn stream<'a>(mut source: impl BufRead + 'a) -> Result<Box<dyn BufRead + 'a>, Mistake> {
+    let unreadable = |error: io::Error| Mistake { line: 1, what: error.to_string() };
+    let start = source.fill_buf().map_err(unreadable)?;
+    if start.is_empty() {
+        // After Ctrl-D, a terminal would wait for more.
+        return Ok(Box::new(io::empty()));
     }
+    if is_utf16(start) || (start.contains(&b'\r') && !start.contains(&b'\n')) {
+        let mut bytes = Vec::new();
+        source.read_to_end(&mut bytes).map_err(unreadable)?;
+        return Ok(Box::new(Cursor::new(decoded(&bytes)?)));
+    }
+    if start.starts_with(BOM) {
+        source.consume(BOM.len());
+    }
+    Ok(Box::new(source))
+}
+
+/// The lines of standard input. Nothing is read before the first one is asked for.
+pub fn input_lines() -> impl Iterator<Item = Result<String, Problem>> {
+    let failed = |Mistake { line, what }| Problem::new(format!("standard input, line {line}: {what}"));
+    let (mut lines, mut number) = (None, 0);
+    std::iter::from_fn(move || {
+        let lines = match &mut lines {
+            Some(lines) => lines,
+            None => match stream(io::stdin().lock()) {
+                Ok(source) => lines.insert(source.lines()),
+                Err(mistake) => return Some(Err(failed(mistake))),
+            },
+        };
+        number += 1;
+        Some(match lines.next()? {
+            // Concatenated files have a byte order mark in a later line.
+            Ok(line) => Ok(line.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(line)),
+            Err(error) => Err(failed(Mistake { line: number, what: error.to_string() })),
+        })
+    })
 }
 
 #[cfg(test)]
@@ -42,13 +75,13 @@ mod tests {
     fn encodings_and_line_ends_are_those_of_windows_and_spreadsheets() {
         let text = "cache-1\nMüller 🦀\n";
         let units: Vec<u16> = "\u{feff}".encode_utf16().chain(text.encode_utf16()).collect();
-        let little = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
+        let little: Vec<u8> = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
         let big = units.iter().flat_map(|unit| unit.to_be_bytes()).collect();
         let marked = format!("\u{feff}{text}").into_bytes();
         for bytes in [little, big, marked, text.into(), text.replace('\n', "\r").into()] {
-            assert_eq!(decoded(bytes).as_deref(), Ok(text));
+            assert_eq!(decoded(&bytes).as_deref(), Ok(text));
         }
-        assert_eq!(decoded(b"a\nb\xfc".to_vec()), Err(Mistake { line: 2, what: "this is not UTF-8".into() }));
-        assert!(decoded(vec![0xff, 0xfe, 0x41]).is_err());
+        assert_eq!(decoded(b"a\nb\xfc"), Err(Mistake { line: 2, what: "this is not UTF-8".into() }));
+        assert!(decoded(&[0xff, 0xfe, 0x41]).is_err());
     }
 }

@@ -3,7 +3,7 @@
 use std::{
     fmt,
     fs::File,
-    io::{self, BufRead, BufReader, Cursor},
+    io::{self, BufRead, BufReader},
     path::Path,
 };
 
@@ -99,20 +99,8 @@ pub(super) fn read(file: &Path, unit: Unit, each: impl FnMut(Line)) -> Result<()
 /// The longest line. It keeps a binary file without line breaks out of memory.
 const LINE_MAX: u64 = 4096;
 
-fn read_from(mut source: impl BufRead, unit: Unit, each: impl FnMut(Line)) -> Result<(), Mistake> {
-    // UTF-16 begins with these marks, and some spreadsheets end lines with \r alone. Such a file is small, because a person
-    // has saved it.
-    let mark = source.fill_buf().map_err(|error| Mistake { line: 1, what: error.to_string() })?;
-    let has_old_ends = mark.contains(&b'\r') && !mark.contains(&b'\n');
-    if has_old_ends || matches!(mark, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
-        let mut bytes = Vec::new();
-        source.read_to_end(&mut bytes).map_err(|error| Mistake { line: 1, what: error.to_string() })?;
-        return read_lines(Cursor::new(text::decoded(bytes)?), unit, each);
-    }
-    if mark.starts_with("\u{feff}".as_bytes()) {
-        source.consume('\u{feff}'.len_utf8());
-    }
-    read_lines(source, unit, each)
+fn read_from(source: impl BufRead, unit: Unit, each: impl FnMut(Line)) -> Result<(), Mistake> {
+    read_lines(text::stream(source)?, unit, each)
 }
 
 fn read_lines(mut source: impl BufRead, unit: Unit, mut each: impl FnMut(Line)) -> Result<(), Mistake> {

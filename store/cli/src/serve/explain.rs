@@ -62,7 +62,7 @@ fn address(error: &AddressError, options: &Options) -> Problem {
             Problem::new(error).hint(match option_of(*address, options).0 {
                 "--client" => PROTECT_CLIENTS,
                 "--metrics" => {
-                    "metrics are only served on 127.0.0.1:PORT; to reach them from elsewhere, tunnel (ssh -L)"
+                    "use 127.0.0.1:PORT, or add --public-metrics to let anyone who can reach the port read /metrics and /health"
                 }
                 _ => "nodes on several machines need --certificates FOLDER; others use 127.0.0.1:PORT",
             })

@@ -21,9 +21,12 @@ pub(super) struct NetworkOptions {
     /// Folder with tls.crt and tls.key for clients, who must then use TLS; it may be the same folder
     #[arg(long, value_name = "FOLDER")]
     client_certificates: Option<PathBuf>,
-    /// File with the password of clients; it may have a line for the next one, too. Changes count without a restart
+    /// File with the password of clients; it may have a line for the next one, too, and `# comments`. Changes count without a restart
     #[arg(long, value_name = "FILE")]
     client_password_file: Option<PathBuf>,
+    /// Allow --metrics beyond loopback, for Prometheus, a load balancer or a kubelet; the pages have neither TLS nor a password, and show no keys
+    #[arg(long, requires = "metrics")]
+    public_metrics: bool,
 }
 
 impl NetworkOptions {
@@ -37,6 +40,7 @@ impl NetworkOptions {
         network.client_certificate = self.client_certificates.as_ref().map(CertificateFiles::in_folder);
         let password = self.client_password_file.as_deref().map(Password::read).transpose();
         network.client_password = password.map_err(Problem::new)?;
+        network.public_metrics = self.public_metrics;
         Ok(network)
     }
 }

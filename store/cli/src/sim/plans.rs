@@ -107,8 +107,7 @@ fn run_seeds(machine: &Machine, check: &Check, options: &Options) -> Result<(Tal
 
 fn read(file: &Path) -> Result<Plan, Problem> {
     let shown = file.display();
-    let text = fs::read_to_string(file).map_err(|error| Problem::new(format!("{shown}: {error}")))?;
-    text.parse().map_err(|error| {
+    crate::text::open(file)?.parse().map_err(|error| {
         Problem::new(format!("{shown}: {error}"))
             .hint("`quorate sim` prints a plan when it finds a violation")
     })

@@ -116,6 +116,9 @@ pub enum CommandError {
          renew it with SET key value IFEQ value PX milliseconds, and use WATCH, MULTI and EXEC for other scripts"
     )]
     Script,
+    /// EVALSHA names an unknown script. Client libraries then send its text.
+    #[error("NOSCRIPT No matching script. Please use EVAL.")]
+    NoScript,
 }
 
 /// The length at which unknown names and their arguments are cut.

@@ -9,6 +9,7 @@ use super::{
     CommandError, Local, Request,
     conditional::{Action, Conditional},
     keys::time_ms,
+    manual,
 };
 use crate::{number, operation::End, reply::Reply};
 
@@ -18,14 +19,20 @@ enum Script {
     Release,
     /// The same, but returns -1 if the lock has expired.
     ReleaseOrExpired,
+    /// Releases only the first key.
+    ReleaseFirst,
     Take,
     Renew,
     /// Adds the time to what is left, unless the third argument is 1.
     Prolong,
 }
 
+/// The SHA-1 of the release script in the [`manual`], in one of its layouts.
+pub(crate) const MANUAL_SHA1: &str = "647c65a442733a1aa440f99908d249d13b4d6c4a";
+
 /// The SHA-1 of each script, by which clients also call it.
-const KNOWN: [(&str, Script); 14] = [
+const KNOWN: [(&str, Script); 15] = [
+    (MANUAL_SHA1, Script::ReleaseFirst),
     // redis-py and valkey-py: release, and two versions each of extend and reacquire
     ("c3f8721cbb97f72bc19e972846bd7aaf91901658", Script::Release),
     ("a4e8783852e6b949f9ef3a97212805108459a890", Script::Prolong),
@@ -46,9 +53,21 @@ const KNOWN: [(&str, Script); 14] = [
     ("d75bb8b5bd13532ddedd17762e772346e39b321e", Script::Renew),
 ];
 
-fn find(sha1: &[u8]) -> Result<Script, CommandError> {
+fn by_hash(sha1: &[u8]) -> Result<Script, CommandError> {
     let known = KNOWN.iter().find(|(known, _)| sha1.eq_ignore_ascii_case(known.as_bytes()));
-    known.map(|(_, script)| *script).ok_or(CommandError::Script)
+    known.map(|(_, script)| *script).ok_or(CommandError::NoScript)
+}
+
+fn by_text(script: &[u8]) -> Result<Script, CommandError> {
+    if manual::is_release(script) {
+        return Ok(Script::ReleaseFirst);
+    }
+    by_hash(sha1(script).as_bytes()).map_err(|_| CommandError::Script)
+}
+
+/// The hash of this script, if it is the release script in the [`manual`].
+pub(crate) fn sha1_if_of_manual(script: &[u8]) -> Option<String> {
+    manual::is_release(script).then(|| sha1(script))
 }
 
 fn sha1(script: &[u8]) -> String {
@@ -68,9 +87,8 @@ pub(super) fn eval(_: &[Bytes]) -> Result<Request, CommandError> {
 pub(super) fn script(rest: &[Bytes]) -> Result<Request, CommandError> {
     match rest {
         [load, text] if load.eq_ignore_ascii_case(b"LOAD") => {
-            let sha1 = sha1(text);
-            find(sha1.as_bytes())?;
-            Ok(Request::Local(Local::Answer(Reply::bulk(sha1))))
+            by_text(text)?;
+            Ok(Request::Local(Local::Answer(Reply::bulk(sha1(text)))))
         }
         _ => Err(CommandError::Script),
     }
@@ -79,16 +97,19 @@ pub(super) fn script(rest: &[Bytes]) -> Result<Request, CommandError> {
 /// Parses the words of EVAL or EVALSHA.
 pub(super) fn parse(words: &[Bytes]) -> Result<Conditional, CommandError> {
     let [name, script, count, rest @ ..] = words else { return Err(CommandError::Syntax) };
-    let script =
-        if name.eq_ignore_ascii_case(b"EVAL") { find(sha1(script).as_bytes()) } else { find(script) }?;
+    let script = if name.eq_ignore_ascii_case(b"EVAL") { by_text(script) } else { by_hash(script) }?;
     let count = number::unsigned(count).and_then(|count| usize::try_from(count).ok());
-    let (keys, arguments) =
+    let (mut keys, arguments) =
         count.and_then(|count| rest.split_at_checked(count)).ok_or(CommandError::Syntax)?;
     let token = arguments.first().cloned().ok_or(CommandError::Syntax)?;
     let ms = || time_ms("eval", arguments.get(1).ok_or(CommandError::Syntax)?, true, false);
     let action = match script {
         Script::Release => Action::Release { none: 0 },
         Script::ReleaseOrExpired => Action::Release { none: -1 },
+        Script::ReleaseFirst => {
+            keys = keys.get(..1).ok_or(CommandError::Syntax)?;
+            Action::Release { none: 0 }
+        }
         Script::Take => Action::Take(End::AfterMs(ms()?)),
         Script::Prolong if arguments.get(2).is_none_or(|replace| replace != "1") => Action::Prolong(ms()?),
         Script::Renew | Script::Prolong => Action::Renew(End::AfterMs(ms()?)),

@@ -2,22 +2,31 @@
 
 use std::{
     fs::{self, File, Permissions},
-    io::{self, Write as _},
+    io::{self, ErrorKind, Write as _},
+    iter,
+    os::fd::AsFd as _,
     path::{Path, PathBuf},
 };
 
 use tempfile::Builder;
+
+/// Ends a cycle of symbolic links. Linux follows no more than these.
+const LINKS_MAX: usize = 41;
 
 /// Replaces a regular file at once when everything is written, also behind a link. Anything else, such as a device, a pipe or the output of this process
 /// (`/dev/stdout`), stays and gets the bytes.
 ///
 /// A dump has everybody's data, so a new file is for its owner only. A file that is replaced keeps its permissions.
 pub(super) fn put(file: &Path, bytes: &[u8]) -> io::Result<()> {
+    if links(file).any(|name| name == Path::new("/dev/stdout")) {
+        // A socket, or the pipe of another user, cannot be opened again.
+        return write_into(io::stdout().as_fd().try_clone_to_owned()?.into(), bytes);
+    }
     match fs::metadata(file) {
-        Ok(found) if found.is_file() && !is_output(file) => {
+        Ok(found) if found.is_file() && !links(file).any(|name| is_descriptor(&name)) => {
             replace(&target(file), Some(found.permissions()), bytes)
         }
-        Ok(_) => write_into(file, bytes),
+        Ok(_) => write_into(File::options().append(true).open(file)?, bytes),
         Err(_) => replace(&target(file), None, bytes),
     }
 }
@@ -49,15 +58,22 @@ fn is_same(one: &Path, other: &Path) -> bool {
     matches!((id(one), id(other)), (Ok(one), Ok(other)) if one == other)
 }
 
-/// Whether this names a file that the process has open, to which others may write as well.
-fn is_output(file: &Path) -> bool {
-    file.starts_with("/dev") || file.starts_with("/proc")
+/// Whether this names a file that a process has open, to which others may write as well. Other files below `/dev` and `/proc` are ordinary ones.
+fn is_descriptor(file: &Path) -> bool {
+    fs::canonicalize(folder_of(file)).is_ok_and(|directory| {
+        directory == Path::new("/dev/fd") || (directory.starts_with("/proc") && directory.ends_with("fd"))
+    })
+}
+
+/// The path, and those that symbolic links lead to from there.
+fn links(file: &Path) -> impl Iterator<Item = PathBuf> {
+    let next = |link: &PathBuf| Some(folder_of(link).join(fs::read_link(link).ok()?));
+    iter::successors(Some(file.to_owned()), next).take(LINKS_MAX)
 }
 
 /// The path that a link stands for, whether or not there is a file.
 fn target(file: &Path) -> PathBuf {
-    let missing = |_| fs::read_link(file).map(|target| folder_of(file).join(target));
-    fs::canonicalize(file).or_else(missing).unwrap_or_else(|_| file.to_owned())
+    links(file).last().unwrap_or_else(|| file.to_owned())
 }
 
 fn folder_of(file: &Path) -> &Path {
@@ -75,15 +91,18 @@ fn replace(file: &Path, permissions: Option<Permissions>, bytes: &[u8]) -> io::R
     }
     temporary.as_file().sync_all()?;
     temporary.persist(file)?;
-    File::open(folder)?.sync_all()
+    sync_if_possible(&File::open(folder)?)
 }
 
-fn write_into(file: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut file = File::options().append(true).open(file)?;
+fn write_into(mut file: File, bytes: &[u8]) -> io::Result<()> {
     file.write_all(bytes)?;
+    sync_if_possible(&file)
+}
+
+/// Pipes and most devices have nothing to sync, and some file systems cannot sync directories.
+fn sync_if_possible(file: &File) -> io::Result<()> {
     match file.sync_all() {
-        // Pipes and most devices have nothing to sync.
-        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
+        Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => Ok(()),
         synced => synced,
     }
 }

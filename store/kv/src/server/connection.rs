@@ -322,7 +322,12 @@ impl Input {
         let mut pipeline = Pipeline::new(shared.batch_bytes_max);
         while pipeline.has_room(&shared.limits) {
             match self.decoder.next(&mut self.buffer, self.access.is_granted()) {
-                Ok(Some(request)) => self.dispatch(&request, &mut pipeline),
+                Ok(Some(mut request)) => {
+                    if self.access.is_granted() {
+                        shared.scripts.resolve(&mut request.words);
+                    }
+                    self.dispatch(&request, &mut pipeline);
+                }
                 Ok(None) => break,
                 Err(error) => return (pipeline, Some(error)),
             }

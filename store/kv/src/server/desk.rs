@@ -19,6 +19,9 @@ use crate::{
     wall,
 };
 
+/// A store that was never larger than this holds too little in its snapshot to replace that early.
+const SHRINKS_FROM_BYTES: u64 = 16 << 20;
+
 /// The outcome of a command: a reply to each of its parts, or the reason why there is none.
 pub(crate) type Outcome = Result<Vec<Reply>, Failure>;
 
@@ -30,13 +33,15 @@ pub struct Desk {
     /// What the machine has to do besides commands, in the next turn.
     tasks: Vec<(Tag, Task)>,
     role: watch::Sender<RoleView>,
-    usage: watch::Sender<Usage>,
+    gauges: watch::Sender<Gauges>,
     /// The entry of the log with the members that were told last, and whether they were settled.
     told: Option<(Index, bool)>,
     roster: Roster,
     disk: Option<Disk>,
     /// Whether the log says that the store has outgrown `raft.log_bytes_max`.
     has_warned: bool,
+    /// The largest size of the store since it last shrank to a quarter.
+    peak_bytes: u64,
 }
 
 /// The state of a node, for display.
@@ -50,6 +55,13 @@ pub struct RoleView {
     pub leader: Option<NodeId>,
     /// Whether the node could not read a snapshot and must be replaced.
     pub broken: bool,
+}
+
+/// The state of the store, for metrics.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Gauges {
+    pub(crate) usage: Usage,
+    pub(crate) is_disk_full: bool,
 }
 
 /// What is no [`Command`].
@@ -76,26 +88,27 @@ impl Desk {
     pub(crate) fn with_roster(roster: Roster, disk: Option<Disk>) -> (Self, watch::Receiver<RoleView>) {
         let unknown = RoleView { role: Role::Follower, term: Term(0), leader: None, broken: false };
         let (role, watched) = watch::channel(unknown);
-        let (waiting, usage) = (BTreeMap::new(), watch::Sender::default());
+        let (waiting, gauges) = (BTreeMap::new(), watch::Sender::default());
         (
             Self {
                 waiting,
                 last_tag: 0,
                 tasks: Vec::new(),
                 role,
-                usage,
+                gauges,
                 told: None,
                 roster,
                 disk,
                 has_warned: false,
+                peak_bytes: 0,
             },
             watched,
         )
     }
 
-    /// The size of the store, with all changes.
-    pub(crate) fn usage(&self) -> watch::Receiver<Usage> {
-        self.usage.subscribe()
+    /// The state of the store after each turn.
+    pub(crate) fn gauges(&self) -> watch::Receiver<Gauges> {
+        self.gauges.subscribe()
     }
 
     /// Submits a command. Its outcome is sent to `outcome`.
@@ -132,6 +145,16 @@ impl Desk {
         if let Some(waiting) = self.waiting.remove(&tag) {
             // The client may have gone.
             let _ = waiting.send(outcome);
+        }
+    }
+
+    /// The latest snapshot keeps removed keys in memory, and without writes no other one would replace it.
+    fn compact_if_shrunk(&mut self, core: &mut Core) {
+        let bytes = core.store().usage().bytes;
+        self.peak_bytes = self.peak_bytes.max(bytes);
+        if self.peak_bytes >= SHRINKS_FROM_BYTES && bytes < self.peak_bytes / 4 {
+            self.peak_bytes = bytes;
+            core.request_compaction();
         }
     }
 
@@ -203,10 +226,12 @@ impl Application for Desk {
                 Task::Read { seen, queries } => core.read_at_least(now, tag, seen, at_ms, queries, out),
             }
         }
-        self.usage.send_if_modified(|usage| core::mem::replace(usage, core.store().usage()) != *usage);
         if let Some(disk) = &mut self.disk {
             disk.watch(now, core);
         }
+        self.compact_if_shrunk(core);
+        let gauges = Gauges { usage: core.store().usage(), is_disk_full: core.is_disk_full() };
+        self.gauges.send_if_modified(|old| core::mem::replace(old, gauges) != gauges);
         if let Some(wanted) = core.log_bytes_wanted().filter(|_| !self.has_warned) {
             self.has_warned = true;
             tracing::warn!(

@@ -119,6 +119,21 @@ impl Space {
             used += file?.metadata().map_or(0, |file| file.blocks() * 512); // it may have been deleted meanwhile
         }
         let disk = statvfs(folder)?;
+        if disk.f_blocks == 0 || disk.f_frsize == 0 {
+            return Err(io::Error::other("the file system reports no size"));
+        }
         Ok(Self { free: disk.f_frsize.saturating_mul(disk.f_bavail), used })
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::Space;
+
+    /// So do ramfs and many FUSE file systems.
+    #[test]
+    fn the_space_of_a_file_system_that_reports_no_size_is_unknown() {
+        assert!(Space::of("/proc/sys".as_ref()).is_err());
+        assert!(Space::of(&std::env::temp_dir()).is_ok());
     }
 }

@@ -26,6 +26,7 @@ struct Snapshot {
     usage: Usage,
     log_time_ms: u64,
     memory_bytes_max: u64,
+    is_disk_full: bool,
     outstanding: usize,
     counters: Counters,
 }
@@ -94,6 +95,7 @@ impl Snapshot {
             usage: core.store().usage(),
             log_time_ms: core.store().log_time_ms(),
             memory_bytes_max: core.memory_bytes_max(),
+            is_disk_full: core.is_disk_full(),
             outstanding: core.outstanding(),
             counters: core.counters(),
         };
@@ -122,6 +124,7 @@ fn clients(text: &mut String, shared: &Shared, snapshot: &Snapshot) -> core::fmt
 fn memory(text: &mut String, _: &Shared, snapshot: &Snapshot) -> core::fmt::Result {
     write!(text, "used_memory:{}\r\n", snapshot.usage.bytes)?;
     write!(text, "maxmemory:{}\r\nmaxmemory_policy:noeviction\r\n", snapshot.memory_bytes_max)?;
+    write!(text, "disk_full:{}\r\n", u8::from(snapshot.is_disk_full))?;
     write!(text, "log_bytes:{}\r\n", snapshot.raft.log_bytes)
 }
 

@@ -8,6 +8,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+use quorate_tls::text::{Passwords, without_bom};
 use siphasher::sip128::{Hasher128 as _, SipHasher24};
 use thiserror::Error;
 
@@ -41,9 +42,15 @@ pub enum PasswordError {
         /// The system's error.
         source: io::Error,
     },
-    /// The file has no text.
+    /// The file has only blank lines and comments, if any.
     #[error("{} must have a line with the password", path.display())]
     NotALine {
+        /// The file.
+        path: PathBuf,
+    },
+    /// The file begins like UTF-16, and is not.
+    #[error("{} begins like UTF-16, and is not: save it as UTF-8", path.display())]
+    Encoding {
         /// The file.
         path: PathBuf,
     },
@@ -60,6 +67,8 @@ impl Password {
 
     /// Reads a file with a password in each line, all of which are valid. So clients can change from one to the next while both are there.
     ///
+    /// The file is UTF-8 or UTF-16, with or without a byte order mark. Blank lines, and those that are `#` alone or begin with `# `, are skipped with a warning.
+    ///
     /// A changed file counts from the next client on that shows a password. If it has none, or is gone, the former ones stay valid.
     ///
     /// # Errors
@@ -67,23 +76,33 @@ impl Password {
     pub fn read(path: &Path) -> Result<Self, PasswordError> {
         let text =
             fs::read(path).map_err(|source| PasswordError::Unreadable { path: path.to_owned(), source })?;
-        let first = lines(&text).next().ok_or_else(|| PasswordError::NotALine { path: path.to_owned() })?;
-        let password = Self { file: Some(path.into()), ..Self::new(first) };
-        password.latest().take(&text, password.hasher);
+        let password = Self { file: Some(path.into()), ..Self::new(&[]) };
+        password.latest().take(path, &text, password.hasher)?;
         Ok(password)
     }
 
     pub(super) fn is(&self, other: &[u8]) -> bool {
         self.read_again();
-        self.latest().valid.contains(&hash(self.hasher, other))
+        // A client that reads the file itself may take its byte order mark for a part of the password.
+        [other, without_bom(other)]
+            .iter()
+            .any(|other| self.latest().valid.contains(&hash(self.hasher, other)))
     }
 
     fn read_again(&self) {
         // Reading a pipe again could block.
         let Some(path) = self.file.as_deref().filter(|path| path.is_file()) else { return };
         let Ok(text) = fs::read(path) else { return };
-        if let Some(count) = self.latest().take(&text, self.hasher) {
-            tracing::info!(file = %path.display(), passwords = count, "the file with the password of clients has changed");
+        let mut latest = self.latest();
+        if latest.seen == Some(hash(self.hasher, &text)) {
+            return;
+        }
+        match latest.take(path, &text, self.hasher) {
+            Ok(()) => {
+                let passwords = latest.valid.len();
+                tracing::info!(file = %path.display(), passwords, "the file with the password of clients has changed");
+            }
+            Err(error) => tracing::warn!("{error}; the former passwords stay valid"),
         }
     }
 
@@ -93,26 +112,20 @@ impl Password {
 }
 
 impl Latest {
-    /// Returns how many passwords are valid now, if the text is new and has any.
-    fn take(&mut self, text: &[u8], hasher: SipHasher24) -> Option<usize> {
-        let seen = Some(hash(hasher, text));
-        if self.seen == seen {
-            return None;
+    /// Replaces the valid passwords by those of this file, if it has any.
+    fn take(&mut self, path: &Path, text: &[u8], hasher: SipHasher24) -> Result<(), PasswordError> {
+        self.seen = Some(hash(hasher, text));
+        let found = Passwords::parse(text).map_err(|_| PasswordError::Encoding { path: path.to_owned() })?;
+        for warning in &found.warnings {
+            tracing::warn!("{}: {warning}", path.display());
         }
-        self.seen = seen;
-        let valid: Vec<u128> = lines(text).map(|line| hash(hasher, line)).collect();
+        let valid: Vec<u128> = found.passwords.iter().map(|password| hash(hasher, password)).collect();
         if valid.is_empty() {
-            return None;
+            return Err(PasswordError::NotALine { path: path.to_owned() });
         }
         self.valid = valid;
-        Some(self.valid.len())
+        Ok(())
     }
-}
-
-/// The lines that are not empty.
-fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let lines = text.split(|byte| *byte == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line));
-    lines.filter(|line| !line.is_empty())
 }
 
 fn hash(mut hasher: SipHasher24, password: &[u8]) -> u128 {

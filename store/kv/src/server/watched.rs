@@ -114,6 +114,7 @@ impl Shared {
     /// Carries out a transaction. Returns the reply to each step, or `None` if a watched key has changed.
     pub(super) async fn transact(&self, transaction: Transaction) -> Result<Option<Vec<Reply>>, Line> {
         self.check_members().await?;
+        self.handle.settled_wall_clock().await; // the transaction gets its time in the event loop
         let (outcome, answered) = oneshot::channel();
         let task = Task::Transact(transaction);
         if self.handle.enter(|desk, _| desk.assign(task, outcome)).await.is_err() {
@@ -126,17 +127,22 @@ impl Shared {
             .find_map(|reply| if let Reply::Array(steps) = reply { Some(steps) } else { None }))
     }
 
-    /// Nodes of an earlier version cannot read transactions in the log, and would have another state from then on. If it has one, there are no such nodes.
+    /// Nodes of the first release cannot read transactions in the log, and would have another state from then on. There are no such nodes if the log has a
+    /// transaction, or if a later release has bootstrapped the cluster.
     async fn check_members(&self) -> Result<(), Line> {
-        let others = |core: &Core, _: &Desk| {
+        let members = |core: &Core, _: &Desk| {
             if core.store().counts_changes() {
-                return Vec::new();
+                return (Vec::new(), Vec::new());
             }
-            let (own, members) = (core.raft().status().id, core.raft().members().addresses());
-            members.keys().copied().filter(|id| *id != own).collect::<Vec<NodeId>>()
+            let (own, members) = (core.raft().status().id, core.raft().members());
+            let others: Vec<NodeId> = members.addresses().keys().copied().filter(|id| *id != own).collect();
+            (others, members.voters().ids().to_vec())
         };
-        let others = self.handle.inspect(others).await.map_err(|_| STOPPED)?;
-        let stranger = || others.iter().find(|id| !self.handle.has_met(**id));
+        let (others, voters) = self.handle.inspect(members).await.map_err(|_| STOPPED)?;
+        let stranger = || {
+            let unmet = others.iter().find(|id| !self.handle.has_met(**id));
+            unmet.filter(|_| !self.handle.began_with_cluster_id(&voters))
+        };
         let introductions = async {
             while stranger().is_some() {
                 sleep(Duration::from_millis(20)).await;

@@ -1,7 +1,7 @@
 //! `quorate ring place`.
 
 use std::{
-    io::{self, BufRead as _, IsTerminal as _},
+    io::{self, IsTerminal as _},
     path::PathBuf,
     process::ExitCode,
 };
@@ -11,7 +11,7 @@ use quorate_hashring::{NodeIx, Place, Spread};
 use serde::Serialize;
 
 use super::{algorithm::Table, copies::Copies, nodes};
-use crate::{problem::Problem, terminal};
+use crate::{problem::Problem, terminal, text};
 
 /// Print the node of each key, or the nodes of its copies
 #[derive(Debug, Args)]
@@ -60,9 +60,7 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
         if io::stdin().is_terminal() {
             terminal::remark("type keys, one per line, until Ctrl-D");
         }
-        for (i, line) in io::stdin().lock().lines().enumerate() {
-            place(&line.map_err(|error| Problem::new(format!("standard input, line {}: {error}", i + 1)))?)?;
-        }
+        text::input_lines().try_for_each(|key| place(&key?))?;
     }
     options.keys.iter().try_for_each(|key| place(key))?;
     if missing == 0 {

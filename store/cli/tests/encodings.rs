@@ -1,0 +1,109 @@
+//! Input as the editors and shells of Windows write it.
+
+use std::{
+    fs::{self, File},
+    path::Path,
+    process::Output,
+};
+
+use crate::common::{Client, Nodes, Running, free_ports, output, output_of, quorate, stderr, stdout};
+
+/// The text with CRLF: in UTF-8 with a byte order mark, and in both kinds of UTF-16, with and without one.
+fn encodings(text: &str) -> Vec<Vec<u8>> {
+    let plain = text.replace('\n', "\r\n");
+    let marked = format!("\u{feff}{plain}");
+    let mut all = vec![marked.clone().into_bytes()];
+    for text in [marked, plain] {
+        all.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
+        all.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
+    }
+    all
+}
+
+fn with_input(arguments: &[&str], file: &Path) -> Output {
+    let mut command = quorate(arguments);
+    command.stdin(File::open(file).unwrap());
+    output_of(command)
+}
+
+#[test]
+fn server_and_client_find_the_same_password_and_no_other() {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
+    let file = folder.path().join("password");
+    let text = "# clients\n#\n \n#sécret\n";
+    fs::write(&file, text).unwrap();
+    let (client, peer, path) = (port.to_string(), format!("1={}", port + 100), file.to_str().unwrap());
+    let mut command = quorate(&["serve", "--id", "1", "--client", &client, "--peer", &peer]);
+    command.args(["--client-password-file", path, "--data"]).arg(folder.path().join("n1"));
+    let mut node = Running::start(command, folder.path().join("log"));
+    node.wait_until_it_says("role=leader");
+
+    for bytes in [text.into()].into_iter().chain(encodings(text)) {
+        fs::write(&file, &bytes).unwrap();
+        for guess in ["#", "# clients", " ", "\0", "", "\u{feff}", "\u{feff}# clients"] {
+            let reply = Client::open(port).unwrap().call(&["AUTH", guess]).unwrap();
+            assert!(reply.starts_with("-WRONGPASS"), "{guess:?} is a password of {bytes:?}");
+        }
+        assert_eq!(Client::open(port).unwrap().call(&["AUTH", "#sécret"]).as_deref(), Some("OK"));
+        let ping = output(&["client", "--client", &client, "--password-file", path, "PING"]);
+        assert_eq!(stdout(&ping), "PONG\n", "{bytes:?}: {}", stderr(&ping));
+        assert!(stderr(&ping).contains("line 3 is blank"), "{}", stderr(&ping));
+    }
+    node.wait_until_it_says("line 1 is a comment");
+    assert!(!node.said().contains("cret"), "{}", node.said());
+
+    fs::write(&file, "# none yet\n").unwrap();
+    let ping = output(&["client", "--client", &client, "--password-file", path, "PING"]);
+    assert!(stderr(&ping).contains("must have a line with the password"), "{}", stderr(&ping));
+}
+
+#[test]
+fn keys_on_standard_input_are_the_same_in_each_encoding() {
+    let folder = tempfile::tempdir().unwrap();
+    let [nodes, keys] = ["nodes", "keys"].map(|name| folder.path().join(name));
+    fs::write(&nodes, "a\nb\nc\n").unwrap();
+    let place = ["ring", "place", nodes.to_str().unwrap()];
+    let expected = stdout(&output(&[&place[..], &["user:1", "Müller"]].concat()));
+    let concatenated = "\u{feff}user:1\n\u{feff}Müller\n".into();
+    for bytes in encodings("user:1\nMüller\n").into_iter().chain([concatenated]) {
+        fs::write(&keys, &bytes).unwrap();
+        assert_eq!(stdout(&with_input(&place, &keys)), expected, "{bytes:?}");
+    }
+}
+
+#[test]
+fn commands_on_standard_input_are_the_same_in_each_encoding() {
+    let nodes = Nodes::start(1);
+    let file = nodes.folder.path().join("commands");
+    for bytes in encodings("SET name Müller\nGET name\n") {
+        fs::write(&file, &bytes).unwrap();
+        let replies = with_input(&["client", "--client", &nodes.address(1)], &file);
+        assert_eq!(stdout(&replies), "OK\nMüller\n", "{bytes:?}");
+    }
+}
+
+#[test]
+fn a_plan_is_read_in_each_encoding() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("quiet.plan");
+    for bytes in encodings("quorate plan 2\nseed 5\ncommand 100ms n1 0\n") {
+        fs::write(&file, &bytes).unwrap();
+        let sim = output(&["sim", "raft", "--plan", file.to_str().unwrap()]);
+        assert!(sim.status.success(), "{bytes:?}: {}", stderr(&sim));
+    }
+}
+
+#[test]
+fn certificates_and_keys_are_read_in_each_encoding() {
+    let folder = tempfile::tempdir().unwrap();
+    // This reads the files that exist, and opens those of the node as the node does.
+    let renew = || output(&["certificate", "1=node-a", "--folder", folder.path().to_str().unwrap()]);
+    assert!(renew().status.success());
+    let files = ["ca.key", "ca.crt", "node-1/tls.key"].map(|name| folder.path().join(name));
+    let encoded = files.each_ref().map(|file| encodings(&fs::read_to_string(file).unwrap()));
+    for nth in 0..encoded[0].len() {
+        files.iter().zip(&encoded).for_each(|(file, all)| fs::write(file, &all[nth]).unwrap());
+        let renewed = renew();
+        assert!(renewed.status.success(), "encoding {nth}: {}", stderr(&renewed));
+    }
+}
