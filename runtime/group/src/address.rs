@@ -1,6 +1,9 @@
 //! Addresses as people write them, and as members tell each other.
 
-use std::{io::ErrorKind, net::SocketAddr};
+use std::{
+    io::ErrorKind,
+    net::{Ipv6Addr, SocketAddr},
+};
 
 use tokio::net::lookup_host;
 
@@ -24,17 +27,41 @@ pub(crate) fn require(address: &str) -> Result<(), Error> {
     }
 }
 
-/// Finds the address at which others should reach this member.
-pub(crate) async fn find(address: &str) -> Result<SocketAddr, Error> {
+/// Finds the address at which others should reach this member, whose socket is bound to `listen`.
+pub(crate) async fn find(address: &str, listen: SocketAddr) -> Result<SocketAddr, Error> {
     require(address)?;
     let unknown = |source| Error::Unknown { address: address.to_owned(), source };
-    let found = lookup_host(address).await.map_err(unknown)?.next();
-    found.ok_or_else(|| unknown(ErrorKind::NotFound.into()))
+    let found: Vec<_> = lookup_host(address).await.map_err(unknown)?.collect();
+    if found.is_empty() {
+        return Err(unknown(ErrorKind::NotFound.into()));
+    }
+    let usable = found.into_iter().find(|found| can_receive(listen, *found));
+    usable.ok_or_else(|| Error::Family { address: address.to_owned(), listen })
+}
+
+/// Whether the IP versions match. A socket on `[::]` can receive both.
+fn can_receive(listen: SocketAddr, at: SocketAddr) -> bool {
+    listen.ip() == Ipv6Addr::UNSPECIFIED || canonical(listen).is_ipv4() == canonical(at).is_ipv4()
+}
+
+/// The form in which addresses can be compared: a dual-stack socket reports IPv4 addresses as IPv6 ones.
+pub(crate) const fn canonical(address: SocketAddr) -> SocketAddr {
+    SocketAddr::new(address.ip().to_canonical(), address.port())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::require;
+    use super::{can_receive, require};
+
+    #[test]
+    fn only_a_dual_stack_socket_receives_both_ip_versions() {
+        let versions = |listen: &str| {
+            ["192.0.2.7:1", "[2001:db8::7]:1"]
+                .map(|at| can_receive(listen.parse().unwrap(), at.parse().unwrap()))
+        };
+        assert_eq!(["0.0.0.0:1", "[::ffff:192.0.2.8]:1"].map(versions), [[true, false]; 2]);
+        assert_eq!(["[::1]:1", "[::]:1"].map(versions), [[false, true], [true, true]]);
+    }
 
     #[test]
     fn an_address_is_a_host_and_a_port() {

@@ -8,6 +8,8 @@ pub struct Config {
     pub(crate) listen: String,
     /// What all members know, and others do not.
     pub(crate) secret: String,
+    /// Further secrets, for receiving only.
+    pub(crate) accepted: Vec<String>,
     /// Intervals and limits, which must be the same on all members. `gossip.address` is the host and port at which others reach this member;
     /// if it is empty, that is where it listens.
     pub gossip: quorate_gossip::Config,
@@ -20,13 +22,31 @@ impl Config {
     /// Anyone who knows or guesses the secret can join, so use a long random text.
     pub fn new(id: u64, listen: impl Into<String>, secret: impl Into<String>) -> Self {
         let gossip = quorate_gossip::Config::new(NodeId(id), "");
-        Self { listen: listen.into(), secret: secret.into(), gossip }
+        Self { listen: listen.into(), secret: secret.into(), accepted: Vec::new(), gossip }
+    }
+
+    /// Also accepts datagrams that are authenticated with this secret. The member still sends with that of [`new`](Self::new).
+    ///
+    /// To rotate the secret without downtime, restart the members one by one in three rounds, and finish each round before the next:
+    ///
+    /// ```
+    /// # use quorate_group::Config;
+    /// # let (id, listen, old, new) = (1, "127.0.0.1:9301", "old", "new");
+    /// let first = Config::new(id, listen, old).accept_secret(new);
+    /// let second = Config::new(id, listen, new).accept_secret(old);
+    /// let third = Config::new(id, listen, new);
+    /// ```
+    #[must_use]
+    #[doc(alias = "rotate", alias = "keyring")]
+    pub fn accept_secret(mut self, secret: impl Into<String>) -> Self {
+        self.accepted.push(secret.into());
+        self
     }
 }
 
 impl fmt::Debug for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { listen, secret: _, gossip } = self;
+        let Self { listen, secret: _, accepted: _, gossip } = self;
         f.debug_struct("Config").field("listen", listen).field("gossip", gossip).finish_non_exhaustive()
     }
 }

@@ -1,6 +1,7 @@
 use std::{
     fmt::{self, Debug, Formatter},
     io,
+    net::SocketAddr,
 };
 
 use quorate_gossip::{ConfigError, Refusal};
@@ -39,7 +40,16 @@ pub enum Error {
         /// The address.
         address: String,
     },
-    /// The secret is empty, so that anybody could join.
+    /// `gossip.address` is an IPv6 address and the member listens on IPv4, or the other way round.
+    #[error("cannot advertise {address} while listening on {listen}: the IP versions differ")]
+    #[non_exhaustive]
+    Family {
+        /// The advertised address.
+        address: String,
+        /// Where the member listens.
+        listen: SocketAddr,
+    },
+    /// A secret is empty, so that anybody could join.
     #[error("the group's secret is empty")]
     NoSecret,
     /// The settings do not fit together.
@@ -59,7 +69,7 @@ pub enum Error {
     /// Nobody has answered in time. The member goes on trying.
     #[error("no member has answered yet; is one running at these addresses?")]
     NobodyAnswered,
-    /// A group with another secret has answered. The member goes on trying, in case that another address is right.
+    /// Only groups with another secret have answered. The member goes on trying, in case that another address is right.
     #[error("a group with another secret has answered")]
     OtherSecret,
     /// The group has a member with this id already, so this one has ended.

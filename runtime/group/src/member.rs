@@ -10,7 +10,7 @@ use quorate_gossip::{Command, Gossip, Refusal};
 use quorate_machine::{Durable, Time};
 use tokio::{
     net::UdpSocket,
-    sync::{mpsc, oneshot, watch},
+    sync::{broadcast, mpsc, oneshot, watch},
     time::timeout,
 };
 
@@ -25,6 +25,8 @@ use crate::{
 const EVENTS_MAX: usize = 16_384;
 /// How many commands may wait for the member.
 const ASKS_MAX: usize = 64;
+/// How many responses of other groups may wait for a join. If it misses one, it only waits longer.
+const STRANGERS_MAX: usize = 64;
 
 /// This process as a member of a group. Cheap to clone; all clones are the same member.
 ///
@@ -35,6 +37,7 @@ pub struct Member {
     asks: mpsc::Sender<Ask>,
     view: watch::Receiver<View>,
     address: SocketAddr,
+    strangers: broadcast::Sender<SocketAddr>,
 }
 
 impl Member {
@@ -46,8 +49,8 @@ impl Member {
     /// # Errors
     /// If it cannot listen, or if the configuration is not valid.
     pub async fn start(config: Config) -> Result<(Self, mpsc::Receiver<Event>), Error> {
-        let Config { listen, secret, mut gossip } = config;
-        if secret.is_empty() {
+        let Config { listen, secret, accepted, mut gossip } = config;
+        if secret.is_empty() || accepted.iter().any(String::is_empty) {
             return Err(Error::NoSecret);
         }
         if gossip.message_bytes_max > MESSAGE_BYTES_MAX {
@@ -56,9 +59,10 @@ impl Member {
         address::require(&listen)?;
         let failed = |source| Error::Listen { address: listen.clone(), source };
         let socket = UdpSocket::bind(&listen).await.map_err(failed)?;
+        let local = socket.local_addr().map_err(failed)?;
         let address = match std::str::from_utf8(&gossip.address) {
-            Ok("") => socket.local_addr().map_err(failed)?,
-            address => address::find(address.unwrap_or_default()).await?,
+            Ok("") => local,
+            address => address::find(address.unwrap_or_default(), local).await?,
         };
         if address.ip().is_unspecified() || address.port() == 0 {
             return Err(Error::Unspecified { address: address.to_string() });
@@ -74,9 +78,11 @@ impl Member {
         let (events, events_out) = mpsc::channel(EVENTS_MAX);
         let first = View { group: gossip.summary(), datagrams: Datagrams::default() };
         let (view, view_out) = watch::channel(first);
-        let post = Post::new(socket, Key::new(&secret));
+        let strangers = broadcast::Sender::new(STRANGERS_MAX);
+        let accepted = accepted.iter().map(|secret| Key::new(secret)).collect();
+        let post = Post::new(socket, Key::new(&secret), accepted, strangers.clone());
         tokio::spawn(EventLoop::new(gossip, post, asks, events, view).run());
-        Ok((Self { asks: asks_in, view: view_out, address }, events_out))
+        Ok((Self { asks: asks_in, view: view_out, address, strangers }, events_out))
     }
 
     /// Where others reach this member.
@@ -104,6 +110,8 @@ impl Member {
     /// The same, but waits until a member answers, at most for this time. Returns how many others are known to be up by then. More may follow in a
     /// moment, and so may [`Event::Replaced`], if another member has this id.
     ///
+    /// A response from a group with another secret ends the wait only if all addresses are IP addresses, and each has responded so.
+    ///
     /// # Errors
     /// [`Error::NobodyAnswered`], [`Error::OtherSecret`] or [`Error::IdInUse`], besides those of [`join`](Self::join).
     pub async fn join_within<A: AsRef<str>>(
@@ -111,16 +119,45 @@ impl Member {
         patience: Duration,
         addresses: impl IntoIterator<Item = A>,
     ) -> Result<usize, Error> {
-        let mut view = self.watch();
+        let addresses: Vec<String> =
+            addresses.into_iter().map(|address| address.as_ref().to_owned()).collect();
+        let (mut view, strangers) = (self.watch(), self.strangers.subscribe());
         let hints = view.borrow().datagrams.other_secret;
-        self.join(addresses).await?;
-        let is_over =
-            |view: &View| view.group.live > 0 || !view.group.is_member || view.datagrams.other_secret > hints;
-        match timeout(patience, view.wait_for(is_over)).await {
-            Err(_) => Err(Error::NobodyAnswered),
-            Ok(Ok(view)) if view.group.live > 0 => Ok(view.group.live),
-            Ok(Ok(view)) if view.group.is_member => Err(Error::OtherSecret),
-            Ok(_) => Err(Error::IdInUse),
+        self.join(&addresses).await?;
+        let is_over = |view: &View| view.group.live > 0 || !view.group.is_member;
+        let wait = async {
+            tokio::select! {
+                has_ended = async { view.wait_for(is_over).await.is_err() } => has_ended.then_some(Error::IdInUse),
+                () = self.all_are_strangers(&addresses, strangers) => Some(Error::OtherSecret),
+            }
+        };
+        let error = timeout(patience, wait).await.ok().flatten();
+        let View { group, datagrams } = *view.borrow();
+        if group.live > 0 {
+            Ok(group.live)
+        } else if !group.is_member {
+            Err(Error::IdInUse)
+        } else if let Some(error) = error {
+            Err(error)
+        } else if datagrams.other_secret > hints {
+            Err(Error::OtherSecret)
+        } else {
+            Err(Error::NobodyAnswered)
+        }
+    }
+
+    /// Returns once each address has reported another secret. A host name never has, because it can stand for further addresses.
+    async fn all_are_strangers(&self, addresses: &[String], mut strangers: broadcast::Receiver<SocketAddr>) {
+        let parsed = addresses.iter().map(|address| address.parse().ok().map(address::canonical));
+        let mut open: Vec<_> =
+            parsed.filter(|address| *address != Some(address::canonical(self.address))).collect();
+        loop {
+            // The channel stays open as long as `self`, so an error only says that responses were missed.
+            let Ok(stranger) = strangers.recv().await else { continue };
+            open.retain(|address| *address != Some(address::canonical(stranger)));
+            if open.is_empty() {
+                return;
+            }
         }
     }
 
@@ -135,7 +172,7 @@ impl Member {
     /// Takes back what this member has published under a key.
     ///
     /// # Errors
-    /// If this member publishes too much: keys that were taken back count.
+    /// If this member has left, or was replaced.
     pub async fn unset(&self, key: impl Into<Bytes>) -> Result<(), Error> {
         self.ask(Command::Set { key: key.into(), value: None }).await
     }

@@ -10,7 +10,10 @@ use std::{
 };
 
 use quorate_gossip::Message;
-use tokio::net::{UdpSocket, lookup_host};
+use tokio::{
+    net::{UdpSocket, lookup_host},
+    sync::broadcast,
+};
 
 use crate::{
     datagram::{DATAGRAM_BYTES_MAX, Flaw, Key, OTHER_SECRET},
@@ -23,6 +26,10 @@ const HINT_EVERY: Duration = Duration::from_millis(10);
 pub(crate) struct Post {
     pub(crate) socket: UdpSocket,
     key: Key,
+    /// Further keys, for receiving only.
+    accepted: Vec<Key>,
+    /// Reports each address that says it has another secret.
+    strangers: broadcast::Sender<SocketAddr>,
     datagram: Vec<u8>,
     pub(crate) datagrams: Datagrams,
     /// When a process with another secret was told so.
@@ -39,8 +46,21 @@ pub(crate) enum Received {
 }
 
 impl Post {
-    pub(crate) fn new(socket: UdpSocket, key: Key) -> Self {
-        Self { socket, key, datagram: Vec::new(), datagrams: Datagrams::default(), hinted: None }
+    pub(crate) fn new(
+        socket: UdpSocket,
+        key: Key,
+        accepted: Vec<Key>,
+        strangers: broadcast::Sender<SocketAddr>,
+    ) -> Self {
+        Self {
+            socket,
+            key,
+            accepted,
+            strangers,
+            datagram: Vec::new(),
+            datagrams: Datagrams::default(),
+            hinted: None,
+        }
     }
 
     /// Sends at once or not at all.
@@ -64,7 +84,7 @@ impl Post {
             // Some systems report here that an earlier datagram has found nobody.
             Err(_) => return Received::Nothing,
         };
-        match self.key.open(&datagram[..length]) {
+        match self.open(&datagram[..length]) {
             Ok(message) => {
                 self.datagrams.received += 1;
                 Received::Message(message)
@@ -80,10 +100,17 @@ impl Post {
                 count(counter, || tracing::warn!(%from, "ignored a datagram: {flaw}"));
                 if flaw == Flaw::Tag {
                     self.hint(from);
+                } else if flaw == Flaw::OtherSecret {
+                    let _ = self.strangers.send(from); // fails if no join is waiting
                 }
                 Received::Nothing
             }
         }
+    }
+
+    fn open(&self, datagram: &[u8]) -> Result<Message, Flaw> {
+        let mut results = [&self.key].into_iter().chain(&self.accepted).map(|key| key.open(datagram));
+        results.find(|result| !matches!(result, Err(Flaw::Tag))).unwrap_or(Err(Flaw::Tag))
     }
 
     /// Tells a process that its secret is another one, but not in answer to every datagram of a flood.

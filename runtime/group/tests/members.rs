@@ -126,6 +126,71 @@ async fn who_joins_learns_how_many_there_are_or_why_nobody_answers() {
 }
 
 #[tokio::test]
+async fn an_address_of_another_group_does_not_fail_the_join() {
+    let ((stranger, _), (friend, _), (new, _)) =
+        (start(1, "another").await, start(2, "secret").await, start(3, "secret").await);
+    // The member of the own group gets the request only after the stranger has responded.
+    let proxy = tokio::net::UdpSocket::bind(LOOPBACK).await.unwrap();
+    let addresses = [stranger.address(), proxy.local_addr().unwrap()].map(|address| address.to_string());
+    let forward = async {
+        let mut datagram = [0; 1_400];
+        let length = proxy.recv(&mut datagram).await.unwrap();
+        new.watch().wait_for(|view| view.datagrams.other_secret > 0).await.unwrap();
+        proxy.send_to(&datagram[..length], friend.address()).await.unwrap();
+    };
+    let (joined, ()) = tokio::join!(new.join_within(Duration::from_secs(60), addresses), forward);
+    assert_eq!(joined.unwrap(), 1);
+}
+
+#[tokio::test]
+async fn another_secret_is_reported_at_the_timeout_if_other_addresses_do_not_respond() {
+    let ((stranger, _), (new, _)) = (start(1, "another").await, start(2, "secret").await);
+    let unresponsive = UdpSocket::bind(LOOPBACK).unwrap();
+    let addresses =
+        [stranger.address(), unresponsive.local_addr().unwrap()].map(|address| address.to_string());
+    // On a busy host, the response can miss an attempt.
+    let mut joined = Err(Error::NobodyAnswered);
+    for _ in 0..100 {
+        if matches!(joined, Err(Error::NobodyAnswered)) {
+            joined = new.join_within(Duration::from_millis(100), &addresses).await;
+        }
+    }
+    assert!(matches!(joined, Err(Error::OtherSecret)), "{joined:?}");
+}
+
+#[tokio::test]
+async fn each_phase_of_a_secret_rotation_works_with_the_next() {
+    let phases = [("old", None), ("old", Some("new")), ("new", Some("old")), ("new", None)];
+    let start = |id, phase: usize| {
+        let (secret, accepted) = phases[phase];
+        Member::start(accepted.into_iter().fold(config(id, secret), Config::accept_secret))
+    };
+    for phase in 0..3 {
+        let ((one, _), (two, _)) = (start(1, phase).await.unwrap(), start(2, phase + 1).await.unwrap());
+        assert_eq!(two.join_within(Duration::from_secs(60), [one.address().to_string()]).await.unwrap(), 1);
+    }
+    let ((done, _), (late, _)) = (start(1, 3).await.unwrap(), start(2, 1).await.unwrap());
+    let joined = late.join_within(Duration::from_secs(60), [done.address().to_string()]).await;
+    assert!(
+        matches!(joined, Err(Error::OtherSecret)),
+        "an accepted secret is not used for sending: {joined:?}"
+    );
+    assert!(matches!(Member::start(config(1, "old").accept_secret("")).await, Err(Error::NoSecret)));
+    assert!(!format!("{:?}", config(1, "old").accept_secret("hidden")).contains("hidden"));
+}
+
+#[tokio::test]
+async fn a_member_on_ipv4_cannot_advertise_an_ipv6_address() {
+    let mut config = config(1, "secret");
+    config.gossip.address = "[::1]:9301".into();
+    let error = Member::start(config).await.map(|(member, _)| member.address()).unwrap_err();
+    assert!(
+        error.to_string().starts_with("cannot advertise [::1]:9301 while listening on 127.0.0.1:"),
+        "{error}"
+    );
+}
+
+#[tokio::test]
 async fn events_that_nobody_reads_do_not_fill_the_memory() {
     let [(_member, mut unread), (other, mut events)] = pair().await;
     // Members find out sooner who is dead if there is another one to ask.
