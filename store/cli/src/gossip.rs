@@ -1,10 +1,11 @@
 //! `quorate gossip`: one member of a group, in this process.
 
 mod listen;
+mod secret;
 mod show;
 mod typed;
 
-use std::{fs, net::SocketAddr, path::PathBuf, process::ExitCode, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::Args;
 use quorate_group::{Config, Member};
@@ -42,12 +43,18 @@ pub(crate) struct Options {
     /// Address to listen on; without it, any free port on loopback
     #[arg(long, value_name = "ADDRESS", value_parser = units::address, default_value = "0", hide_default_value = true)]
     listen: SocketAddr,
+    /// Address at which the other members reach this one, if it differs from --listen: behind NAT, or when listening on 0.0.0.0
+    #[arg(long, value_name = "ADDRESS", value_parser = units::address)]
+    advertise: Option<SocketAddr>,
     /// Address of a member to join; one live member is enough, but you can name several
     #[arg(long, value_name = "ADDRESS", value_parser = units::address)]
     join: Vec<SocketAddr>,
     /// File with the group's secret, a long random text
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
+    /// File with another secret that is accepted but not used for sending, to rotate the secret without downtime
+    #[arg(long, value_name = "FILE", requires = "secret_file")]
+    accept_secret_file: Option<PathBuf>,
     /// Interval at which each member probes another one; the same on all members. A death is detected after about 5 intervals
     #[arg(long, value_name = "SPAN", value_parser = units::span, default_value = "1s")]
     interval: Duration,
@@ -64,7 +71,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let mut signals = Signals::catch()?;
     let (member, mut events) = Member::start(options.config()?).await.map_err(Problem::new)?;
     let show = if options.json { Show::Json } else { Show::Text };
-    show.ready(options.id, member.address());
+    show.ready(options.id, member.address(), options.advertise.is_some());
     member.join(options.join.iter().map(ToString::to_string)).await.map_err(Problem::new)?;
     let typing = typed::carry_out(&member, !options.join.is_empty());
     tokio::pin!(typing);
@@ -87,14 +94,22 @@ impl Options {
         if self.interval.is_zero() {
             return Err(Problem::new("--interval needs a span above zero"));
         }
-        listen::check(self.listen, self.secret_file.is_some(), &listen::own_addresses()?)?;
+        let (has_secret, advertises) = (self.secret_file.is_some(), self.advertise.is_some());
+        listen::check(self.listen, has_secret, advertises, &listen::own_addresses()?)?;
         listen::check_reach(self.listen, &self.join)?;
+        listen::check_advertised(self.advertise, &self.join)?;
         let secret = match &self.secret_file {
-            Some(file) => fs::read_to_string(file).map_err(|error| Problem::new(error).of(file))?,
+            Some(file) => secret::read(file)?,
             None => LOCAL_SECRET.to_owned(),
         };
-        let mut config = Config::new(self.id, self.listen.to_string(), secret.trim());
+        let mut config = Config::new(self.id, self.listen.to_string(), secret);
+        if let Some(file) = &self.accept_secret_file {
+            config = config.accept_secret(secret::read(file)?);
+        }
         let gossip = &mut config.gossip;
+        if let Some(address) = self.advertise {
+            gossip.address = address.to_string().into();
+        }
         gossip.probe_every = self.interval;
         gossip.probe_timeout = self.interval * 3 / 10;
         gossip.gossip_every = self.interval / 5;

@@ -10,17 +10,24 @@ pub(super) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
     Ok(if_addrs::get_if_addrs().map_err(failed)?.iter().map(if_addrs::Interface::ip).collect())
 }
 
-/// Whether a member may listen on this address, given whether its group has its own secret.
-pub(super) fn check(listen: SocketAddr, has_secret: bool, own: &[IpAddr]) -> Result<(), Problem> {
+/// Whether a member may listen on this address, given whether its group has its own secret and whether it advertises another address.
+pub(super) fn check(
+    listen: SocketAddr,
+    has_secret: bool,
+    advertises: bool,
+    own: &[IpAddr],
+) -> Result<(), Problem> {
     let ip = listen.ip();
     if ip.is_loopback() {
         return Ok(());
     }
-    if ip.is_unspecified() {
+    if ip.is_unspecified() && !advertises {
         return Err(Problem::new(format!("{ip} means every address of this machine, and others need one"))
-            .hint("name the address at which the other members reach this machine"));
+            .hint(
+                "name the address at which the other members reach this machine, in --listen or --advertise",
+            ));
     }
-    if !own.contains(&ip) {
+    if !ip.is_unspecified() && !own.contains(&ip) {
         return Err(Problem::new(format!("{ip} is not an address of this machine")));
     }
     if !has_secret {
@@ -39,11 +46,21 @@ pub(super) fn check_reach(listen: SocketAddr, join: &[SocketAddr]) -> Result<(),
     }
 }
 
+/// Members on other hosts cannot respond to a loopback address.
+pub(super) fn check_advertised(advertised: Option<SocketAddr>, join: &[SocketAddr]) -> Result<(), Problem> {
+    let loopback = advertised.filter(|address| address.ip().is_loopback());
+    match loopback.zip(join.iter().find(|other| !other.ip().is_loopback())) {
+        Some((own, other)) => Err(Problem::new(format!("{own} cannot be reached from {}", other.ip()))
+            .hint("use --advertise with an address that the other member can reach")),
+        None => Ok(()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::net::SocketAddr;
 
-    use super::{check, check_reach};
+    use super::{check, check_advertised, check_reach};
 
     fn address(text: &str) -> SocketAddr {
         text.parse().unwrap()
@@ -52,7 +69,7 @@ mod tests {
     #[test]
     fn a_member_listens_on_addresses_of_this_machine() {
         let own = ["127.0.0.1:0", "192.0.2.7:0", "[2001:db8::7]:0"].map(|own| address(own).ip());
-        let told = |listen, has_secret| match check(address(listen), has_secret, &own) {
+        let told = |listen, has_secret| match check(address(listen), has_secret, false, &own) {
             Ok(()) => "fine".to_owned(),
             Err(problem) => problem.to_string(),
         };
@@ -69,6 +86,19 @@ mod tests {
         for listen in ["192.0.2.8:1", "224.0.0.1:1", "255.255.255.255:1"] {
             assert!(told(listen, true).ends_with("is not an address of this machine"));
         }
+    }
+
+    #[test]
+    fn listening_on_every_address_needs_an_advertised_one_and_a_secret() {
+        for listen in ["0.0.0.0:1", "[::]:1"].map(address) {
+            assert!(check(listen, true, true, &[]).is_ok());
+            assert!(
+                check(listen, false, true, &[]).unwrap_err().to_string().contains("could join the group")
+            );
+        }
+        let join = [address("192.0.2.8:1")];
+        assert!(check_advertised(Some(address("192.0.2.7:1")), &join).is_ok());
+        assert!(check_advertised(Some(address("127.0.0.1:1")), &join).is_err());
     }
 
     #[test]

@@ -15,8 +15,9 @@ pub(super) enum Show {
 }
 
 impl Show {
-    pub(super) fn ready(self, id: u64, address: SocketAddr) {
+    pub(super) fn ready(self, id: u64, address: SocketAddr, is_advertised: bool) {
         match self {
+            Self::Text if is_advertised => terminal::say(format_args!("member {id} advertises {address}")),
             Self::Text => terminal::say(format_args!("member {id} listens on {address}")),
             Self::Json => terminal::say(json!({ "event": "ready", "id": id, "address": address })),
         }

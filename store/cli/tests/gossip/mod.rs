@@ -20,9 +20,13 @@ struct Member {
 
 impl Member {
     fn start(id: u64, join: &[&str]) -> Self {
+        Self::with_flags(id, join, &[])
+    }
+
+    fn with_flags(id: u64, join: &[&str], flags: &[&str]) -> Self {
         let id = id.to_string();
         let mut command = quorate(&["gossip", "--json", "--interval", "200ms", "--id", &id]);
-        command.args(join.iter().flat_map(|other| ["--join", other]));
+        command.args(join.iter().flat_map(|other| ["--join", other])).args(flags);
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(process.stdout.take().unwrap()).lines();
         let typed = process.stdin.take().unwrap();
@@ -78,6 +82,55 @@ fn members_see_who_comes_and_goes_and_what_is_said() {
     second.type_line("leave");
     assert!(second.process.wait().unwrap().success());
     assert_eq!(first.next("gone"), json!({ "event": "gone", "id": 2, "why": "left" }));
+}
+
+#[test]
+fn members_meet_during_a_secret_rotation() {
+    let directory = tempfile::tempdir().unwrap();
+    let [old, new] = ["old", "new"].map(|name| {
+        let file = directory.path().join(name);
+        std::fs::write(&file, format!("{name}\n")).unwrap();
+        file.to_str().unwrap().to_owned()
+    });
+    let mut first = Member::with_flags(1, &[], &["--secret-file", &old, "--accept-secret-file", &new]);
+    let mut second =
+        Member::with_flags(2, &[&first.address], &["--secret-file", &new, "--accept-secret-file", &old]);
+    assert_eq!((&first.next("up")["id"], &second.next("up")["id"]), (&2.into(), &1.into()));
+}
+
+#[test]
+fn others_send_to_the_advertised_address() {
+    let advertised = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let address = advertised.local_addr().unwrap().to_string();
+    let mut first = Member::start(1, &[]);
+    let _second = Member::with_flags(2, &[&first.address], &["--advertise", &address]);
+    assert_eq!(first.next("up"), json!({ "event": "up", "id": 2, "address": address }));
+    assert_eq!(advertised.recv_from(&mut [0; 1_400]).unwrap().1.to_string(), first.address);
+}
+
+#[test]
+fn a_byte_order_mark_stays_in_the_secret_with_a_warning() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("secret");
+    let taken = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let listen = taken.local_addr().unwrap().to_string();
+    let errors = |content: &[u8]| {
+        std::fs::write(&file, content).unwrap();
+        stderr(&output(&[
+            "gossip",
+            "--id",
+            "1",
+            "--listen",
+            &listen,
+            "--secret-file",
+            file.to_str().unwrap(),
+        ]))
+    };
+    // Without the mark this secret would be empty, which is reported before the address that is in use.
+    let marked = errors("\u{feff}\n".as_bytes());
+    assert!(marked.contains("begins with a byte order mark") && marked.contains("cannot listen"), "{marked}");
+    assert!(!errors(b"secret\n").contains("warning"));
+    assert!(errors(b"\xff\xfes\0").contains("save the file as UTF-8"));
 }
 
 #[test]
