@@ -13,4 +13,5 @@ mod timeouts;
 mod transfers;
 mod trips;
 mod two_phase;
+mod types;
 mod uncalled;

@@ -257,11 +257,20 @@ fn an_input_that_cannot_be_read_again_is_refused() {
 #[test]
 fn a_settled_step_has_no_result_to_take() {
     let takes = |(): (), job: Job<u8, ((), u8)>| core::future::ready(Ok::<u8, NotDone>(job.takes.1));
-    let script = Script::new("script").stage([Act::pivot("pay", takes)]);
+    let lock = Act::undoable("lock", |(), _: Job<u8>| async { Ok(()) }, |(), _| async { Ok(()) });
+    let price = Act::undoable("price", |(), _: Job<u8>| async { Ok(9_u8) }, |(), _| async { Ok(()) });
+    let script = Script::new("script")
+        .stage([lock, price])
+        .stage([Act::pivot("pay", takes).takes("lock").takes("price")]);
     let result = |value: u8| Bytes::from(postcard::to_allocvec(&Some(value)).unwrap());
     let run = first_run(script.plan(), script.start(&7).unwrap());
     for (first, is_done) in [(Bytes::from_static(&[1]), true), (Bytes::new(), false)] {
-        let run = Run { takes: vec![first, result(9)], ..run.clone() };
+        let run = Run {
+            key: Key { step: 2, ..run.key },
+            step: "pay",
+            takes: vec![first, result(9)],
+            ..run.clone()
+        };
         let report = if is_done { Report::Done(result(9)) } else { Report::Unknown };
         assert_eq!(script.answer_now((), &run), Command::Report { key: run.key, report });
     }

@@ -17,6 +17,8 @@ mod scripts;
 mod stuck;
 #[path = "../../tests/timeouts.rs"]
 mod timeouts;
+#[path = "../../tests/types.rs"]
+mod types;
 
 use std::panic;
 

@@ -10,6 +10,8 @@
 
 mod config;
 mod event;
+#[cfg(feature = "serde")]
+mod layout;
 mod open;
 mod places;
 mod plan;
@@ -18,6 +20,8 @@ mod run;
 mod sagas;
 #[cfg(feature = "serde")]
 mod script;
+#[cfg(feature = "serde")]
+mod types;
 mod undo;
 
 #[cfg(feature = "serde")]

@@ -1,4 +1,4 @@
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{collections::BTreeMap, format, vec::Vec};
 use core::{
     hash::{Hash, Hasher},
     ops::Range,
@@ -24,6 +24,8 @@ pub struct Plan {
     steps: Vec<Step>,
     /// Where each stage ends.
     ends: Vec<usize>,
+    /// The first mismatch among the types of the script that has made this plan. Not part of the fingerprint.
+    pub(super) type_error: Option<PlanError>,
 }
 
 /// One step of a [`Plan`].
@@ -31,7 +33,7 @@ pub struct Plan {
 pub struct Step {
     pub(super) name: &'static str,
     pub(super) kind: Kind,
-    takes: Vec<&'static str>,
+    pub(super) takes: Vec<&'static str>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -72,7 +74,7 @@ impl Step {
 impl Plan {
     /// A plan without steps. While sagas run, its steps must not change: give a changed plan a new name, and keep the old one.
     pub const fn new(name: &'static str) -> Self {
-        Self { name, steps: Vec::new(), ends: Vec::new() }
+        Self { name, steps: Vec::new(), ends: Vec::new(), type_error: None }
     }
 
     /// Adds a stage, which begins when the one before is done.
@@ -93,7 +95,7 @@ impl Plan {
         self.steps.get(step as usize).map(|step| step.name)
     }
 
-    /// Checks that the steps fit together.
+    /// Checks that the steps fit together. For the plan of a script, that includes the types of their results.
     ///
     /// # Errors
     /// The first step that doesn't fit.
@@ -126,7 +128,10 @@ impl Plan {
             }
             has_pivot |= steps.iter().any(|step| step.kind == Kind::Pivot);
         }
-        if self.steps.is_empty() { Err(PlanError::EmptyStage { plan, stage: 0 }) } else { Ok(()) }
+        if self.steps.is_empty() {
+            return Err(PlanError::EmptyStage { plan, stage: 0 });
+        }
+        self.type_error.clone().map_or(Ok(()), Err)
     }
 
     pub(super) fn stages(&self) -> usize {
@@ -143,7 +148,7 @@ impl Plan {
         &self.steps
     }
 
-    /// Tells this plan from another one of the same name.
+    /// Tells this plan from another one of the same name. Journals store it, so it is the same on every platform.
     pub(super) fn fingerprint(&self) -> u64 {
         let mut hasher = SipHasher13::new();
         for (stage, step) in (0..self.stages())
@@ -154,10 +159,10 @@ impl Plan {
                 Kind::Pivot => 1,
                 Kind::Surely => 2,
             };
-            hasher.write_u64(stage as u64);
+            hasher.write(&(stage as u64).to_le_bytes());
             hasher.write_u8(kind);
             for text in core::iter::once(&step.name).chain(&step.takes) {
-                hasher.write_u64(text.len() as u64);
+                hasher.write(&(text.len() as u64).to_le_bytes());
                 hasher.write(text.as_bytes());
             }
         }
@@ -187,7 +192,7 @@ impl Shape {
 }
 
 /// Why a plan is invalid.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum PlanError {
     /// A stage has no steps, or the plan has no stages.
@@ -225,5 +230,38 @@ pub enum PlanError {
         step: &'static str,
         /// The missing one.
         takes: &'static str,
+    },
+    /// A step of a script would read the result of another step as a different value.
+    #[error(
+        "plan {plan}: step {step} expects {expects}, which does not match the result of step {takes} ({returns})"
+    )]
+    #[non_exhaustive]
+    TypeMismatch {
+        /// The plan.
+        plan: &'static str,
+        /// The step that takes the result.
+        step: &'static str,
+        /// The name of the type that its function expects.
+        expects: &'static str,
+        /// The step that returns the result.
+        takes: &'static str,
+        /// The name of the result's type.
+        returns: &'static str,
+    },
+    /// The function of a step expects more results than the step takes.
+    #[error(
+        "plan {plan}: step {step} expects {expects}, but a `takes` is missing{}",
+        .candidate.map(|name| format!("; the result of step {name} would match")).unwrap_or_default()
+    )]
+    #[non_exhaustive]
+    MissingTakes {
+        /// The plan.
+        plan: &'static str,
+        /// The step.
+        step: &'static str,
+        /// The name of the type that its function expects.
+        expects: &'static str,
+        /// An earlier step whose result would match.
+        candidate: Option<&'static str>,
     },
 }

@@ -15,6 +15,7 @@ use thiserror::Error;
 use super::{
     event::{Command, Key, Report, Run},
     plan::{Plan, Step},
+    types::{Argument, Source, Type},
 };
 
 /// A [`Plan`] whose steps are functions. It begins sagas with an input of type `I`, and answers each [`Event::Run`](super::Event::Run) by the
@@ -22,9 +23,11 @@ use super::{
 ///
 /// Inputs and results are stored with postcard until the saga has ended. So their types are part of the plan: if you change one, give the plan a new
 /// name, and keep the old one until its sagas have ended.
+///
+/// A step never runs with another value than the one that it [takes](Act::takes): see there for how types are checked.
 pub struct Script<C, I> {
     plan: Plan,
-    functions: Vec<Functions<C, I>>,
+    functions: Vec<(Functions<C, I>, Argument)>,
     /// Inputs begin with it, so that no function is given the input of another script.
     label: Vec<u8>,
     on_error: Arc<OnError>,
@@ -78,6 +81,8 @@ type Later = Pin<Box<dyn Future<Output = Result<Bytes, NotDone>> + Send>>;
 struct Functions<C, I> {
     act: Function<C, I>,
     undo: Option<Function<C, I>>,
+    expects: Type,
+    returns: Type,
 }
 
 impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
@@ -90,10 +95,22 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     /// Adds a stage, which begins when the one before is done. Its steps run side by side.
     #[must_use]
     pub fn stage(mut self, acts: impl IntoIterator<Item = Act<C, I>>) -> Self {
-        let (steps, functions): (Vec<_>, Vec<_>) =
-            acts.into_iter().map(|act| (act.step, act.functions)).unzip();
+        let earlier: Vec<Source> =
+            self.functions.iter().map(|(functions, argument)| (argument.step, functions.returns)).collect();
+        let source = |name: &&str| earlier.iter().find(|source| source.0 == *name).copied();
+        let mut steps = Vec::new();
+        for Act { step, functions } in acts {
+            // `Plan::validate` reports unknown steps first.
+            let sources = step.takes.iter().filter_map(source).collect();
+            let argument =
+                Argument { plan: self.plan.name(), step: step.name, expects: functions.expects, sources };
+            if self.plan.type_error.is_none() {
+                self.plan.type_error = argument.check_types(&earlier).err();
+            }
+            self.functions.push((functions, argument));
+            steps.push(step);
+        }
         self.plan = self.plan.stage(steps);
-        self.functions.extend(functions);
         self
     }
 
@@ -104,7 +121,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         self
     }
 
-    /// The plan, for [`Config::plans`](super::Config::plans).
+    /// The plan, for [`Config::plans`](super::Config::plans). It is [invalid](Plan::validate) if the types of the steps do not match.
     pub fn plan(&self) -> Plan {
         self.plan.clone()
     }
@@ -151,12 +168,15 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     fn call(&self, context: C, run: &Run) -> Result<Later, NotDone> {
         let input = run.input.strip_prefix(&*self.label);
         let functions = self.functions.get(run.key.step as usize);
-        let (Some(input), Some(functions)) = (input, functions) else {
+        let (Some(input), Some((functions, argument))) = (input, functions) else {
             return Err("the call belongs to another script".into());
         };
         let function = if run.key.undo { functions.undo.as_ref() } else { Some(&functions.act) };
         let key = Key { undo: false, ..run.key };
         let job = Job { key, input: decode(input)?, takes: taken(run)?, attempt: run.attempt };
+        if !run.key.undo {
+            argument.check_values(&job.takes)?;
+        }
         function.ok_or("the step cannot be undone")?(context, job)
     }
 }
@@ -174,7 +194,7 @@ impl<C: 'static, I: 'static> Act<C, I> {
         F: Future<Output = Result<R, NotDone>> + Send + 'static,
         G: Future<Output = Result<(), NotDone>> + Send + 'static,
     {
-        let functions = Functions { act: function(act), undo: Some(function(undo)) };
+        let functions = Functions { undo: Some(function(undo)), ..Self::pivot(name, act).functions };
         Self { step: Step::undoable(name), functions }
     }
 
@@ -185,7 +205,11 @@ impl<C: 'static, I: 'static> Act<C, I> {
         R: Serialize + DeserializeOwned,
         F: Future<Output = Result<R, NotDone>> + Send + 'static,
     {
-        Self { step: Step::pivot(name), functions: Functions { act: function(act), undo: None } }
+        let (expects, returns) = (Type::of::<T>(), Type::of::<R>());
+        Self {
+            step: Step::pivot(name),
+            functions: Functions { act: function(act), undo: None, expects, returns },
+        }
     }
 
     /// A step after the pivot. It is repeated until it succeeds.
@@ -203,6 +227,29 @@ impl<C: 'static, I: 'static> Act<C, I> {
 
     /// Gives this step the result of one in an earlier stage, as [`Job::takes`]. The other one is then undone only after this one.
     /// If an operator [settles](Command::Settle) the other one, there is no result, and this one has to be settled, too.
+    ///
+    /// # Types
+    /// The two functions may use different types for the same value: `String` and `Box<str>`, `u32` and `u64`, a newtype and its content, a struct
+    /// and a tuple. Fields and variants are matched by position. They may have other names, but a name that both types have must be in the same
+    /// position, and an alias of a variant counts as one more position.
+    ///
+    /// - If the types do not match, as `i32` and `u32`, or if a `takes` is missing, the plan is [invalid](Plan::validate), and no node starts with it.
+    ///   To find that out, [`Script::stage`] deserializes both types from sample bytes, so their `Deserialize` must not panic on bad input.
+    /// - If only some values do not match, as a `u64` that is too large for a `u32`, the function is not called for these. The outcome counts as
+    ///   [unknown](NotDone::Unknown), and [`Script::on_error`] gets the error.
+    ///
+    /// ```
+    /// use quorate_txn::saga::{Act, Job, Script};
+    ///
+    /// // Nothing names the type of the price, so it is an `i32`.
+    /// let price = Act::undoable("price", |(), _: Job<()>| async { Ok(120) }, |(), _| async { Ok(()) });
+    /// let card = Act::pivot("card", |(), _: Job<(), u32>| async { Ok(()) });
+    /// let order = Script::new("order").stage([price]).stage([card.takes("price")]);
+    /// assert_eq!(
+    ///     order.plan().validate().unwrap_err().to_string(),
+    ///     "plan order: step card expects u32, which does not match the result of step price (i32)"
+    /// );
+    /// ```
     #[must_use]
     pub fn takes(mut self, step: &'static str) -> Self {
         self.step = self.step.takes(step);

@@ -12,6 +12,8 @@ use quorate_txn::saga::{
     Command, Config, End, Event, Image, Key, Record, Report, Run, Saga, Sagas, Step as Call,
 };
 
+use super::orders;
+
 /// Nodes that run sagas.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Trips;
@@ -44,8 +46,8 @@ impl Subject for Trips {
             attempts_max: 3,
             running_max: 3,
             sagas_max: 50,
-            data_bytes_max: 10,
-            ..Config::new(id, plans())
+            data_bytes_max: 16,
+            ..Config::new(id, plans().into_iter().chain(orders::plans()).collect())
         }
     }
 
@@ -53,7 +55,10 @@ impl Subject for Trips {
         Services::default()
     }
 
-    fn command(&self, k: u64, _: &mut Rng) -> Command {
+    fn command(&self, k: u64, rng: &mut Rng) -> Command {
+        if k % 7 == 6 {
+            return orders::start(rng);
+        }
         Command::Start { plan: if k % 2 == 0 { "trip" } else { "tour" }, input: k.to_string().into() }
     }
 
@@ -69,7 +74,7 @@ impl Subject for Trips {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(AllOrUndone), Box::new(UndoesCalls::default())]
+        vec![Box::new(AllOrUndone), Box::new(UndoesCalls::default()), Box::new(SameValues)]
     }
 
     fn marks(&self) -> &'static [&'static str] {
@@ -93,6 +98,9 @@ impl Subject for Trips {
                 Event::Ended { is_done: true, .. } => marks.hit(DONE),
                 Event::Ended { is_done: false, .. } => marks.hit(UNDONE),
                 Event::Stuck { key } => marks.hit(if key.undo { STUCK_UNDO } else { STUCK }),
+                Event::Run(Run { step: "charge", key: Key { undo: false, .. }, attempt: 3.., .. }) => {
+                    marks.hit(MISTYPED);
+                }
                 Event::Run(run) if run.key.undo && run.takes.is_empty() => marks.hit(UNKNOWN),
                 _ => {}
             }
@@ -123,7 +131,9 @@ const STUCK_UNDO: &str = "an undo kept failing";
 const UNKNOWN: &str = "a step was undone that may not have taken effect";
 const RESUMED_AT_THE_END: &str = "a node restarted when all steps of a saga were undone";
 const NEVER_CALLED: &str = "a step was given up before it was called";
-const MARKS: &[&str] = &[DONE, UNDONE, STUCK, STUCK_UNDO, UNKNOWN, RESUMED_AT_THE_END, NEVER_CALLED];
+const MISTYPED: &str = "the step of a script that takes another type kept failing";
+const MARKS: &[&str] =
+    &[MISTYPED, DONE, UNDONE, STUCK, STUCK_UNDO, UNKNOWN, RESUMED_AT_THE_END, NEVER_CALLED];
 
 /// What a node would recover from.
 fn image(node: &Sagas) -> Image {
@@ -159,6 +169,8 @@ enum State {
 #[derive(Clone, Debug, Default)]
 pub struct Services {
     calls: BTreeMap<(Saga, u32), (&'static str, State)>,
+    /// The sagas that follow a script, and whether each has charged a wrong price.
+    orders: BTreeMap<Saga, bool>,
 }
 
 impl Services {
@@ -198,9 +210,14 @@ impl App<Sagas> for Services {
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, ()>) {
         if let Event::Run(run) = event {
-            let report = self.act(run, answers.rng());
+            let answer = if let Some(answer) = orders::answer(run) {
+                *self.orders.entry(run.key.saga).or_default() |= orders::is_wrong_charge(run, &answer);
+                answer
+            } else {
+                Command::Report { key: run.key, report: self.act(run, answers.rng()) }
+            };
             let soon = Duration::from_millis(answers.rng().below(200));
-            answers.submit_after(soon, Command::Report { key: run.key, report });
+            answers.submit_after(soon, answer);
         }
     }
 }
@@ -223,7 +240,7 @@ impl Invariant<Trips> for AllOrUndone {
         };
         for event in step.effects.iter().filter_map(event) {
             match event {
-                Event::Ended { saga, is_done } => {
+                Event::Ended { saga, is_done } if !services.orders.contains_key(saga) => {
                     let count = applied(*saga).count();
                     if if *is_done { count < 5 } else { count > 0 } {
                         return Err(format!(
@@ -242,6 +259,22 @@ impl Invariant<Trips> for AllOrUndone {
             }
         }
         Ok(())
+    }
+}
+
+/// The step of a script runs with the value that the step before it has returned, or not at all.
+#[derive(Debug)]
+struct SameValues;
+
+impl Invariant<Trips> for SameValues {
+    fn name(&self) -> &'static str {
+        "results arrive unchanged"
+    }
+
+    fn after(&mut self, view: &View<'_, Trips>, step: &Step<'_, Trips>) -> Result<(), String> {
+        let wrong =
+            view.node(step.node).and_then(|node| node.app().orders.iter().find(|(_, is_wrong)| **is_wrong));
+        wrong.map_or(Ok(()), |(saga, _)| Err(format!("saga {saga} has charged another price than its own")))
     }
 }
 

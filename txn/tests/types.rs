@@ -1,0 +1,242 @@
+//! A step of a script runs with the values that the steps before it have returned, or not at all.
+#![allow(clippy::disallowed_types, reason = "the functions of a script record their arguments")]
+
+use core::{fmt::Debug, num::NonZeroU32, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    net::Ipv4Addr,
+    sync::{Arc, Mutex},
+};
+
+use bytes::Bytes;
+use quorate_machine::{Durable, Lab, NodeId};
+use quorate_txn::saga::{Act, Config, Event, Job, Plan, Record, Sagas, Script, Step};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+const NODE: NodeId = NodeId(1);
+
+type Log = Arc<Mutex<Vec<Outcome>>>;
+
+/// What became of the last step.
+#[derive(Clone, Debug, PartialEq)]
+enum Outcome {
+    /// The node did not start.
+    InvalidPlan(String),
+    /// The function was not called.
+    Failed(String),
+    /// The `Debug` text of the function's argument.
+    Ran(String),
+}
+
+trait Value: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {}
+impl<T: Serialize + DeserializeOwned + Clone + Send + Sync + 'static> Value for T {}
+
+fn returns<R: Value>(name: &'static str, result: R) -> Act<Log, ()> {
+    Act::undoable(name, move |_, _: Job<()>| core::future::ready(Ok(result.clone())), |_, _| async { Ok(()) })
+}
+
+fn card<T: DeserializeOwned + Debug>() -> Act<Log, ()> {
+    Act::pivot("card", |log: Log, job: Job<(), T>| {
+        log.lock().expect("no panic").push(Outcome::Ran(format!("{:?}", job.takes)));
+        async { Ok(()) }
+    })
+}
+
+fn run(first: impl IntoIterator<Item = Act<Log, ()>>, last: Act<Log, ()>) -> Outcome {
+    let log = Log::default();
+    let errors = Arc::clone(&log);
+    let script = Script::new("order").stage(first).stage([last]).on_error(move |_, error| {
+        errors.lock().expect("no panic").push(Outcome::Failed(error.to_string()));
+    });
+    let mut lab: Lab<Sagas> = Lab::new();
+    if let Err(error) = lab.start(NODE, Config::new(NODE, vec![script.plan()])) {
+        return Outcome::InvalidPlan(error.to_string());
+    }
+    lab.submit(NODE, script.start(&()).expect("an input"));
+    while let Some((_, event)) = lab.next_event(Duration::from_millis(100)) {
+        if let Event::Run(run) = event {
+            lab.submit(NODE, script.answer_now(Arc::clone(&log), &run));
+        }
+    }
+    log.lock().expect("no panic").first().expect("a call of the last step").clone()
+}
+
+fn pass<R: Value, T: DeserializeOwned + Debug>(result: R) -> Outcome {
+    run([returns("price", result)], card::<T>().takes("price"))
+}
+
+#[track_caller]
+fn converts<R: Value, T: DeserializeOwned + Debug>(result: R, expected: &T) {
+    assert_eq!(pass::<R, T>(result), Outcome::Ran(format!("{expected:?}")));
+}
+
+#[track_caller]
+fn is_invalid(outcome: &Outcome, other: &str) {
+    let names_both = |error: &str| error.contains("step card") && error.contains(&format!("step {other}"));
+    assert!(matches!(outcome, Outcome::InvalidPlan(error) if names_both(error)), "{outcome:?}");
+}
+
+#[track_caller]
+fn fails(outcome: &Outcome) {
+    let names_both = |error: &str| error.contains("step card") && error.contains("step price");
+    assert!(matches!(outcome, Outcome::Failed(error) if names_both(error)), "{outcome:?}");
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Cents(u32);
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Nights(u32);
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Bill {
+    net: u32,
+    tax: u32,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Payment {
+    Cash,
+    Card(u32),
+    Voucher { value: i32 },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Chain(Option<Box<Chain>>);
+
+#[test]
+pub(crate) fn a_plan_with_mismatched_types_is_invalid() {
+    let message = "plan order: step card expects u32, which does not match the result of step price (i32)";
+    assert_eq!(pass::<i32, u32>(120), Outcome::InvalidPlan(message.into()));
+    for outcome in [
+        pass::<u64, i64>(120),
+        pass::<f32, [u8; 4]>(1.5),
+        pass::<f64, (f32, f32)>(1.5),
+        pass::<bool, u8>(true),
+        pass::<Option<u32>, (u32, u32)>(Some(7)),
+        pass::<Option<u32>, u32>(None),
+        pass::<u32, Option<u32>>(0),
+        pass::<Vec<i32>, Vec<u32>>(vec![120]),
+        pass::<BTreeMap<String, i64>, BTreeMap<String, u64>>([("a".into(), 1)].into()),
+        pass::<(String, i32), (String, Cents)>(("a".into(), 120)),
+        pass::<(u32, u32), u32>((1, 2)),
+        pass::<u32, (u32, u32)>(1),
+        pass::<u32, ()>(1),
+        pass::<(), u32>(()),
+        pass::<Payment, u32>(Payment::Cash),
+    ] {
+        is_invalid(&outcome, "price");
+    }
+    let both = [returns("price", 120_u32), returns("tip", 5)];
+    is_invalid(&run(both, card::<(u32, u32)>().takes("price").takes("tip")), "tip");
+}
+
+#[test]
+pub(crate) fn names_in_another_order_are_a_mismatch() {
+    #[derive(Debug, Deserialize)]
+    #[expect(dead_code, reason = "only `Debug` reads them")]
+    struct Swapped {
+        tax: u32,
+        net: u32,
+    }
+    #[derive(Debug, Deserialize)]
+    enum Reordered {
+        Second,
+        First,
+    }
+    #[derive(Clone, Serialize, Deserialize)]
+    enum Ordered {
+        First,
+        Second,
+    }
+    is_invalid(&pass::<_, Swapped>(Bill { net: 100, tax: 19 }), "price");
+    is_invalid(&pass::<_, Reordered>(Ordered::First), "price");
+    let both = [returns("price", Cents(120)), returns("stay", Nights(2))];
+    is_invalid(&run(both, card::<(Cents, Nights)>().takes("stay").takes("price")), "stay");
+}
+
+#[test]
+pub(crate) fn a_missing_takes_makes_the_plan_invalid() {
+    let first = || [returns("price", 120_u32), returns("seat", "12A".to_owned())];
+    is_invalid(&run(first(), card::<u32>()), "price");
+    is_invalid(&run(first(), card::<(u32, String)>().takes("price")), "seat");
+    let message = "plan order: step card expects bool, but a `takes` is missing";
+    assert_eq!(run(first(), card::<bool>()), Outcome::InvalidPlan(message.into()));
+}
+
+/// These types agree in some of their values.
+#[test]
+pub(crate) fn a_value_that_would_change_fails_the_call() {
+    #[derive(Debug, Deserialize)]
+    #[expect(dead_code, reason = "only `Debug` reads them")]
+    enum Unsigned {
+        Cash,
+        Card(u32),
+        Voucher { value: u32 },
+    }
+    fails(&pass::<i8, u8>(-56));
+    fails(&pass::<u8, i8>(200));
+    fails(&pass::<u8, u32>(200));
+    fails(&pass::<u64, u32>(1 << 40));
+    fails(&pass::<u32, NonZeroU32>(0));
+    fails(&pass::<Vec<i8>, Vec<u8>>(vec![1, -1]));
+    fails(&pass::<(u8, u8, u32), (u32, u8, u8)>((200, 1, 300)));
+    fails(&pass::<_, Unsigned>(Payment::Voucher { value: 120 }));
+}
+
+#[test]
+pub(crate) fn types_with_the_same_values_convert() {
+    #[derive(Debug, Deserialize)]
+    #[expect(dead_code, reason = "only `Debug` reads them")]
+    struct Renamed {
+        price: u64,
+        tax: u64,
+    }
+    converts("12A".to_owned(), &Box::<str>::from("12A"));
+    converts("Zoë".to_owned(), &"Zoë".as_bytes().to_vec());
+    converts('ë', &"ë".to_owned());
+    converts(vec![1_u8, 200], &Bytes::from_static(&[1, 200]));
+    converts(70_000_u32, &70_000_u64);
+    converts(70_000_u128, &70_000_u32);
+    converts(-300_i16, &-300_i64);
+    converts(100_u8, &100_u32);
+    converts(120_u32, &NonZeroU32::new(120).expect("not zero"));
+    converts(Cents(120), &120_u32);
+    converts(120_u32, &Cents(120));
+    converts(Bill { net: 100, tax: 19 }, &(100_u32, 19_u32));
+    converts(Bill { net: 100, tax: 19 }, &Renamed { price: 100, tax: 19 });
+    converts(vec![1_u32, 300], &VecDeque::from([1_u64, 300]));
+    converts(vec![(1_u32, true)], &BTreeMap::from([(1_u32, true)]));
+    converts(Some(7_u32), &vec![7_u32]);
+    converts([10_u8, 0, 0, 200], &Ipv4Addr::new(10, 0, 0, 200));
+    converts(
+        (1.5_f32, -2.5_f64, Duration::from_millis(1_500)),
+        &(1.5_f32, -2.5_f64, Duration::from_millis(1_500)),
+    );
+    converts(Chain(Some(Box::new(Chain(None)))), &Chain(Some(Box::new(Chain(None)))));
+    for payment in [Payment::Cash, Payment::Card(7), Payment::Voucher { value: -1 }] {
+        converts(payment.clone(), &payment);
+    }
+    let all = [returns("lock", ()), returns("price", (1_u32, 2_u32)), returns("tip", 3_u32)];
+    let last = card::<[u32; 3]>().takes("lock").takes("price").takes("tip");
+    assert_eq!(run(all, last), Outcome::Ran("[1, 2, 3]".into()));
+}
+
+/// Journals hold this number, so it is the same in every release and on every platform.
+#[test]
+fn the_fingerprint_of_a_plan_is_fixed() {
+    let plan =
+        Plan::new("order").stage([Step::undoable("price")]).stage([Step::pivot("card").takes("price")]);
+    let script = Script::new("order").stage([returns("price", 1_u32)]).stage([card::<u64>().takes("price")]);
+    for plan in [plan, script.plan()] {
+        let mut lab: Lab<Sagas> = Lab::new();
+        lab.start(NODE, Config::new(NODE, vec![plan])).unwrap();
+        lab.submit(NODE, script.start(&()).unwrap());
+        lab.run(Duration::from_millis(100));
+        let mut records = Vec::new();
+        lab.node(NODE).unwrap().checkpoint(&mut |record| records.push(record));
+        assert!(
+            matches!(records[0], Record::Begun { fingerprint: 3_450_607_717_001_500_623, .. }),
+            "{records:?}"
+        );
+    }
+}
