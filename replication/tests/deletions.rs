@@ -4,7 +4,7 @@
 
 use quorate_replication::store::{Copies, Message, Refusal};
 
-use crate::lab::{KEYS, Lab, get, nobody, put, refusal};
+use crate::lab::{KEYS, Lab, get, nobody, put, refusal, stored};
 
 #[test]
 pub(crate) fn a_deletion_without_a_read_is_refused() {
@@ -17,6 +17,46 @@ pub(crate) fn a_deletion_without_a_read_is_refused() {
     }
 }
 
+/// Node 3 has missed a write of the majority. Of that key it has nothing, or only an earlier deletion.
+#[test]
+pub(crate) fn a_lagging_node_confirms_no_deletion_of_unread_values() {
+    for (copies, was_deleted) in
+        [Copies::Majority, Copies::All].into_iter().flat_map(|c| [(c, false), (c, true)])
+    {
+        let mut lab = Lab::new(3);
+        if was_deleted {
+            let seen = lab.put(3, "key", "old", &nobody());
+            lab.delete(3, "key", &seen);
+        }
+        stored(lab.run(1, put("key", Some("value"), Copies::Majority, &nobody()), &[1, 2]));
+        let delete = || put("key", None, copies, &nobody());
+        assert_eq!(refusal(&lab.run(3, delete(), &[3])), Some(Refusal::NoAnswer));
+        let tag = lab.submit(3, delete());
+        lab.meet(&[1, 2, 3]);
+        assert_eq!(lab.outcome(tag).as_ref().and_then(refusal), Some(Refusal::Unread));
+        assert_eq!(lab.values(3, "key"), ["value"]);
+    }
+}
+
+/// Only node 1 has the first deletion when its client retries with more replicas.
+#[test]
+pub(crate) fn a_retried_deletion_is_on_as_many_nodes_as_it_asks_for() {
+    let mut lab = Lab::new(3);
+    let seen = lab.put(1, "key", "value", &nobody());
+    lab.meet(&[1, 2, 3]);
+    lab.delete(1, "key", &seen);
+    lab.flight.clear();
+    let tag = lab.submit(1, put("key", None, Copies::All, &seen));
+    while lab.outcome(tag).is_none() {
+        match lab.flight.pop() {
+            Some(envelope) => lab.receive(envelope.from, envelope.to, envelope.message),
+            None => lab.pass(),
+        }
+    }
+    stored(lab.outcome(tag).expect("an outcome"));
+    assert_eq!([lab.values(2, "key"), lab.values(3, "key")], [[""; 0]; 2]);
+}
+
 /// Node 2 has not seen the deletion, so node 1 keeps it.
 #[test]
 pub(crate) fn deletions_of_nothing_take_no_room() {
@@ -27,6 +67,8 @@ pub(crate) fn deletions_of_nothing_take_no_room() {
     for key in KEYS {
         lab.delete(1, key, &nobody());
         lab.delete(1, "key", &seen);
+        let again = lab.put(1, "key", "value", &nobody());
+        lab.delete(1, "key", &again);
     }
     assert_eq!((lab.status(1).keys, lab.status(1).bytes), (1, bytes));
     lab.meet(&[1, 2]);

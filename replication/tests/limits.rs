@@ -130,3 +130,14 @@ pub(crate) fn a_node_takes_a_new_name_if_others_know_impossible_writes_of_it() {
     assert_ne!(lab.status(1).origin, Some(origin));
     assert_eq!(lab.values(2, "key"), ["value"]);
 }
+
+/// The secret keeps clients from choosing keys that collide in the hash table. It follows from the seed.
+#[test]
+fn debug_shows_neither_the_secret_nor_all_values() {
+    let mut lab = Lab::new(1);
+    for key in 0..100 {
+        lab.write(1, put(key.to_string(), Some("a value"), Copies::One, &nobody()));
+    }
+    let text = format!("{:?}", lab.store(1));
+    assert!(text.len() < 1_000 && !text.contains("secret") && !text.contains("seed"), "{text:.1000}");
+}

@@ -41,7 +41,8 @@ pub enum Command {
         seen: Seen,
     },
     /// Writes or deletes a key. The new value replaces those that `seen` has returned. What others have written meanwhile
-    /// stays beside it. A deletion removes the values that `seen` has returned, so read a key before you delete it.
+    /// stays beside it. A deletion removes the values that `seen` has returned, so read a key before you delete it. If this
+    /// node has no value to delete, it first asks as many nodes as a read with the same `copies` would.
     Put {
         /// The key.
         key: Bytes,

@@ -2,6 +2,7 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::{
+    fmt,
     hash::{Hash, Hasher},
     mem,
     num::NonZeroU64,
@@ -24,7 +25,7 @@ use crate::{
 const OVERHEAD: usize = 128;
 
 /// The versions of all keys that no later write has replaced.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Keys {
     /// Those without versions are free.
     entries: Vec<Entry>,
@@ -222,6 +223,15 @@ impl Keys {
                 *entry = Entry::default();
             }
         }
+    }
+}
+
+/// Without the secret.
+impl fmt::Debug for Keys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map()
+            .entries(self.since(&Clock::default()).map(|(_, key, versions)| (key, versions)))
+            .finish()
     }
 }
 

@@ -107,15 +107,24 @@ impl Store {
             Stage::Asking { command, .. } if !self.disk.seen.includes(&command.seen().clock) => false,
             Stage::Asking { command: Command::Get { key, copies, seen }, has_spread } => {
                 let copies = copies.of(self.config.members.len());
-                self.read(*tag, *round, (key, &seen.read), copies, has_spread, out)
+                let Some(versions) = self.read(*round, key, copies, has_spread) else { return false };
+                let values = versions.iter().filter_map(|version| version.value.clone()).collect();
+                let read = versions.iter().map(|version| version.dot).collect();
+                out.emit(Event::Got { tag: *tag, values, seen: self.seen(read, &seen.read) });
+                true
+            }
+            // There is nothing to delete here, but this node may lag. So this is a read: it ends when enough nodes agree, or brings values.
+            Stage::Asking { command: Command::Put { key, value: None, copies, seen }, has_spread }
+                if self.disk.keys.get(key).iter().all(|held| held.value.is_none()) =>
+            {
+                let asked = copies.of(self.config.members.len());
+                let Some(deletions) = self.read(*round, key, asked, has_spread) else { return false };
+                let read = deletions.iter().map(|version| version.dot).collect();
+                out.emit(Event::Stored { tag: *tag, seen: self.seen(read, &seen.read) });
+                true
             }
             Stage::Asking { command: Command::Put { key, value, copies: asked, seen }, .. } => {
                 let Some(origin) = self.origin() else { return false };
-                if value.is_none() && self.disk.keys.get(key).is_empty() {
-                    // All nodes have seen the deletion of what the client has read, or there was nothing.
-                    out.emit(Event::Stored { tag: *tag, seen: self.seen(Few::default(), &seen.read) });
-                    return true;
-                }
                 let copies = asked.of(self.config.members.len());
                 let (dot, refusal) = (next(&self.issued, origin), self.refusal(key, value.as_ref(), seen));
                 let (Some(dot), None) = (dot, refusal) else {
@@ -144,17 +153,9 @@ impl Store {
         }
     }
 
-    /// Returns a key's values as soon as enough nodes have answered that have exactly these. So of two reads, one has found
+    /// Returns a key's versions as soon as enough nodes have answered that have exactly these. So of two reads, one has found
     /// everything that the other one has returned.
-    fn read(
-        &mut self,
-        tag: Tag,
-        round: u64,
-        (key, earlier): (&[u8], &Dots),
-        copies: usize,
-        has_spread: &mut bool,
-        out: &mut OutboxOf<Self>,
-    ) -> bool {
+    fn read(&mut self, round: u64, key: &[u8], copies: usize, has_spread: &mut bool) -> Option<&[Version]> {
         let versions = self.disk.keys.get(key);
         if copies > 1 {
             // This node includes the state of each peer that has answered. So if such a peer has seen all these versions, it has no others.
@@ -165,13 +166,10 @@ impl Store {
                 if own + answers().count() >= copies && !mem::replace(has_spread, true) {
                     self.sought.extend(versions.iter().map(|version| version.dot));
                 }
-                return false;
+                return None;
             }
         }
-        let values = versions.iter().filter_map(|version| version.value.clone()).collect();
-        let read = versions.iter().map(|version| version.dot).collect();
-        out.emit(Event::Got { tag, values, seen: self.seen(read, earlier) });
-        true
+        Some(versions)
     }
 
     /// What a client has seen after an answer with these values. Of those that it had read `earlier`, under any key, it still knows the ones
@@ -203,8 +201,7 @@ impl Store {
         let held = self.disk.keys.get(key);
         let Some(value) = value else {
             // Deletions make room.
-            let mut values = held.iter().filter(|held| held.value.is_some()).peekable();
-            let is_unread = values.peek().is_some() && values.all(|held| !seen.read.contains(&held.dot));
+            let is_unread = !held.iter().any(|held| held.value.is_some() && seen.read.contains(&held.dot));
             return is_unread.then_some(Refusal::Unread);
         };
         let max = self.config.siblings_max;

@@ -1,5 +1,8 @@
 use alloc::{collections::VecDeque, vec::Vec};
-use core::hash::{Hash, Hasher};
+use core::{
+    fmt,
+    hash::{Hash, Hasher},
+};
 
 use quorate_machine::{Aside, NodeId, OutboxOf, Rng, Ticket, Time};
 
@@ -19,7 +22,7 @@ use crate::clock::{Clock, Dot, Origin};
 /// [`Durable::recover`](quorate_machine::Durable::recover) makes one: from [`Image::default`] for an empty disk, else from the image
 /// of its journal. The seed must be a new number at every start, for instance the time: the node names its writes by it when its disk is
 /// empty.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Store {
     pub(crate) config: Config,
     pub(crate) time: quorate_machine::Clock,
@@ -50,6 +53,18 @@ pub struct Store {
     pub(crate) turn: usize,
     pub(crate) knows_loss: bool,
     pub(crate) counters: Aside<Counters>,
+}
+
+/// Without the keys, and without the seed, from which the secret of their hash table follows.
+impl fmt::Debug for Store {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Store")
+            .field("config", &self.config)
+            .field("status", &self.status())
+            .field("clock", &self.disk.seen)
+            .field("peers", &self.peers)
+            .finish_non_exhaustive()
+    }
 }
 
 /// Changes that come in parts.

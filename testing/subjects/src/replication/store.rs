@@ -12,7 +12,8 @@ use quorate_replication::{
     store::{Command, Config, Copies, Event, Message, Record, Refusal, Store},
 };
 use quorate_sim::{
-    Answers, App, Bounds, Call, Invariant, Linearizable, Marks, Plan, Portrait, Step, Subject, View, generate,
+    Answers, App, Bounds, Call, Invariant, Linearizable, Marks, Plan, Portrait, Step, StepKind, Subject,
+    View, generate,
 };
 
 /// Nodes of a store, each with clients.
@@ -81,8 +82,12 @@ impl Subject for Cluster {
     }
 
     fn mark(&self, _: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
+        let is_later = matches!(step.kind, StepKind::Persisted(_));
         for effect in step.effects {
             match effect {
+                Effect::Emit(Event::Refused { refusal: Refusal::Unread, .. }) if is_later => {
+                    marks.hit(LAGGED);
+                }
                 Effect::Emit(Event::Unknown { .. }) => marks.hit(UNKNOWN),
                 Effect::Emit(Event::Refused { refusal: Refusal::NoAnswer, .. }) => marks.hit(NO_ANSWER),
                 Effect::Emit(Event::Refused { refusal: Refusal::Siblings { .. }, .. }) => marks.hit(SIBLINGS),
@@ -157,12 +162,14 @@ const NO_ANSWER: &str = "too few nodes answered";
 const SIBLINGS: &str = "a key had too many values";
 const FULL: &str = "a store was full";
 const UNREAD: &str = "a client deleted what it had not read";
+const LAGGED: &str = "a node learned of unread values while a deletion waited";
 const SEVERAL: &str = "a read returned several values";
 const LOST: &str = "a node noticed that its disk was lost";
 const PURGED: &str = "a deletion was forgotten";
 const PARTS: &str = "changes came in several parts";
 const WHOLE: &str = "a node got all keys";
-const MARKS: &[&str] = &[UNKNOWN, NO_ANSWER, SIBLINGS, FULL, UNREAD, SEVERAL, LOST, PURGED, PARTS, WHOLE];
+const MARKS: &[&str] =
+    &[UNKNOWN, NO_ANSWER, SIBLINGS, FULL, UNREAD, LAGGED, SEVERAL, LOST, PURGED, PARTS, WHOLE];
 
 /// The simulator's random plans, half of them with many short faults.
 pub fn plan(seed: u64) -> Plan {
@@ -205,6 +212,10 @@ impl Spec for Merged {
     fn step(&self, state: &BTreeSet<Bytes>, op: &Op, ret: Option<&Self::Ret>) -> Option<BTreeSet<Bytes>> {
         match op {
             Op::Read { .. } => ret.is_none_or(|ret| ret.as_ref() == Some(state)).then(|| state.clone()),
+            // A deletion without a read succeeds only if there is nothing to delete.
+            Op::Write { value: None, replaces, .. } if replaces.is_empty() && ret.is_some() => {
+                state.is_empty().then(BTreeSet::new)
+            }
             Op::Write { value, replaces, .. } => {
                 Some(state.difference(replaces).chain(value).cloned().collect())
             }
