@@ -5,6 +5,7 @@ mod chains;
 mod history;
 
 use alloc::vec::Vec;
+use core::fmt;
 
 use self::chains::{Chains, Held, Holder};
 use crate::{
@@ -54,7 +55,7 @@ use crate::{
 /// assert_eq!(table, whole);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Anchor {
     hashing: Hashing,
     nodes: Nodes,
@@ -72,6 +73,18 @@ pub struct Anchor {
     chains: Chains,
     /// The bucket of each node.
     of_node: Vec<u32>,
+}
+
+/// Without the lookup table.
+impl fmt::Debug for Anchor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Anchor")
+            .field("hashing", &self.hashing)
+            .field("capacity", &self.capacity)
+            .field("nodes", &self.nodes)
+            .field("buckets", &self.buckets.len())
+            .finish_non_exhaustive()
+    }
 }
 
 /// The part of a bucket that lookups read.
@@ -333,6 +346,10 @@ impl Place for Anchor {
 impl Elastic for Anchor {
     /// The node takes the bucket that was removed last, or else a new one. Takes constant time.
     fn add(&mut self, node: Node) -> Result<NodeIx, AddError> {
+        self.add_avoiding(node, &|_| false)
+    }
+
+    fn add_avoiding(&mut self, node: Node, is_reserved: &dyn Fn(NodeIx) -> bool) -> Result<NodeIx, AddError> {
         if node.weight() != Weight::ONE {
             let reason = AddReason::Weighted { weight: node.weight() };
             return Err(AddError { node, reason });
@@ -340,7 +357,7 @@ impl Elastic for Anchor {
         if self.is_full() && self.nodes.find(node.name()).is_none() {
             return Err(AddError { node, reason: AddReason::TooManyNodes { max: self.most() } });
         }
-        let index = self.nodes.add(node)?;
+        let index = self.nodes.add_avoiding(node, is_reserved)?;
         let bucket = self.take_in(index).unwrap_or_else(|| self.append(index));
         self.of_node.resize(self.nodes.span(), u32::MAX);
         self.settle(index, bucket);

@@ -1,6 +1,6 @@
 //! Bounded loads: no node gets much more than its share, whatever the keys are.
 
-use alloc::vec::Vec;
+use alloc::{collections::VecDeque, vec::Vec};
 
 use crate::{
     hash::KeyHash,
@@ -113,14 +113,19 @@ pub struct Bounded<P> {
     /// By index.
     loads: Vec<u64>,
     total: u64,
+    /// Removed nodes with the number of their loads that were not released, oldest first. New nodes get other indexes.
+    removed: VecDeque<(NodeIx, u64)>,
 }
+
+/// How many removed nodes keep their indexes. Callers need not release the loads of a removed node, so there must be a limit.
+const REMOVED_MAX: usize = 1_024;
 
 impl<P: Place> Bounded<P> {
     /// Wraps a table; all loads are 0.
     pub fn new(place: P, factor: LoadFactor) -> Self {
         let weights = place.nodes().weight();
         let loads = alloc::vec![0; place.nodes().span()];
-        Self { place, factor, weights, loads, total: 0 }
+        Self { place, factor, weights, loads, total: 0, removed: VecDeque::new() }
     }
 
     /// The underlying table.
@@ -189,8 +194,14 @@ impl<P: Place> Bounded<P> {
     ///
     /// # Errors
     ///
-    /// The node has no load; nothing has changed.
+    /// The node has no load, or was [removed](Bounded::remove). No load has changed.
     pub fn release(&mut self, node: NodeIx) -> Result<(), NoLoad> {
+        if self.load(node) == 0 {
+            self.removed.retain_mut(|(index, left)| {
+                *left -= u64::from(*index == node);
+                *left > 0
+            });
+        }
         let load = self.loads.get_mut(node.index()).filter(|load| **load > 0).ok_or(NoLoad { node })?;
         *load -= 1;
         self.total -= 1;
@@ -205,13 +216,17 @@ impl<P: Elastic> Bounded<P> {
     ///
     /// The error of the underlying table; nothing has changed.
     pub fn add(&mut self, node: Node) -> Result<NodeIx, AddError> {
-        let index = self.place.add(node)?;
+        let is_reserved = |index| self.removed.iter().any(|(removed, _)| *removed == index);
+        let index = self.place.add_avoiding(node, &is_reserved)?;
         self.loads.resize(self.place.nodes().span(), 0);
         self.weights = self.place.nodes().weight();
         Ok(index)
     }
 
     /// Removes the node of that name and returns its load. Its loads are removed from the table; assign their keys again.
+    ///
+    /// Requests that still run on it may be [released](Bounded::release) later, which changes no load: until all of them are, no
+    /// new node gets its index. At most 1,024 indexes are reserved like this; beyond that the oldest one is reused.
     ///
     /// # Errors
     ///
@@ -221,6 +236,12 @@ impl<P: Elastic> Bounded<P> {
         let node = self.place.remove(name)?;
         let load = self.loads.get_mut(index.index()).map_or(0, core::mem::take);
         self.total -= load;
+        if load > 0 {
+            self.removed.push_back((index, load));
+        }
+        if self.removed.len() > REMOVED_MAX {
+            self.removed.pop_front();
+        }
         self.loads.truncate(self.place.nodes().span());
         self.weights = self.place.nodes().weight();
         Ok((node, load))
@@ -243,7 +264,7 @@ impl<P: Elastic> Bounded<P> {
     }
 }
 
-/// The node has no load to release; nothing has changed.
+/// The node has no load to release; no load has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the node {node} has no load to release")]
 pub struct NoLoad {

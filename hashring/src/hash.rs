@@ -1,6 +1,6 @@
 //! Hashes of keys and nodes, equal on every platform and in every release.
 
-use core::hash::Hasher as _;
+use core::{fmt, hash::Hasher as _};
 
 use siphasher::sip::{SipHasher13, SipHasher24};
 
@@ -67,8 +67,9 @@ pub(crate) const fn mix(number: u64) -> u64 {
 
 /// The hash function for keys and nodes. Tables must use the same one to agree.
 ///
-/// If strangers choose the keys, as in a cache, use a secret key so that they cannot choose the node as well.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+/// If strangers choose the keys, as in a cache, use a secret key so that they cannot choose the node as well. `Debug` hides that
+/// key; serialized tables contain it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Hashing {
     /// SipHash-1-3 (Aumasson and Bernstein 2012) with a key of 128 bits.
@@ -108,6 +109,28 @@ pub enum Hashing {
     /// are the tokens of [`Hashing::default`].
     #[cfg(feature = "compat")]
     RedisSlot,
+}
+
+/// Without the key of SipHash. The seeds of other systems' hashes are no secrets.
+impl fmt::Debug for Hashing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Sip13 { .. } => f.debug_struct("Sip13").finish_non_exhaustive(),
+            Self::Sip24 { .. } => f.debug_struct("Sip24").finish_non_exhaustive(),
+            #[cfg(feature = "compat")]
+            Self::Md5 => f.write_str("Md5"),
+            #[cfg(feature = "compat")]
+            Self::OneAtATime => f.write_str("OneAtATime"),
+            #[cfg(feature = "compat")]
+            Self::Fnv1a64 => f.write_str("Fnv1a64"),
+            #[cfg(feature = "compat")]
+            Self::Xxh64 { seed } => f.debug_struct("Xxh64").field("seed", seed).finish(),
+            #[cfg(feature = "compat")]
+            Self::Murmur2 { seed } => f.debug_struct("Murmur2").field("seed", seed).finish(),
+            #[cfg(feature = "compat")]
+            Self::RedisSlot => f.write_str("RedisSlot"),
+        }
+    }
 }
 
 impl Default for Hashing {

@@ -3,7 +3,10 @@
 mod score;
 
 use alloc::{vec, vec::Vec};
-use core::cmp::{Ordering, Reverse};
+use core::{
+    cmp::{Ordering, Reverse},
+    fmt,
+};
 
 pub(crate) use self::score::Score;
 use crate::{
@@ -42,7 +45,7 @@ use crate::{
 /// assert_eq!(table.node_for("user/2"), Some("middle"));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Hrw {
     hashing: Hashing,
     nodes: Nodes,
@@ -53,6 +56,16 @@ pub struct Hrw {
     /// by name. (Nodes of different weights never have equal scores.)
     seeds: Vec<u64>,
     order: Vec<NodeIx>,
+}
+
+/// Without the seeds of the nodes, which are made with the secret key.
+impl fmt::Debug for Hrw {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Hrw")
+            .field("hashing", &self.hashing)
+            .field("nodes", &self.nodes)
+            .finish_non_exhaustive()
+    }
 }
 
 /// The nodes of one weight.
@@ -272,7 +285,11 @@ impl Place for Hrw {
 impl Elastic for Hrw {
     /// Takes time linear in the number of nodes.
     fn add(&mut self, node: Node) -> Result<NodeIx, AddError> {
-        let index = self.nodes.add(node.clone())?;
+        self.add_avoiding(node, &|_| false)
+    }
+
+    fn add_avoiding(&mut self, node: Node, is_reserved: &dyn Fn(NodeIx) -> bool) -> Result<NodeIx, AddError> {
+        let index = self.nodes.add_avoiding(node.clone(), is_reserved)?;
         self.put_in(index, &node);
         self.regroup();
         Ok(index)

@@ -4,6 +4,7 @@ mod fill;
 mod size;
 
 use alloc::{boxed::Box, vec::Vec};
+use core::fmt;
 
 use self::fill::{Wish, fill};
 pub use self::size::{MaglevSize, MaglevSizeError};
@@ -38,13 +39,25 @@ use crate::{
 /// assert_eq!(table.node_for("10.0.0.8:51324"), Some("large"));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Maglev {
     dialect: Dialect,
     hashing: Hashing,
     size: MaglevSize,
     nodes: Nodes,
     slots: Slots,
+}
+
+/// Without the lookup table.
+impl fmt::Debug for Maglev {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Maglev")
+            .field("dialect", &self.dialect)
+            .field("hashing", &self.hashing)
+            .field("size", &self.size)
+            .field("nodes", &self.nodes)
+            .finish_non_exhaustive()
+    }
 }
 
 /// How a 64-bit hash selects a slot.
@@ -206,11 +219,15 @@ impl Place for Maglev {
 /// Each change rebuilds the table, unless it sets the same weight.
 impl Elastic for Maglev {
     fn add(&mut self, node: Node) -> Result<NodeIx, AddError> {
+        self.add_avoiding(node, &|_| false)
+    }
+
+    fn add_avoiding(&mut self, node: Node, is_reserved: &dyn Fn(NodeIx) -> bool) -> Result<NodeIx, AddError> {
         let max = self.size.get();
         if self.nodes.len() >= max as usize && self.nodes.find(node.name()).is_none() {
             return Err(AddError { node, reason: AddReason::TooManyNodes { max } });
         }
-        let index = self.nodes.add(node)?;
+        let index = self.nodes.add_avoiding(node, is_reserved)?;
         self.refill();
         Ok(index)
     }

@@ -88,11 +88,15 @@ impl Place for ModN {
 
 impl Elastic for ModN {
     fn add(&mut self, node: Node) -> Result<NodeIx, AddError> {
+        self.add_avoiding(node, &|_| false)
+    }
+
+    fn add_avoiding(&mut self, node: Node, is_reserved: &dyn Fn(NodeIx) -> bool) -> Result<NodeIx, AddError> {
         if node.weight() != Weight::ONE {
             let reason = AddReason::Weighted { weight: node.weight() };
             return Err(AddError { node, reason });
         }
-        let index = self.nodes.add(node)?;
+        let index = self.nodes.add_avoiding(node, is_reserved)?;
         self.rebuild();
         Ok(index)
     }

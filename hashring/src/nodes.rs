@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// The index of a node within one table. It does not change while the node is in the table. A new node gets the lowest free
-/// index.
+/// index. In a [`Bounded`](crate::Bounded), the index of a removed node is not free until its loads are released.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeIx(u32);
 
@@ -43,12 +43,18 @@ impl fmt::Display for NodeIx {
 /// The nodes of a table, each with a unique name and a [`NodeIx`].
 ///
 /// Two lists are equal if the same nodes have the same indexes.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Nodes {
     /// By index. The last entry is never vacant.
     slots: Vec<Option<Node>>,
     vacant: BTreeSet<u32>,
     by_name: BTreeMap<Arc<str>, NodeIx>,
+}
+
+impl fmt::Debug for Nodes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.iter().map(|(index, node)| (index.get(), node))).finish()
+    }
 }
 
 impl Nodes {
@@ -127,22 +133,36 @@ impl Nodes {
     ///
     /// Returns the node if its name is taken or there is no free index; nothing has changed.
     pub fn add(&mut self, node: Node) -> Result<NodeIx, AddError> {
+        self.add_avoiding(node, &|_| false)
+    }
+
+    /// Adds a node at the lowest free index that is not reserved. Only few indexes may be reserved, because each one that is
+    /// skipped takes memory.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Nodes::add`].
+    pub fn add_avoiding(
+        &mut self,
+        node: Node,
+        is_reserved: &dyn Fn(NodeIx) -> bool,
+    ) -> Result<NodeIx, AddError> {
         if self.by_name.contains_key(node.name()) {
             return Err(AddError { node, reason: AddReason::Duplicate });
         }
-        let Some(index) = self.vacant.first().copied().or_else(|| u32::try_from(self.slots.len()).ok())
-        else {
+        let span = u32::try_from(self.slots.len()).unwrap_or(u32::MAX);
+        let mut free = self.vacant.iter().copied().chain(span..u32::MAX).map(NodeIx);
+        let Some(index) = free.find(|index| !is_reserved(*index)) else {
             return Err(AddError { node, reason: AddReason::TooManyNodes { max: u32::MAX } });
         };
-        if index == u32::MAX {
-            return Err(AddError { node, reason: AddReason::TooManyNodes { max: u32::MAX } });
-        }
-        let index = NodeIx(index);
         self.by_name.insert(node.shared_name(), index);
         self.vacant.remove(&index.0);
-        match self.slots.get_mut(index.index()) {
-            Some(slot) => *slot = Some(node),
-            None => self.slots.push(Some(node)),
+        if let Some(slot) = self.slots.get_mut(index.index()) {
+            *slot = Some(node);
+        } else {
+            self.vacant.extend(span..index.0);
+            self.slots.resize(index.index(), None);
+            self.slots.push(Some(node));
         }
         Ok(index)
     }

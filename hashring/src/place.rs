@@ -66,6 +66,19 @@ pub trait Elastic: Place {
     /// Returns the node if the table cannot take it: see [`AddReason`]. Nothing has changed.
     fn add(&mut self, node: Node) -> Result<NodeIx, AddError>;
 
+    /// Adds a node at an index that is not reserved. [`Bounded`](crate::Bounded) reserves those of removed nodes whose loads may
+    /// still be released.
+    ///
+    /// The default ignores reservations. For a table of your own, implement it with [`Nodes::add_avoiding`].
+    ///
+    /// # Errors
+    ///
+    /// As for [`Elastic::add`].
+    fn add_avoiding(&mut self, node: Node, is_reserved: &dyn Fn(NodeIx) -> bool) -> Result<NodeIx, AddError> {
+        let _ = is_reserved;
+        self.add(node)
+    }
+
     /// Removes the node of that name.
     ///
     /// # Errors
@@ -118,6 +131,12 @@ pub enum AddReason {
         /// The maximum number of tokens.
         max: u64,
     },
+    /// The tokens are within the limit, but the memory for building the table cannot be allocated.
+    #[error("there is not enough memory for {tokens} tokens")]
+    OutOfMemory {
+        /// The number of tokens that there would be.
+        tokens: u64,
+    },
 }
 
 /// No node has that name; nothing has changed.
@@ -155,6 +174,12 @@ pub enum WeightReason {
         wanted: u64,
         /// The maximum number of tokens.
         max: u64,
+    },
+    /// The tokens are within the limit, but the memory for building the table cannot be allocated.
+    #[error("there is not enough memory for {tokens} tokens")]
+    OutOfMemory {
+        /// The number of tokens that there would be.
+        tokens: u64,
     },
 }
 

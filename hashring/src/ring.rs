@@ -2,6 +2,7 @@
 
 mod allocate;
 mod arcs;
+mod capacity;
 #[cfg(feature = "compat")]
 mod dialect;
 mod elastic;
@@ -13,7 +14,7 @@ mod tokens;
 
 #[cfg(feature = "serde")]
 use alloc::vec::Vec;
-use core::num::NonZeroU32;
+use core::{fmt, num::NonZeroU32};
 
 #[cfg(feature = "compat")]
 pub use self::dialect::RingDialect;
@@ -65,7 +66,7 @@ use crate::{
 /// assert_eq!(ring.shares(1).iter().sum::<u128>(), 1 << 64);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Ring {
     hashing: Hashing,
     points: Points,
@@ -75,11 +76,24 @@ pub struct Ring {
     tokens: Tokens,
 }
 
+/// With the number of tokens instead of the tokens.
+impl fmt::Debug for Ring {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ring")
+            .field("hashing", &self.hashing)
+            .field("points", &self.points)
+            .field("nodes", &self.nodes)
+            .field("tokens", &self.tokens)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Ring {
     /// The recommended number of tokens per unit of weight: with 160, shares have a standard deviation of 8 %. A quarter of the
     /// tokens doubles the deviation.
     pub const TOKENS: NonZeroU32 = NonZeroU32::new(160).unwrap();
-    /// The maximum number of tokens, 2²⁸. They take four gigabytes.
+    /// The maximum number of tokens, 2²⁸. They take 2.4 GB, and up to 9 GB while the ring is built. If that memory cannot be
+    /// allocated, adding or reweighting a node fails with `OutOfMemory`.
     pub const TOKENS_MAX: u64 = Tokens::COUNT_MAX as u64;
 
     /// An empty ring whose nodes will have `tokens` tokens per unit of weight.
@@ -121,7 +135,7 @@ impl Ring {
     ///
     /// # Errors
     ///
-    /// Returns the first node whose tokens do not fit: see [`Ring::TOKENS_MAX`].
+    /// Returns the first node whose tokens exceed [`Ring::TOKENS_MAX`], or the heaviest one if there is not enough memory.
     pub fn with_nodes(self, nodes: Nodes) -> Result<Self, AddError> {
         Self::made(self.hashing, self.points, nodes, Given::new())
     }

@@ -13,5 +13,6 @@ mod ranges;
 mod ring;
 mod slots;
 mod version;
+mod wide;
 
 pub(crate) use version::{Version, Versioned};

@@ -8,6 +8,7 @@ mod restore;
 mod tag;
 
 use alloc::{collections::BTreeSet, vec, vec::Vec};
+use core::fmt;
 
 pub use self::{
     assign::{AssignError, AssignReason, HasSlots, PinError, RemoveError, StaleEpoch},
@@ -46,7 +47,7 @@ use crate::{
 /// assert!(after.epoch() > slots.epoch());
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Slots {
     spec: SlotSpec,
     nodes: Nodes,
@@ -54,6 +55,18 @@ pub struct Slots {
     /// The nodes of each slot, one entry per copy. Missing copies are [`NOBODY`], at the end.
     replicas: Vec<NodeIx>,
     pinned: BTreeSet<u32>,
+}
+
+/// Without the lookup table.
+impl fmt::Debug for Slots {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Slots")
+            .field("spec", &self.spec)
+            .field("epoch", &self.epoch)
+            .field("nodes", &self.nodes)
+            .field("pinned", &self.pinned.len())
+            .finish_non_exhaustive()
+    }
 }
 
 /// Marks a missing copy. No node has this index: see [`Nodes::COUNT_MAX`].
@@ -112,8 +125,8 @@ impl Epoch {
     }
 }
 
-impl core::fmt::Display for Epoch {
-    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+impl fmt::Display for Epoch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }

@@ -2,11 +2,11 @@
 //! test harness, because the allocator counts all threads.
 #![allow(clippy::print_stdout, reason = "a test says what it reached")]
 
-use std::{alloc::System, hint::black_box, num::NonZeroU32};
+use std::{alloc::System, hint::black_box, num::NonZeroU32, process::Command};
 
 use quorate_hashring::{
-    Anchor, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes, Place,
-    PlaceExt as _, Ring, RingDialect, SlotSpec, Slots, Weight,
+    Anchor, Elastic as _, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes,
+    Place, PlaceExt as _, Ring, RingDialect, SlotSpec, Slots, Weight,
 };
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
@@ -22,8 +22,44 @@ fn reserved(run: impl FnOnce()) -> usize {
 }
 
 fn main() {
+    if std::env::args().any(|argument| argument == LIMITED) {
+        return tokens_beyond_the_memory_are_rejected();
+    }
     lookups_reserve_nothing();
     rings_are_as_large_as_they_say();
+    if cfg!(target_os = "linux") {
+        run_with_little_memory();
+    }
+}
+
+const LIMITED: &str = "--with-little-memory";
+
+/// Runs this program again, with an address space of 500 MB.
+fn run_with_little_memory() {
+    let program = std::env::current_exe().expect("a path");
+    let script = format!("ulimit -c 0 && ulimit -v 500000 && exec \"$0\" {LIMITED}");
+    let status = Command::new("sh").args(["-c", &script]).arg(program).status().expect("a shell");
+    assert!(status.success(), "{status}");
+}
+
+/// These weights are within `Ring::TOKENS_MAX`. The tokens of the second one fit into the memory, but not the ring that is built from them.
+fn tokens_beyond_the_memory_are_rejected() {
+    for weight in [1_600_000, 200_000] {
+        let (mut ring, weight) = (ring(160, 2), Weight::new(weight).expect("not zero"));
+        let (before, heavy) = (ring.clone(), Node::new("heavy").weighing(weight));
+        let stored = serde_json::to_string(&ring).expect("JSON");
+        let stored = stored.replacen("\"weight\":1", &format!("\"weight\":{weight}"), 1);
+        let errors = [
+            ring.add_node(heavy.clone()).expect_err("too large").to_string(),
+            ring.set_weight("node-0", weight).expect_err("too large").to_string(),
+            ring.clone().with_nodes(Nodes::of([heavy]).expect("one")).expect_err("too large").to_string(),
+            serde_json::from_str::<Ring>(&stored).expect_err("too large").to_string(),
+        ];
+        assert!(errors.iter().all(|error| error.contains("not enough memory")), "{errors:?}");
+        assert_eq!(ring, before);
+    }
+    assert_eq!(ring(300_000, 1).token_count(), 300_000, "a large ring that fits");
+    println!("rings beyond the memory are rejected");
 }
 
 fn nodes(count: u32) -> Nodes {

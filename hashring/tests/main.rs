@@ -6,3 +6,4 @@ mod partitions;
 mod replicas;
 mod ring;
 mod statistics;
+mod values;

@@ -2,11 +2,14 @@
 
 use alloc::vec::Vec;
 
-use super::{PlaceTokensError, PlaceTokensReason, Ring};
+use super::{
+    PlaceTokensError, PlaceTokensReason, Ring,
+    capacity::{self, TooLarge},
+};
 use crate::{
     node::{Node, Weight},
     nodes::NodeIx,
-    place::{AddError, AddReason, Elastic, UnknownNode, WeightError, WeightReason},
+    place::{AddError, Elastic, UnknownNode, WeightError, WeightReason},
 };
 
 impl Ring {
@@ -39,9 +42,9 @@ impl Ring {
             _ if is_alike => Some(PlaceTokensReason::Dialect),
             Some(token) => Some(PlaceTokensReason::Twice { token }),
             None if sorted.is_empty() => Some(PlaceTokensReason::None),
-            None => self.room_for(sorted.len() as u64, 0).err().map(|wanted| {
-                PlaceTokensReason::Node(AddReason::TooManyTokens { wanted, max: Self::TOKENS_MAX })
-            }),
+            None => {
+                self.room_for(sorted.len() as u64, 0).err().map(|error| PlaceTokensReason::Node(error.into()))
+            }
         };
         if let Some(reason) = reason {
             return Err(PlaceTokensError { node, tokens, reason });
@@ -65,37 +68,29 @@ impl Ring {
         }
     }
 
-    /// Checks that this number of nodes is possible if their tokens depend on each other. Otherwise returns the number of tokens
-    /// that there would be.
-    fn room_for_nodes(&self, count: u64) -> Result<(), u64> {
-        match self.points.count_max(count) {
-            wanted if wanted > Self::TOKENS_MAX => Err(wanted),
-            _ => Ok(()),
-        }
-    }
-
-    /// Checks that `more` tokens fit after `fewer` are removed. Otherwise returns the number of tokens that there would be.
-    fn room_for(&self, more: u64, fewer: u64) -> Result<(), u64> {
+    /// Checks that `more` tokens fit after `fewer` are removed.
+    fn room_for(&self, more: u64, fewer: u64) -> Result<(), TooLarge> {
         let wanted = (self.tokens.len() as u64).saturating_sub(fewer).saturating_add(more);
-        if wanted > Self::TOKENS_MAX { Err(wanted) } else { Ok(()) }
+        capacity::check(wanted, more.saturating_add(fewer))
     }
 }
 
 impl Elastic for Ring {
     fn add(&mut self, node: Node) -> Result<NodeIx, AddError> {
+        self.add_avoiding(node, &|_| false)
+    }
+
+    fn add_avoiding(&mut self, node: Node, is_reserved: &dyn Fn(NodeIx) -> bool) -> Result<NodeIx, AddError> {
         let count = self.points.count(node.weight());
         let room = match count {
             Some(count) => self.room_for(count, 0),
-            None => self.room_for_nodes(self.nodes.len() as u64 + 1),
+            None => capacity::check_limit(self.points.count_max(self.nodes.len() as u64 + 1)),
         };
-        if let Err(wanted) = room {
-            return Err(AddError {
-                node,
-                reason: AddReason::TooManyTokens { wanted, max: Self::TOKENS_MAX },
-            });
+        if let Err(error) = room {
+            return Err(AddError { node, reason: error.into() });
         }
         let tokens = self.points.of(&self.hashing, &node);
-        let index = self.nodes.add(node)?;
+        let index = self.nodes.add_avoiding(node, is_reserved)?;
         self.change(index, tokens.as_deref());
         Ok(index)
     }
@@ -120,8 +115,7 @@ impl Elastic for Ring {
             return Ok(weight);
         }
         if let (Some(new), Some(old)) = (self.points.count(weight), self.points.count(node.weight())) {
-            self.room_for(new, old)
-                .map_err(|wanted| error(WeightReason::TooManyTokens { wanted, max: Self::TOKENS_MAX }))?;
+            self.room_for(new, old).map_err(|reason| error(reason.into()))?;
         }
         let tokens = self.points.of(&self.hashing, &node.clone().weighing(weight));
         let before = self.nodes.set_weight(index, weight).ok_or(error(WeightReason::Unknown))?;

@@ -5,12 +5,12 @@ use core::num::NonZeroU32;
 
 #[cfg(feature = "compat")]
 use super::RingDialect;
-use super::Tokens;
+use super::{Tokens, capacity};
 use crate::{
     hash::Hashing,
     node::{Node, Weight},
     nodes::{NodeIx, Nodes},
-    place::{AddError, AddReason},
+    place::AddError,
 };
 
 /// Determines how many tokens a node has, and which.
@@ -61,18 +61,18 @@ impl Points {
 
     /// Checks that the tokens of all nodes fit.
     pub(crate) fn check_room(self, nodes: &Nodes, given: &Given) -> Result<(), AddError> {
-        let max = Tokens::COUNT_MAX as u64;
         let mut wanted = 0_u64;
         for ((index, node), count) in nodes.iter().zip(1..) {
             let given = given.get(&index).map(|tokens| tokens.len() as u64);
             let own = given.or_else(|| self.count(node.weight())).unwrap_or(0);
             wanted = wanted.saturating_add(own).max(self.count_max(count));
-            if wanted > max {
-                let reason = AddReason::TooManyTokens { wanted, max };
-                return Err(AddError { node: node.clone(), reason });
-            }
+            capacity::check_limit(wanted)
+                .map_err(|error| AddError { node: node.clone(), reason: error.into() })?;
         }
-        Ok(())
+        // For a dialect, `wanted` is only an upper bound, which no weight can raise.
+        let heaviest = nodes.iter().map(|(_, node)| node).max_by_key(|node| node.weight());
+        let Some(node) = heaviest.filter(|node| self.count(node.weight()).is_some()) else { return Ok(()) };
+        capacity::check(wanted, wanted).map_err(|error| AddError { node: node.clone(), reason: error.into() })
     }
 
     /// The tokens of all nodes, including given ones.

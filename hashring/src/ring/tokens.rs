@@ -26,7 +26,7 @@ pub(crate) struct Tokens {
 const COUNTED: usize = 3;
 
 impl Tokens {
-    /// The maximum number of tokens. They take four gigabytes.
+    /// The maximum number of tokens.
     pub(crate) const COUNT_MAX: usize = 1 << 28;
 
     pub(crate) fn new() -> Self {

@@ -1,6 +1,9 @@
 //! Stores plans and their progress.
 
-use alloc::vec::Vec;
+use alloc::{
+    string::{String, ToString as _},
+    vec::Vec,
+};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
@@ -24,37 +27,78 @@ struct Stored<C> {
     changes: C,
 }
 
+/// A plan in a human-readable format. It has `all` and `unavoidable`, or `sums` with both as strings if one exceeds 64 bits.
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "Plan", deny_unknown_fields)]
+struct Readable<C> {
+    version: Version<Plan<()>>,
+    old: Fingerprint,
+    new: Fingerprint,
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "sum")]
+    all: Option<u128>,
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "sum")]
+    unavoidable: Option<u128>,
+    minimum: Fraction,
+    changes: C,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sums: Option<[String; 2]>,
+}
+
+/// A plain number, also in formats that mark options.
+mod sum {
+    use serde::{Deserializer, Serializer};
+
+    #[expect(clippy::ref_option, reason = "serde passes fields by reference")]
+    pub(super) fn serialize<S: Serializer>(sum: &Option<u128>, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_u128(sum.unwrap_or(0))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u128>, D::Error> {
+        crate::serial::wide::number(deserializer).map(Some)
+    }
+}
+
 impl<R: Region + Serialize> Serialize for Plan<R> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Parts { old, new, all, unavoidable, minimum } = self.parts();
-        let changes = self.changes();
-        Stored { version: Version::THIS, old, new, all, unavoidable, minimum, changes }.serialize(serializer)
+        let (version, changes) = (Version::THIS, self.changes());
+        if !serializer.is_human_readable() {
+            return Stored { version, old, new, all, unavoidable, minimum, changes }.serialize(serializer);
+        }
+        let (all, unavoidable, sums) = if all.max(unavoidable) > u64::MAX.into() {
+            (None, None, Some([all.to_string(), unavoidable.to_string()]))
+        } else {
+            (Some(all), Some(unavoidable), None)
+        };
+        Readable { version, old, new, all, unavoidable, minimum, changes, sums }.serialize(serializer)
     }
 }
 
 impl<'de, R: Region + Deserialize<'de>> Deserialize<'de> for Plan<R> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Stored { old, new, all, unavoidable, minimum, changes, .. } =
-            Stored::<Vec<Change<R>>>::deserialize(deserializer)?;
+        let stored: Stored<Vec<Change<R>>> = if deserializer.is_human_readable() {
+            let stored = Readable::deserialize(deserializer)?.stored();
+            stored.ok_or_else(|| {
+                D::Error::custom("a plan needs either `all` and `unavoidable`, or two numbers in `sums`")
+            })?
+        } else {
+            Stored::deserialize(deserializer)?
+        };
+        let Stored { old, new, all, unavoidable, minimum, changes, .. } = stored;
         let parts = Parts { old, new, all, unavoidable, minimum };
         Self::restored(parts, changes).ok_or(D::Error::custom("this plan is impossible for any two tables"))
     }
 }
 
-impl Serialize for Fraction {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        [self.part(), self.whole()].serialize(serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for Fraction {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let [part, whole] = <[u128; 2]>::deserialize(deserializer)?;
-        let fraction = Self::new(part, whole);
-        if [fraction.part(), fraction.whole()] == [part, whole] {
-            return Ok(fraction);
-        }
-        Err(D::Error::custom("the fraction is not in lowest terms"))
+impl<C> Readable<C> {
+    fn stored(self) -> Option<Stored<C>> {
+        let Self { version, old, new, minimum, changes, .. } = self;
+        let (all, unavoidable) = match (self.all, self.unavoidable, self.sums) {
+            (Some(all), Some(unavoidable), None) => (all, unavoidable),
+            (None, None, Some([all, unavoidable])) => (all.parse().ok()?, unavoidable.parse().ok()?),
+            _ => return None,
+        };
+        Some(Stored { version, old, new, all, unavoidable, minimum, changes })
     }
 }
 

@@ -53,3 +53,13 @@ fn the_load_of_the_dead_does_not_count() {
 fn bounds_at_their_ends() {
     report(bounds::bounds_at_their_ends);
 }
+
+#[test]
+fn a_late_release_never_hits_another_node() {
+    report(bounds::a_late_release_never_hits_another_node);
+}
+
+#[test]
+fn indexes_stay_few_without_releases() {
+    report(bounds::indexes_stay_few_without_releases);
+}

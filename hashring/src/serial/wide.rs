@@ -1,0 +1,78 @@
+//! Numbers of 128 bits in human-readable formats.
+//!
+//! `serde_json::Value` holds at most 64 bits, and so does the buffer through which serde reads tagged and untagged enums. So larger numbers
+//! are written as strings. Version 0.1.0 wrote them as numbers, which are still read.
+
+use core::{any::type_name, fmt};
+
+use serde::{
+    Deserialize, Deserializer, Serialize, Serializer,
+    de::{Error, SeqAccess, Unexpected, Visitor},
+};
+
+use crate::plan::Fraction;
+
+/// Reads a number of up to 128 bits, or of up to 64 from serde's buffer.
+///
+/// That buffer rejects every request for a `u128`, while JSON text answers every other request for a large number with a rounded float.
+/// serde has no way to ask which of them this is, hence the name of the type. A wrong guess gives an error, never a wrong number.
+pub(super) fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u128, D::Error> {
+    if type_name::<D>().contains("::de::content::Content") {
+        u64::deserialize(deserializer).map(u128::from)
+    } else {
+        u128::deserialize(deserializer)
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(transparent)]
+struct Number(#[serde(deserialize_with = "number")] u128);
+
+/// `[part, whole]`. In human-readable formats `"part/whole"` if one of them exceeds 64 bits.
+impl Serialize for Fraction {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let both = [self.part(), self.whole()];
+        if serializer.is_human_readable() && both.iter().any(|number| *number > u64::MAX.into()) {
+            serializer.collect_str(self)
+        } else {
+            both.serialize(serializer)
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Fraction {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let [part, whole] = if deserializer.is_human_readable() {
+            deserializer.deserialize_any(Both)?
+        } else {
+            Deserialize::deserialize(deserializer)?
+        };
+        let fraction = Self::new(part, whole);
+        if [fraction.part(), fraction.whole()] == [part, whole] {
+            return Ok(fraction);
+        }
+        Err(D::Error::custom("the fraction is not in lowest terms"))
+    }
+}
+
+struct Both;
+
+impl<'de> Visitor<'de> for Both {
+    type Value = [u128; 2];
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(r#"a fraction, as [1, 4] or "1/4""#)
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<[u128; 2], E> {
+        let both =
+            text.split_once('/').and_then(|(part, whole)| Some([part.parse().ok()?, whole.parse().ok()?]));
+        both.ok_or_else(|| E::invalid_value(Unexpected::Str(text), &self))
+    }
+
+    fn visit_seq<S: SeqAccess<'de>>(self, mut seq: S) -> Result<[u128; 2], S::Error> {
+        let mut next =
+            |nth| seq.next_element::<Number>()?.ok_or_else(|| S::Error::invalid_length(nth, &self));
+        Ok([next(0)?.0, next(1)?.0])
+    }
+}
