@@ -3,7 +3,13 @@
 mod clock;
 mod context;
 mod dense;
+mod key;
 mod map;
 mod range;
 
-pub(crate) use self::{map::by_actor, range::Claimed};
+#[cfg(feature = "broadcast")]
+pub(crate) use self::map::tree;
+pub(crate) use self::{
+    map::{by_actor, write_by_actor},
+    range::Claimed,
+};

@@ -13,6 +13,7 @@ use crate::Dot;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Members {
+    #[cfg_attr(feature = "serde", serde(with = "crate::serial::tree"))]
     changes: BTreeMap<NodeId, Vec<Change>>,
 }
 

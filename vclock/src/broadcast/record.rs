@@ -32,6 +32,7 @@ pub struct Image {
     pub(super) snapshot: Option<Arc<Snapshot>>,
     /// Messages up to this clock have been dropped. Never beyond the snapshot.
     pub(super) base: VClock<Origin>,
+    #[cfg_attr(feature = "serde", serde(with = "crate::serial::tree"))]
     pub(super) entries: BTreeMap<Dot<Origin>, Arc<Entry>>,
 }
 

@@ -1,12 +1,14 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::map::by_actor;
+use super::map::{by_actor, write_by_actor};
 use crate::VClock;
 
-/// A map from actors to counters, sorted by actor.
+/// A map from actors to counters, sorted by actor. In human-readable formats it is a list of pairs if JSON does not
+/// accept the actors as keys.
 impl<A: Serialize> Serialize for VClock<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.iter().map(|dot| (dot.actor, dot.counter)))
+        let entries = self.iter().map(|dot| (dot.actor, dot.counter));
+        write_by_actor(serializer, self.iter().map(|dot| dot.actor), entries)
     }
 }
 

@@ -3,7 +3,7 @@ use core::num::NonZeroU64;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::map::by_actor;
+use super::map::{by_actor, write_by_actor};
 use crate::{CausalContext, Dot, VClock, context::seen::Seen};
 
 /// The events of one actor: the floor, and the events above it in ascending order.
@@ -18,7 +18,8 @@ struct Shown {
 /// many, use [`wire`](crate::wire), which is smaller.
 impl<A: Serialize> Serialize for CausalContext<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.actors.iter().map(|(actor, seen)| (actor, Shown::of(seen))))
+        let entries = self.actors.iter().map(|(actor, seen)| (actor, Shown::of(seen)));
+        write_by_actor(serializer, self.actors.iter().map(|(actor, _)| actor), entries)
     }
 }
 

@@ -4,7 +4,7 @@ use core::num::NonZeroU64;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Entry, Siblings};
-use crate::serial::by_actor;
+use crate::serial::{by_actor, write_by_actor};
 
 /// The number of writes of an actor that have been seen, and the values of the latest ones.
 #[derive(Serialize, Deserialize)]
@@ -17,9 +17,9 @@ struct Shown<T> {
 /// A map from actors to their writes, sorted by actor.
 impl<A: Serialize, V: Serialize> Serialize for Siblings<A, V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let entries = self.entries.iter();
-        serializer
-            .collect_map(entries.map(|Entry { actor, seen, values }| (actor, Shown { seen: *seen, values })))
+        let entries =
+            self.entries.iter().map(|Entry { actor, seen, values }| (actor, Shown { seen: *seen, values }));
+        write_by_actor(serializer, self.entries.iter().map(|entry| &entry.actor), entries)
     }
 }
 

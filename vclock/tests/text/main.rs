@@ -14,6 +14,7 @@ mod laws;
 mod logs;
 mod serial;
 mod shiviz;
+mod tagged;
 mod words;
 
 /// Prints the summary of a check.

@@ -38,6 +38,16 @@ fn no_stamp_is_reused_after_a_restart() {
     reached(checks::hlc::no_stamp_is_reused_after_a_restart());
 }
 
+#[test]
+fn the_recipe_accepts_every_stamp_within_the_drift() {
+    reached(checks::hlc::the_recipe_accepts_every_stamp_within_the_drift());
+}
+
+#[test]
+fn the_bound_stays_near_the_physical_clock() {
+    reached(checks::hlc::the_bound_stays_near_the_physical_clock());
+}
+
 /// One clock is ten ticks ahead, and its message goes round. With the naive rule each round would increase the lead.
 /// Here the counter increases until the physical clocks catch up (Kulkarni et al. 2014, figures 4 and 6).
 #[test]

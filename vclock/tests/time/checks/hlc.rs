@@ -220,6 +220,64 @@ pub(crate) fn no_stamp_is_reused_after_a_restart() -> Result<String, String> {
     Ok(format!("{restarted} stamps after {crashes} crashes"))
 }
 
+/// The restart recipe of the documentation, with its numbers. Returns the stamp, and updates the bound on `disk`.
+fn recipe(
+    clock: &mut Hlc,
+    disk: &mut u64,
+    physical: u64,
+    remote: Option<HlcStamp>,
+) -> Result<HlcStamp, HlcError> {
+    let mut attempt = || {
+        if let Some(bound) = clock.needs_persist(physical, 1_000) {
+            *disk = bound;
+            clock.persisted(bound);
+        }
+        match remote {
+            Some(remote) => clock.receive(physical, remote),
+            None => clock.now(physical),
+        }
+    };
+    attempt().or_else(|_| attempt())
+}
+
+/// However far a peer is ahead within the drift, and however rarely it sends, one retry suffices. Writes stay rare.
+pub(crate) fn the_recipe_accepts_every_stamp_within_the_drift() -> Result<String, String> {
+    for ahead in [0, 499, 1_000, 2_000, 5_000] {
+        for pause in [1, 100, 10_000] {
+            let (mut clock, mut disk, mut writes) = (Hlc::restore(0, 5_000), 0, 0);
+            for physical in (0..1_000).map(|nth| 1_000_000 + nth * pause) {
+                let (remote, before) = (HlcStamp::new(physical + ahead, 0), disk);
+                let stamp = recipe(&mut clock, &mut disk, physical, Some(remote));
+                if !stamp.is_ok_and(|stamp| stamp > remote && stamp.wall < disk) {
+                    return Err(format!("{ahead} ahead, every {pause}: {stamp:?} with the bound {disk}"));
+                }
+                writes += u64::from(disk != before);
+            }
+            if writes > 2 + 2 * pause {
+                return Err(format!("{ahead} ahead, every {pause}: {writes} writes"));
+            }
+        }
+    }
+    Ok("15 peers".into())
+}
+
+/// Neither a crash loop nor a stamp that is no longer within the drift moves the bound far into the future.
+pub(crate) fn the_bound_stays_near_the_physical_clock() -> Result<String, String> {
+    let mut disk = 0;
+    for physical in (1_000_000..1_010_000).step_by(100) {
+        let _ = recipe(&mut Hlc::restore(disk, 5_000), &mut disk, physical, None);
+        if disk > physical + 6_000 {
+            return Err(format!("restarts have moved the bound to {disk} at {physical}"));
+        }
+    }
+    let mut clock = Hlc::restore(0, 5_000);
+    let _ = clock.receive(9_000_000, HlcStamp::new(9_000_000, 0));
+    match clock.needs_persist(1_000_000, 1_000) {
+        Some(1_001_000) => Ok("100 restarts".into()),
+        other => Err(format!("after the wall clock was corrected, the next bound is {other:?}")),
+    }
+}
+
 /// A physical clock that mostly advances, and sometimes jumps.
 fn drifts(rng: &mut Rng, physical: u64) -> u64 {
     match rng.below(12) {

@@ -1,0 +1,144 @@
+//! Values survive `serde_json::Value`, and enums for which serde buffers its input.
+
+use core::fmt::Debug;
+use std::{net::Ipv4Addr, sync::Arc};
+
+use quorate_machine::{Durable, NodeId};
+use quorate_vclock::{
+    BloomClock, CausalContext, CausalMessage, Causality, DenseClock, Dot, DotRange, HlcStamp, Lamport,
+    LamportStamp, Siblings, VClock,
+    broadcast::{Broadcast, Content, Image, Members, Message, Origin, Record, Snapshot},
+    itc::Stamp,
+};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+trait Value: Serialize + DeserializeOwned + Clone + PartialEq + Debug {}
+impl<T: Serialize + DeserializeOwned + Clone + PartialEq + Debug> Value for T {}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "type")]
+enum Internal<T> {
+    Write { value: T },
+}
+
+/// The content sorts before the tag, so it is buffered when it is read from a `serde_json::Value`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "type", content = "content")]
+enum Adjacent<T> {
+    Write(T),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+enum Untagged<T, U = ()> {
+    First(T),
+    Second(U),
+}
+
+#[track_caller]
+fn through_json<T: Value>(value: &T) {
+    let text = serde_json::to_string(value).unwrap();
+    assert_eq!(&serde_json::from_str::<T>(&text).unwrap(), value, "{text}");
+    let tree = serde_json::to_value(value).unwrap();
+    assert_eq!(&serde_json::from_value::<T>(tree).unwrap(), value, "{text}");
+}
+
+#[track_caller]
+fn round_trips<T: Value>(value: T) {
+    assert_eq!(postcard::from_bytes::<T>(&postcard::to_allocvec(&value).unwrap()).unwrap(), value);
+    through_json(&value);
+    through_json(&Internal::Write { value: value.clone() });
+    through_json(&Adjacent::Write(value.clone()));
+    through_json(&Untagged::<T>::First(value));
+}
+
+fn clocks_round_trip<A: Value + Ord>(actors: [A; 2]) {
+    let clock: VClock<A> = actors.iter().cloned().zip([1, u64::MAX]).collect();
+    let dots = actors.clone().map(|actor| Dot::new(actor, 3).unwrap());
+    let mut siblings = Siblings::new();
+    for actor in actors {
+        siblings.update(&VClock::new(), actor, "a value".to_owned()).unwrap();
+    }
+    round_trips(VClock::<A>::new());
+    round_trips(clock.clone().truncate_lossy(1, |dot| dot.counter));
+    round_trips(clock);
+    round_trips(CausalContext::from_iter(dots));
+    round_trips(siblings);
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Site {
+    Cloud,
+    Office,
+    Device(u32),
+}
+
+#[test]
+fn actors_that_are_keys_of_json_objects() {
+    clocks_round_trip([9_u64, u64::MAX]);
+    clocks_round_trip([-3_i8, 10]);
+    clocks_round_trip([9_u128, u128::MAX]);
+    clocks_round_trip([NodeId(9), NodeId(10)]);
+    clocks_round_trip([false, true]);
+    clocks_round_trip(['1', 'a']);
+    clocks_round_trip(["007".to_owned(), "7".to_owned()]);
+    clocks_round_trip([Ipv4Addr::LOCALHOST, Ipv4Addr::BROADCAST]);
+    clocks_round_trip([Site::Cloud, Site::Office]);
+}
+
+#[test]
+fn actors_that_are_no_keys_of_json_objects() {
+    clocks_round_trip([("a".to_owned(), 2_u32), ("a".to_owned(), 10)]);
+    clocks_round_trip([[1_u8; 16], [2; 16]]);
+    clocks_round_trip([None, Some(7_u8)]);
+    clocks_round_trip([Some(NodeId(9)), Some(NodeId(10))]);
+    let earlier = serde_json::from_str::<VClock<Option<NodeId>>>(r#"{"9":1}"#);
+    assert_eq!(earlier.unwrap(), VClock::from([(Some(NodeId(9)), 1)]), "as version 0.1.0 wrote it");
+    clocks_round_trip([Site::Cloud, Site::Device(7)]);
+    clocks_round_trip([1, 2].map(|birth| Origin { node: NodeId(1), birth }));
+}
+
+#[test]
+fn pairs_are_checked_like_objects() {
+    let clock = VClock::from([((1_u8, 2_u8), 3), ((1, 4), 5)]);
+    assert_eq!(serde_json::to_string(&clock).unwrap(), "[[[1,2],3],[[1,4],5]]");
+    assert_eq!(postcard::to_allocvec(&clock).unwrap(), [2, 1, 2, 3, 1, 4, 5]);
+    let read = |text| serde_json::from_str::<VClock<(u8, u8)>>(text).map_err(|error| error.to_string());
+    assert_eq!(read("[[[1,4],5],[[1,2],3]]"), Ok(clock));
+    assert!(read("[[[1,2],3],[[1,2],4]]").unwrap_err().contains("an actor comes twice"));
+    assert!(read("[[[1,2],0]]").unwrap_err().contains("nonzero"));
+    let list = serde_json::from_str::<Untagged<VClock<u8>, Vec<u8>>>("[]");
+    assert_eq!(list.unwrap(), Untagged::Second(vec![]), "an empty list is no clock");
+}
+
+#[test]
+fn values_without_maps() {
+    round_trips(Dot::new((1_u8, 2_u8), 3).unwrap());
+    round_trips(DotRange::new(7_u64, 3, 4).unwrap());
+    round_trips(Causality::Concurrent);
+    round_trips(DenseClock::from([1, u64::MAX]));
+    round_trips(Lamport::after(7));
+    round_trips(LamportStamp::new(7, NodeId(1)));
+    round_trips(HlcStamp::new(u64::MAX, 3));
+    round_trips(Stamp::seed().fork().unwrap().0);
+    round_trips(BloomClock::<6, 2>::from([0, 1, 0, 0, 1, 0]));
+}
+
+#[test]
+fn messages_and_records_of_the_broadcast() {
+    let origin = Origin { node: NodeId(10), birth: 1 };
+    let (dot, cut) = (Dot::new(origin, 2).unwrap(), VClock::from([(origin, 1)]));
+    let payload = Content::Payload("hello".into());
+    let entries = vec![Arc::new(CausalMessage { dot, after: cut.clone(), payload })];
+    let members: Members = serde_json::from_str(r#"{"changes":{"10":[{"by":null,"admits":true}]}}"#).unwrap();
+    round_trips(members.clone());
+    let snapshot = Arc::new(Snapshot { cut, members, state: "state".into() });
+    round_trips(Message::Snapshot { snapshot: Arc::clone(&snapshot), entries: entries.clone() });
+    let mut image = Image::default();
+    for record in [Record::Birth(origin), Record::Snapshot { snapshot, entries }] {
+        round_trips(record.clone());
+        Broadcast::absorb(&mut image, record).unwrap();
+    }
+    assert_eq!(image.entries().count(), 1);
+    round_trips(image);
+}
