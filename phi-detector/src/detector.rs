@@ -1,5 +1,5 @@
 use alloc::{boxed::Box, vec};
-use core::mem;
+use core::{fmt, mem};
 
 use quorate_machine::Time;
 
@@ -32,7 +32,7 @@ use crate::{
 /// assert!(peer.phi(at) >= 8.0);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, PartialEq)]
 pub struct Detector<M: Model> {
     model: M,
     stats: M::Stats,
@@ -41,6 +41,19 @@ pub struct Detector<M: Model> {
     /// Whether the silence began without a heartbeat, so that the time until the next heartbeat is not an interval.
     excused: bool,
     counts: Counts,
+}
+
+/// Without the samples.
+impl<M: Model> fmt::Debug for Detector<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Detector")
+            .field("model", &self.model)
+            .field("stats", &self.stats)
+            .field("pulse", &self.pulse)
+            .field("excused", &self.excused)
+            .field("counts", &self.counts)
+            .finish_non_exhaustive()
+    }
 }
 
 /// Counts of events that a detector did not learn from.

@@ -1,3 +1,5 @@
+use core::fmt;
+
 use quorate_machine::{Aside, Ticket, Time};
 
 use super::{
@@ -34,7 +36,7 @@ use crate::{Model, agenda::Agenda, nanos::nanos};
 /// assert_eq!(monitor.deadline(), Some(Time::ZERO + second * 3));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Monitor<M: Model> {
     pub(super) config: Config<M>,
     pub(super) clock: OwnClock,
@@ -51,6 +53,18 @@ pub struct Monitor<M: Model> {
     /// The earliest next wake, even if there is more to do.
     pub(super) not_before: Time,
     pub(super) counts: Aside<Counts>,
+}
+
+/// Without the samples and timers. [`Monitor::peers`] has the state of each peer.
+impl<M: Model> fmt::Debug for Monitor<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Monitor")
+            .field("config", &self.config)
+            .field("generation", &self.generation)
+            .field("peers", &self.peers.len())
+            .field("counts", &self.counts())
+            .finish_non_exhaustive()
+    }
 }
 
 /// The durability of this node's generation.
