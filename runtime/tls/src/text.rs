@@ -100,7 +100,8 @@ mod tests {
 
     #[test]
     fn each_line_is_a_password_unless_it_is_blank_or_a_comment() {
-        let cases: [(&[u8], &[&[u8]], usize); 9] = [
+        type Text = &'static [u8];
+        let cases: [(Text, &[Text], usize); 9] = [
             (b"", &[], 0),
             (b"old\r\nnew", &[b"old", b"new"], 0),
             (b"old\rnew\r", &[b"old", b"new"], 0),

@@ -60,7 +60,15 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
         if io::stdin().is_terminal() {
             terminal::remark("type keys, one per line, until Ctrl-D");
         }
-        text::input_lines().try_for_each(|key| place(&key?))?;
+        let mut has_warned = false;
+        for (key, line) in text::input_lines().zip(1_u64..) {
+            let key = key?;
+            if !has_warned && (key.is_empty() || key.trim() != key) {
+                has_warned = true;
+                terminal::remark(format_args!("warning: line {line} is the key {key:?}: white space counts"));
+            }
+            place(&key)?;
+        }
     }
     options.keys.iter().try_for_each(|key| place(key))?;
     if missing == 0 {
