@@ -101,7 +101,9 @@ pub(crate) fn a_partition_heals_quickly_after_many_have_left_or_died() {
         // The address that all have joined does not help.
         fleet.crash(fleet.members[0]);
         fleet.churn(60, leave);
-        [1, 2, 2].into_iter().for_each(|count| partition_heals(&mut fleet, count));
+        for count in [1, 2, 2] {
+            partition_heals(&mut fleet, count);
+        }
     }
 }
 

@@ -42,10 +42,10 @@ impl Around<Driven> for Network {
     }
 
     fn on_event(&mut self, _: Time, process: usize, event: Event) {
-        match event {
-            Event::Replaced { .. } => self.replaced.push(process),
-            Event::Refused { refusal, .. } => self.refusal = Some(refusal),
-            _ => {}
+        if let Event::Refused { refusal, .. } = event {
+            self.refusal = Some(refusal);
+        } else if matches!(event, Event::Replaced { .. }) {
+            self.replaced.push(process);
         }
     }
 }
@@ -118,10 +118,14 @@ impl Fleet {
     /// Stops the processes, either after a `Leave` or without notice.
     pub(crate) fn stop(&mut self, processes: &[Process], leave: bool) {
         if leave {
-            processes.iter().for_each(|process| self.crowd.submit(process.number, Tag(0), Command::Leave));
+            for process in processes {
+                self.crowd.submit(process.number, Tag(0), Command::Leave);
+            }
             self.run(1);
         }
-        processes.iter().for_each(|process| self.crash(*process));
+        for process in processes {
+            self.crash(*process);
+        }
     }
 
     /// Lets `5 * batches` short-lived members join and stop.
@@ -184,6 +188,7 @@ impl Fleet {
     }
 
     /// Runs until all views are right, and fails if that takes more than `seconds`.
+    #[expect(clippy::panic, reason = "the message says why the test failed")]
     pub(crate) fn converge_within(&mut self, seconds: u32, after: &str) {
         for _ in 0..seconds {
             self.run(1);
