@@ -1,8 +1,5 @@
 //! The script cache: the hashes under which clients have sent the release script of Redis' manual.
-#![allow(
-    clippy::disallowed_types,
-    reason = "a pool loads a script on one connection, and calls it on others"
-)]
+#![allow(clippy::disallowed_types, reason = "all connections share the cache")]
 
 use std::{
     collections::BTreeSet,
