@@ -12,12 +12,22 @@ use crate::{
 };
 
 impl Raft {
+    /// For `quorate-replica`, whose persistent state machines transfer the entries after a snapshot themselves. Not part of the public API.
+    #[doc(hidden)]
+    pub const fn retain_no_log_for_snapshots(&mut self) {
+        self.retains_for_snapshots = false;
+    }
+
     /// Notes the progress of followers that receive a snapshot, were catching up before, or are `lagging`.
     pub(crate) fn observe_followers(&mut self, now: Time, lagging: impl Fn(&Progress) -> bool) {
         let State::Leader(leading) = &mut self.state else { return };
         for (peer, id) in leading.peers.iter_mut().zip(self.roster.receivers()) {
             let is_behind = lagging(peer) || leading.retention.contains(*id);
             let position = match &mut peer.flow {
+                Flow::Snapshot(_) if !self.retains_for_snapshots => {
+                    leading.retention.release(*id);
+                    None
+                }
                 Flow::Snapshot(transfer) => {
                     // A disk may be far slower than the link, and shows no progress. Only the bound in bytes limits that wait.
                     if transfer.take_is_being_written() {

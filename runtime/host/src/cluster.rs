@@ -105,6 +105,11 @@ impl Cluster {
         reported.values().all(Option::is_some) && voters.iter().filter(has_it).count() > voters.len() / 2
     }
 
+    /// A peer cannot be of the same cluster, whatever its id.
+    pub(crate) fn reject(&self, peer: NodeId) {
+        self.strangers.send_if_modified(|strangers| strangers.insert(peer));
+    }
+
     /// A peer has disconnected. It may come back with another folder.
     pub(crate) fn part(&self, peer: NodeId) {
         self.strangers.send_if_modified(|strangers| strangers.remove(&peer));

@@ -81,6 +81,13 @@ pub enum RunError {
         /// The folder of this node.
         path: PathBuf,
     },
+    /// The initial members run [another protocol](crate::Network::with_protocol) than this node.
+    #[error("node {} runs another protocol than this node", peer.0)]
+    #[non_exhaustive]
+    OtherProtocol {
+        /// One of those members.
+        peer: NodeId,
+    },
 }
 
 impl<E> From<quorate_journal::OpenError<E>> for OpenError<E> {

@@ -12,8 +12,11 @@ use quorate_raft::{Raft, RecoverError};
 use quorate_replica::{Broken, Failure, StateMachine, Unreadable, read_state, replay, write_state};
 use quorate_wire::Postcard;
 
-pub(crate) use self::found::check_complete;
-use crate::{Config, Node, StartError};
+pub(crate) use self::{
+    file::MAGIC,
+    found::{check_complete, write_records},
+};
+use crate::{Config, Node, StartError, persistent::is_persistent};
 
 /// The state of a cluster at one moment, from which another cluster can start: [`Node::backup`], [`Node::start_from`].
 #[derive(Clone, Debug)]
@@ -96,6 +99,21 @@ pub enum BackupError {
     /// The log on the disk cannot be applied.
     #[error(transparent)]
     Broken(#[from] Broken),
+    /// The backup or the data directory is that of the other kind of state machine.
+    #[error(
+        "this belongs to another kind of state machine: use `Backup` with `Node::start_from` for one in memory, and `BackupStream` with \
+         `Node::start_persistent_from` for a persistent one"
+    )]
+    OtherKind,
+    /// The node cannot take a snapshot now, for example because there is no leader.
+    #[error(transparent)]
+    Node(#[from] Failure),
+    /// The database of a persistent state machine has failed.
+    #[error("the database has failed: {0}")]
+    Database(Unreadable),
+    /// The backup cannot be written.
+    #[error("the backup cannot be written: {0}")]
+    Output(#[source] std::io::Error),
 }
 
 impl Backup {
@@ -113,6 +131,9 @@ impl Backup {
     pub fn rescue<S: StateMachine>(config: &Config, mut state: S) -> Result<Self, BackupError> {
         let folder = ReadOnlyFolder::open(&config.data)?;
         check_complete(&config.data)?;
+        if is_persistent(&config.data) {
+            return Err(BackupError::OtherKind);
+        }
         let folder = folder.ok_or_else(|| BackupError::NoNode { path: config.data.clone() })?;
         let (expected, found) = (config.identity(), folder.identity().clone());
         if found != expected {

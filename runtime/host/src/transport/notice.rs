@@ -11,6 +11,7 @@ use crate::{
     Address,
     cluster::{Cluster, ClusterId},
     peer_folders::{FolderIds, PeerFolders},
+    protocol::Protocol,
     wall_clock::WallClock,
 };
 
@@ -24,12 +25,13 @@ pub(crate) const NOTICE_BYTES_MAX: u32 = 16 << 10;
 /// The longest list of members in a notice, in bytes. Those that do not fit are left out.
 const MEMBERS_BYTES_MAX: usize = 8 << 10;
 /// The longest list of directory ids in a notice.
-const IDS_MAX: u8 = 250;
+const IDS_MAX: u8 = 240;
 
 /// What notices are made of, and where the facts in them go.
 #[derive(Clone, Debug)]
 pub(crate) struct Facts {
     pub(crate) cluster: Arc<Cluster>,
+    pub(crate) protocol: Arc<Protocol>,
     pub(crate) folders: Arc<PeerFolders>,
     pub(crate) clock: Arc<WallClock>,
     /// Set if the machine keeps the list of members.
@@ -47,6 +49,7 @@ impl Facts {
             cluster: self.cluster.id(),
             shared: self.folders.shared(),
             rejected: self.folders.rejected(),
+            protocol: self.protocol.name().to_vec(),
         }
     }
 }
@@ -68,6 +71,8 @@ pub(crate) struct Notice {
     pub(crate) shared: FolderIds,
     /// The directories that the sender has rejected, because they belong to another restore.
     pub(crate) rejected: FolderIds,
+    /// The name of the sender's protocol.
+    pub(crate) protocol: Vec<u8>,
 }
 
 impl Notice {
@@ -83,6 +88,8 @@ impl Notice {
             body.extend_from_slice(&self.cluster.map_or([0; 8], ClusterId::to_bytes));
             encode_ids(&self.shared, body);
             encode_ids(&self.rejected, body);
+            body.push(u8::try_from(self.protocol.len()).unwrap_or(u8::MAX));
+            body.extend_from_slice(&self.protocol);
             Ok::<_, Infallible>(())
         });
         debug_assert!(encoded.is_ok(), "all fields together are within the limit");
@@ -100,8 +107,10 @@ impl Notice {
         let (members, rest) = parse_members(rest).unwrap_or_default();
         let cluster = rest.first_chunk().and_then(|id| ClusterId::from_bytes(*id));
         let (shared, rest) = rest.get(8..).and_then(parse_ids).unwrap_or_default();
-        let (rejected, _) = parse_ids(rest).unwrap_or_default();
-        Some(Self { folder, known, clock, members, cluster, shared, rejected })
+        let (rejected, rest) = parse_ids(rest).unwrap_or_default();
+        let protocol = rest.split_first().and_then(|(length, rest)| rest.get(..usize::from(*length)));
+        let protocol = protocol.unwrap_or_default().to_vec();
+        Some(Self { folder, known, clock, members, cluster, shared, rejected, protocol })
     }
 }
 
@@ -184,15 +193,16 @@ mod tests {
                 cluster: known,
                 shared: [].into(),
                 rejected: [].into(),
+                protocol: Vec::new(),
             };
             let mut bytes = body(&notice).to_vec();
             assert_eq!(Notice::parse(&bytes), Some(notice.clone()));
             // Earlier versions share no ids, or do not even send the cluster.
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 2]), Some(notice.clone()));
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 3]), Some(notice.clone()));
             let earlier = Notice { cluster: None, ..notice.clone() };
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 10]), Some(earlier.clone()));
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 12]), Some(earlier));
-            assert_eq!(Notice::parse(&bytes[..bytes.len() - 13]), None);
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 11]), Some(earlier.clone()));
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 13]), Some(earlier));
+            assert_eq!(Notice::parse(&bytes[..bytes.len() - 14]), None);
             bytes.extend_from_slice(b"a later field");
             assert_eq!(Notice::parse(&bytes), Some(notice));
         }
@@ -205,6 +215,7 @@ mod tests {
             cluster: None,
             shared: [(NodeId(2), folder), (NodeId(7), folder)].into(),
             rejected: [(NodeId(3), folder)].into(),
+            protocol: b"persistent".to_vec(),
         };
         let mut bytes = body(&notice).to_vec();
         bytes.extend_from_slice(b"a later field");
@@ -222,6 +233,7 @@ mod tests {
             cluster: None,
             shared: [].into(),
             rejected: [].into(),
+            protocol: Vec::new(),
         });
         assert!(<Postcard as Codec<quorate_raft::Message>>::decode(&body).is_err());
         assert!(<Postcard as Codec<(u64, Vec<u8>)>>::decode(&body).is_err());

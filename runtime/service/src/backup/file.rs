@@ -6,9 +6,10 @@ use bytes::{Bytes, BytesMut};
 use quorate_wire::{Codec as _, Postcard, frame};
 
 use super::{Backup, BackupError};
+use crate::persistent::BACKUP_MAGIC;
 
 /// Later versions that this one cannot read begin with another number.
-const MAGIC: &[u8] = b"quorate backup 1\n";
+pub(crate) const MAGIC: &[u8] = b"quorate backup 1\n";
 
 /// The cluster's name, the term and index of the last entry, and how many parts follow.
 type Head = (String, (u64, u64), u64);
@@ -44,7 +45,7 @@ impl Backup {
         let mut magic = Vec::new();
         from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic)?;
         if magic != MAGIC {
-            return Err(BackupError::NotABackup);
+            return Err(if magic == BACKUP_MAGIC { BackupError::OtherKind } else { BackupError::NotABackup });
         }
         let mut rest = Vec::new();
         from.read_to_end(&mut rest)?;

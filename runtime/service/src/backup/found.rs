@@ -53,16 +53,7 @@ impl Backup {
         }
         let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
         begin_from(&folder, &founders, self.parts.iter().map(|part| &part[..]))?;
-        let recover = |image| Raft::recover_member(raft.clone(), image, 0, Time::ZERO);
-        let mut limits = Limits::default();
-        limits.record_bytes_max = limits.record_bytes_max.max(config.host.record_bytes_max);
-        let (_, mut journal, _) =
-            Journal::open::<Raft, Postcard>(Arc::clone(&folder), limits, recover, |_| {})?;
-        for (record, ticket) in self.records().zip(1..) {
-            journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;
-        }
-        journal.finish()?;
-        drop(journal);
+        write_records(&folder, config, self.records())?;
         // `folder` still holds the lock, so no other attempt is deleting the files.
         fs::remove_file(config.data.join(INTERRUPTED))?;
         Ok(sync_directory(&config.data)?)
@@ -83,6 +74,22 @@ impl Backup {
         let vote = Record::Vote { term: FIRST.term, vote: None };
         [vote].into_iter().chain(snapshot_records(FIRST, self.parts.clone()))
     }
+}
+
+/// Appends records to the log of a node that has not run yet, durably.
+pub(crate) fn write_records(
+    folder: &Arc<Folder>,
+    config: &Config,
+    records: impl IntoIterator<Item = Record>,
+) -> Result<(), BackupError> {
+    let recover = |image| Raft::recover_member(config.replica.raft.clone(), image, 0, Time::ZERO);
+    let mut limits = Limits::default();
+    limits.record_bytes_max = limits.record_bytes_max.max(config.host.record_bytes_max);
+    let (_, mut journal, _) = Journal::open::<Raft, Postcard>(Arc::clone(folder), limits, recover, |_| {})?;
+    for (record, ticket) in records.into_iter().zip(1..) {
+        journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;
+    }
+    Ok(journal.finish()?)
 }
 
 /// Prepares an empty directory, or one with a part of a backup. Returns `false` if it has anything else.

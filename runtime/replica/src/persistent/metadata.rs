@@ -1,0 +1,108 @@
+//! What a node stores in the application's database. Key 0 has the [`Header`], and each further key one session.
+
+use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
+
+use quorate_machine::NodeId;
+use quorate_raft::{Index, LogId};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use super::{PersistentStateMachine, database::call, sessions::SessionTable};
+use crate::Unreadable;
+
+const HEADER_KEY: u32 = 0;
+/// The first byte of the header.
+const FORMAT: u8 = 1;
+
+/// The node's own records in your database: the applied index, the identity of the cluster and the node, and client sessions.
+///
+/// Store each value under its key, replacing an earlier one, and return it unchanged from [`PersistentStateMachine::metadata`]. Keys are never
+/// deleted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Metadata {
+    applied: Index,
+    records: BTreeMap<u32, Vec<u8>>,
+}
+
+impl Metadata {
+    /// The keys and values to store.
+    pub fn iter(&self) -> impl Iterator<Item = (u32, &[u8])> {
+        self.records.iter().map(|(key, value)| (*key, &value[..]))
+    }
+
+    /// The index of the last log entry whose effect the database has once this is stored.
+    pub const fn applied_index(&self) -> u64 {
+        self.applied.0
+    }
+}
+
+/// The node that a database belongs to.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Owner {
+    pub(super) cluster: String,
+    pub(super) node: NodeId,
+    pub(super) wal: u64,
+}
+
+impl Owner {
+    /// A node of the cluster with this name. `wal` is a random number that you draw when you create the node's write-ahead log, and store with it.
+    pub fn new(cluster: impl Into<String>, node: NodeId, wal: u64) -> Self {
+        Self { cluster: cluster.into(), node, wal }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Header {
+    owner: Owner,
+    applied: LogId,
+    sessions: u32,
+}
+
+/// All of the metadata, decoded.
+#[derive(Clone, Debug)]
+pub(super) struct Catalog {
+    pub(super) owner: Owner,
+    /// The last entry whose effect is in the database.
+    pub(super) applied: LogId,
+    pub(super) sessions: SessionTable,
+}
+
+impl Catalog {
+    pub(super) fn new(owner: Owner, applied: LogId) -> Self {
+        Self { owner, applied, sessions: SessionTable::default() }
+    }
+
+    /// `None` if no node has used the database.
+    pub(super) fn read<S: PersistentStateMachine>(state: &S) -> Result<Option<Self>, Unreadable> {
+        let Some(bytes) = call(|| state.metadata(HEADER_KEY))? else { return Ok(None) };
+        let Some((&FORMAT, bytes)) = bytes.split_first() else {
+            return Err(Unreadable::because("its metadata is corrupt, or of a later version of quorate"));
+        };
+        let Header { owner, applied, sessions } = decode(HEADER_KEY, bytes)?;
+        let mut catalog = Self::new(owner, applied);
+        for key in 1..=sessions {
+            let bytes = call(|| state.metadata(key))?.unwrap_or_default();
+            catalog.sessions.push(decode(key, &bytes)?);
+        }
+        Ok(Some(catalog))
+    }
+
+    /// The header, and the sessions that have changed since the last call.
+    pub(super) fn take_changes(&mut self) -> Metadata {
+        let header =
+            Header { owner: self.owner.clone(), applied: self.applied, sessions: self.sessions.len() };
+        let sessions = self.sessions.take_changed().map(|(slot, it)| (slot + 1, encode(Vec::new(), it)));
+        let records = sessions.chain([(HEADER_KEY, encode(vec![FORMAT], &header))]).collect();
+        Metadata { applied: self.applied.index, records }
+    }
+}
+
+fn encode(prefix: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
+    postcard::to_extend(value, prefix).unwrap_or_else(|_| unreachable!("numbers and bytes can be encoded"))
+}
+
+fn decode<T: DeserializeOwned>(key: u32, bytes: &[u8]) -> Result<T, Unreadable> {
+    match postcard::take_from_bytes(bytes) {
+        Ok((value, [])) => Ok(value),
+        _ => Err(Unreadable::because(format!("key {key} of its metadata is missing or corrupt"))),
+    }
+}

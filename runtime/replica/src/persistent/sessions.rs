@@ -1,0 +1,124 @@
+//! Client sessions (Raft thesis §6.3). They are part of the metadata, so they change in the transaction of their command.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
+use core::mem;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+/// The longest reply that a session stores, in bytes.
+const REPLY_BYTES_MAX: usize = 64 << 10;
+
+/// A command as it is in the log. Add new variants at the end.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Request<C> {
+    Plain(C),
+    /// The id is random, so that a cluster and its restored backup do not issue the same ones. The limit is here so that all nodes apply the same.
+    Open {
+        id: u64,
+        sessions_max: u32,
+    },
+    Once {
+        session: u64,
+        number: u64,
+        command: C,
+    },
+}
+
+/// How a [`Request`] has ended.
+#[derive(Clone, Debug)]
+pub(super) enum Response<R> {
+    Reply(R),
+    Opened(u64),
+    Expired,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Session {
+    id: u64,
+    /// The log index of its latest change.
+    used: u64,
+    /// The number of its latest command, and the reply unless that was too long.
+    latest: Option<(u64, Option<Bytes>)>,
+}
+
+/// A new session takes the slot of the one that it evicts, so no key is ever deleted from the database.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SessionTable {
+    slots: BTreeMap<u32, Session>,
+    by_id: BTreeMap<u64, u32>,
+    /// The slots by `Session::used`.
+    by_use: BTreeSet<(u64, u32)>,
+    /// The slots that the database does not have yet.
+    changed: BTreeSet<u32>,
+}
+
+impl SessionTable {
+    pub(super) fn len(&self) -> u32 {
+        self.slots.last_key_value().map_or(0, |(slot, _)| slot + 1)
+    }
+
+    pub(super) fn to_vec(&self) -> Vec<Session> {
+        self.slots.values().cloned().collect()
+    }
+
+    pub(super) fn push(&mut self, session: Session) {
+        self.put(self.len(), session);
+    }
+
+    pub(super) fn take_changed(&mut self) -> impl Iterator<Item = (u32, &Session)> {
+        mem::take(&mut self.changed).into_iter().filter_map(|slot| Some((slot, self.slots.get(&slot)?)))
+    }
+
+    /// Carries out the request at this log index. `apply` is not called for a duplicate.
+    pub(super) fn handle<C, R: Serialize + DeserializeOwned, E>(
+        &mut self,
+        index: u64,
+        request: Request<C>,
+        apply: impl FnOnce(C) -> Result<R, E>,
+    ) -> Result<Response<R>, E> {
+        let (id, number, command) = match request {
+            Request::Plain(command) => return apply(command).map(Response::Reply),
+            Request::Open { id, sessions_max } => {
+                return Ok(Response::Opened(self.open(index, id, sessions_max)));
+            }
+            Request::Once { session, number, command } => (session, number, command),
+        };
+        let Some(&slot) = self.by_id.get(&id) else { return Ok(Response::Expired) };
+        match self.slots.get(&slot).and_then(|session| session.latest.as_ref()) {
+            Some((latest, Some(reply))) if number == *latest => {
+                Ok(postcard::from_bytes(reply).map_or(Response::Expired, Response::Reply))
+            }
+            Some((latest, _)) if number <= *latest => Ok(Response::Expired),
+            _ => {
+                let reply = apply(command)?;
+                let stored = postcard::to_allocvec(&reply).ok().filter(|it| it.len() <= REPLY_BYTES_MAX);
+                self.put(slot, Session { id, used: index, latest: Some((number, stored.map(Bytes::from))) });
+                Ok(Response::Reply(reply))
+            }
+        }
+    }
+
+    fn open(&mut self, index: u64, mut id: u64, sessions_max: u32) -> u64 {
+        while self.by_id.contains_key(&id) {
+            id = id.wrapping_add(1);
+        }
+        let evicted = self.by_use.first().filter(|_| self.len() >= sessions_max);
+        self.put(evicted.map_or(self.len(), |(_, slot)| *slot), Session { id, used: index, latest: None });
+        id
+    }
+
+    fn put(&mut self, slot: u32, session: Session) {
+        if let Some(old) = self.slots.remove(&slot) {
+            self.by_id.remove(&old.id);
+            self.by_use.remove(&(old.used, slot));
+        }
+        self.by_id.insert(session.id, slot);
+        self.by_use.insert((session.used, slot));
+        self.changed.insert(slot);
+        self.slots.insert(slot, session);
+    }
+}

@@ -1,0 +1,183 @@
+//! Ties a data directory to its database. The file `DATABASE` has a random number, which the database's metadata repeats, and the state of the first
+//! start. That start writes, in this order: the file, the database, the log, and the file again. Each step can be repeated after a crash.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    hash::{BuildHasher as _, RandomState},
+    io::{self, Read},
+    path::Path,
+    sync::Arc,
+};
+
+use quorate_host::{OpenError, begin_from};
+use quorate_journal::{Folder, FolderError, ReadOnlyFolder};
+use quorate_machine::NodeId;
+use quorate_raft::{Image, Raft, Record, Term};
+use quorate_replica::persistent::{
+    DatabaseError, Owner, Persistent, PersistentStateMachine, initialize,
+    offline::{check_new, check_replaceable},
+};
+use quorate_wire::Postcard;
+
+use super::backup::BackupReader;
+use crate::{
+    BackupError, Config, StartError,
+    backup::{check_complete, write_records},
+};
+
+const DATABASE: &str = "DATABASE";
+const NEW: &str = "new";
+const RESTORING: &str = "restoring";
+const READY: &str = "ready";
+
+/// The content of the file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Link {
+    wal: u64,
+    state: &'static str,
+}
+
+/// Whether this is the data directory of a persistent state machine.
+pub(crate) fn is_persistent(data: &Path) -> bool {
+    data.join(DATABASE).exists()
+}
+
+/// Returns the owner that the database must have. At the first start, it gets that owner.
+pub(super) fn open<S: PersistentStateMachine>(
+    config: &Config,
+    state: &mut Persistent<S>,
+) -> Result<Owner, StartError> {
+    let first = FirstStart::inspect(config)?;
+    if first.found.is_some_and(|link| link.state == READY) {
+        return Ok(first.owner());
+    }
+    if first.has_marker {
+        let folder = first.lock()?;
+        return first.finish(&folder);
+    }
+    if first.found.is_some_and(|link| link.state == RESTORING) {
+        return Err(BackupError::Interrupted { path: config.data.clone() }.into());
+    }
+    check_new(state, &config.replica, &first.owner())?;
+    let folder = first.lock()?;
+    first.write(&folder, NEW)?;
+    let records = initialize(state, &config.replica, &first.owner())?;
+    let origin = (!records.is_empty()).then_some(first.wal);
+    first.begin_log(&folder, origin, records)
+}
+
+/// Fills the database and the directory of a new node from a backup.
+pub(super) fn restore<S: PersistentStateMachine>(
+    config: &Config,
+    state: &mut Persistent<S>,
+    backup: BackupReader<impl Read>,
+) -> Result<Owner, StartError> {
+    let first = FirstStart::inspect(config)?;
+    if first.has_marker || first.found.is_some_and(|link| link.state != RESTORING) || !first.is_founder() {
+        return Err(BackupError::NotNew { path: config.data.clone() }.into());
+    }
+    check_replaceable(state, &first.owner())?;
+    let folder = first.lock()?;
+    first.write(&folder, RESTORING)?;
+    let origin = backup.id;
+    let records = backup.restore(state, &first.owner())?;
+    first.begin_log(&folder, Some(origin), records)
+}
+
+/// What a directory has before anything is written to it.
+struct FirstStart<'a> {
+    config: &'a Config,
+    found: Option<Link>,
+    wal: u64,
+    /// Whether an interrupted first start has completed the log.
+    has_marker: bool,
+}
+
+impl<'a> FirstStart<'a> {
+    fn inspect(config: &'a Config) -> Result<Self, StartError> {
+        check_complete(&config.data)?;
+        let found = read(&config.data).map_err(OpenError::Folder)?;
+        let mut log = Image::default();
+        if found.is_none_or(|link| link.state != READY) {
+            if let Some(folder) = ReadOnlyFolder::open(&config.data).map_err(OpenError::Folder)? {
+                log = folder.read_image::<Raft, Postcard>().map_err(BackupError::Open)?.0;
+            }
+        }
+        if found.is_none() && (log.incarnation > 0 || log.term > Term(0)) {
+            return Err(DatabaseError::InMemoryLog.into());
+        }
+        let wal = found.map_or_else(|| RandomState::new().hash_one(0), |link| link.wal);
+        Ok(Self { config, found, wal, has_marker: log.snapshot.is_some() })
+    }
+
+    fn owner(&self) -> Owner {
+        Owner::new(&self.config.cluster, NodeId(self.config.id), self.wal)
+    }
+
+    fn founders(&self) -> BTreeSet<NodeId> {
+        self.config.replica.raft.voters.ids().iter().copied().collect()
+    }
+
+    fn is_founder(&self) -> bool {
+        self.founders().contains(&NodeId(self.config.id))
+    }
+
+    /// Creates and locks the directory. Fails if another process has been faster.
+    fn lock(&self) -> Result<Arc<Folder>, StartError> {
+        let data = &self.config.data;
+        let folder =
+            Folder::open_for(data, self.config.identity(), &self.founders()).map_err(OpenError::Folder)?;
+        if read(data).map_err(OpenError::Folder)? != self.found {
+            return Err(OpenError::Folder(FolderError::Locked { path: data.clone() }).into());
+        }
+        Ok(Arc::new(folder))
+    }
+
+    fn write(&self, folder: &Folder, state: &str) -> Result<(), StartError> {
+        let text = format!("{:016x} {state}\n", self.wal);
+        folder.write_text(DATABASE, &text).map_err(|error| self.unwritable(error))
+    }
+
+    /// Initial members reject each other unless the `origin` of their first state is the same.
+    fn begin_log(
+        &self,
+        folder: &Arc<Folder>,
+        origin: Option<u64>,
+        records: Vec<Record>,
+    ) -> Result<Owner, StartError> {
+        if self.is_founder() {
+            let origin = origin.map(u64::to_le_bytes);
+            let data = origin.as_ref().map(<[u8; 8]>::as_slice);
+            begin_from(folder, &self.founders(), data).map_err(|error| self.unwritable(error))?;
+        }
+        if !records.is_empty() {
+            write_records(folder, self.config, records)?;
+        }
+        self.finish(folder)
+    }
+
+    fn finish(&self, folder: &Folder) -> Result<Owner, StartError> {
+        self.write(folder, READY).map(|()| self.owner())
+    }
+
+    fn unwritable(&self, source: io::Error) -> StartError {
+        OpenError::Folder(FolderError::Unwritable { path: self.config.data.clone(), source }).into()
+    }
+}
+
+fn read(data: &Path) -> Result<Option<Link>, FolderError> {
+    let path = data.join(DATABASE);
+    let text = match fs::read_to_string(&path) {
+        Ok(text) => text,
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+            return Ok(None);
+        }
+        Err(source) => return Err(FolderError::Unwritable { path, source }),
+    };
+    let parse = |(wal, state): (&str, &str)| {
+        let state = [NEW, RESTORING, READY].into_iter().find(|known| *known == state)?;
+        Some(Link { wal: u64::from_str_radix(wal, 16).ok()?, state })
+    };
+    text.trim().split_once(' ').and_then(parse).map(Some).ok_or(FolderError::Damaged { path })
+}

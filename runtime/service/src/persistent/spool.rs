@@ -1,0 +1,75 @@
+//! The backlog of a snapshot stream, in files without names: the system frees them when they are sent, or when the stream or the process ends.
+
+use std::{
+    collections::VecDeque,
+    fs::File,
+    io::{Read as _, Seek as _, SeekFrom, Write as _},
+    path::PathBuf,
+};
+
+use quorate_replica::{Unreadable, persistent::Spool};
+
+/// A file takes no more bytes once it has this many.
+const SEGMENT_BYTES: u64 = 32 << 20;
+
+pub(super) struct FileSpool {
+    directory: PathBuf,
+    /// How much disk space must stay free for the WAL. Otherwise one follower that lags could fill the disk of one leader after the other.
+    reserve: u64,
+    segments: VecDeque<Segment>,
+}
+
+/// The queue has the bytes of the file from `start` to `end`.
+struct Segment {
+    file: File,
+    start: u64,
+    end: u64,
+}
+
+impl FileSpool {
+    pub(super) const fn new(directory: PathBuf, reserve: u64) -> Self {
+        Self { directory, reserve, segments: VecDeque::new() }
+    }
+
+    fn new_segment(&self) -> Result<Segment, Unreadable> {
+        // Some file systems report no size.
+        let disk = fs4::statvfs(&self.directory).ok().filter(|disk| disk.total_space() > 0);
+        let needed = self.reserve.saturating_add(SEGMENT_BYTES);
+        if disk.is_some_and(|disk| disk.available_space() < needed) {
+            let directory = self.directory.display();
+            return Err(Unreadable::because(format!(
+                "{directory} has less than {needed} bytes free for the backlog"
+            )));
+        }
+        Ok(Segment { file: tempfile::tempfile_in(&self.directory)?, start: 0, end: 0 })
+    }
+}
+
+impl Spool for FileSpool {
+    fn push(&mut self, bytes: &[u8]) -> Result<(), Unreadable> {
+        if self.segments.back().is_none_or(|last| last.end >= SEGMENT_BYTES) {
+            self.segments.push_back(self.new_segment()?);
+        }
+        let Some(last) = self.segments.back_mut() else { unreachable!("one was just added") };
+        last.file.seek(SeekFrom::Start(last.end))?;
+        last.file.write_all(bytes)?;
+        last.end += bytes.len() as u64;
+        Ok(())
+    }
+
+    fn pop(&mut self, bytes_max: usize) -> Result<Vec<u8>, Unreadable> {
+        let mut bytes = Vec::new();
+        while let Some(first) = self.segments.front_mut().filter(|_| bytes.len() < bytes_max) {
+            let (before, left) =
+                (bytes.len(), usize::try_from(first.end - first.start).unwrap_or(usize::MAX));
+            bytes.resize(before + left.min(bytes_max - before), 0);
+            first.file.seek(SeekFrom::Start(first.start))?;
+            first.file.read_exact(bytes.split_at_mut(before).1)?;
+            first.start += (bytes.len() - before) as u64;
+            if first.start == first.end {
+                self.segments.pop_front();
+            }
+        }
+        Ok(bytes)
+    }
+}
