@@ -12,10 +12,10 @@ use crate::{
 };
 
 impl Raft {
-    /// For `quorate-replica`, whose persistent state machines transfer the entries after a snapshot themselves. Not part of the public API.
+    /// Keeps less log for followers that are catching up. For `quorate-replica`, whose snapshot streams have a backlog on disk; not part of the public API.
     #[doc(hidden)]
-    pub const fn retain_no_log_for_snapshots(&mut self) {
-        self.retains_for_snapshots = false;
+    pub const fn limit_retained_log(&mut self, bytes: usize) {
+        self.retained_bytes_max = bytes;
     }
 
     /// Notes the progress of followers that receive a snapshot, were catching up before, or are `lagging`.
@@ -24,10 +24,6 @@ impl Raft {
         for (peer, id) in leading.peers.iter_mut().zip(self.roster.receivers()) {
             let is_behind = lagging(peer) || leading.retention.contains(*id);
             let position = match &mut peer.flow {
-                Flow::Snapshot(_) if !self.retains_for_snapshots => {
-                    leading.retention.release(*id);
-                    None
-                }
                 Flow::Snapshot(transfer) => {
                     // A disk may be far slower than the link, and shows no progress. Only the bound in bytes limits that wait.
                     if transfer.take_is_being_written() {
@@ -53,7 +49,7 @@ impl Raft {
             last: snapshot.last.index.0,
             snapshot_bytes: snapshot.bytes(),
             log_keep_entries: self.config.log_keep_entries,
-            log_bytes_max: self.config.log_bytes_max,
+            log_bytes_max: self.config.log_bytes_max.min(self.retained_bytes_max),
             election_timeout: self.config.election_timeout,
         };
         let retention = match &mut self.state {
