@@ -73,3 +73,29 @@ impl Spool for FileSpool {
         Ok(bytes)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{FileSpool, SEGMENT_BYTES, Spool as _};
+
+    #[test]
+    fn bytes_come_back_in_order_and_sent_segments_are_freed() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut spool = FileSpool::new(directory.path().to_owned(), 0);
+        let first = vec![1; usize::try_from(SEGMENT_BYTES).unwrap()];
+        for bytes in [&first[..], b"abc", b"de"] {
+            spool.push(bytes).unwrap();
+        }
+        assert_eq!(spool.pop(first.len() - 1).unwrap(), first[1..]);
+        assert_eq!((spool.segments.len(), spool.pop(3).unwrap()), (2, b"\x01ab".to_vec()));
+        assert_eq!((spool.segments.len(), spool.pop(9).unwrap()), (1, b"cde".to_vec()));
+        assert!(spool.segments.is_empty() && spool.pop(9).unwrap().is_empty());
+    }
+
+    #[test]
+    fn the_reserve_stays_free() {
+        let directory = tempfile::tempdir().unwrap();
+        let error = FileSpool::new(directory.path().to_owned(), u64::MAX / 2).push(b"a").unwrap_err();
+        assert!(error.to_string().contains("bytes free for the backlog"), "{error}");
+    }
+}

@@ -1,0 +1,94 @@
+//! A persistent state machine for tests. Its "database" is shared memory, which outlives a node as a file would.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard},
+};
+
+use quorate_service::{Batch, Metadata, PersistentStateMachine, Replies, Rows};
+
+pub(crate) type Counts = BTreeMap<String, u64>;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tables {
+    pub(crate) counts: Counts,
+    metadata: BTreeMap<u32, Vec<u8>>,
+    pub(crate) is_full: bool,
+}
+
+/// Counts how often each name was written. Clones share the database.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tally(Arc<Mutex<Tables>>);
+
+impl Tally {
+    pub(crate) fn with(counts: Counts) -> Self {
+        Self(Arc::new(Mutex::new(Tables { counts, ..Tables::default() })))
+    }
+
+    pub(crate) fn tables(&self) -> MutexGuard<'_, Tables> {
+        self.0.lock().unwrap()
+    }
+
+    pub(crate) fn counts(&self) -> Counts {
+        self.tables().counts.clone()
+    }
+
+    pub(crate) fn copy(&self) -> Self {
+        Self(Arc::new(Mutex::new(self.tables().clone())))
+    }
+
+    fn writable(&self) -> Result<MutexGuard<'_, Tables>, &'static str> {
+        Some(self.tables()).filter(|tables| !tables.is_full).ok_or("the disk is full")
+    }
+}
+
+impl Tables {
+    fn store(&mut self, metadata: &Metadata) {
+        self.metadata.extend(metadata.iter().map(|(key, value)| (key, value.to_vec())));
+    }
+}
+
+impl PersistentStateMachine for Tally {
+    type Command = String;
+    type Reply = u64;
+    type Row = (String, u64);
+    type Staging = Counts;
+    type Error = &'static str;
+
+    fn metadata(&self, key: u32) -> Result<Option<Vec<u8>>, Self::Error> {
+        Ok(self.tables().metadata.get(&key).cloned())
+    }
+
+    fn apply(&mut self, batch: Batch<String>) -> Result<Replies<u64>, Self::Error> {
+        let mut tables = self.writable()?;
+        let count =
+            |_, name| Ok::<_, Self::Error>(*tables.counts.entry(name).and_modify(|it| *it += 1).or_insert(1));
+        let replies = batch.try_map(count)?;
+        tables.store(replies.metadata());
+        Ok(replies)
+    }
+
+    fn sync(&mut self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
+    fn snapshot(&self) -> Result<Rows<Self::Row, Self::Error>, Self::Error> {
+        Ok(Box::new(self.counts().into_iter().map(Ok)))
+    }
+
+    fn begin_install(&mut self) -> Result<Counts, Self::Error> {
+        Ok(Counts::new())
+    }
+
+    fn write_chunk(staging: &mut Counts, chunk: Vec<Self::Row>) -> Result<(), Self::Error> {
+        staging.extend(chunk);
+        Ok(())
+    }
+
+    fn finish_install(&mut self, staging: Counts, metadata: &Metadata) -> Result<(), Self::Error> {
+        let mut tables = self.writable()?;
+        tables.counts = staging;
+        tables.store(metadata);
+        Ok(())
+    }
+}
