@@ -3,6 +3,7 @@
 
 mod counter;
 mod list;
+mod persistent;
 mod runner;
 mod running;
 mod service;

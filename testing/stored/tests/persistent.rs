@@ -1,0 +1,107 @@
+//! A persistent state machine: the metadata in its database, its data directory, and a streamed backup.
+
+use std::{collections::BTreeMap, convert::Infallible, fs, path::Path};
+
+use quorate_service::{
+    Batch, Config, Metadata, Node, Persistent, PersistentStateMachine, Replies, Rows, block_on,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::running::{addresses, copy, path_of};
+
+/// A list of words. The stored database is this value in postcard's encoding.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Words {
+    words: Vec<String>,
+    metadata: BTreeMap<u32, Vec<u8>>,
+}
+
+impl Words {
+    fn store(&mut self, metadata: &Metadata) {
+        self.metadata.extend(metadata.iter().map(|(key, value)| (key, value.to_vec())));
+    }
+}
+
+impl PersistentStateMachine for Words {
+    type Command = String;
+    /// The new length of the list.
+    type Reply = usize;
+    type Row = String;
+    type Staging = Vec<String>;
+    type Error = Infallible;
+
+    fn metadata(&self, key: u32) -> Result<Option<Vec<u8>>, Infallible> {
+        Ok(self.metadata.get(&key).cloned())
+    }
+    fn apply(&mut self, batch: Batch<String>) -> Result<Replies<usize>, Infallible> {
+        let replies = batch.try_map(|_, word| {
+            self.words.push(word);
+            Ok::<_, Infallible>(self.words.len())
+        })?;
+        self.store(replies.metadata());
+        Ok(replies)
+    }
+    fn sync(&mut self) -> Result<(), Infallible> {
+        Ok(())
+    }
+    fn snapshot(&self) -> Result<Rows<String, Infallible>, Infallible> {
+        Ok(Box::new(self.words.clone().into_iter().map(Ok)))
+    }
+    fn begin_install(&mut self) -> Result<Vec<String>, Infallible> {
+        Ok(Vec::new())
+    }
+    fn write_chunk(staging: &mut Vec<String>, chunk: Vec<String>) -> Result<(), Infallible> {
+        staging.extend(chunk);
+        Ok(())
+    }
+    fn finish_install(&mut self, staging: Vec<String>, metadata: &Metadata) -> Result<(), Infallible> {
+        self.words = staging;
+        self.store(metadata);
+        Ok(())
+    }
+}
+
+/// Their ids are random.
+fn sessions() -> Vec<u64> {
+    let text = fs::read_to_string(path_of("1939f803/persistent.sessions")).unwrap();
+    text.lines().map(|id| id.parse().unwrap()).collect()
+}
+
+fn config(directory: &Path) -> Config {
+    let [(id, address)] = addresses([1]);
+    Config::new("words", id, directory.join("1"), [(id, address.as_str())]).unwrap()
+}
+
+fn words(node: &Node<Persistent<Words>>) -> String {
+    block_on(node.read(|state| state.words.join(" "))).unwrap()
+}
+
+#[test]
+fn a_database_continues_with_the_entries_that_only_its_log_has() {
+    let (directory, sessions) = (copy("1939f803/persistent"), sessions());
+    let mut state: Words =
+        postcard::from_bytes(&fs::read(path_of("1939f803/persistent.database")).unwrap()).unwrap();
+    assert_eq!(state.words, ["existing", "first"]);
+    for _restart in 0..2 {
+        let node = Node::start_persistent(config(directory.path()), Persistent::new(state)).unwrap();
+        assert_eq!(block_on(node.write_once(sessions[0], 1, "first".into())), Ok(2));
+        assert_eq!(block_on(node.write_once(sessions[1], 5, "second".into())), Ok(4));
+        assert_eq!(block_on(node.write_once(sessions[0], 1, "first".into())), Ok(2));
+        assert_eq!(words(&node), "existing first plain second");
+        state = block_on(node.read(Words::clone)).unwrap();
+        block_on(node.stop()).unwrap();
+    }
+}
+
+#[test]
+fn a_cluster_starts_from_a_streamed_backup() {
+    let (directory, backup) =
+        (tempfile::tempdir().unwrap(), fs::File::open(path_of("1939f803/persistent.backup")).unwrap());
+    let node =
+        Node::start_persistent_from(backup, config(directory.path()), Persistent::new(Words::default()))
+            .unwrap();
+    assert_eq!(block_on(node.write_once(sessions()[1], 5, "second".into())), Ok(4));
+    assert_eq!(block_on(node.write("new".into())), Ok(5));
+    assert_eq!(words(&node), "existing first plain second new");
+    block_on(node.stop()).unwrap();
+}
