@@ -1,17 +1,24 @@
 //! A step of a script runs with the values that the steps before it have returned, or not at all.
 #![allow(clippy::disallowed_types, reason = "the functions of a script record their arguments")]
 
-use core::{fmt::Debug, num::NonZeroU32, time::Duration};
+use core::{
+    fmt::{self, Debug, Formatter},
+    num::NonZeroU32,
+    time::Duration,
+};
 use std::{
     collections::{BTreeMap, VecDeque},
-    net::Ipv4Addr,
+    net::{Ipv4Addr, SocketAddr},
     sync::{Arc, Mutex},
 };
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Lab, NodeId};
 use quorate_txn::saga::{Act, Config, Event, Job, Plan, Record, Sagas, Script, Step};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{
+    Deserialize, Deserializer, Serialize,
+    de::{DeserializeOwned, SeqAccess, Visitor},
+};
 
 const NODE: NodeId = NodeId(1);
 
@@ -219,6 +226,158 @@ pub(crate) fn types_with_the_same_values_convert() {
     let all = [returns("lock", ()), returns("price", (1_u32, 2_u32)), returns("tip", 3_u32)];
     let last = card::<[u32; 3]>().takes("lock").takes("price").takes("tip");
     assert_eq!(run(all, last), Outcome::Ran("[1, 2, 3]".into()));
+}
+
+/// A program may trust that it reads only what it has written.
+#[test]
+fn a_conversion_never_gets_a_sample() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    #[serde(from = "String")]
+    struct Seat(String);
+    impl From<String> for Seat {
+        fn from(text: String) -> Self {
+            assert_eq!(text, "12A");
+            Self(text)
+        }
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    #[serde(from = "Bill")]
+    struct Total(u32, u32);
+    impl From<Bill> for Total {
+        fn from(bill: Bill) -> Self {
+            assert!(bill.net > bill.tax);
+            Self(bill.net, bill.tax)
+        }
+    }
+    let seat = || Seat("12A".to_owned());
+    converts(seat(), &seat());
+    converts("12A".to_owned(), &seat());
+    converts(seat(), &"12A".to_owned());
+    converts((1_u32, Some("12A".to_owned())), &(1_u64, Some(Box::new(seat()))));
+    converts(vec![(100_u32, 19_u32)], &vec![Total(100, 19)]);
+    assert_eq!(run([returns("seat", seat())], card::<()>()), Outcome::Ran("()".into()));
+    is_invalid(&run([returns("seat", seat()), returns("price", 1_u32)], card::<(u32,)>()), "price");
+    is_invalid(&pass::<i32, Seat>(120), "price");
+}
+
+#[test]
+fn a_type_is_not_sampled_to_compare_it_with_itself() {
+    #[derive(Clone, Debug, Serialize)]
+    struct Route(Vec<u32>);
+    struct Stops;
+    impl<'de> Visitor<'de> for Stops {
+        type Value = Route;
+
+        fn expecting(&self, f: &mut Formatter<'_>) -> fmt::Result {
+            f.write_str("two stops")
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(self, mut stops: A) -> Result<Route, A::Error> {
+            Ok(Route(vec![stops.next_element()?.expect("a start"), stops.next_element()?.expect("an end")]))
+        }
+    }
+    impl<'de> Deserialize<'de> for Route {
+        fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+            deserializer.deserialize_seq(Stops)
+        }
+    }
+    converts(Route(vec![3, 4]), &Route(vec![3, 4]));
+    let both = [returns("route", Route(vec![3, 4])), returns("price", 5_u32)];
+    let last = card::<(Route, u32)>().takes("route").takes("price");
+    assert_eq!(run(both, last), Outcome::Ran("(Route([3, 4]), 5)".into()));
+}
+
+#[test]
+fn aliases_of_variants_take_no_position() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    enum Aliased {
+        #[serde(alias = "Coins")]
+        Cash,
+        Card(u32),
+    }
+    #[derive(Debug, Deserialize)]
+    #[expect(dead_code, reason = "only `Debug` reads them")]
+    enum Shifted {
+        Cash,
+        Coins(u32),
+        Card(u32),
+    }
+    converts(Payment::Card(7), &Aliased::Card(7));
+    converts(vec![Aliased::Cash, Aliased::Card(7)], &vec![Payment::Cash, Payment::Card(7)]);
+    is_invalid(&pass::<_, Shifted>(Aliased::Card(7)), "price");
+}
+
+#[test]
+pub(crate) fn an_alias_does_not_hide_swapped_fields() {
+    #[derive(Debug, Deserialize)]
+    #[expect(dead_code, reason = "only `Debug` reads them")]
+    struct Swapped {
+        #[serde(alias = "vat")]
+        tax: u32,
+        net: u32,
+    }
+    #[derive(Debug, Deserialize)]
+    #[expect(dead_code, reason = "only `Debug` reads them")]
+    struct Aliased {
+        #[serde(alias = "amount")]
+        net: u32,
+        tax: u32,
+    }
+    converts(Bill { net: 100, tax: 19 }, &Aliased { net: 100, tax: 19 });
+    is_invalid(&pass::<_, Swapped>(Bill { net: 100, tax: 19 }), "price");
+}
+
+/// `nights` rejects a sample, so the offsets of the fields around it stay unknown. That does not move `net` into the bill.
+#[test]
+fn a_rejected_sample_moves_no_field() {
+    #[derive(Clone, Serialize, Deserialize)]
+    struct Stay {
+        net: u32,
+        bill: Bill,
+        nights: NonZeroU32,
+        guests: u32,
+    }
+    #[derive(Debug, Deserialize)]
+    #[expect(dead_code, reason = "only `Debug` reads them")]
+    struct Plain {
+        net: u32,
+        bill: (u32, u32),
+        nights: u32,
+        guests: u32,
+    }
+    let stay = Stay { net: 1, bill: Bill { net: 2, tax: 3 }, nights: NonZeroU32::MIN, guests: 4 };
+    converts(stay, &Plain { net: 1, bill: (2, 3), nights: 1, guests: 4 });
+}
+
+#[test]
+fn a_string_is_not_cut_to_a_char() {
+    converts("ë".to_owned(), &'ë');
+    fails(&pass::<_, char>("12A".to_owned()));
+}
+
+#[test]
+fn addresses_and_identifiers_convert() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    #[serde(try_from = "Vec<u8>", into = "Vec<u8>")]
+    struct Uuid([u8; 16]);
+    impl TryFrom<Vec<u8>> for Uuid {
+        type Error = &'static str;
+
+        fn try_from(bytes: Vec<u8>) -> Result<Self, Self::Error> {
+            bytes.try_into().map(Self).map_err(|_| "not 16 bytes")
+        }
+    }
+    impl From<Uuid> for Vec<u8> {
+        fn from(uuid: Uuid) -> Self {
+            uuid.0.into()
+        }
+    }
+    converts((Uuid([200; 16]), 7_u32), &(Bytes::from_static(&[200; 16]), 7_u64));
+    converts((vec![200_u8; 16], 7_u32), &(Uuid([200; 16]), 7_u64));
+    for address in ["192.0.2.200:443", "[2001:db8::7]:443"] {
+        let address: SocketAddr = address.parse().unwrap();
+        converts(address, &(address.ip(), address.port()));
+    }
 }
 
 /// Journals hold this number, so it is the same in every release and on every platform.

@@ -2,10 +2,18 @@
 //!
 //! postcard stores no types: the bytes of `120_i32` are also those of `240_u32`. So this module deserializes a value only to record what each byte
 //! means to its type. Two types get the same value from the same bytes if they agree on that.
+//!
+//! A sample is no value that the program has written, so the program's own conversions (`serde(from)`, `deserialize_with`) must not get it. Reading a sample
+//! stops before the first of them.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
     vec::Vec,
+};
+use core::{
+    any::type_name,
+    hash::{Hash, Hasher},
+    mem::discriminant,
 };
 
 use postcard::{Error, Result};
@@ -16,8 +24,10 @@ use serde::{
         Visitor,
     },
 };
+use siphasher::sip::SipHasher13;
 
 type Names = &'static [&'static str];
+type Reader = fn(&mut Layout<'_>);
 
 /// What a byte is part of. Integers of different widths have the same encoding, except for those of one byte.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,14 +46,29 @@ enum Kind {
 }
 
 /// Deserializes values one after the other, and records what their types make of the bytes.
+#[derive(Default)]
 pub(super) struct Layout<'de> {
+    bytes: &'de [u8],
     rest: &'de [u8],
+    is_sample: bool,
+    /// The types that were read, to read them again.
+    readers: Vec<Reader>,
+    /// The name of the innermost type that is being read.
+    wanted: &'static str,
     /// One for each byte that was read.
     kinds: Vec<Kind>,
     /// The names of types and fields, with their offsets.
     names: BTreeSet<(&'static str, usize)>,
-    /// The variants of the enum at each offset.
-    enums: BTreeMap<usize, Names>,
+    /// The field names of each struct, with its offset.
+    structs: BTreeSet<(usize, Names)>,
+    /// The field names whose offsets are unknown.
+    unplaced: BTreeSet<&'static str>,
+    /// The type of the enum at each offset, and its variants with their aliases.
+    enums: BTreeMap<usize, (&'static str, Names)>,
+    /// Asks the enum at this offset which variant has this name.
+    lookup: Option<(usize, &'static str)>,
+    /// The result of `lookup`: a hash of the variant's position.
+    position: Option<u64>,
     /// The offset of the latest attempt to read.
     latest: usize,
     /// A type has rejected the bytes, so it is unknown how it would have continued.
@@ -51,13 +76,15 @@ pub(super) struct Layout<'de> {
 }
 
 impl<'de> Layout<'de> {
-    pub(super) fn new(bytes: &'de [u8]) -> Self {
-        let (names, enums) = (BTreeSet::new(), BTreeMap::new());
-        Self { rest: bytes, kinds: Vec::new(), names, enums, latest: 0, has_failed: false }
+    pub(super) fn new(bytes: &'de [u8], is_sample: bool) -> Self {
+        Self { bytes, rest: bytes, is_sample, ..Self::default() }
     }
 
     /// Reads the next value as a `T`.
     pub(super) fn read<T: DeserializeOwned>(&mut self) {
+        #[allow(clippy::redundant_closure_for_method_calls, reason = "the method is tied to one lifetime")]
+        self.readers.push(|layout| layout.read::<T>());
+        self.wanted = type_name::<T>();
         self.has_failed = self.has_failed || T::deserialize(&mut *self).is_err();
     }
 
@@ -77,7 +104,8 @@ impl<'de> Layout<'de> {
         let kind = self.kinds.iter().zip(&other.kinds).position(|(ours, theirs)| ours != theirs);
         let ends_early = |one: &Self, other: &Self| !one.has_failed && one.len() < other.len();
         let length = (ends_early(self, other) || ends_early(other, self)).then_some(common);
-        [kind, length, self.moved_name(other, common), self.moved_variant(other)].into_iter().flatten().min()
+        let names = [self.moved_name(other, common), self.swapped_field(other), self.moved_variant(other)];
+        [kind, length].into_iter().chain(names).flatten().min()
     }
 
     /// A name that only one side has was renamed, which changes no value. One that both have at different offsets was moved.
@@ -86,7 +114,9 @@ impl<'de> Layout<'de> {
             one.names
                 .iter()
                 .rev()
-                .filter(|name| name.1 < end && !other.names.contains(name))
+                .filter(|name| {
+                    name.1 < end && !other.names.contains(name) && !other.unplaced.contains(name.0)
+                })
                 .copied()
                 .collect()
         };
@@ -94,11 +124,66 @@ impl<'de> Layout<'de> {
         only(self, other).iter().filter_map(|(name, at)| Some(*at.min(theirs.get(name)?))).min()
     }
 
-    fn moved_variant(&self, other: &Self) -> Option<usize> {
-        let has_moved = |ours: Names, theirs: Names| {
-            ours.iter().enumerate().any(|(nth, name)| theirs.get(nth) != Some(name) && theirs.contains(name))
+    /// Aliases hide the offsets of fields, but not their order.
+    fn swapped_field(&self, other: &Self) -> Option<usize> {
+        let is_swapped = |ours: Names, theirs: Names| {
+            !ours.iter().filter_map(|name| theirs.iter().position(|it| it == name)).is_sorted()
         };
-        self.enums.iter().find_map(|(at, ours)| has_moved(ours, other.enums.get(at)?).then_some(*at))
+        self.structs.difference(&other.structs).find_map(|(at, ours)| {
+            let here = other.structs.range((*at, &[][..])..(at + 1, &[][..]));
+            let mut theirs = here.filter(|it| !self.structs.contains(it));
+            theirs.any(|(_, theirs)| is_swapped(ours, theirs)).then_some(*at)
+        })
+    }
+
+    /// Aliases shift the lists of names, so different enums are asked for the positions.
+    fn moved_variant(&self, other: &Self) -> Option<usize> {
+        let mut compared = BTreeSet::new();
+        self.enums.iter().find_map(|(&at, &(our_type, ours))| {
+            let (their_type, theirs) = *other.enums.get(&at)?;
+            let has_moved = |(nth, name): (usize, &&'static str)| {
+                theirs.contains(name)
+                    && match (self.position_of(at, name), other.position_of(at, name)) {
+                        (Some(one), Some(another)) => one != another,
+                        _ => theirs.get(nth) != Some(name),
+                    }
+            };
+            let pair = ((our_type, ours), (their_type, theirs));
+            let is_open = pair.0 != pair.1 && compared.insert(pair);
+            (is_open && ours.iter().enumerate().any(has_moved)).then_some(at)
+        })
+    }
+
+    /// Identifies the position of a variant of the enum at an offset, if its `Deserialize` is derived.
+    fn position_of(&self, at: usize, name: &'static str) -> Option<u64> {
+        let mut again = Layout { lookup: Some((at, name)), ..Layout::new(self.bytes, self.is_sample) };
+        self.readers.iter().for_each(|read| read(&mut again));
+        again.position
+    }
+
+    /// Reads a field, an element or the content of a variant.
+    fn part<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value> {
+        self.wanted = type_name::<S::Value>();
+        seed.deserialize(self)
+    }
+
+    /// Reads a value that has parts. If it is not the wanted type itself, a conversion would get it.
+    fn composite<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let wanted = self.wanted;
+        let value = read(self)?;
+        if wanted != type_name::<T>() {
+            self.withhold_sample(wanted)?;
+        }
+        Ok(value)
+    }
+
+    /// Stops reading a sample, unless only code of the standard types would get it.
+    fn withhold_sample(&self, receiver: &str) -> Result<()> {
+        let mut paths = receiver.split(|it: char| !it.is_alphanumeric() && it != '_' && it != ':');
+        let is_standard = |path: &str| {
+            path.split_once("::").is_none_or(|(root, _)| matches!(root, "core" | "alloc" | "std"))
+        };
+        if !self.is_sample || paths.all(is_standard) { Ok(()) } else { Err(Error::SerdeDeCustom) }
     }
 
     /// Reads a primitive. Its bytes are recorded as `kind`.
@@ -125,6 +210,11 @@ impl<'de> Layout<'de> {
         Ok(value)
     }
 
+    /// postcard would take the first character of a longer string.
+    fn take_char(&mut self) -> Result<char> {
+        self.take_bytes::<&str>()?.parse().map_err(|_| Error::DeserializeBadChar)
+    }
+
     fn name(&mut self, name: &'static str) {
         self.names.insert((name, self.len()));
     }
@@ -137,7 +227,9 @@ impl<'de> Layout<'de> {
 macro_rules! primitives {
     ($($method:ident: $visit:ident($take:ident($($kind:ident)?));)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-            visitor.$visit(self.$take($(Kind::$kind)?)?)
+            let value = self.$take($(Kind::$kind)?)?;
+            self.withhold_sample(self.wanted)?;
+            visitor.$visit(value)
         }
     )*};
 }
@@ -159,7 +251,7 @@ impl<'de> Deserializer<'de> for &mut Layout<'de> {
         deserialize_i128: visit_i128(take(Signed));
         deserialize_f32: visit_f32(take(F32));
         deserialize_f64: visit_f64(take(F64));
-        deserialize_char: visit_char(take_bytes());
+        deserialize_char: visit_char(take_char());
         deserialize_str: visit_borrowed_str(take_bytes());
         deserialize_string: visit_borrowed_str(take_bytes());
         deserialize_bytes: visit_borrowed_bytes(take_bytes());
@@ -173,7 +265,8 @@ impl<'de> Deserializer<'de> for &mut Layout<'de> {
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        if self.take(Kind::Length)? { visitor.visit_some(self) } else { visitor.visit_none() }
+        let is_some = self.take(Kind::Length)?;
+        self.composite(|layout| if is_some { visitor.visit_some(layout) } else { visitor.visit_none() })
     }
 
     fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
@@ -186,21 +279,22 @@ impl<'de> Deserializer<'de> for &mut Layout<'de> {
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value> {
         self.name(name);
-        visitor.visit_newtype_struct(self)
+        // Only as an element does the content reveal its type.
+        if self.is_sample { self.deserialize_tuple(1, visitor) } else { visitor.visit_newtype_struct(self) }
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         let len = self.take(Kind::Length)?;
-        visitor.visit_seq(self.elements(len))
+        self.deserialize_tuple(len, visitor)
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         let len = self.take(Kind::Length)?;
-        visitor.visit_map(self.elements(len))
+        self.composite(|layout| visitor.visit_map(layout.elements(len)))
     }
 
     fn deserialize_tuple<V: Visitor<'de>>(self, len: usize, visitor: V) -> Result<V::Value> {
-        visitor.visit_seq(self.elements(len))
+        self.composite(|layout| visitor.visit_seq(layout.elements(len)))
     }
 
     fn deserialize_tuple_struct<V: Visitor<'de>>(
@@ -210,7 +304,7 @@ impl<'de> Deserializer<'de> for &mut Layout<'de> {
         visitor: V,
     ) -> Result<V::Value> {
         self.name(name);
-        visitor.visit_seq(self.elements(len))
+        self.deserialize_tuple(len, visitor)
     }
 
     fn deserialize_struct<V: Visitor<'de>>(
@@ -220,7 +314,7 @@ impl<'de> Deserializer<'de> for &mut Layout<'de> {
         visitor: V,
     ) -> Result<V::Value> {
         self.name(name);
-        self.struct_variant(fields, visitor)
+        self.composite(|layout| layout.struct_variant(fields, visitor))
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -230,8 +324,8 @@ impl<'de> Deserializer<'de> for &mut Layout<'de> {
         visitor: V,
     ) -> Result<V::Value> {
         self.name(name);
-        self.enums.insert(self.len(), variants);
-        visitor.visit_enum(self)
+        self.enums.insert(self.len(), (type_name::<V::Value>(), variants));
+        self.composite(|layout| visitor.visit_enum(layout))
     }
 
     fn is_human_readable(&self) -> bool {
@@ -244,6 +338,14 @@ impl<'de> EnumAccess<'de> for &mut Layout<'de> {
     type Variant = Self;
 
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self)> {
+        if let Some((_, name)) = self.lookup.filter(|(at, _)| *at == self.len()) {
+            // serde's derive identifies a variant by a private enum with the same order.
+            let variant = seed.deserialize(IntoDeserializer::<Error>::into_deserializer(name))?;
+            let mut hasher = SipHasher13::new();
+            discriminant(&variant).hash(&mut hasher);
+            self.position = type_name::<S::Value>().ends_with("::__Field").then(|| hasher.finish());
+            return Err(Error::SerdeDeCustom);
+        }
         let index: u32 = self.take(Kind::Variant)?;
         Ok((seed.deserialize(index.into_deserializer())?, self))
     }
@@ -257,7 +359,7 @@ impl<'de> VariantAccess<'de> for &mut Layout<'de> {
     }
 
     fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value> {
-        seed.deserialize(self)
+        self.part(seed)
     }
 
     fn tuple_variant<V: Visitor<'de>>(self, len: usize, visitor: V) -> Result<V::Value> {
@@ -265,12 +367,15 @@ impl<'de> VariantAccess<'de> for &mut Layout<'de> {
     }
 
     fn struct_variant<V: Visitor<'de>>(self, fields: Names, visitor: V) -> Result<V::Value> {
+        self.structs.insert((self.len(), fields));
         let mut offsets = Vec::new();
         let value =
             visitor.visit_seq(Elements { offsets: Some(&mut offsets), ..self.elements(fields.len()) });
-        // If there are more names than fields, some are aliases, and it is unknown which.
+        // If there are more names than fields, some are aliases, and it is unknown which. Or a field has rejected the bytes.
         if offsets.len() == fields.len() {
             self.names.extend(fields.iter().copied().zip(offsets));
+        } else {
+            self.unplaced.extend(fields);
         }
         value
     }
@@ -293,7 +398,7 @@ impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
         if let Some(offsets) = &mut self.offsets {
             offsets.push(self.layout.len());
         }
-        seed.deserialize(&mut *self.layout).map(Some)
+        self.layout.part(seed).map(Some)
     }
 
     fn size_hint(&self) -> Option<usize> {
@@ -309,7 +414,7 @@ impl<'de> MapAccess<'de> for Elements<'_, 'de> {
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value> {
-        seed.deserialize(&mut *self.layout)
+        self.layout.part(seed)
     }
 
     fn size_hint(&self) -> Option<usize> {

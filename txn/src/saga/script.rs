@@ -231,10 +231,11 @@ impl<C: 'static, I: 'static> Act<C, I> {
     /// # Types
     /// The two functions may use different types for the same value: `String` and `Box<str>`, `u32` and `u64`, a newtype and its content, a struct
     /// and a tuple. Fields and variants are matched by position. They may have other names, but a name that both types have must be in the same
-    /// position, and an alias of a variant counts as one more position.
+    /// position.
     ///
     /// - If the types do not match, as `i32` and `u32`, or if a `takes` is missing, the plan is [invalid](Plan::validate), and no node starts with it.
-    ///   To find that out, [`Script::stage`] deserializes both types from sample bytes, so their `Deserialize` must not panic on bad input.
+    ///   To find that out, [`Script::stage`] deserializes types that differ from sample bytes. It stops before the first conversion of your own, such as
+    ///   `serde(from)`, so a mismatch after that is found only in the call. A hand-written `visit_seq`, `visit_map` or `visit_enum` may get a sample, and must not panic.
     /// - If only some values do not match, as a `u64` that is too large for a `u32`, the function is not called for these. The outcome counts as
     ///   [unknown](NotDone::Unknown), and [`Script::on_error`] gets the error.
     ///

@@ -3,7 +3,7 @@
 //! Types are compared twice: on sample bytes when the script is built, which finds most mistakes before a saga starts, and on the real results
 //! before each call, which finds the rest.
 
-use alloc::vec::Vec;
+use alloc::{format, vec::Vec};
 use core::any::type_name;
 
 use serde::de::DeserializeOwned;
@@ -40,6 +40,9 @@ pub(super) struct Argument {
 impl Argument {
     /// Compares the types, before there is any value. `earlier` are the steps of the earlier stages.
     pub(super) fn check_types(&self, earlier: &[Source]) -> Result<(), PlanError> {
+        if self.has_same_types() {
+            return Ok(());
+        }
         let conflict =
             |sources: &[Source]| SAMPLES.iter().find_map(|sample| self.conflict(sources, sample, false));
         let Some(nth) = conflict(&self.sources) else { return Ok(()) };
@@ -57,9 +60,15 @@ impl Argument {
         self.conflict(&self.sources, results, true).map_or(Ok(()), |nth| Err(self.mismatch(nth)))
     }
 
+    /// The usual case, which needs no samples. If different types share a name, the check of the values finds it.
+    fn has_same_types(&self) -> bool {
+        let names = self.sources.iter().map(|source| source.1.name).collect::<Vec<_>>().join(", ");
+        self.expects.name == names || self.expects.name == format!("({names})")
+    }
+
     /// The number of the first source with which the expected type disagrees. A type that rejects a mere sample proves nothing.
     fn conflict(&self, sources: &[Source], bytes: &[u8], is_real: bool) -> Option<usize> {
-        let (mut given, mut expected) = (Layout::new(bytes), Layout::new(bytes));
+        let (mut given, mut expected) = (Layout::new(bytes, !is_real), Layout::new(bytes, !is_real));
         let mut ends = Vec::new();
         for (_, result) in sources {
             (result.read)(&mut given);
