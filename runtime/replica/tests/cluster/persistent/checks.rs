@@ -1,0 +1,112 @@
+//! What must hold in all runs, and what must happen in some.
+
+use std::collections::BTreeMap;
+
+use quorate_consistency::spec;
+use quorate_machine::{Effect, NodeId};
+use quorate_replica::Event;
+use quorate_sim::{Invariant, Linearizable, Marks, Node, Step, StepKind, View, invariant};
+
+use super::{Cluster, node::Told};
+
+pub(super) fn invariants() -> Vec<Box<dyn Invariant<Cluster>>> {
+    let marker = invariant("the database has synced up to the marker", |view: &View<'_, Cluster>, step| {
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        let synced = node.app().database.0.borrow().synced.applied;
+        // Raft's marker is in the WAL, or on its way there.
+        match node.machine().map(|machine| machine.inner.raft().status().snapshot.index.0) {
+            Some(marker) if synced < marker => Err(format!("{}: {synced} is before {marker}", step.node)),
+            _ => Ok(()),
+        }
+    });
+    let mut states = BTreeMap::new();
+    let same_states = invariant("same state at the same index", move |view: &View<'_, Cluster>, step| {
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        let state = &node.app().database.0.borrow().visible;
+        if *states.entry(state.applied).or_insert(state.cells) == state.cells {
+            return Ok(());
+        }
+        Err(format!("{} differs from another node at {}", step.node, state.applied))
+    });
+    vec![marker, same_states, Box::new(Linearizable::new(spec::Counter { initial: 0 }))]
+}
+
+/// No member's database lacks more than so many entries of the most advanced one.
+pub(super) fn have_caught_up(view: &View<'_, Cluster>, lag_max: u64) -> Result<(), String> {
+    let applied = |node: &Node<Cluster>| node.app().database.0.borrow().visible.applied;
+    let core = || view.core().iter().filter_map(|id| view.node(id));
+    let rafts = core().filter_map(|node| Some(node.machine()?.inner.raft()));
+    let Some(raft) = rafts.max_by_key(|raft| (raft.status().term, raft.status().committed)) else {
+        return Ok(());
+    };
+    if raft.members().are_changing() {
+        return Err(format!("the members are still changing: {:?}", raft.members()));
+    }
+    let (members, latest) = (raft.members().target(), core().map(applied).max().unwrap_or(0));
+    match core().find(|node| members.contains(&node.id()) && latest - applied(node) > lag_max) {
+        Some(node) => Err(format!("{} has applied {} of {latest} entries", node.id(), applied(node))),
+        None => Ok(()),
+    }
+}
+
+const OPENED: &str = "opened a snapshot stream";
+const INSTALLED: &str = "installed a snapshot";
+const BACKLOG: &str = "applied entries of a backlog";
+const FAILED: &str = "a snapshot stream failed";
+const INTERRUPTED: &str = "crashed with a staged snapshot";
+const LOST: &str = "lost transactions in a power failure";
+const KEPT: &str = "kept unsynced transactions after a kill";
+const AHEAD: &str = "restarted with a database ahead of the WAL";
+const STORED_REPLY: &str = "answered a retry with its stored reply";
+const EXPIRED: &str = "lost a session";
+const BARRIER: &str = "read after a barrier";
+const JOINED: &str = "became a voter after a snapshot";
+
+pub(super) const fn marks(cluster: Cluster) -> &'static [&'static str] {
+    macro_rules! common_and {
+        ($($mark:expr),*) => {
+            &[OPENED, INSTALLED, BACKLOG, INTERRUPTED, LOST, KEPT, BARRIER, STORED_REPLY, $($mark),*]
+        };
+    }
+    match cluster {
+        Cluster::Fixed => common_and![FAILED, AHEAD, EXPIRED],
+        Cluster::Changing => common_and![FAILED, AHEAD, EXPIRED, JOINED],
+        Cluster::Enduring => common_and![
+            JOINED,
+            "down",
+            "crash loop",
+            "hung process",
+            "slow disk",
+            "hung disk",
+            "send only",
+            "receive only"
+        ],
+    }
+}
+
+pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, declared: &[&str], marks: &mut Marks) {
+    view.nodes().iter().filter_map(Node::lasting_fault).for_each(|fault| marks.hit(fault.name()));
+    let Some(node) = view.node(step.node) else { return };
+    let Some(machine) = node.machine() else { return };
+    let (clients, raft) = (node.app(), machine.inner.raft());
+    let (disk, streams) = (clients.database.0.borrow(), machine.inner.stream_counters().unwrap());
+    let is_barrier = |effect: &Effect<_, _, Told>| matches!(effect, Effect::Emit(Event::Readable { .. }));
+    let has_joined = step.node > NodeId(3) && raft.members().voters().contains(step.node);
+    let reached = [
+        (OPENED, streams.opened > 0),
+        (INSTALLED, streams.installed > 0),
+        (BACKLOG, disk.reached.ends_with_batch && disk.visible.applied > raft.status().delivered.0),
+        (FAILED, streams.failed > 0),
+        (INTERRUPTED, disk.reached.crashed_while_staging),
+        (LOST, disk.reached.lost_transactions),
+        (KEPT, disk.reached.kept_unsynced),
+        (AHEAD, step.kind == StepKind::Started && disk.visible.applied > node.image().last().0),
+        (STORED_REPLY, clients.got_stored_reply),
+        (EXPIRED, clients.lost_session),
+        (BARRIER, step.effects.iter().any(is_barrier)),
+        (JOINED, has_joined && streams.installed > 0),
+    ];
+    for (mark, _) in reached.into_iter().filter(|(mark, is_reached)| *is_reached && declared.contains(mark)) {
+        marks.hit(mark);
+    }
+}

@@ -1,0 +1,127 @@
+//! The clients of one node. They outlive its crashes, and retry the commands of their sessions until they know the outcome.
+
+use core::{mem, time::Duration};
+use std::collections::BTreeMap;
+
+use quorate_consistency::spec::{CounterOp, CounterRet};
+use quorate_machine::Tag;
+use quorate_replica::{Command, Event, Failure};
+use quorate_sim::{Answers, App, Call};
+
+use super::{
+    database::Database,
+    node::{Asked, Node, Told},
+};
+use crate::cluster::driver::Driven;
+
+type Op = Call<CounterOp, CounterRet>;
+type Actions<'a> = Answers<'a, Asked, Op>;
+
+const COMMANDS_PER_SESSION: u64 = 3;
+
+#[derive(Debug)]
+pub(crate) struct Clients {
+    pub(crate) database: Database,
+    /// Whether the cluster keeps so few sessions that some expire.
+    sessions_expire: bool,
+    retries_max: u32,
+    open: BTreeMap<Tag, Open>,
+    pub(crate) got_stored_reply: bool,
+    pub(crate) lost_session: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Open {
+    /// The client's name in the history.
+    process: Tag,
+    op: CounterOp,
+    /// The session, and the command's number in it.
+    once: Option<(u64, u64)>,
+    retries: u32,
+}
+
+impl Clients {
+    pub(crate) const fn new(database: Database, sessions_expire: bool, retries_max: u32) -> Self {
+        let open = BTreeMap::new();
+        Self { database, sessions_expire, retries_max, open, got_stored_reply: false, lost_session: false }
+    }
+
+    fn add_once(&mut self, process: Tag, once: (u64, u64), answers: &mut Actions<'_>) {
+        let op = CounterOp::Add(1 + answers.rng().below(1_000) as i64);
+        answers.invoke(process, Call::asked(op));
+        self.submit(Open { process, op, once: Some(once), retries: 0 }, answers);
+    }
+
+    fn submit(&mut self, open: Open, answers: &mut Actions<'_>) {
+        let (CounterOp::Add(command), Some((session, number))) = (open.op, open.once) else { return };
+        let command = Command::WriteOnce { session, number, command };
+        self.open.insert(answers.submit_after(Duration::from_millis(20), command), open);
+    }
+
+    fn on_value(&mut self, tag: Tag, value: i64, answers: &mut Actions<'_>) {
+        let Some(open) = self.open.remove(&tag) else { return };
+        answers.ok(open.process, Call::answered(open.op, CounterRet::Value(value)));
+        if let Some((session, number)) = open.once.filter(|(_, number)| *number < COMMANDS_PER_SESSION) {
+            self.add_once(open.process, (session, number + 1), answers);
+        }
+    }
+
+    fn on_failure(&mut self, tag: Tag, failure: Failure, answers: &mut Actions<'_>) {
+        let Some(open) = self.open.remove(&tag) else { return };
+        if failure == Failure::Expired {
+            assert!(self.sessions_expire, "a session has expired");
+            self.lost_session = true;
+        }
+        let may_have_effect = open.retries > 0 || failure == Failure::Unknown;
+        if may_have_effect
+            && open.once.is_some()
+            && failure != Failure::Expired
+            && open.retries < self.retries_max
+        {
+            self.submit(Open { retries: open.retries + 1, ..open }, answers);
+        } else if may_have_effect {
+            answers.info(open.process, Call::asked(open.op));
+        } else {
+            answers.fail(open.process, Call::asked(open.op));
+        }
+    }
+}
+
+impl App<Driven<Node>> for Clients {
+    type Op = Op;
+
+    fn on_start(&mut self, answers: &mut Actions<'_>) {
+        for open in mem::take(&mut self.open).into_values() {
+            self.submit(Open { retries: open.retries + 1, ..open }, answers);
+        }
+    }
+
+    fn on_client(&mut self, _: u64, tag: Tag, command: &Asked, answers: &mut Actions<'_>) {
+        let op = match command {
+            Command::Read(_) | Command::ReadBarrier => CounterOp::Read,
+            Command::Write(by) => CounterOp::Add(*by),
+            _ => return,
+        };
+        answers.invoke(tag, Call::asked(op));
+        self.open.insert(tag, Open { process: tag, op, once: None, retries: 0 });
+    }
+
+    fn on_event(&mut self, event: &Told, answers: &mut Actions<'_>) {
+        match *event {
+            Event::SessionOpened { tag, session } => self.add_once(tag, (session, 1), answers),
+            Event::Applied { tag, at, reply: (index, sum) } => {
+                self.got_stored_reply |= index < at.0;
+                self.on_value(tag, sum, answers);
+            }
+            Event::Answered { tag, answer } => self.on_value(tag, answer, answers),
+            Event::Readable { tag, .. } => self.on_value(tag, self.database.sum(), answers),
+            Event::Failed { tag, failure } => self.on_failure(tag, failure, answers),
+            Event::Broken(ref why) => panic!("{why}"),
+            _ => {}
+        }
+    }
+
+    fn on_crash(&mut self) {
+        self.database.crash();
+    }
+}

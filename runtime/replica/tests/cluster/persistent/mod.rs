@@ -1,0 +1,268 @@
+//! Simulated clusters of a persistent state machine, with finite bandwidth. Sizes are scaled down.
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::cast_possible_wrap,
+    clippy::wildcard_enum_match_arm,
+    reason = "a test fails by panicking, and matches only the events that it needs"
+)]
+
+mod checks;
+mod client;
+mod database;
+mod node;
+
+use core::time::Duration;
+
+use quorate_machine::{Durable as _, NodeId, Rng, Tag, Time};
+use quorate_quorum::Voters;
+use quorate_raft::{Image, Record, Role};
+use quorate_replica::{
+    Change, Command, Config, Event,
+    persistent::{self, Applier, Message, Owner, Persistent},
+};
+use quorate_sim::{
+    Bandwidth, Bounds, Endurance, Fault, Invariant, Loss, Marks, NodeSet, Plan, PlannedCommand, Step,
+    Subject, Trigger, View, Who, generate,
+};
+
+use self::{
+    client::Clients,
+    database::Database,
+    node::{Asked, Node, Told},
+};
+use crate::cluster::{
+    self,
+    driver::{self, Driven, Start},
+    options::{self, Options, pick},
+};
+
+/// The time between two commands of a steady load.
+const INTERVAL: Duration = Duration::from_millis(80);
+/// The number of the endurance phase's first command.
+const FIRST_UNDER_LOAD: u64 = 1 << 32;
+const LINK_BYTES_PER_SECOND: u64 = 11 << 10;
+const MANY_SESSIONS: u32 = 4_096;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(dead_code, reason = "each test binary uses some of them")]
+pub(crate) enum Cluster {
+    /// Three to five voters.
+    Fixed,
+    /// Three of five nodes are the initial members. Clients replace members, and transfer the leadership.
+    Changing,
+    /// Node 4 joins while a voter stays broken and clients never pause. A snapshot stream outlasts several compactions.
+    Enduring,
+}
+
+impl Cluster {
+    pub(crate) fn plan(self, seed: u64) -> Plan {
+        let mut plan = match self {
+            Self::Fixed => cluster::plan(seed),
+            Self::Changing => cluster::five_nodes(seed),
+            Self::Enduring => steady_load(seed),
+        };
+        plan.liveness = Duration::from_secs(60); // a follower pauses for 3 s after each stream that fails
+        plan
+    }
+
+    fn limits(self, id: NodeId, plan: &Plan) -> Config {
+        let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
+        let initial = if self == Self::Fixed { plan.nodes } else { 3 };
+        let known = if id.0 > initial.into() && Options::of(plan).has_one_contact { 1 } else { initial };
+        let mut raft = quorate_raft::Config::new(id, Voters::majority(NodeSet::first(known).iter()).unwrap());
+        if self == Self::Enduring {
+            // Below the second that a slow disk takes at least, also on a slow clock.
+            raft.disk_timeout = Duration::from_millis(750);
+            (raft.log_bytes_max, raft.proposal_bytes_max, raft.batch_bytes_max) = (8 << 10, 256, 512);
+            (raft.inflight_bytes_max, raft.inflight_messages_max) = (1 << 10, 4);
+        } else {
+            options::draw_limits(&mut raft, plan, &mut rng);
+        }
+        if self != Self::Fixed {
+            raft.snapshot_part_bytes_max = 200; // the members must fit into one
+        }
+        let snapshot_log_bytes_min = pick(&mut rng, [100, 300, 1_500]).min(raft.log_bytes_max as u64 / 2);
+        Config { snapshot_log_bytes_min, ..Config::new(raft) }
+    }
+
+    fn sessions_expire(self, plan: &Plan) -> bool {
+        self != Self::Enduring && plan.seed % 4 == 0
+    }
+
+    /// They differ between nodes, and from one start to the next. Under load, only those are drawn with which a follower can catch up.
+    fn settings(self, database: Database, plan: &Plan, rng: &mut Rng) -> Persistent<Database> {
+        let (rate, backlog) = if self == Self::Enduring {
+            (pick(rng, [8 << 10, 100 << 20]), pick(rng, [64 << 10, 4 << 30]))
+        } else {
+            (pick(rng, [0, 4 << 10, 100 << 20]), pick(rng, [0, 200, 4 << 30, 4 << 30]))
+        };
+        Persistent::new(database)
+            .with_trailing_log_bytes(pick(rng, [0, 0, 200, 32 << 20]))
+            .with_sync_interval(pick(rng, [0, 100, 1_000, 3_600_000].map(Duration::from_millis)))
+            .with_stream_bytes_per_second(rate)
+            .with_stream_timeout(pick(rng, [0, 60].map(Duration::from_secs)))
+            .with_backlog_bytes_max(backlog)
+            .with_sessions_max(if self.sessions_expire(plan) { pick(rng, [0, 2, 5]) } else { MANY_SESSIONS })
+    }
+}
+
+fn owner(id: NodeId) -> Owner {
+    Owner::new("simulated", id, id.0)
+}
+
+impl Subject for Cluster {
+    type Machine = Driven<Node>;
+    type App = Clients;
+
+    fn config(&self, id: NodeId, plan: &Plan, clients: &Clients) -> Start<Node> {
+        let (cluster, plan, database) = (*self, plan.clone(), clients.database.clone());
+        Box::new(move |image, seed, now| {
+            let (options, mut rng) = (Options::of(&plan), Rng::new(seed).fork(2));
+            let state = cluster.settings(database, &plan, &mut rng);
+            let applier = Applier::open(state, cluster.limits(id, &plan), &owner(id)).unwrap();
+            let slowest = if cluster == Self::Enduring { 200 } else { 1_000 };
+            let pause_max = Duration::from_millis(pick(&mut rng, [1, slowest]));
+            let mut node = Node::recover((applier, pause_max), image, seed, now)?;
+            if options.uses_leases {
+                node.inner.use_leases(now);
+            }
+            if options.expects_checkpoints {
+                node.expect_checkpoints();
+            }
+            Ok(node)
+        })
+    }
+
+    fn app(&self, id: NodeId, plan: &Plan) -> Clients {
+        let mut rng = Rng::new(plan.seed).fork(0x6462);
+        let (bytes, is_flaky) = match self {
+            Self::Enduring => (32 << 10, false),
+            _ => (pick(&mut rng, [0, 400, 2_000]), rng.below(4) == 0),
+        };
+        let database = Database::new(bytes, is_flaky, rng.fork(id.0));
+        let mut state = Persistent::new(database.clone());
+        let records = persistent::initialize(&mut state, &self.limits(id, plan), &owner(id)).unwrap();
+        assert!(records.is_empty(), "the WAL beside an empty database begins empty");
+        let retries_max = if *self == Self::Changing { 8 } else { u32::MAX }; // a removed node never finds a leader
+        Clients::new(database, self.sessions_expire(plan), retries_max)
+    }
+
+    fn command(&self, k: u64, rng: &mut Rng) -> Asked {
+        let node = |rng: &mut Rng| NodeId(1 + rng.below(5));
+        match (rng.below(32), self) {
+            (0, Self::Enduring) if k >= FIRST_UNDER_LOAD => {
+                Command::Change(Change { add: vec![(NodeId(4), "".into())], remove: vec![] })
+            }
+            (0..=2, Self::Changing) => {
+                Command::Change(Change { add: vec![(node(rng), "".into())], remove: vec![node(rng)] })
+            }
+            (3, Self::Changing) => Command::HandOver,
+            (4..=7, _) => Command::Read(Database::sum),
+            (8..=11, _) => Command::ReadBarrier,
+            (12..=19, _) => Command::OpenSession,
+            // A long history with many unknown outcomes could not be checked, so all writes are in sessions.
+            (_, Self::Enduring) => Command::ReadBarrier,
+            _ => Command::Write(1 + rng.below(1_000) as i64),
+        }
+    }
+
+    fn tag_of(&self, event: &Told) -> Option<Tag> {
+        match event {
+            Event::Applied { tag, .. }
+            | Event::SessionOpened { tag, .. }
+            | Event::Answered { tag, .. }
+            | Event::Readable { tag, .. }
+            | Event::Done { tag }
+            | Event::Failed { tag, .. } => Some(*tag),
+            _ => None,
+        }
+    }
+
+    fn is_success(&self, event: &Told) -> bool {
+        matches!(event, Event::Applied { .. })
+    }
+
+    fn is_leader_event(&self, event: &Told) -> bool {
+        matches!(event, Event::Role { role: Role::Leader, .. })
+    }
+
+    fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
+        driver::are_equivalent(checkpoint, records)
+    }
+
+    fn bandwidth(&self, _: &Plan) -> Bandwidth {
+        Bandwidth::default().link(LINK_BYTES_PER_SECOND).disk(30 * LINK_BYTES_PER_SECOND)
+    }
+
+    /// Only entries and chunks are scaled, so headers count for nothing.
+    fn message_bytes(&self, message: &Message) -> usize {
+        message.bytes_bound().saturating_sub(quorate_raft::Message::OVERHEAD_BYTES)
+    }
+
+    fn record_bytes(&self, record: &Record) -> usize {
+        record.bytes_bound() - Record::OVERHEAD_BYTES
+    }
+
+    fn disks_lost_max(&self, plan: &Plan) -> usize {
+        if *self == Self::Fixed { usize::from(plan.nodes - 1) / 2 } else { 0 }
+    }
+
+    /// All nodes. A leader outside of a smaller core may not reach all of it, and a client that retries would wait for ever.
+    fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
+        healthy
+    }
+
+    fn endurance(&self, _: &Plan) -> Option<Endurance> {
+        // Commits wait if the only other healthy voter needs a snapshot.
+        let endurance = Endurance::new(Duration::from_secs(40), INTERVAL).stall_max(Duration::from_secs(15));
+        (*self == Self::Enduring).then_some(endurance.breaking(1, NodeSet::first(3)))
+    }
+
+    /// Node 4 votes, and no healthy node lags by more than about two seconds of the load.
+    fn under_load(&self, view: &View<'_, Self>) -> Result<(), String> {
+        let joining = view.node(NodeId(4)).and_then(|node| node.machine());
+        if !joining.is_some_and(|node| node.inner.raft().members().voters().contains(NodeId(4))) {
+            return Err("node 4 has no vote".into());
+        }
+        checks::have_caught_up(view, 30)
+    }
+
+    fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
+        checks::have_caught_up(view, 0)
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
+        checks::invariants()
+    }
+
+    fn marks(&self) -> &'static [&'static str] {
+        checks::marks(*self)
+    }
+
+    fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
+        checks::mark(view, step, self.marks(), marks);
+    }
+}
+
+/// Random faults under steady load while node 4 is down. No disk is lost, so that a voter may be broken afterwards.
+fn steady_load(seed: u64) -> Plan {
+    let (quick, safety) = (Duration::from_millis(15), Duration::from_secs(10));
+    let bounds = Bounds {
+        nodes: 4..=4,
+        safety,
+        latency_max: quick,
+        sync_max: quick,
+        disks_lost_max: 0,
+        ..Bounds::default()
+    };
+    let mut plan = generate::mix(seed, &bounds);
+    options::fit_clocks(&mut plan);
+    plan.disk.checkpoint_every = if Options::of(&plan).expects_checkpoints { 300 } else { 0 };
+    let times = (0..).map(|nth| Time::ZERO + INTERVAL * nth).take_while(|at| *at < Time::ZERO + safety);
+    let commands = times.zip((1..=3).map(NodeId).cycle()).zip(0..);
+    plan.commands = commands.map(|((at, node), k)| PlannedCommand { at, node, k }).collect();
+    let down = Fault::Crash { who: Who::Node(NodeId(4)), down: safety, loss: Loss::All };
+    plan.faults.push((Trigger::At(Time::ZERO), down));
+    plan
+}

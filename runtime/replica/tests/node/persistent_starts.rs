@@ -1,0 +1,100 @@
+//! A node whose database and WAL do not belong together does not run.
+
+use quorate_machine::NodeId;
+use quorate_quorum::Voters;
+use quorate_replica::{
+    Broken, Event, RecoverError,
+    persistent::{Applier, DatabaseError, Owner, Persistent, initialize},
+};
+
+use crate::{
+    databases::{Cluster, Look, config},
+    ledger::Ledger,
+    persistent::{ALL, SECOND, with_absent_follower},
+};
+
+/// A node, and its database after some writes.
+fn used() -> (NodeId, Ledger) {
+    let (mut cluster, _, absent) = with_absent_follower(0);
+    (absent, cluster.closed.remove(&absent).unwrap())
+}
+
+#[test]
+pub(crate) fn a_database_opens_only_for_its_owner() {
+    let (id, ledger) = used();
+    let open = |owner| Applier::<_, Look>::open(Persistent::new(ledger.clone()), config(id), &owner).err();
+    assert_eq!(open(Owner::new("test", id, id.0)), None);
+    assert!(matches!(open(Owner::new("other", id, id.0)), Some(DatabaseError::OtherNode { .. })));
+    assert!(matches!(open(Owner::new("test", NodeId(9), id.0)), Some(DatabaseError::OtherNode { .. })));
+    assert_eq!(open(Owner::new("test", id, 9)), Some(DatabaseError::OtherLog));
+}
+
+#[test]
+pub(crate) fn a_used_database_is_not_initialized_again() {
+    let (id, ledger) = used();
+    let records = initialize(&mut Persistent::new(ledger), &config(id), &Owner::new("test", id, id.0));
+    assert_eq!(records, Err(DatabaseError::OtherLog));
+}
+
+#[test]
+pub(crate) fn only_a_sole_member_begins_with_data() {
+    let mut ledger = Ledger::default();
+    ledger.lines.push((0, 1, 1));
+    let (mut ledger, mut config) = (Persistent::new(ledger), config(ALL[0]));
+    let owner = Owner::new("test", ALL[0], 1);
+    assert_eq!(initialize(&mut ledger, &config, &owner), Err(DatabaseError::NotEmpty));
+    config.raft.voters = Voters::majority([ALL[0]]).unwrap();
+    assert!(!initialize(&mut ledger, &config, &owner).unwrap().is_empty());
+}
+
+#[test]
+pub(crate) fn an_older_database_is_rejected() {
+    let (mut cluster, _, absent) = with_absent_follower(0);
+    let older = cluster.closed[&absent].clone();
+    cluster.start(absent).unwrap();
+    cluster.run(2 * SECOND, 1000);
+    cluster.kill(absent);
+    cluster.closed.insert(absent, older);
+    assert!(matches!(cluster.start(absent), Err(RecoverError::Database(DatabaseError::BehindLog { .. }))));
+}
+
+/// All nodes are down, and their WALs are copies from before the last writes. Also returns the databases of that time.
+fn with_older_logs() -> (Cluster, [Ledger; 3]) {
+    let mut cluster = Cluster::new(1);
+    cluster.run(SECOND, 0);
+    let logs = ALL.map(|id| cluster.lab.disk(id).unwrap().clone());
+    let ledgers = ALL.map(|id| cluster.ledger(id).clone());
+    cluster.run(SECOND / 2, 1);
+    for (id, log) in ALL.into_iter().zip(logs) {
+        cluster.kill(id);
+        cluster.lab.replace_disk(id, log);
+    }
+    (cluster, ledgers)
+}
+
+fn has_stopped(cluster: &Cluster, text: &str) -> bool {
+    let is_it =
+        |event: &_| matches!(event, Event::Broken(Broken::Database(why)) if why.to_string().contains(text));
+    cluster.troubles.iter().any(|(_, event)| is_it(event))
+}
+
+#[test]
+pub(crate) fn a_leader_stops_if_its_log_is_older_than_its_database() {
+    let (mut cluster, _) = with_older_logs();
+    ALL.into_iter().for_each(|id| cluster.start(id).unwrap());
+    cluster.run(2 * SECOND, 0);
+    assert!(has_stopped(&cluster, "the cluster's log does not have"), "{:?}", cluster.troubles);
+}
+
+#[test]
+pub(crate) fn a_follower_stops_if_its_database_has_other_entries_than_the_log() {
+    let (mut cluster, ledgers) = with_older_logs();
+    for (id, ledger) in ALL.into_iter().zip(ledgers).take(2) {
+        cluster.closed.insert(id, ledger);
+        cluster.start(id).unwrap();
+    }
+    cluster.run(2 * SECOND, 0);
+    cluster.start(ALL[2]).unwrap();
+    cluster.run(SECOND, 0);
+    assert!(has_stopped(&cluster, "is not the one that it has applied"), "{:?}", cluster.troubles);
+}

@@ -1,0 +1,133 @@
+//! Snapshot streams at their limits: rate, temporary space, and bad links.
+
+use std::time::Duration;
+
+use quorate_machine::{NodeId, Rng};
+use quorate_replica::{
+    Event,
+    persistent::{Message, Persistent},
+};
+
+use crate::{
+    databases::{Cluster, STREAM_TIMEOUT},
+    ledger::Ledger,
+    persistent::{ALL, SECOND, with_absent_follower},
+};
+
+/// A cluster with these settings, and a follower that has just returned and needs a snapshot of 150 kB.
+fn with_stream(settings: fn(Persistent<Ledger>) -> Persistent<Ledger>) -> (Cluster, NodeId) {
+    let (mut cluster, _, absent) = with_absent_follower(1);
+    cluster.settings = settings;
+    for id in cluster.running() {
+        cluster.kill(id);
+        cluster.start(id).unwrap();
+    }
+    cluster.run(2 * SECOND, 0);
+    cluster.start(absent).unwrap();
+    (cluster, absent)
+}
+
+fn opened(cluster: &Cluster) -> u64 {
+    ALL.into_iter().map(|id| cluster.counters(id).opened).sum()
+}
+
+fn is_chunk(message: &Message) -> bool {
+    message.bytes_bound() > 512
+}
+
+#[test]
+pub(crate) fn a_stream_keeps_to_its_rate_limit() {
+    let (mut cluster, follower) = with_stream(|ledger| ledger.with_stream_bytes_per_second(20_000));
+    cluster.run(4 * SECOND, 0);
+    let bytes = cluster.counters(follower).bytes_received;
+    assert!((70_000..=82_000).contains(&bytes), "{bytes}");
+    cluster.check_end(&ALL);
+}
+
+#[test]
+pub(crate) fn the_largest_settings_are_no_limits() {
+    let (mut cluster, _) = with_stream(|ledger| {
+        let ledger = ledger.with_sync_interval(Duration::MAX).with_stream_timeout(Duration::MAX);
+        let ledger = ledger.with_stream_bytes_per_second(u64::MAX).with_backlog_bytes_max(u64::MAX);
+        ledger.with_trailing_log_bytes(u64::MAX).with_sessions_max(u32::MAX)
+    });
+    cluster.run(2 * SECOND, 1000);
+    cluster.check_end(&ALL);
+    assert_eq!(opened(&cluster), 1);
+}
+
+#[test]
+pub(crate) fn a_stream_fails_if_its_backlog_outgrows_the_limit() {
+    let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
+    cluster.run(2 * SECOND, 1000);
+    let [(_, Event::StreamFailed { to, why })] = &cluster.troubles[..] else {
+        panic!("{:?}", cluster.troubles);
+    };
+    assert!(*to == follower && why.to_string().contains("backlog_bytes_max"), "{why}");
+    cluster.check_end(&ALL);
+}
+
+#[test]
+pub(crate) fn the_stream_of_a_lost_follower_is_closed() {
+    let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
+    cluster.run(SECOND / 2, 0);
+    assert_eq!(opened(&cluster), 1);
+    cluster.kill(follower);
+    cluster.run(STREAM_TIMEOUT + SECOND, 0);
+    cluster.run(SECOND, 1000);
+    assert_eq!(cluster.troubles, [], "a backlog has grown");
+}
+
+#[test]
+pub(crate) fn the_stream_of_a_follower_that_has_caught_up_is_closed() {
+    let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
+    cluster.run(2 * SECOND, 0);
+    assert_eq!(cluster.counters(follower).installed, 1);
+    cluster.run(SECOND, 1000);
+    assert_eq!(cluster.troubles, [], "a backlog has grown");
+}
+
+#[test]
+pub(crate) fn lost_chunks_are_retransmitted() {
+    let ((mut cluster, _), mut rng) = (with_stream(|ledger| ledger), Rng::new(1));
+    cluster.lab.lose(move |_, _, message| is_chunk(message) && rng.below(10) == 0);
+    cluster.check_end(&ALL);
+    assert_eq!(opened(&cluster), 1);
+}
+
+#[test]
+pub(crate) fn late_chunks_of_an_earlier_stream_are_ignored() {
+    let (mut cluster, follower) = with_stream(|ledger| ledger);
+    cluster.lab.lose(move |_, to, message| to == follower && is_chunk(message));
+    cluster.run(SECOND / 2, 0);
+    let late = cluster.lab.lost();
+    assert!(!late.is_empty());
+    cluster.kill(follower);
+    cluster.run(SECOND / 2, 1000);
+    cluster.start(follower).unwrap();
+    cluster.run(SECOND / 2, 0);
+    cluster.lab.lose(|_, _, _| false);
+    for (from, to, chunk) in late {
+        cluster.lab.send(from, to, chunk);
+    }
+    cluster.check_end(&ALL);
+}
+
+#[test]
+pub(crate) fn a_stream_survives_a_link_on_which_a_chunk_outlasts_an_election_timeout() {
+    let (mut cluster, follower) = with_stream(|ledger| ledger);
+    cluster.slow_link_to.set(Some(follower));
+    cluster.run(240 * SECOND, 0);
+    assert_eq!((opened(&cluster), cluster.counters(follower).installed), (1, 1));
+}
+
+#[test]
+pub(crate) fn a_leader_whose_database_hangs_transfers_its_leadership() {
+    let mut cluster = Cluster::new(1);
+    cluster.run(SECOND, 0);
+    let leader = cluster.leader().unwrap();
+    cluster.busy_until.insert(leader, cluster.lab.now() + 60 * SECOND);
+    cluster.run(6 * SECOND, 1000);
+    assert_ne!(cluster.leader(), Some(leader));
+    assert!(cluster.acknowledged.len() > 50);
+}
