@@ -22,8 +22,9 @@ pub enum DatabaseError {
     },
     /// The database was used with another write-ahead log.
     #[error(
-        "the database was used with another data directory: its write-ahead log was lost, or it belongs to another cluster of the same name. \
-         Replace this node by one with a new id and an empty database"
+        "the database was used with another data directory: a path is wrong, its write-ahead log was lost, or it belongs to another cluster of \
+         the same name. Start with the original directory, or replace this node by one with a new id. If no other node has the data, keep this \
+         database and restore a backup of it (`BackupStream::of_database`)"
     )]
     OtherLog,
     /// The node has run before, but the database has no metadata.

@@ -95,10 +95,16 @@ impl<S: PersistentStateMachine> Export<S> {
     /// Takes the snapshot.
     ///
     /// # Errors
-    /// If the database fails, or no node has used it.
+    /// If the database fails, changes during this call, or no node has used it.
     pub fn new(state: &S) -> Result<Self, Unreadable> {
         let catalog = Catalog::read(state)?.ok_or_else(|| Unreadable::because("no node has used it"))?;
         let source = Source::new(state, &catalog)?;
+        // The metadata and the rows are read in separate transactions, and a running node may write between them.
+        if Catalog::read(state)?.is_none_or(|after| after.applied != catalog.applied) {
+            return Err(Unreadable::because(
+                "it has changed while the snapshot was taken: stop its node first, or use `Node::stream_backup`",
+            ));
+        }
         Ok(Self { cluster: catalog.owner.cluster, last: catalog.applied, source, unchecked: BytesMut::new() })
     }
 

@@ -59,7 +59,7 @@ pub(super) fn open<S: PersistentStateMachine>(
     if first.found.is_some_and(|link| link.state == RESTORING) {
         return Err(BackupError::Interrupted { path: config.data.clone() }.into());
     }
-    check_new(state, &config.replica, &first.owner())?;
+    let first = first.claim(|owner| check_new(state, &config.replica, owner).map(drop))?;
     let folder = first.lock()?;
     first.write(&folder, NEW)?;
     let records = initialize(state, &config.replica, &first.owner())?;
@@ -77,7 +77,7 @@ pub(super) fn restore<S: PersistentStateMachine>(
     if first.has_marker || first.found.is_some_and(|link| link.state != RESTORING) || !first.is_founder() {
         return Err(BackupError::NotNew { path: config.data.clone() }.into());
     }
-    check_replaceable(state, &first.owner())?;
+    let first = first.claim(|owner| check_replaceable(state, owner))?;
     let folder = first.lock()?;
     first.write(&folder, RESTORING)?;
     let origin = backup.id;
@@ -113,6 +113,16 @@ impl<'a> FirstStart<'a> {
 
     fn owner(&self) -> Owner {
         Owner::new(&self.config.cluster, NodeId(self.config.id), self.wal)
+    }
+
+    /// Checks the database, and keeps the number of an earlier attempt only if this database has it. Otherwise that attempt may have given it to
+    /// another database, and both would match this directory.
+    fn claim(self, check: impl Fn(&Owner) -> Result<(), DatabaseError>) -> Result<Self, DatabaseError> {
+        let renewed = Self { wal: RandomState::new().hash_one(0), ..self };
+        match check(&renewed.owner()) {
+            Err(DatabaseError::OtherLog) => check(&self.owner()).map(|()| self),
+            checked => checked.map(|()| renewed),
+        }
     }
 
     fn founders(&self) -> BTreeSet<NodeId> {
