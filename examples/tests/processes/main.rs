@@ -20,6 +20,10 @@ mod postgres;
 #[cfg(unix)]
 mod process;
 #[cfg(unix)]
+#[path = "../../sqlite/main.rs"]
+#[allow(dead_code, reason = "its main keeps a long log")]
+mod sqlite;
+#[cfg(unix)]
 mod transfers;
 #[cfg(unix)]
 #[path = "../../trip.rs"]
@@ -27,6 +31,8 @@ mod transfers;
 mod trip;
 #[cfg(unix)]
 mod trips;
+#[cfg(unix)]
+mod warehouse;
 
 #[cfg(unix)]
 fn main() {
@@ -42,7 +48,12 @@ fn main() {
     }
     let kills = env::var("QUORATE_KILLS").map_or(5, |kills| kills.parse().expect("a number of kills"));
     let limit = Duration::from_secs(300 + 20 * u64::from(kills));
-    let scenarios = [transfers::no_money_is_lost, trips::every_trip_is_booked_or_undone].map(|scenario| {
+    let scenarios = [
+        transfers::no_money_is_lost,
+        trips::every_trip_is_booked_or_undone,
+        warehouse::survives_kills_and_rejects_bad_requests,
+    ]
+    .map(|scenario| {
         let (running, ended) = mpsc::channel::<()>();
         let thread = thread::spawn(move || {
             let _running = running; // dropped at the end, also after a panic

@@ -13,7 +13,7 @@ use std::{
 use quorate_machine::NodeId;
 use tokio::net::TcpListener;
 
-use crate::{postgres, trip};
+use crate::{postgres, sqlite, trip};
 
 /// The first argument of a process that takes part in transfers. Then come its id, the addresses of all three, and perhaps a database.
 pub(crate) const TRANSFERS: &str = "run-transfers";
@@ -21,6 +21,8 @@ pub(crate) const TRANSFERS: &str = "run-transfers";
 pub(crate) const TRIPS: &str = "run-trips";
 /// The first argument of a service. The other is its name. It chooses an address, and says which.
 pub(crate) const SERVICE: &str = "run-service";
+/// The first argument of a node with SQLite. The others are those of the example.
+pub(crate) const SQLITE: &str = "run-sqlite";
 
 /// Runs one of the examples' processes if the arguments say so. Otherwise returns `false`.
 pub(crate) fn run_if_asked() -> bool {
@@ -40,6 +42,8 @@ pub(crate) fn run_if_asked() -> bool {
             println!("{}", listener.local_addr()?);
             trip::serve(name, listener).await
         }),
+        // With so short a log, a node that joins needs a snapshot.
+        [_, SQLITE, ref rest @ ..] => runtime.block_on(sqlite::run(rest, 1024)).map_err(|error| error as _),
         _ => return false,
     };
     ended.unwrap();

@@ -1,0 +1,39 @@
+//! A job that runs only on the leader: it restocks items that are sold out.
+//!
+//! A node learns late that it no longer leads, so two can run the job at once, and both would restock the same item. Each therefore claims a
+//! fencing token first, and `stock::apply` accepts only the latest one.
+
+use std::{convert::Infallible, time::Duration};
+
+use quorate_service::Role;
+
+use super::{
+    Failure, Service,
+    stock::{self, Command},
+};
+
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// Returns when the node has ended.
+pub(super) async fn run_while_leader(service: &Service) {
+    let mut view = service.node.watch();
+    while let Ok(term) = view.wait_for(|view| view.role == Role::Leader).await.map(|view| view.term) {
+        tokio::select! {
+            _ = view.wait_for(|view| view.role != Role::Leader || view.term != term) => continue,
+            Err(error) = restock(service, term) => eprintln!("The job restarts: {error}"),
+        }
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
+}
+
+/// After an error, a write may still be on its way. The next claim fences that one off, too.
+async fn restock(Service { node, reader, .. }: &Service, term: u64) -> Result<Infallible, Failure> {
+    let token = node.write(Command::Claim { term }).await??;
+    loop {
+        let index = node.read_barrier().await?;
+        match reader.query(stock::first_sold_out).await? {
+            Some(item) => node.write(Command::Restock { item, token }).await??,
+            None => node.applied_after(index).await?,
+        };
+    }
+}

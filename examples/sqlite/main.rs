@@ -1,0 +1,78 @@
+//! A warehouse's stock in replicated SQLite, behind one HTTP port that clients and peers share. `../README.md` shows how to run it.
+//!
+//! Clients are not authenticated and nothing is encrypted, so it uses only loopback addresses. Beyond those, you need TLS.
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "it says where it serves, and why its job fails"
+)]
+
+mod database;
+mod http;
+mod job;
+mod peers;
+mod snapshot;
+mod stock;
+
+use std::{env, error::Error, fs, path::PathBuf};
+
+use axum::serve::ListenerExt;
+use quorate_service::{Config, Node, Persistent};
+use tokio::net::TcpListener;
+
+use self::{
+    database::{Database, Reader},
+    peers::Peers,
+};
+
+const USAGE: &str = "usage: sqlite start|join ID 1=127.0.0.1:8201 2=127.0.0.1:8202 …";
+pub(crate) const SECRET_FILE: &str = "quorate-data/sqlite-secret";
+
+type Failure = Box<dyn Error + Send + Sync>;
+
+/// What the HTTP handlers and the job share.
+#[derive(Clone)]
+struct Service {
+    node: Node<Persistent<Database>>,
+    reader: Reader,
+    peers: Peers,
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<(), Failure> {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    run(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), 32 << 20).await
+}
+
+/// Serves until the node ends. A node that lags by more than `trailing_log_bytes` gets a snapshot stream.
+pub(crate) async fn run(arguments: &[&str], trailing_log_bytes: u64) -> Result<(), Failure> {
+    let [mode @ ("start" | "join"), id, list @ ..] = arguments else { return Err(USAGE.into()) };
+    let id = id.parse().map_err(|_| USAGE)?;
+    let mut nodes = Vec::new();
+    for node in list {
+        let (id, address) = node.split_once('=').ok_or(USAGE)?;
+        peers::loopback(address)?;
+        nodes.push((id.parse().map_err(|_| USAGE)?, address));
+    }
+    let directory = PathBuf::from(format!("quorate-data/sqlite-{id}"));
+    let configure = if *mode == "join" { Config::joining } else { Config::new };
+    let config = configure("stock", id, directory.join("raft"), nodes)?;
+    let secret = fs::read(SECRET_FILE).map_err(|error| format!("cannot read {SECRET_FILE}: {error}"))?;
+    let peers = Peers::new(id, &secret)?;
+    let (address, listener) = (config.listen, TcpListener::bind(config.listen).await?);
+
+    fs::create_dir_all(&directory)?;
+    let database = Database::open(directory.join("stock.db"))?;
+    let reader = database.reader();
+    let state = Persistent::new(database).with_trailing_log_bytes(trailing_log_bytes);
+    let node = Node::start_persistent(config.with_dialer(peers.dialer()), state)?;
+    let service = Service { node, reader, peers };
+    println!("Node {id} serves http://{address}");
+
+    let listener = listener.tap_io(|socket| drop(socket.set_nodelay(true)));
+    tokio::select! {
+        served = axum::serve(listener, http::router(service.clone())) => Ok(served?),
+        () = job::run_while_leader(&service) => Err(service.node.ended().await.into()),
+        why = service.node.ended() => Err(why.into()),
+    }
+}
