@@ -18,7 +18,7 @@ pub(crate) struct Disk {
     pub(crate) visible: Contents,
     /// What any power failure leaves.
     pub(crate) synced: Contents,
-    unsynced: Vec<(Cells, Metadata)>,
+    pub(crate) unsynced: Vec<(Cells, Metadata)>,
     /// The padding of each row of a snapshot, in bytes.
     padding: usize,
     /// Whether some snapshots end with an error.

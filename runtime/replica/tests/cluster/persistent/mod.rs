@@ -144,6 +144,7 @@ impl Subject for Cluster {
         let mut state = Persistent::new(database.clone());
         let records = persistent::initialize(&mut state, &self.limits(id, plan), &owner(id)).unwrap();
         assert!(records.is_empty(), "the WAL beside an empty database begins empty");
+        assert!(database.0.borrow().unsynced.is_empty(), "a power failure could take the database's owner");
         let retries_max = if *self == Self::Changing { 8 } else { u32::MAX }; // a removed node never finds a leader
         Clients::new(database, self.sessions_expire(plan), retries_max)
     }
