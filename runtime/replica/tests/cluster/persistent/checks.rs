@@ -9,7 +9,7 @@ use quorate_sim::{Invariant, Linearizable, Marks, Node, Step, StepKind, View, in
 
 use super::{Cluster, node::Told};
 
-pub(super) fn invariants() -> Vec<Box<dyn Invariant<Cluster>>> {
+pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
     let marker = invariant("the database has synced up to the marker", |view: &View<'_, Cluster>, step| {
         let Some(node) = view.node(step.node) else { return Ok(()) };
         let synced = node.app().database.0.borrow().synced.applied;
@@ -28,7 +28,17 @@ pub(super) fn invariants() -> Vec<Box<dyn Invariant<Cluster>>> {
         }
         Err(format!("{} differs from another node at {}", step.node, state.applied))
     });
-    vec![marker, same_states, Box::new(Linearizable::new(spec::Counter { initial: 0 }))]
+    let no_stop = invariant("no node stops", |_: &View<'_, Cluster>, step| {
+        step.effects.iter().try_for_each(|effect| match effect {
+            Effect::Emit(Event::Broken(why)) => Err(format!("{}: {why}", step.node)),
+            _ => Ok(()),
+        })
+    });
+    let sessions = invariant("sessions expire only at their limit", move |view: &View<'_, Cluster>, step| {
+        let has_lost = view.node(step.node).is_some_and(|node| node.app().lost_session);
+        if has_lost && !cluster.sessions_expire(view.plan()) { Err(step.node.to_string()) } else { Ok(()) }
+    });
+    vec![marker, no_stop, sessions, same_states, Box::new(Linearizable::new(spec::Counter { initial: 0 }))]
 }
 
 /// No member's database lacks more than so many entries of the most advanced one.

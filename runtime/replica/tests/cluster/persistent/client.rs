@@ -22,8 +22,6 @@ const COMMANDS_PER_SESSION: u64 = 3;
 #[derive(Debug)]
 pub(crate) struct Clients {
     pub(crate) database: Database,
-    /// Whether the cluster keeps so few sessions that some expire.
-    sessions_expire: bool,
     retries_max: u32,
     open: BTreeMap<Tag, Open>,
     pub(crate) got_stored_reply: bool,
@@ -41,9 +39,9 @@ struct Open {
 }
 
 impl Clients {
-    pub(crate) const fn new(database: Database, sessions_expire: bool, retries_max: u32) -> Self {
+    pub(crate) const fn new(database: Database, retries_max: u32) -> Self {
         let open = BTreeMap::new();
-        Self { database, sessions_expire, retries_max, open, got_stored_reply: false, lost_session: false }
+        Self { database, retries_max, open, got_stored_reply: false, lost_session: false }
     }
 
     fn add_once(&mut self, process: Tag, once: (u64, u64), answers: &mut Actions<'_>) {
@@ -68,10 +66,7 @@ impl Clients {
 
     fn on_failure(&mut self, tag: Tag, failure: Failure, answers: &mut Actions<'_>) {
         let Some(open) = self.open.remove(&tag) else { return };
-        if failure == Failure::Expired {
-            assert!(self.sessions_expire, "a session has expired");
-            self.lost_session = true;
-        }
+        self.lost_session |= failure == Failure::Expired;
         let may_have_effect = open.retries > 0 || failure == Failure::Unknown;
         if may_have_effect
             && open.once.is_some()
@@ -116,7 +111,6 @@ impl App<Driven<Node>> for Clients {
             Event::Answered { tag, answer } => self.on_value(tag, answer, answers),
             Event::Readable { tag, .. } => self.on_value(tag, self.database.sum(), answers),
             Event::Failed { tag, failure } => self.on_failure(tag, failure, answers),
-            Event::Broken(ref why) => panic!("{why}"),
             _ => {}
         }
     }

@@ -18,7 +18,7 @@ pub(crate) struct Disk {
     pub(crate) visible: Contents,
     /// What any power failure leaves.
     pub(crate) synced: Contents,
-    pub(crate) unsynced: Vec<(Cells, Metadata)>,
+    unsynced: Vec<(Cells, Metadata)>,
     /// The padding of each row of a snapshot, in bytes.
     padding: usize,
     /// Whether some snapshots end with an error.
@@ -60,6 +60,13 @@ impl Disk {
         self.unsynced.push((cells, metadata.clone()));
     }
 
+    /// Keeps only so many of the unsynced transactions.
+    pub(crate) fn lose_power(&mut self, kept: usize) {
+        self.unsynced.truncate(kept);
+        self.sync();
+        self.visible = self.synced.clone();
+    }
+
     fn sync(&mut self) {
         self.unsynced.drain(..).for_each(|(cells, metadata)| self.synced.store(cells, &metadata));
     }
@@ -87,9 +94,7 @@ impl Database {
         }
         let kept = disk.rng.below(2) * disk.rng.below(disk.unsynced.len() as u64 + 1);
         disk.reached.lost_transactions |= kept < disk.unsynced.len() as u64;
-        disk.unsynced.truncate(usize::try_from(kept).unwrap());
-        disk.sync();
-        disk.visible = disk.synced.clone();
+        disk.lose_power(usize::try_from(kept).unwrap());
     }
 }
 

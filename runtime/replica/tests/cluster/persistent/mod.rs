@@ -120,7 +120,7 @@ impl Subject for Cluster {
         Box::new(move |image, seed, now| {
             let (options, mut rng) = (Options::of(&plan), Rng::new(seed).fork(2));
             let state = cluster.settings(database, &plan, &mut rng);
-            let applier = Applier::open(state, cluster.limits(id, &plan), &owner(id)).unwrap();
+            let applier = Applier::open(state, cluster.limits(id, &plan), &owner(id))?;
             let slowest = if cluster == Self::Enduring { 200 } else { 1_000 };
             let pause_max = Duration::from_millis(pick(&mut rng, [1, slowest]));
             let mut node = Node::recover((applier, pause_max), image, seed, now)?;
@@ -144,9 +144,9 @@ impl Subject for Cluster {
         let mut state = Persistent::new(database.clone());
         let records = persistent::initialize(&mut state, &self.limits(id, plan), &owner(id)).unwrap();
         assert!(records.is_empty(), "the WAL beside an empty database begins empty");
-        assert!(database.0.borrow().unsynced.is_empty(), "a power failure could take the database's owner");
+        database.0.borrow_mut().lose_power(0);
         let retries_max = if *self == Self::Changing { 8 } else { u32::MAX }; // a removed node never finds a leader
-        Clients::new(database, self.sessions_expire(plan), retries_max)
+        Clients::new(database, retries_max)
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Asked {
@@ -234,7 +234,7 @@ impl Subject for Cluster {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        checks::invariants()
+        checks::invariants(*self)
     }
 
     fn marks(&self) -> &'static [&'static str] {
