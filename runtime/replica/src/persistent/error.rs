@@ -52,6 +52,8 @@ pub enum DatabaseError {
     )]
     NotEmpty,
     /// The log is that of a [`StateMachine`](crate::StateMachine).
-    #[error("the log is that of a state machine in memory, not of a persistent one")]
+    #[error(
+        "the log is that of a state machine in memory, not of a persistent one, or its data directory has lost the file DATABASE"
+    )]
     InMemoryLog,
 }
