@@ -14,11 +14,17 @@
 #[cfg(unix)]
 mod database;
 #[cfg(unix)]
+mod key_values;
+#[cfg(unix)]
 #[path = "../../postgres.rs"]
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod postgres;
 #[cfg(unix)]
 mod process;
+#[cfg(unix)]
+#[path = "../../redb_kv/main.rs"]
+#[allow(dead_code, reason = "its main has the default settings")]
+mod redb_kv;
 #[cfg(unix)]
 #[path = "../../sqlite/main.rs"]
 #[allow(dead_code, reason = "its main keeps a long log")]
@@ -49,6 +55,7 @@ fn main() {
     let kills = env::var("QUORATE_KILLS").map_or(5, |kills| kills.parse().expect("a number of kills"));
     let limit = Duration::from_secs(300 + 20 * u64::from(kills));
     let scenarios = [
+        key_values::every_write_is_applied_once,
         transfers::no_money_is_lost,
         trips::every_trip_is_booked_or_undone,
         warehouse::survives_kills_and_rejects_bad_requests,

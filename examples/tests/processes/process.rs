@@ -13,8 +13,10 @@ use std::{
 use quorate_machine::NodeId;
 use tokio::net::TcpListener;
 
-use crate::{postgres, sqlite, trip};
+use crate::{key_values, postgres, sqlite, trip};
 
+/// The first argument of a node of `redb_kv`. Then come the rate limit of its snapshot streams, and the example's arguments.
+pub(crate) const KEY_VALUES: &str = "run-key-values";
 /// The first argument of a process that takes part in transfers. Then come its id, the addresses of all three, and perhaps a database.
 pub(crate) const TRANSFERS: &str = "run-transfers";
 /// The first argument of a process that books trips. The others are the services' addresses.
@@ -31,6 +33,10 @@ pub(crate) fn run_if_asked() -> bool {
     let addresses = |texts: [&str; 3]| texts.map(|text| text.parse::<SocketAddr>().unwrap());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let ended = match args[..] {
+        [_, KEY_VALUES, rate, ref arguments @ ..] => {
+            key_values::run(rate, arguments);
+            Ok(())
+        }
         [_, TRANSFERS, id, a, b, c, ref database @ ..] => {
             let database = database.first().copied();
             runtime.block_on(postgres::run(NodeId(id.parse().unwrap()), addresses([a, b, c]), database))

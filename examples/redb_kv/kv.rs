@@ -1,0 +1,140 @@
+//! The state machine: a table of strings in redb.
+
+use std::{path::Path, sync::Arc};
+
+use quorate_service::{Batch, Metadata, PersistentStateMachine, Replies, Rows};
+use redb::{Database, Durability, ReadableTable as _, Table, TableDefinition, WriteTransaction};
+use serde::{Deserialize, Serialize};
+
+const DATA: TableDefinition<'_, &str, &str> = TableDefinition::new("data");
+const STAGING: TableDefinition<'_, &str, &str> = TableDefinition::new("staging");
+const METADATA: TableDefinition<'_, u32, &[u8]> = TableDefinition::new("metadata");
+
+pub(crate) type Error = Box<dyn std::error::Error + Send + Sync>;
+pub(crate) type Row = (String, String);
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum Command {
+    Put(Vec<Row>),
+    Increment(String),
+}
+
+/// A rejected command gets a reply too. An [`Error`] would stop every node.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Reply {
+    Stored,
+    Count(u64),
+    NotACounter,
+}
+
+/// Clones share the database. The node writes through one, and any thread can read through another.
+#[derive(Clone)]
+pub(crate) struct Kv(Arc<Database>);
+
+impl Kv {
+    pub(crate) fn open(path: &Path) -> Result<Self, Error> {
+        let kv = Self(Arc::new(Database::builder().set_cache_size(16 << 20).create(path)?));
+        kv.write(Durability::Immediate, |txn| {
+            txn.open_table(DATA)?;
+            txn.open_table(METADATA)?;
+            Ok(())
+        })?;
+        Ok(kv)
+    }
+
+    pub(crate) fn get(&self, key: &str) -> Result<Option<String>, Error> {
+        Ok(self.0.begin_read()?.open_table(DATA)?.get(key)?.map(|value| value.value().into()))
+    }
+
+    /// Runs `change` in one transaction.
+    fn write<T>(
+        &self,
+        durability: Durability,
+        change: impl FnOnce(&WriteTransaction) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let mut txn = self.0.begin_write()?;
+        txn.set_durability(durability);
+        // Without this, redb reads the whole file after a crash.
+        txn.set_quick_repair(matches!(durability, Durability::Immediate));
+        let result = change(&txn)?;
+        txn.commit()?;
+        Ok(result)
+    }
+}
+
+impl PersistentStateMachine for Kv {
+    type Command = Command;
+    type Reply = Reply;
+    type Row = Row;
+    /// The staging area is a table of the same database, so readers need no new handle after an install.
+    type Staging = Self;
+    type Error = Error;
+
+    fn metadata(&self, key: u32) -> Result<Option<Vec<u8>>, Error> {
+        Ok(self.0.begin_read()?.open_table(METADATA)?.get(key)?.map(|value| value.value().into()))
+    }
+
+    fn apply(&mut self, batch: Batch<Command>) -> Result<Replies<Reply>, Error> {
+        self.write(Durability::None, |txn| {
+            let mut data = txn.open_table(DATA)?;
+            let replies = batch.try_map(|_index, command| match command {
+                Command::Put(rows) => insert(&mut data, &rows).map(|()| Reply::Stored),
+                Command::Increment(key) => increment(&mut data, &key),
+            })?;
+            store_metadata(txn, replies.metadata())?;
+            Ok(replies)
+        })
+    }
+
+    fn sync(&mut self) -> Result<(), Error> {
+        self.write(Durability::Immediate, |_| Ok(()))
+    }
+
+    fn snapshot(&self) -> Result<Rows<Row, Error>, Error> {
+        // The iterator keeps its read transaction open.
+        let rows = self.0.begin_read()?.open_table(DATA)?.range::<&str>(..)?;
+        Ok(Box::new(rows.map(|row| Ok(row.map(|(key, value)| (key.value().into(), value.value().into()))?))))
+    }
+
+    fn begin_install(&mut self) -> Result<Self, Error> {
+        self.write(Durability::Immediate, |txn| {
+            txn.delete_table(STAGING)?;
+            txn.open_table(STAGING)?;
+            Ok(self.clone())
+        })
+    }
+
+    fn write_chunk(staging: &mut Self, chunk: Vec<Row>) -> Result<(), Error> {
+        staging.write(Durability::None, |txn| insert(&mut txn.open_table(STAGING)?, &chunk))
+    }
+
+    fn finish_install(&mut self, _: Self, metadata: &Metadata) -> Result<(), Error> {
+        self.write(Durability::Immediate, |txn| {
+            txn.delete_table(DATA)?;
+            txn.rename_table(STAGING, DATA)?;
+            store_metadata(txn, metadata)
+        })
+    }
+}
+
+fn insert(table: &mut Table<'_, &str, &str>, rows: &[Row]) -> Result<(), Error> {
+    for (key, value) in rows {
+        table.insert(key.as_str(), value.as_str())?;
+    }
+    Ok(())
+}
+
+fn increment(table: &mut Table<'_, &str, &str>, key: &str) -> Result<Reply, Error> {
+    let old = table.get(key)?.map_or(Some(0), |value| value.value().parse::<u64>().ok());
+    let Some(new) = old.and_then(|old| old.checked_add(1)) else { return Ok(Reply::NotACounter) };
+    table.insert(key, new.to_string().as_str())?;
+    Ok(Reply::Count(new))
+}
+
+fn store_metadata(txn: &WriteTransaction, metadata: &Metadata) -> Result<(), Error> {
+    let mut table = txn.open_table(METADATA)?;
+    for (key, value) in metadata.iter() {
+        table.insert(key, value)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,152 @@
+//! A replicated key-value store whose data is in redb, and may be larger than memory. `kv.rs` has the state machine.
+//!
+//! ```sh
+//! cargo run --example redb_kv new quorate-data/kv-1 1 1=127.0.0.1:9101
+//! cargo run --example redb_kv join quorate-data/kv-2 2 1=127.0.0.1:9101 2=127.0.0.1:9102
+//! ```
+//!
+//! Type `add 2 127.0.0.1:9102` into the first, and then any of [`COMMANDS`] into either. Restart a node with the same arguments.
+//!
+//! `restore=FILE` in place of `new` starts a node of a new cluster from a backup. Restart such a node with `new`.
+#![allow(clippy::print_stdout, reason = "it answers on the terminal")]
+
+mod kv;
+
+use std::{
+    fs::{self, File},
+    hash::{DefaultHasher, Hash as _, Hasher as _},
+    io,
+    path::Path,
+    time::Duration,
+};
+
+use quorate_service::{Config, Error as Failure, Node, Persistent, PersistentStateMachine as _, block_on};
+
+use self::kv::{Command, Error, Kv, Reply};
+
+const USAGE: &str = "the arguments are: new|join|restore=FILE DIRECTORY ID ID=ADDRESS...";
+const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, backup FILE, metrics";
+
+fn main() -> Result<(), Error> {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    run(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), |_, state| state)
+}
+
+/// Runs a node until its input ends. `tune` can change the default settings.
+pub(crate) fn run(
+    arguments: &[&str],
+    tune: impl FnOnce(&mut Config, Persistent<Kv>) -> Persistent<Kv>,
+) -> Result<(), Error> {
+    let [mode, directory, id, nodes @ ..] = arguments else { return Err(USAGE.into()) };
+    let nodes = nodes.iter().map(|node| {
+        let (id, address) = node.split_once('=').ok_or(USAGE)?;
+        Ok((id.parse()?, address))
+    });
+    let nodes = nodes.collect::<Result<Vec<_>, Error>>()?;
+    let (directory, backup) = (Path::new(directory), mode.strip_prefix("restore="));
+    let configure = match *mode {
+        "join" => Config::joining,
+        mode if mode == "new" || backup.is_some() => Config::new,
+        _ => return Err(USAGE.into()),
+    };
+    let mut config = configure("redb-kv", id.parse()?, directory.join("wal"), nodes)?;
+
+    fs::create_dir_all(directory)?;
+    let kv = Kv::open(&directory.join("kv.redb"))?;
+    let state = tune(&mut config, Persistent::new(kv.clone()));
+    let node = match backup {
+        Some(file) => Node::start_persistent_from(File::open(file)?, config, state)?,
+        None => Node::start_persistent(config, state)?,
+    };
+
+    println!("Node {id} is running. Commands: {COMMANDS}");
+    let mut client = Client { node, kv, session: None, number: 0 };
+    for line in io::stdin().lines() {
+        println!("{}", client.answer(&line?).unwrap_or_else(|error| format!("error: {error}")));
+    }
+    Ok(block_on(client.node.stop())?)
+}
+
+struct Client {
+    node: Node<Persistent<Kv>>,
+    kv: Kv,
+    session: Option<u64>,
+    /// The number of the session's latest command.
+    number: u64,
+}
+
+impl Client {
+    fn answer(&mut self, line: &str) -> Result<String, Error> {
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            ["put", key, value] => self.write(&Command::Put(vec![(key.into(), value.into())])),
+            ["increment", key] => self.write(&Command::Increment(key.into())),
+            ["get", key] => Ok(self.up_to_date()?.get(key)?.unwrap_or_else(|| "not found".into())),
+            ["load", prefix, megabytes] => self.load(prefix, megabytes.parse()?),
+            ["checksum"] => checksum(self.up_to_date()?),
+            ["add", id, address] => {
+                block_on(self.node.add(id.parse()?, address.parse()?))?;
+                Ok("ok".into())
+            }
+            ["backup", path] => {
+                let (backup, file) = (block_on(self.node.stream_backup())?, File::create_new(path)?);
+                backup.write_to(&file)?;
+                file.sync_all()?;
+                Ok("ok".into())
+            }
+            ["metrics"] => Ok(block_on(self.node.metrics())?),
+            _ => Err(format!("the commands are: {COMMANDS}").into()),
+        }
+    }
+
+    /// The database, once it has every write that any node has acknowledged. Reads are then linearizable.
+    fn up_to_date(&self) -> Result<&Kv, Failure> {
+        retry(|| block_on(self.node.read_barrier())).map(|_| &self.kv)
+    }
+
+    /// Applies the command once, however often it has to be sent.
+    fn write(&mut self, command: &Command) -> Result<String, Error> {
+        let open = || retry(|| block_on(self.node.open_session()));
+        let session = self.session.take().map_or_else(open, Ok)?;
+        self.number += 1;
+        let reply = retry(|| block_on(self.node.write_once(session, self.number, command.clone())))?;
+        // After an error the session may have expired, so the next write opens a new one.
+        self.session = Some(session);
+        match reply {
+            Reply::Stored => Ok("ok".into()),
+            Reply::Count(count) => Ok(count.to_string()),
+            Reply::NotACounter => Err("the value is not a number that can be incremented".into()),
+        }
+    }
+
+    /// Writes rows of 4,000 bytes, 50 with each command.
+    fn load(&mut self, prefix: &str, megabytes: u32) -> Result<String, Error> {
+        let row = |number| (format!("{prefix}{number:09}"), format!("{number:020}").repeat(200));
+        for first in (0..u64::from(megabytes) * 250).step_by(50) {
+            self.write(&Command::Put((first..first + 50).map(row).collect()))?;
+        }
+        Ok("ok".into())
+    }
+}
+
+/// Repeats a call that is safe to repeat, until a leader answers it.
+#[allow(clippy::disallowed_methods, reason = "a client, not a state machine")]
+fn retry<T>(call: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
+    loop {
+        match call() {
+            Err(Failure::Unknown | Failure::NoLeader | Failure::Busy) => {
+                std::thread::sleep(Duration::from_millis(10));
+            }
+            result => return result,
+        }
+    }
+}
+
+/// Reads all rows on this thread, while the node continues to apply commands. Compare the results of one build only.
+fn checksum(kv: &Kv) -> Result<String, Error> {
+    let (mut hasher, mut rows) = (DefaultHasher::new(), 0_u64);
+    for row in kv.snapshot()? {
+        row?.hash(&mut hasher);
+        rows += 1;
+    }
+    Ok(format!("{rows} rows, checksum {:016x}", hasher.finish()))
+}

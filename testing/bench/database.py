@@ -1,0 +1,180 @@
+#!/usr/bin/env python3
+"""Measures memory and restart time of the example `redb_kv`, with processes that are killed. Needs Linux, and prints Markdown.
+
+Three nodes are loaded in stages, and after each stage every node is killed under writes and restarted. Then a fourth node joins under
+writes, and is killed in mid-stream. Fails if the checksums differ or a node exceeds the memory limit.
+"""
+
+import argparse
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+RSS_MIB_MAX = 300
+
+
+class Node:
+    """A node of the example, across its restarts."""
+
+    def __init__(self, program: Path, directory: Path, number: int, addresses: list[str]) -> None:
+        listed = [f"{n}={address}" for n, address in enumerate(addresses[: max(3, number)], 1)]
+        self.number = number
+        self.directory = directory / str(number)
+        self.command = [str(program), "new" if number <= 3 else "join", str(self.directory), str(number), *listed]
+        self.earlier_peak_mib = 0.0
+        self.start()
+
+    def start(self) -> None:
+        self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
+        self.read()
+
+    def stop(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def kill(self) -> None:
+        self.earlier_peak_mib = self.peak_mib()
+        self.stop()
+
+    def send(self, line: str) -> None:
+        print(line, file=self.process.stdin)
+
+    def read(self) -> str:
+        assert self.process.stdout
+        line: str = self.process.stdout.readline()
+        if not line or line.startswith("error"):
+            raise RuntimeError(f"node {self.number}: {line or 'the process has ended'}")
+        return line.strip()
+
+    def ask(self, line: str) -> str:
+        self.send(line)
+        return self.read()
+
+    def metric(self, name: str) -> float:
+        self.send("metrics")
+        return float(dict(line.rsplit(" ", 1) for line in iter(self.read, ""))[name])
+
+    def peak_mib(self) -> float:
+        status = Path(f"/proc/{self.process.pid}/status").read_text()
+        return max(self.earlier_peak_mib, int(status.split("VmHWM:")[1].split()[0]) / 1024)
+
+    def cpu_seconds(self) -> float:
+        fields = Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def free_addresses(count: int) -> list[str]:
+    with ExitStack() as stack:
+        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return [f"127.0.0.1:{it.getsockname()[1]}" for it in sockets]
+
+
+@contextmanager
+def steady_writes(node: Node, prefix: str) -> Iterator[None]:
+    """Writes 1 MB of new rows per second through the node, or as much of that as the cluster accepts."""
+    done = threading.Event()
+
+    def write() -> None:
+        megabytes, pause = 0, 0.0
+        while not done.wait(pause):
+            began = time.monotonic()
+            node.ask(f"load {prefix}-{megabytes}- 1")
+            megabytes, pause = megabytes + 1, max(0.0, began + 1 - time.monotonic())
+
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+        finally:
+            done.set()
+        writer.result()
+
+
+def peaks(nodes: list[Node]) -> str:
+    return ", ".join(f"{node.peak_mib():.0f}" for node in nodes)
+
+
+def restart_each(nodes: list[Node], megabytes: int) -> None:
+    """Prints how long each node takes from its start after SIGKILL to its first linearizable read."""
+    opened, answered, cpu = [], [], []
+    for place, node in enumerate(nodes):
+        with steady_writes(nodes[place - 1], f"restart-{megabytes}-{place}"):
+            time.sleep(1.5)
+            node.kill()
+            began = time.monotonic()
+            node.start()
+            opened.append(time.monotonic() - began)
+            node.ask("get nothing")
+            answered.append(time.monotonic() - began)
+            cpu.append(node.cpu_seconds())
+    cells = [", ".join(f"{seconds:.2f}" for seconds in column) for column in (opened, answered, cpu)]
+    file_mb = (nodes[0].directory / "kv.redb").stat().st_size // 10**6
+    print(f"| {megabytes} | {file_mb} | {' | '.join(cells)} | {peaks(nodes)} |")
+
+
+def join(nodes: list[Node], address: str, megabytes: int) -> None:
+    """Adds the last node, and kills it when it has received a third of the data."""
+    joining, began = nodes[-1], time.monotonic()
+    with steady_writes(nodes[0], "join"):
+        nodes[1].send(f"add {joining.number} {address}")
+        while (received := joining.metric("quorate_stream_bytes_received_total") / 10**6) < megabytes / 3:
+            time.sleep(0.1)
+        if joining.metric("quorate_streams_installed_total"):
+            raise RuntimeError("the stream ended before the kill: use more data")
+        joining.kill()
+        print(f"\nNode 4 was killed after {time.monotonic() - began:.0f} s, with {received:.0f} MB of its stream.")
+        began = time.monotonic()
+        joining.start()
+        nodes[1].read()
+        joining.ask("get nothing")
+        print(f"It was a voter and answered a read {time.monotonic() - began:.0f} s after its restart.")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=Path, help="the built example")
+    parser.add_argument("--megabytes", type=int, nargs="+", default=[250, 1000, 4000], help="the size after each stage")
+    parser.add_argument("--directory", type=Path, default=Path("target"), help="where the data is kept during the run")
+    arguments = parser.parse_args()
+    addresses = free_addresses(4)
+    nodes: list[Node] = []
+    with tempfile.TemporaryDirectory(dir=arguments.directory) as directory, ExitStack() as stack:
+
+        def start(number: int) -> None:
+            nodes.append(Node(arguments.program, Path(directory), number, addresses))
+            stack.callback(nodes[-1].stop)
+
+        for number in (1, 2, 3):
+            start(number)
+        print("| data, MB | file, MB | started, s | first read, s | CPU until then, s | peak RSS so far, MiB |\n|---|---|---|---|---|---|")
+        loaded = 0
+        for megabytes in sorted(arguments.megabytes):
+            leader = max(nodes, key=lambda node: node.metric("quorate_leads"))
+            leader.ask(f"load stage-{megabytes}- {megabytes - loaded}")
+            loaded = megabytes
+            restart_each(nodes, megabytes)
+        start(4)
+        join(nodes, addresses[3], loaded)
+
+        for node in nodes:
+            node.send("checksum")
+        checksums = [node.read() for node in nodes]
+        print("\n| node | peak RSS, MiB | contents |\n|---|---|---|")
+        for node, checksum in zip(nodes, checksums):
+            print(f"| {node.number} | {node.peak_mib():.0f} | {checksum} |")
+        if len(set(checksums)) > 1:
+            sys.exit("The checksums differ.")
+        if any(node.peak_mib() > RSS_MIB_MAX for node in nodes):
+            sys.exit(f"A node has exceeded {RSS_MIB_MAX} MiB.")
+
+
+if __name__ == "__main__":
+    main()
