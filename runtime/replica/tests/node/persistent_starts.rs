@@ -81,7 +81,9 @@ fn has_stopped(cluster: &Cluster, text: &str) -> bool {
 #[test]
 pub(crate) fn a_leader_stops_if_its_log_is_older_than_its_database() {
     let (mut cluster, _) = with_older_logs();
-    ALL.into_iter().for_each(|id| cluster.start(id).unwrap());
+    for id in ALL {
+        cluster.start(id).unwrap();
+    }
     cluster.run(2 * SECOND, 0);
     assert!(has_stopped(&cluster, "the cluster's log does not have"), "{:?}", cluster.troubles);
 }

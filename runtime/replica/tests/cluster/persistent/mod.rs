@@ -6,6 +6,7 @@
     clippy::wildcard_enum_match_arm,
     reason = "a test fails by panicking, and matches only the events that it needs"
 )]
+#![allow(clippy::disallowed_types, reason = "a database is shared, and outlives its node")]
 
 mod checks;
 mod client;
@@ -160,10 +161,9 @@ impl Subject for Cluster {
             }
             (3, Self::Changing) => Command::HandOver,
             (4..=7, _) => Command::Read(Database::sum),
-            (8..=11, _) => Command::ReadBarrier,
             (12..=19, _) => Command::OpenSession,
             // A long history with many unknown outcomes could not be checked, so all writes are in sessions.
-            (_, Self::Enduring) => Command::ReadBarrier,
+            (8..=11, _) | (_, Self::Enduring) => Command::ReadBarrier,
             _ => Command::Write(1 + rng.below(1_000) as i64),
         }
     }

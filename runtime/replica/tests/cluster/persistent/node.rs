@@ -14,9 +14,10 @@ use quorate_replica::{
 use super::database::Database;
 
 type Look = fn(&Database) -> i64;
+type Reply = (u64, i64);
 type Inner = Detached<Persistent<Database>, Look>;
 pub(crate) type Asked = quorate_replica::Command<i64, Look>;
-pub(crate) type Told = quorate_replica::Event<(u64, i64), i64>;
+pub(crate) type Told = quorate_replica::Event<Reply, i64>;
 
 /// Each part of the applier's work takes some time, and the node hears of it later still.
 ///
@@ -28,7 +29,7 @@ pub(crate) struct Node {
     applier: Rc<RefCell<Applier<Database, Look>>>,
     works_at: Option<Time>,
     is_idle: bool,
-    done: VecDeque<(Time, Done<(u64, i64), i64>)>,
+    done: VecDeque<(Time, Done<Reply, i64>)>,
     /// The longest time for a part of the work. Most take far less.
     pause_max: Duration,
     rng: Rng,
