@@ -1,4 +1,4 @@
-//! The clients of one node. They outlive its crashes, and retry the commands of their sessions until they know the outcome.
+//! The clients of one node. They outlive its crashes, and retry the commands of their sessions while the outcome is unknown.
 
 use core::{mem, time::Duration};
 use std::collections::BTreeMap;

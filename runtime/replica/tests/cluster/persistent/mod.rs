@@ -146,7 +146,8 @@ impl Subject for Cluster {
         let records = persistent::initialize(&mut state, &self.limits(id, plan), &owner(id)).unwrap();
         assert!(records.is_empty(), "the WAL beside an empty database begins empty");
         database.0.borrow_mut().lose_power(0);
-        let retries_max = if *self == Self::Changing { 8 } else { u32::MAX }; // a removed node never finds a leader
+        // Retries must end: a removed node never finds a leader, and they can overflow a tiny backlog again and again.
+        let retries_max = if *self == Self::Enduring { u32::MAX } else { 8 };
         Clients::new(database, retries_max)
     }
 
