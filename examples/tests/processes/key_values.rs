@@ -25,9 +25,14 @@ pub(crate) fn run(rate: &str, arguments: &[&str]) {
 pub(crate) fn every_write_is_applied_once(kills: u32) {
     let directory = tempfile::tempdir().unwrap();
     let cluster = Cluster::new(directory.path());
-    let mut nodes = Vec::from([0, 1, 2].map(|place| cluster.start("new", place, SLOW)));
+    // A member that lags during the load needs a stream, so the rate limit is lowered only once all have the rows.
+    let mut nodes = [0, 1, 2].map(|place| cluster.start("new", place, FAST));
     assert_eq!(ask(&mut nodes[0], "load row 1"), "ok");
-    assert_eq!(ask(&mut nodes[1], "put name Ada"), "ok");
+    for node in &mut nodes {
+        assert_eq!(ask(node, "put name Ada"), "ok");
+    }
+    drop(nodes);
+    let mut nodes = Vec::from([0, 1, 2].map(|place| cluster.start("new", place, SLOW)));
     assert!(ask(&mut nodes[2], "increment name").starts_with("error: the value is not a number"));
 
     // The leader is killed while a follower writes and retries.
@@ -48,6 +53,10 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     let (mut joining, add) = (cluster.start("join", 3, SLOW), format!("add 4 {}", cluster.addresses[3]));
     nodes[1].type_line(&add);
     while metric(&mut joining, "quorate_stream_bytes_received_total") == 0 {
+        if let Ok(answer) = nodes[1].lines.try_recv() {
+            assert_ne!(answer, "ok", "node 4 has joined without a stream");
+            nodes[1].type_line(&add);
+        }
         nodes[0].type_line("increment count");
         expect_counts(&nodes[0], &mut count, 1);
     }
