@@ -174,7 +174,10 @@ impl Scripted for Cluster {
                 Message::Answer { vouches, changes, .. } => *vouches || is_some(&changes.seen),
             }),
             Effect::Emit(Event::Got { values, .. }) => Some(!values.is_empty()),
-            Effect::Emit(event) => Some(matches!(event, Event::Stored { .. })),
+            // The deletion of a key that no node has writes nothing, and claims as little as an empty read.
+            Effect::Emit(event) => {
+                Some(matches!(event, Event::Stored { seen, .. } if *seen != Seen::default()))
+            }
             Effect::Persist { .. } => None,
         }
     }
