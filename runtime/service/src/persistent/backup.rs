@@ -41,7 +41,7 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// applied yet.**
     ///
     /// # Errors
-    /// [`BackupError::Database`], also if no node has used the database, or a running node writes to it during this call.
+    /// [`BackupError::Database`], including if no node has used the database, or a running node writes to it during this call.
     pub fn of_database(state: &S) -> Result<Self, BackupError> {
         Export::new(state).map(Self).map_err(BackupError::Database)
     }

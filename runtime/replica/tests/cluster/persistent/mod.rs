@@ -210,7 +210,7 @@ impl Subject for Cluster {
         if *self == Self::Fixed { usize::from(plan.nodes - 1) / 2 } else { 0 }
     }
 
-    /// All nodes. A leader outside of a smaller core may not reach all of it, and a client that retries would wait for ever.
+    /// All nodes. A leader outside of a smaller core may not reach all of it, and a client that retries would wait forever.
     fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
         healthy
     }
