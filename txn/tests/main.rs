@@ -4,7 +4,6 @@ mod costs;
 mod doubt;
 mod late;
 mod laws;
-mod lost_coordinator;
 mod lost_participant;
 mod scripts;
 mod stuck;

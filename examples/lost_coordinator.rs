@@ -2,7 +2,7 @@
 //! begun, and never returns. Time, messages and disks are simulated.
 //!
 //! ```text
-//! $ cargo run -p quorate-txn --example lost_coordinator
+//! $ cargo run --example lost_coordinator
 //! The coordinator on one computer: 13 transfers are done, 2 are not, 5 are blocked.
 //! The coordinator on the leader of three: 12 transfers are done, 8 are not, 0 are blocked.
 //! ```
@@ -24,7 +24,7 @@ const BANKS: [NodeId; 2] = [NodeId(21), NodeId(22)];
 
 /// How the transfer ends for the banks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Ending {
+enum Ending {
     /// Both have done their share.
     Done,
     /// Neither has.
@@ -46,7 +46,7 @@ fn main() {
 }
 
 /// Begins a transfer on so many computers, and loses the leader this long afterwards.
-pub(crate) fn transfer(computers: u64, lost_after: Duration) -> Ending {
+fn transfer(computers: u64, lost_after: Duration) -> Ending {
     let mut world = World::new(computers);
     let mut lost_at = None;
     while world.now < Time::ZERO + Duration::from_secs(60) {
@@ -208,4 +208,13 @@ fn tag_of(event: &Event) -> Option<Tag> {
         Event::Decided { tag, .. } | Event::Noted { tag } | Event::Refused { tag, .. } => Some(*tag),
         Event::Recovered { .. } | Event::Prepare { .. } | Event::Finish { .. } => None,
     }
+}
+
+#[test]
+fn a_lost_computer_blocks_nobody_if_the_coordinator_runs_on_a_leader() {
+    let endings = |computers| -> BTreeSet<_> {
+        (0..80).map(|quarter| transfer(computers, Duration::from_micros(250 * quarter))).collect()
+    };
+    assert_eq!(endings(3), BTreeSet::from([Ending::Done, Ending::NotDone]));
+    assert_eq!(endings(1), BTreeSet::from([Ending::Done, Ending::NotDone, Ending::Blocked]));
 }

@@ -1,16 +1,16 @@
 #![forbid(unsafe_code)]
 // The first definition of a link counts: these replace the relative ones of the README, which only work in the repository.
-//! [The store]: https://github.com/quorate-rs/quorate/blob/main/store/cli/docs/store.md
-//! [Operators]: https://github.com/quorate-rs/quorate/blob/main/store/cli/docs/operate.md
-//! [Several machines]: https://github.com/quorate-rs/quorate/blob/main/store/cli/docs/machines.md
-//! [Simulator]: https://github.com/quorate-rs/quorate/blob/main/store/cli/docs/sim.md
-//! [Histories]: https://github.com/quorate-rs/quorate/blob/main/store/cli/docs/histories.md
-//! [Vector clocks]: https://github.com/quorate-rs/quorate/blob/main/store/cli/docs/clock.md
-//! [Hash rings]: https://github.com/quorate-rs/quorate/blob/main/store/cli/docs/ring.md
-//! [Failure detectors]: https://github.com/quorate-rs/quorate/blob/main/store/cli/docs/phi.md
-//! [Gossip]: https://github.com/quorate-rs/quorate/blob/main/store/cli/docs/gossip.md
+//! [The store]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/store.md
+//! [Operators]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/operate.md
+//! [Several machines]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/machines.md
+//! [Simulator]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/sim.md
+//! [Histories]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/histories.md
+//! [Vector clocks]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/clock.md
+//! [Hash rings]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/ring.md
+//! [Failure detectors]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/phi.md
+//! [Gossip]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/gossip.md
 //! [cannot return]: https://github.com/quorate-rs/quorate/blob/main/runtime/host/docs/replaced-folders.md
-//! [The tests]: https://github.com/quorate-rs/quorate/blob/main/store/cli/docs/tests.md
+//! [The tests]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/tests.md
 //!
 #![doc = include_str!("../README.md")]
 #![allow(
