@@ -1,6 +1,14 @@
-use core::fmt;
+use core::{fmt, num::ParseIntError, str::FromStr};
 
 /// The id of a node. The driver knows the address that belongs to it.
+///
+/// ```
+/// use quorate_machine::NodeId;
+///
+/// assert_eq!(NodeId(3).to_string(), "n3");
+/// assert_eq!("n3".parse(), Ok(NodeId(3)));
+/// assert_eq!("3".parse(), Ok(NodeId(3)));
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeId(pub u64);
@@ -26,6 +34,19 @@ impl fmt::Display for NodeId {
         write!(f, "n{}", self.0)
     }
 }
+
+impl FromStr for NodeId {
+    type Err = ParseNodeIdError;
+
+    fn from_str(text: &str) -> Result<Self, ParseNodeIdError> {
+        text.strip_prefix('n').unwrap_or(text).parse().map(Self).map_err(ParseNodeIdError)
+    }
+}
+
+/// The text is not a [`NodeId`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid node id, expected a number such as `3` or `n3`: {0}")]
+pub struct ParseNodeIdError(ParseIntError);
 
 impl fmt::Debug for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

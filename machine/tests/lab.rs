@@ -104,3 +104,16 @@ fn waiting_for_ever_ends_when_nothing_is_left_to_do() {
     lab.run(SECOND);
     assert_eq!((lab.next_event(Duration::MAX), lab.now()), (None, Time::ZERO + SECOND));
 }
+
+#[test]
+fn another_constructor_starts_from_the_same_disk() {
+    let mut lab = lab();
+    lab.submit(ANN, (BOB, "a"));
+    lab.run(SECOND);
+    let prefixed = |mut texts: Vec<_>, seed, now| {
+        texts.insert(0, "first");
+        quorate_machine::Durable::recover((), texts, seed, now)
+    };
+    lab.start_with(BOB, prefixed).expect("a note starts from any disk");
+    assert_eq!(texts(&lab, BOB), ["first", "a"]);
+}

@@ -4,4 +4,5 @@ mod fleet;
 mod lab;
 mod note;
 mod outbox;
+mod stepper;
 mod values;

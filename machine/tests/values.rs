@@ -94,3 +94,17 @@ fn aside_values_are_equal_and_hash_alike() {
     assert_eq!(hash(&one), hash(&two));
     assert_eq!(one.into_inner() + *two, 3);
 }
+
+#[test]
+fn a_node_id_parses_with_and_without_its_prefix() {
+    use quorate_machine::NodeId;
+
+    for id in [0, 7, u64::MAX].map(NodeId) {
+        assert_eq!(id.to_string().parse(), Ok(id));
+        assert_eq!(id.0.to_string().parse(), Ok(id));
+    }
+    for text in ["", "n", "nn1", "-1", "1.0", "node1", "18446744073709551616"] {
+        let error = text.parse::<NodeId>().expect_err(text);
+        assert!(error.to_string().starts_with("invalid node id"), "{error}");
+    }
+}

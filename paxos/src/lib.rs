@@ -13,6 +13,7 @@ pub mod synod;
 // Types of the public interface, so that users depend on this crate alone.
 pub use bytes::Bytes;
 pub use quorate_machine::{
-    Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
+    Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, ParseNodeIdError, Rejected,
+    Stepper, Tag, Ticket, Time,
 };
 pub use quorate_quorum::{QuorumError, Voters};

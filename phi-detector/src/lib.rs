@@ -22,7 +22,8 @@ pub mod trace;
 
 // Types of the public interface, so that users depend on this crate alone.
 pub use quorate_machine::{
-    Chance, Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
+    Chance, Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, ParseNodeIdError,
+    Rejected, Stepper, Tag, Ticket, Time,
 };
 
 pub use crate::{

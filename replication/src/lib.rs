@@ -15,7 +15,8 @@ pub mod store;
 // Types of the public interface, so that users depend on this crate alone.
 pub use bytes::Bytes;
 pub use quorate_machine::{
-    Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
+    Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, ParseNodeIdError, Rejected,
+    Stepper, Tag, Ticket, Time,
 };
 pub use quorate_vclock::wire::DecodeError;
 

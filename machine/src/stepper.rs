@@ -1,0 +1,148 @@
+use alloc::{collections::VecDeque, vec::Vec};
+use core::{fmt, time::Duration};
+
+use crate::{
+    Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
+};
+
+/// Some systems reject socket timeouts that are much longer.
+const TIMEOUT_MAX: Duration = Duration::from_secs(60 * 60);
+
+/// Drives a state machine from your own event loop: feed it inputs, and [`poll`](Self::poll) for effects.
+///
+/// It owns the state machine and its [`Outbox`], gives each command a [`Tag`], and runs the timers. Effects wait in a queue,
+/// so you can submit a command or confirm a record while you handle one. It does no I/O and reads no clock.
+///
+/// ```
+/// use quorate_machine::{Effect, NodeId, Stepper, Time};
+/// # mod note { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/note.rs")); }
+/// # use note::{Event, Note};
+///
+/// // A `Note` stores each text that it receives, and reports it once it is durable.
+/// let mut node = Stepper::new(Note::default());
+/// let (now, mut wal, mut events) = (Time::ZERO, Vec::new(), Vec::new());
+///
+/// node.receive(now, NodeId(2), "hello");
+/// while let Some(effect) = node.poll(now) {
+///     match effect {
+///         Effect::Send { to, message } => println!("send {message} to {to}"),
+///         Effect::Persist { ticket, record } => {
+///             wal.push(record);
+///             if let Some(ticket) = ticket {
+///                 node.persisted(now, ticket); // after an fsync
+///             }
+///         }
+///         Effect::Emit(event) => events.push(event),
+///     }
+/// }
+/// assert_eq!((wal, events), (vec!["hello"], vec![Event::Noted("hello")]));
+/// // Now wait for the next message, for at most `node.timeout(now)`.
+/// ```
+pub struct Stepper<M: Machine> {
+    machine: M,
+    /// Empty between calls.
+    out: OutboxOf<M>,
+    effects: VecDeque<EffectOf<M>>,
+    last_tag: Tag,
+}
+
+impl<M: Machine> Stepper<M> {
+    /// Takes a state machine that has just been created or recovered.
+    pub const fn new(machine: M) -> Self {
+        Self { machine, out: Outbox::new(), effects: VecDeque::new(), last_tag: Tag(0) }
+    }
+
+    /// The state machine, for its status. That can be ahead of the effects that [`poll`](Self::poll) has returned so far.
+    pub const fn machine(&self) -> &M {
+        &self.machine
+    }
+
+    /// Submits a command. Exactly one event will carry the returned tag.
+    pub fn submit(&mut self, now: Time, command: M::Command) -> Tag {
+        self.last_tag.0 += 1;
+        self.step(now, Input::Submit { tag: self.last_tag, command });
+        self.last_tag
+    }
+
+    /// Passes on a message from a peer. The transport must guarantee that `from` is the real sender.
+    pub fn receive(&mut self, now: Time, from: NodeId, message: M::Message) {
+        self.machine.receive(now, from, message, &mut self.out);
+        self.effects.extend(self.out.drain());
+    }
+
+    /// Confirms that all records up to and including the one with `ticket` are durable.
+    pub fn persisted(&mut self, now: Time, ticket: Ticket) {
+        self.step(now, Input::Persisted(ticket));
+    }
+
+    /// The next effect to perform. Call it until it returns `None`, then wait for an input or the [`timeout`](Self::timeout).
+    ///
+    /// If no effect is queued and the deadline has passed, it wakes the state machine first. Protocols batch what arrived since
+    /// they were last woken, so feed all inputs that are ready before you poll.
+    pub fn poll(&mut self, now: Time) -> Option<EffectOf<M>> {
+        if self.effects.is_empty() && self.machine.deadline().is_some_and(|deadline| deadline <= now) {
+            self.step(now, Input::Wake);
+        }
+        self.effects.pop_front()
+    }
+
+    /// How long to wait for an input before the next [`poll`](Self::poll).
+    ///
+    /// It is between a nanosecond and an hour, so it is always valid as the read timeout of a socket.
+    pub fn timeout(&self, now: Time) -> Duration {
+        let deadline = if self.effects.is_empty() { self.machine.deadline() } else { Some(now) };
+        deadline.unwrap_or(Time::MAX).since(now).clamp(Duration::from_nanos(1), TIMEOUT_MAX)
+    }
+
+    fn step(&mut self, now: Time, input: InputOf<M>) {
+        self.machine.step(now, input, &mut self.out);
+        self.effects.extend(self.out.drain());
+    }
+}
+
+impl<M: Durable> Stepper<M> {
+    /// Shortens the write-ahead log (WAL): `replace_wal` must atomically replace all of it by the given records. Once they are
+    /// durable, pass the returned ticket to [`persisted`](Self::persisted).
+    ///
+    /// You can call it at any time, also while you handle an effect. The new records cover those that are still queued, so
+    /// [`poll`](Self::poll) no longer returns these. To copy the state without replacing the WAL, call [`Durable::checkpoint`] on
+    /// the [`machine`](Self::machine).
+    ///
+    /// ```
+    /// # use quorate_machine::{Effect, NodeId, Stepper, Time};
+    /// # mod note { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/note.rs")); }
+    /// # use note::{Event, Note};
+    /// # let (mut node, now, mut wal) = (Stepper::new(Note::default()), Time::ZERO, Vec::new());
+    /// node.receive(now, NodeId(2), "hello");
+    /// let ticket = node.checkpoint(|records| {
+    ///     wal = records; // write a new file, sync it, and rename it
+    ///     std::io::Result::Ok(())
+    /// })?;
+    /// node.persisted(now, ticket);
+    /// assert_eq!(wal, ["hello"]);
+    /// assert_eq!(node.poll(now), Some(Effect::Emit(Event::Noted("hello"))));
+    /// # std::io::Result::Ok(())
+    /// ```
+    ///
+    /// # Errors
+    /// That of `replace_wal`. The stepper is then unchanged, and can continue if the old WAL is still in place.
+    pub fn checkpoint<E>(
+        &mut self,
+        replace_wal: impl FnOnce(Vec<M::Record>) -> Result<(), E>,
+    ) -> Result<Ticket, E> {
+        let mut records = Vec::new();
+        self.machine.checkpoint(&mut |record| records.push(record));
+        replace_wal(records)?;
+        self.effects.retain(|effect| !matches!(effect, Effect::Persist { .. }));
+        Ok(self.out.issued())
+    }
+}
+
+impl<M: Machine + fmt::Debug> fmt::Debug for Stepper<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Stepper")
+            .field("machine", &self.machine)
+            .field("queued_effects", &self.effects.len())
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,116 @@
+use std::{hash::Hasher, time::Duration};
+
+use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, OutboxOf, Stepper, Ticket, Time};
+
+use crate::note::{Event, Note};
+
+const PEER: NodeId = NodeId(2);
+const NOW: Time = Time::ZERO;
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Collects commands, and reports them as one batch a second after the first.
+#[derive(Default)]
+struct Batcher {
+    batch: Vec<u8>,
+    due: Option<Time>,
+}
+
+impl Machine for Batcher {
+    type Message = ();
+    type Command = u8;
+    type Record = ();
+    type Event = Vec<u8>;
+
+    fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        match input {
+            Input::Submit { command, .. } => {
+                self.batch.push(command);
+                self.due.get_or_insert(now + SECOND);
+            }
+            // Ignores the time, so that an early wake-up shows.
+            Input::Wake => {
+                self.due = None;
+                out.emit(std::mem::take(&mut self.batch));
+            }
+            Input::Receive { .. } | Input::Persisted(_) => {}
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.due
+    }
+
+    fn digest(&self, hasher: &mut dyn Hasher) {
+        hasher.write(&self.batch);
+    }
+}
+
+fn drain(node: &mut Stepper<Note>) -> Vec<Effect<&'static str, &'static str, Event>> {
+    std::iter::from_fn(|| node.poll(NOW)).collect()
+}
+
+#[test]
+fn a_command_submitted_between_two_effects_queues_behind_them() {
+    let mut node = Stepper::new(Note::default());
+    let first = node.submit(NOW, (PEER, "a"));
+    assert_eq!(node.poll(NOW), Some(Effect::Emit(Event::Sent(first))));
+    let second = node.submit(NOW, (PEER, "b"));
+    assert_ne!(first, second);
+    let send = |message| Effect::Send { to: PEER, message };
+    assert_eq!(drain(&mut node), [send("a"), Effect::Emit(Event::Sent(second)), send("b")]);
+}
+
+#[test]
+fn poll_wakes_the_machine_at_its_deadline_and_not_before() {
+    let mut node = Stepper::new(Batcher::default());
+    node.submit(NOW, 1);
+    node.submit(NOW, 2);
+    assert_eq!(node.poll(NOW + SECOND / 2), None);
+    assert_eq!(node.timeout(NOW + SECOND / 4), SECOND * 3 / 4);
+    assert_eq!(node.poll(NOW + SECOND), Some(Effect::Emit(vec![1, 2])));
+    assert_eq!(node.poll(NOW + SECOND), None);
+}
+
+#[test]
+fn the_timeout_is_always_valid_for_a_socket() {
+    let mut node = Stepper::new(Batcher::default());
+    assert_eq!(node.timeout(NOW), SECOND * 3600, "no deadline");
+    node.submit(NOW, 1);
+    assert_eq!(node.timeout(NOW + SECOND * 2), Duration::from_nanos(1), "overdue");
+
+    let mut node = Stepper::new(Note::default());
+    node.submit(NOW, (PEER, "a"));
+    assert_eq!(node.timeout(NOW), Duration::from_nanos(1), "effects are queued");
+}
+
+#[test]
+fn a_checkpoint_replaces_the_queued_records_and_keeps_the_other_effects() {
+    let mut node = Stepper::new(Note::default());
+    node.receive(NOW, PEER, "a");
+    let tag = node.submit(NOW, (PEER, "b"));
+    let mut wal = Vec::new();
+    let ticket = node.checkpoint(|records| {
+        wal = records;
+        Ok::<(), ()>(())
+    });
+    node.receive(NOW, PEER, "c");
+    node.persisted(NOW, ticket.expect("written"));
+    assert_eq!(wal, ["a"]);
+    assert_eq!(
+        drain(&mut node),
+        [
+            Effect::Emit(Event::Sent(tag)),
+            Effect::Send { to: PEER, message: "b" },
+            Effect::Persist { ticket: Some(Ticket(2)), record: "c" },
+            Effect::Emit(Event::Noted("a")),
+        ]
+    );
+}
+
+#[test]
+fn a_failed_checkpoint_loses_no_record() {
+    let mut node = Stepper::new(Note::default());
+    node.receive(NOW, PEER, "a");
+    assert_eq!(node.checkpoint(|_| Err("disk full")), Err("disk full"));
+    assert_eq!(drain(&mut node), [Effect::Persist { ticket: Some(Ticket(1)), record: "a" }]);
+}
