@@ -2,4 +2,4 @@
 
 use quorate_subjects::gossip::Group;
 
-quorate_sim::machine_laws!(gossip, Group);
+quorate_sim::machine_laws!(@scaled gossip, Group);

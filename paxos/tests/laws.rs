@@ -2,4 +2,4 @@
 
 use quorate_subjects::paxos::log::Cluster;
 
-quorate_sim::machine_laws!(log, Cluster::default());
+quorate_sim::machine_laws!(@scaled log, Cluster::default());

@@ -2,4 +2,4 @@
 
 use quorate_subjects::paxos::registers::Cluster;
 
-quorate_sim::machine_laws!(registers, Cluster);
+quorate_sim::machine_laws!(@scaled registers, Cluster);

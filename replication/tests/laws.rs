@@ -3,4 +3,4 @@
 use quorate_replication::store::Copies;
 use quorate_subjects::replication::store::Cluster;
 
-quorate_sim::machine_laws!(store, Cluster { copies: Copies::Majority });
+quorate_sim::machine_laws!(@scaled store, Cluster { copies: Copies::Majority });

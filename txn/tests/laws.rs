@@ -2,6 +2,6 @@
 
 use quorate_subjects::txn::{three_phase::Sites, transfers::Transfers, trips::Trips};
 
-quorate_sim::machine_laws!(commit, Transfers);
-quorate_sim::machine_laws!(saga, Trips);
-quorate_sim::machine_laws!(three_phase, Sites);
+quorate_sim::machine_laws!(@scaled commit, Transfers);
+quorate_sim::machine_laws!(@scaled saga, Trips);
+quorate_sim::machine_laws!(@scaled three_phase, Sites);

@@ -69,7 +69,7 @@ pub use crate::laws::{
         answers_once, bounded, bounded_state, due_wake_progresses, early_wake_is_a_no_op, total_on_garbage,
     },
     names::{Names, Renaming, commutes_with_renaming},
-    prove::{Broken, Finding, prove},
+    prove::{Broken, Finding, prove, prove_scaled},
     purity::{deterministic, forks_identically, shifts_with_time},
     seeds::decides_without_its_seed,
 };
@@ -171,20 +171,27 @@ impl<S: Subject> fmt::Debug for Encoded<'_, S> {
 #[macro_export]
 macro_rules! machine_laws {
     ($name:ident, $subject:expr) => {
-        $crate::machine_laws!(@each $name, $subject,
+        $crate::machine_laws!(@all prove, $name, $subject);
+    };
+    // For quorate's own tests, which have two tiers.
+    (@scaled $name:ident, $subject:expr) => {
+        $crate::machine_laws!(@all prove_scaled, $name, $subject);
+    };
+    (@all $prove:ident, $name:ident, $subject:expr) => {
+        $crate::machine_laws!(@each $prove, $name, $subject,
             deterministic, forks_identically, shifts_with_time, total_on_garbage, bounded, answers_once,
             early_wake_is_a_no_op, due_wake_progresses, tickets_rise, foreign_persisted_is_harmless,
             recovery_equals_the_fold, checkpoint_equals_the_fold, refuses_bad_configs, duplicates_are_harmless,
             nothing_leaks_before_its_ticket, round_trips, golden_bytes, bounded_state, accepted_configs_are_total,
             commutes_with_renaming, decides_without_its_seed, prints_in_a_line);
     };
-    (@each $name:ident, $subject:expr, $($law:ident),*) => {
+    (@each $prove:ident, $name:ident, $subject:expr, $($law:ident),*) => {
         mod $name {
             use super::*;
             $(
                 #[test]
                 fn $law() -> ::core::result::Result<(), $crate::laws::Broken> {
-                    $crate::laws::prove(stringify!($law), &$subject, $crate::laws::$law)
+                    $crate::laws::$prove(stringify!($law), &$subject, $crate::laws::$law)
                 }
             )*
         }

@@ -204,7 +204,7 @@ impl Coded for Sets {
     }
 }
 
-quorate_sim::value_laws!(sets, Sets::default(); order, growth, join, meet, distributive, canonical, strict);
+quorate_sim::value_laws!(@scaled sets, Sets::default(); order, growth, join, meet, distributive, canonical, strict);
 
 #[test]
 fn every_law_of_lattices_and_encodings_catches_its_bug() {
@@ -341,7 +341,7 @@ impl Changing for Rings {
     }
 }
 
-quorate_sim::value_laws!(rings, Rings { by_turns: false }; stable);
+quorate_sim::value_laws!(@scaled rings, Rings { by_turns: false }; stable);
 
 /// Suspicion after a silence, for a peer with this many heartbeats. Optionally with a mistake.
 #[derive(Clone, Copy, Debug)]
@@ -383,7 +383,7 @@ impl Rising for Silences {
     }
 }
 
-quorate_sim::value_laws!(silences, Silences::Whole; monotone);
+quorate_sim::value_laws!(@scaled silences, Silences::Whole; monotone);
 
 #[test]
 fn unstable_and_unsteady_answers_are_caught() {

@@ -1,17 +1,23 @@
 use std::{env, path::PathBuf};
 
-/// The path of a file or folder with recorded data of other projects. This data lies beside the repository. If it is
-/// missing, the function prints that the test is skipped, and returns `None`.
+/// The path of a file or directory with recorded data of other projects, below the directory that the environment
+/// variable `QUORATE_TEST_DATA` names. Mark a test that calls this `#[ignore = "needs QUORATE_TEST_DATA"]`.
 ///
 /// # Panics
-/// If the data is missing although the environment variable `QUORATE_TEST_DATA` is `required`.
+/// If the variable is not set, or the data is missing.
+#[doc(hidden)]
+pub fn test_data(path: &str) -> PathBuf {
+    recorded(path)
+        .expect("QUORATE_TEST_DATA must name the directory with the recorded data of other projects")
+}
+
+/// The path of a file or directory with recorded data of other projects, below the directory that the environment
+/// variable `QUORATE_TEST_DATA` names. Returns `None` if the variable is not set.
+///
+/// # Panics
+/// If the variable is set and the data is missing.
 pub fn recorded(path: &str) -> Option<PathBuf> {
-    let found = PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/data")).join(path);
-    if found.exists() {
-        return Some(found);
-    }
-    let required = env::var_os("QUORATE_TEST_DATA").is_some_and(|value| value == "required");
-    assert!(!required, "{} is missing", found.display());
-    println!("skipped: {} is missing", found.display());
-    None
+    let found = PathBuf::from(env::var_os("QUORATE_TEST_DATA")?).join(path);
+    assert!(found.exists(), "{} is missing", found.display());
+    Some(found)
 }

@@ -78,4 +78,4 @@ impl Meet for Clocks {
     }
 }
 
-quorate_sim::value_laws!(clocks, Clocks; order, growth, join, meet, distributive);
+quorate_sim::value_laws!(@scaled clocks, Clocks; order, growth, join, meet, distributive);

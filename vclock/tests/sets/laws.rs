@@ -86,7 +86,7 @@ impl Coded for Contexts {
     }
 }
 
-quorate_sim::value_laws!(context_laws, Contexts; order, join, meet, distributive, canonical, strict);
+quorate_sim::value_laws!(@scaled context_laws, Contexts; order, join, meet, distributive, canonical, strict);
 
 /// States of a single key. All states have the same value for a dot.
 struct Keys;
@@ -176,4 +176,4 @@ impl Coded for Keys {
     }
 }
 
-quorate_sim::value_laws!(sibling_laws, Keys; order, join, canonical, strict);
+quorate_sim::value_laws!(@scaled sibling_laws, Keys; order, join, canonical, strict);

@@ -55,4 +55,4 @@ impl Coded for Clocks {
     }
 }
 
-quorate_sim::value_laws!(bytes_of_clocks, Clocks; canonical, strict);
+quorate_sim::value_laws!(@scaled bytes_of_clocks, Clocks; canonical, strict);

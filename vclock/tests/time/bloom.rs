@@ -112,4 +112,4 @@ impl Lattice for Clocks {
     }
 }
 
-quorate_sim::value_laws!(clock_laws, Clocks; order, growth, join);
+quorate_sim::value_laws!(@scaled clock_laws, Clocks; order, growth, join);

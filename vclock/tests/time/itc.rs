@@ -349,5 +349,5 @@ impl Coded for Stamps {
     }
 }
 
-quorate_sim::value_laws!(message_laws, Messages; order, growth, join);
-quorate_sim::value_laws!(stamp_laws, Stamps; canonical, strict);
+quorate_sim::value_laws!(@scaled message_laws, Messages; order, growth, join);
+quorate_sim::value_laws!(@scaled stamp_laws, Stamps; canonical, strict);
