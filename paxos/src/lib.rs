@@ -6,8 +6,11 @@
 
 extern crate alloc;
 
+pub mod guide;
 pub mod log;
 pub mod registers;
+#[cfg(feature = "serde")]
+mod settings;
 pub mod synod;
 
 // Types of the public interface, so that users depend on this crate alone.

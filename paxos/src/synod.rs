@@ -46,7 +46,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-use core::fmt;
+use core::{fmt, str::FromStr};
 
 use quorate_machine::NodeId;
 use quorate_quorum::{Outcome, Tally, Voters};
@@ -93,6 +93,23 @@ impl fmt::Display for Ballot {
         write!(f, "{}.{}", self.round, self.node.0)
     }
 }
+
+/// Parses what [`Display`](fmt::Display) writes: `7.2` is round 7 of node 2.
+impl FromStr for Ballot {
+    type Err = ParseBallotError;
+
+    fn from_str(text: &str) -> Result<Self, ParseBallotError> {
+        let (round, node) = text.split_once('.').ok_or(ParseBallotError)?;
+        let number = |text: &str| text.parse().map_err(|_| ParseBallotError);
+        Ok(Self { round: number(round)?, node: NodeId(number(node)?) })
+    }
+}
+
+/// A text is not a [`Ballot`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("invalid ballot: expected a round and a node id, such as 7.2")]
+#[non_exhaustive]
+pub struct ParseBallotError;
 
 /// An acceptor's vote: the value that it has accepted, and in which ballot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

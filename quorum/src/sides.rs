@@ -10,6 +10,7 @@ use crate::{QuorumError, Voters};
 #[serde(rename = "Voters")]
 pub(crate) struct Sides {
     incoming: Vec<NodeId>,
+    #[serde(default)]
     outgoing: Vec<NodeId>,
 }
 

@@ -4,10 +4,27 @@ use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 use thiserror::Error;
 
-use super::{entry::Entry, id::Index, message::Message};
+use super::{
+    entry::{Entry, VOTERS_BYTES_MAX},
+    id::Index,
+    message::Message,
+};
 
 /// The settings of one node. Sizes are in bytes; the defaults suit a local network.
+///
+/// With the feature `serde`, only `id` and `voters` are required, and unknown fields are an error.
+///
+/// ```
+/// use std::time::Duration;
+/// use quorate_paxos::{NodeId, Voters, log::Config};
+///
+/// let lan = Config::new("n1".parse()?, Voters::majority([1, 2, 3].map(NodeId))?);
+/// let wan = Config { election_timeout: Duration::from_secs(1), heartbeat: Duration::from_millis(150), ..lan };
+/// wan.validate()?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Config {
     /// This node's id.
     pub id: NodeId,
@@ -59,6 +76,25 @@ pub struct Config {
     pub applied: Index,
 }
 
+#[cfg(feature = "serde")]
+crate::settings::deserialize_with_defaults! {
+    joins: bool,
+    election_timeout: Duration,
+    heartbeat: Duration,
+    disk_timeout: Duration,
+    outcome_timeout: Duration,
+    proposal_bytes_max: usize,
+    batch_bytes_max: usize,
+    batch_entries_max: usize,
+    inflight_bytes_max: usize,
+    log_bytes_max: usize,
+    outstanding_max: usize,
+    snapshot_part_bytes_max: usize,
+    snapshot_parts_max: u32,
+    log_keep_entries: u64,
+    applied: Index,
+}
+
 impl Config {
     /// The default settings for node `id`.
     pub const fn new(id: NodeId, voters: Voters) -> Self {
@@ -83,6 +119,35 @@ impl Config {
         }
     }
 
+    /// Limits every message and record to `bytes` in a compact encoding such as postcard, for a transport with a size limit.
+    /// Use the same limit on every node. Below 1,493 bytes no snapshot chunk fits, and [`validate`](Self::validate) fails.
+    ///
+    /// Sets `batch_bytes_max`, and `proposal_bytes_max` to the most that fits. Lowers `snapshot_part_bytes_max` if necessary, and
+    /// raises `snapshot_parts_max` to match. Entries and snapshots that a node has stored under a higher limit keep their size.
+    ///
+    /// ```
+    /// use quorate_paxos::{NodeId, Voters, log::Config};
+    ///
+    /// let config = Config::new(NodeId(1), Voters::majority([1, 2, 3].map(NodeId))?).with_max_message_bytes(60_000);
+    /// config.validate()?;
+    /// assert_eq!((config.proposal_bytes_max, config.snapshot_part_bytes_max), (59_808, 58_508));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn with_max_message_bytes(mut self, bytes: usize) -> Self {
+        let snapshot_bytes = self.snapshot_part_bytes_max.saturating_mul(self.snapshot_parts_max as usize);
+        self.batch_bytes_max = bytes;
+        self.proposal_bytes_max = self.payload_bytes_max();
+        // Each chunk travels with the voters, of which a membership change can add more.
+        let part_bytes = self.payload_bytes_max().saturating_sub(VOTERS_BYTES_MAX);
+        if part_bytes < self.snapshot_part_bytes_max {
+            self.snapshot_part_bytes_max = part_bytes;
+            self.snapshot_parts_max =
+                u32::try_from(snapshot_bytes.div_ceil(part_bytes.max(1))).unwrap_or(u32::MAX);
+        }
+        self
+    }
+
     /// Checks that the settings are usable together.
     ///
     /// # Errors
@@ -96,7 +161,7 @@ impl Config {
             return Err(ConfigError::HeartbeatTooSlow { heartbeat, election_timeout });
         }
         let needed = self.proposal_bytes_max.max(self.snapshot_part_bytes_max);
-        if needed > self.batch_bytes_max.saturating_sub(Message::OVERHEAD_BYTES + 64) {
+        if needed > self.payload_bytes_max() {
             return Err(ConfigError::BatchTooSmall { batch_bytes_max: self.batch_bytes_max, needed });
         }
         let counts = [
@@ -115,6 +180,11 @@ impl Config {
         }
         let (log_bytes_max, needed) = (self.log_bytes_max, Entry::OVERHEAD_BYTES);
         if log_bytes_max < needed { Err(ConfigError::LogTooSmall { log_bytes_max, needed }) } else { Ok(()) }
+    }
+
+    /// The largest proposal or snapshot chunk that fits into one message or record.
+    const fn payload_bytes_max(&self) -> usize {
+        self.entries_bytes_max().saturating_sub(64)
     }
 
     /// How many bytes of entries fit into one message or record.

@@ -14,6 +14,21 @@ use super::{
 use crate::synod::Ballot;
 
 /// A command from the local caller. Each ends in exactly one event with its tag.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use quorate_paxos::{Lab, NodeId, Voters, log::{Command, Config, Event, Index, Log, Refusal, Role}};
+/// # let (ids, mut lab) = ([1, 2, 3].map(NodeId), Lab::<Log>::new());
+/// # for id in ids { lab.start(id, Config::new(id, Voters::majority(ids)?))?; }
+/// let write = lab.submit(NodeId(2), Command::ProposeAll(vec!["a".into(), "b".into()]));
+/// lab.run(Duration::from_secs(2));
+/// let end = lab.take_events().into_iter().find_map(|(_, event)| match event {
+///     Event::Proposed { tag, at } if tag == write => Some(at.index),
+///     _ => None,
+/// });
+/// assert_eq!(end, Some(Index(2)));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub enum Command {
     /// Replicates one proposal. Works on any node: a follower forwards it to the leader.
@@ -38,6 +53,25 @@ pub enum Command {
 }
 
 /// An event for the local caller. Handle events in order.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use quorate_paxos::{Lab, NodeId, Voters, log::{Command, Config, Event, Index, Log, Refusal, Role}};
+/// # let (ids, mut lab) = ([1, 2, 3].map(NodeId), Lab::<Log>::new());
+/// # for id in ids { lab.start(id, Config::new(id, Voters::majority(ids)?))?; }
+/// lab.submit(NodeId(1), Command::Propose("x".into()));
+/// let mut state = Vec::new();
+/// while let Some((id, event)) = lab.next_event(Duration::from_secs(1)) {
+///     match event {
+///         _ if id != NodeId(3) => {}
+///         Event::Committed { entries, .. } => state.extend(entries.iter().filter_map(|it| it.payload.data().cloned())),
+///         Event::Restore { snapshot } => state = snapshot.parts().to_vec(),
+///         _ => {} // outcomes of commands, and changes of role or membership
+///     }
+/// }
+/// assert_eq!(state, ["x"]);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
     /// These entries are committed and on this node's disk: apply them in order. One instance delivers every entry exactly

@@ -1,4 +1,4 @@
-use core::fmt;
+use core::{fmt, num::ParseIntError, str::FromStr};
 
 use crate::synod::Ballot;
 
@@ -62,6 +62,14 @@ impl fmt::Debug for Index {
 impl fmt::Display for Index {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
+    }
+}
+
+impl FromStr for Index {
+    type Err = ParseIntError;
+
+    fn from_str(text: &str) -> Result<Self, ParseIntError> {
+        text.parse().map(Self)
     }
 }
 

@@ -15,7 +15,7 @@
 //! | `room` | limits of what is in memory |
 //! | `disk`, `record`, `recover` | what is on disk, and how a node continues from it |
 //!
-//! The [crate's page](crate) has a complete example.
+//! The [guide](crate::guide) shows the driver loop, restart, snapshots, membership change and reads.
 
 mod acceptor;
 mod catch_up;
@@ -57,5 +57,5 @@ pub use self::{
     recover::RecoverError,
     snapshot::Snapshot,
     state::Log,
-    status::{Counters, Status},
+    status::{Counters, Progress, Status},
 };

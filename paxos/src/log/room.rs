@@ -29,6 +29,22 @@ impl Log {
     ///
     /// A snapshot costs as much as the state is large. So this waits for as much delivered log as the latest snapshot has, for 64 MiB at least, and for half of
     /// `log_bytes_max` at most. Nodes with other ids wait a little shorter, so that not all write their snapshots at the same time.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_paxos::{Lab, NodeId, Voters, log::{Command, Config, Log}};
+    /// # let (id, mut lab) = (NodeId(1), Lab::<Log>::new());
+    /// lab.start(id, Config { log_bytes_max: 1000, ..Config::new(id, Voters::majority([id])?) })?;
+    /// lab.submit(id, Command::Propose(vec![0; 600].into()));
+    /// lab.run(Duration::from_secs(1));
+    ///
+    /// let log = lab.node(id).unwrap();
+    /// assert!(log.should_compact());
+    /// lab.submit(id, Command::Compact { upto: log.status().delivered, parts: vec!["the state".into()] });
+    /// lab.run(Duration::from_secs(1));
+    /// assert!(!lab.node(id).unwrap().should_compact());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn should_compact(&self) -> bool {
         let last = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
         let enough = compaction_bytes(self.config.id, self.snapshot_bytes, self.config.log_bytes_max);

@@ -28,6 +28,11 @@ impl Serving {
         Some(self.transfers.remove(place).1)
     }
 
+    /// The last index of the snapshot that this node was sent.
+    pub(crate) fn snapshot_sent_to(&self, node: NodeId) -> Option<Index> {
+        self.transfers.iter().find(|(to, _)| *to == node).map(|(_, snapshot)| snapshot.last.index)
+    }
+
     /// The log begins after `base` now. Drops the snapshots that lead nowhere, and those of receivers that have stalled.
     pub(crate) fn prune(&mut self, base: Index) {
         let retention = &self.retention;

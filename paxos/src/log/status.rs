@@ -1,11 +1,11 @@
-use quorate_machine::NodeId;
+use quorate_machine::{NodeId, Time};
 
 use super::{
     Entry,
     event::Role,
     id::{Index, LogId},
     record::Vote,
-    state::Log,
+    state::{Log, State},
 };
 use crate::synod::Ballot;
 
@@ -73,8 +73,62 @@ pub struct Counters {
     pub full: u64,
 }
 
+/// What a leader knows about one follower: see [`Log::progress`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Progress {
+    /// The follower's id.
+    pub id: NodeId,
+    /// The follower has acknowledged this leader's log up to this index. Zero until it does.
+    pub matched: Index,
+    /// When this leader last received a response from the follower. `None` if it has received none since its election.
+    pub last_contact: Option<Time>,
+    /// Whether this leader has begun to send it a snapshot that it has not confirmed yet.
+    pub is_receiving_snapshot: bool,
+}
+
 impl Log {
+    /// The replication progress of each other voter, ordered by id: for metrics, and to find dead nodes. Empty unless this node
+    /// leads. Joining nodes are not listed, because they fetch the log from any member.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_paxos::{Lab, NodeId, Voters, log::{Command, Config, Event, Index, Log, Refusal, Role}};
+    /// # let (ids, mut lab) = ([1, 2, 3].map(NodeId), Lab::<Log>::new());
+    /// # for id in ids { lab.start(id, Config::new(id, Voters::majority(ids)?))?; }
+    /// lab.crash(NodeId(3));
+    /// lab.submit(NodeId(1), Command::Propose("x".into()));
+    /// lab.run(Duration::from_secs(2));
+    ///
+    /// let nodes = ids.iter().filter_map(|id| lab.node(*id));
+    /// let followers: Vec<_> = nodes.flat_map(Log::progress).collect();
+    /// assert_eq!(followers[0].matched, Index(1));
+    /// assert_eq!((followers[1].id, followers[1].last_contact), (NodeId(3), None));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn progress(&self) -> impl Iterator<Item = Progress> {
+        let peers = if let State::Leader(leading) = &self.state { leading.peers.as_slice() } else { &[] };
+        let followers = self.voters().ids().iter().zip(peers).filter(|(id, _)| **id != self.config.id);
+        followers.map(|(&id, peer)| Progress {
+            id,
+            matched: peer.accepted,
+            last_contact: peer.heard_at,
+            is_receiving_snapshot: self.serving.snapshot_sent_to(id).is_some_and(|last| peer.accepted < last),
+        })
+    }
+
     /// A summary of the node's state.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_paxos::{Lab, NodeId, Voters, log::{Command, Config, Event, Index, Log, Refusal, Role}};
+    /// # let (ids, mut lab) = ([1, 2, 3].map(NodeId), Lab::<Log>::new());
+    /// # for id in ids { lab.start(id, Config::new(id, Voters::majority(ids)?))?; }
+    /// lab.run(Duration::from_secs(2));
+    /// let leader = lab.node(NodeId(1)).unwrap().status().leader.expect("elected by now");
+    /// assert_eq!(lab.node(leader).unwrap().status().role, Role::Leader);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn status(&self) -> Status {
         Status {
             id: self.config.id,

@@ -5,7 +5,10 @@ use quorate_quorum::Voters;
 use thiserror::Error;
 
 /// The settings of one node. Sizes are in bytes; the defaults suit a local network.
+///
+/// With the feature `serde`, only `id` and `voters` are required, and unknown fields are an error.
 #[derive(Clone, Debug, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Config {
     /// This node's id.
     pub id: NodeId,
@@ -32,6 +35,18 @@ pub struct Config {
     pub outstanding_max: usize,
     /// How many records may wait for the disk before this node begins no more swaps and ignores the requests of others.
     pub unsynced_max: usize,
+}
+
+#[cfg(feature = "serde")]
+crate::settings::deserialize_with_defaults! {
+    resend_after: Duration,
+    backoff: Duration,
+    outcome_timeout: Duration,
+    key_bytes_max: usize,
+    value_bytes_max: usize,
+    registers_max: usize,
+    outstanding_max: usize,
+    unsynced_max: usize,
 }
 
 impl Config {

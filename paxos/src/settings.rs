@@ -1,0 +1,39 @@
+//! Configurations from files, in which most settings are left out.
+
+use serde::{Deserialize, Deserializer};
+
+/// Implements `Deserialize` for the `Config` in scope, given its fields after `id` and `voters` in their order. Missing ones
+/// get the values of `Config::new`.
+macro_rules! deserialize_with_defaults {
+    ($($field:ident: $type:ty,)*) => {
+        impl<'de> serde::Deserialize<'de> for Config {
+            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                #[derive(serde::Deserialize)]
+                #[serde(rename = "Config", deny_unknown_fields)]
+                struct Given {
+                    id: NodeId,
+                    voters: Voters,
+                    $(
+                        #[serde(default, deserialize_with = "crate::settings::present")]
+                        $field: Option<$type>,
+                    )*
+                }
+                let given = Given::deserialize(deserializer)?;
+                let default = Self::new(given.id, given.voters);
+                Ok(Self {
+                    id: default.id,
+                    voters: default.voters,
+                    $($field: given.$field.unwrap_or(default.$field),)*
+                })
+            }
+        }
+    };
+}
+pub(crate) use deserialize_with_defaults;
+
+/// Reads a plain value, as `Serialize` writes it, and not an `Option`.
+pub(crate) fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    from: D,
+) -> Result<Option<T>, D::Error> {
+    T::deserialize(from).map(Some)
+}
