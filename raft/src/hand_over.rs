@@ -4,9 +4,10 @@
 use alloc::collections::BTreeSet;
 use core::mem;
 
-use quorate_machine::{NodeId, OutboxOf, Time};
+use quorate_machine::{NodeId, Time};
 
 use crate::{
+    effects::Effects,
     notice::{Batches, Notice},
     state::{Raft, State},
 };
@@ -72,7 +73,7 @@ impl Raft {
     }
 
     /// Steps down if a successor is ready. A leader that is no member steps down anyway when its time is over.
-    pub(crate) fn hand_over_when_ready(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    pub(crate) fn hand_over_when_ready(&mut self, now: Time, out: &mut impl Effects) {
         let Some(until) = self.leading().and_then(|leading| Some(leading.hand_over.as_ref()?.until)) else {
             return;
         };
@@ -104,7 +105,7 @@ impl Raft {
     }
 
     /// Steps down, invites the successor to begin an election, and tells the others to vote.
-    fn resign_to(&mut self, now: Time, successor: NodeId, out: &mut OutboxOf<Self>) {
+    fn resign_to(&mut self, now: Time, successor: NodeId, out: &mut impl Effects) {
         // First, because forwarded proposals without an answer end as unknown when the next term begins.
         let mut answers = self.leading_mut().map(|it| mem::take(&mut it.answers)).unwrap_or_default();
         for peer in self.roster.receivers().iter().filter(|peer| **peer != self.config.id) {
@@ -126,7 +127,7 @@ impl Raft {
     }
 
     /// The leader has stepped down and invites this node to lead: begins an election at once.
-    pub(crate) fn take_over(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    pub(crate) fn take_over(&mut self, now: Time, out: &mut impl Effects) {
         self.heard_at = None;
         if self.roster.may_campaign(self.config.id, self.committed) {
             self.become_candidate(now, out);
@@ -134,7 +135,7 @@ impl Raft {
     }
 
     /// The leader is lost or has stepped down. Votes are possible, and commands wait for the next leader.
-    pub(crate) fn forget_leader(&mut self, out: &mut OutboxOf<Self>) {
+    pub(crate) fn forget_leader(&mut self, out: &mut impl Effects) {
         if self.leader.take().is_some() && matches!(self.state, State::Follower(_)) {
             self.heard_at = None;
             self.reads.ask_again();

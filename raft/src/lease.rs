@@ -1,9 +1,9 @@
 //! Leases: reads that ask nobody (thesis §6.4.1). Followers vote for nobody else within an election timeout after they have heard the leader. So a leader
 //! that a quorum has just confirmed is the only one for nearly as long, if the nodes' clocks run at about the same speed.
 
-use quorate_machine::{OutboxOf, Time};
+use quorate_machine::Time;
 
-use crate::state::Raft;
+use crate::{effects::Effects, state::Raft};
 
 impl Raft {
     /// Lets leaders answer reads without asking the others, for three quarters of an election timeout after a quorum has confirmed them. Call it on **all**
@@ -26,7 +26,7 @@ impl Raft {
     }
 
     /// Answers the reads that have arrived, if no other node can lead now.
-    pub(crate) fn answer_by_lease(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    pub(crate) fn answer_by_lease(&mut self, now: Time, out: &mut impl Effects) {
         let lease = self.config.election_timeout / 4 * 3;
         let confirmed_at = self.leading().and_then(|leading| leading.rounds.confirmed_at());
         if self.uses_leases() && confirmed_at.is_some_and(|at| now < at + lease) {

@@ -4,9 +4,9 @@
 //! whether it follows changes of the members, as it asks every node before it sends entries about them, and sends it the log up to the latest committed
 //! change. It remembers nothing of that: if a message is lost, the removed member asks for votes again.
 
-use quorate_machine::{NodeId, OutboxOf};
+use quorate_machine::NodeId;
 
-use crate::{id::LogId, message::Body, roster::Roster, state::Raft};
+use crate::{effects::Effects, id::LogId, message::Body, roster::Roster, state::Raft};
 
 impl Raft {
     /// Whether this node leads, and `node` is no member.
@@ -15,7 +15,7 @@ impl Raft {
     }
 
     /// Sends a removed member what comes after `last` in its log. If that is not where the logs match, it answers with an earlier entry.
-    pub(crate) fn tell_removed(&self, to: NodeId, last: LogId, out: &mut OutboxOf<Self>) {
+    pub(crate) fn tell_removed(&self, to: NodeId, last: LogId, out: &mut impl Effects) {
         let end = self.members().at().min(self.committed);
         let prev = self.log.last_not_above(last.index.min(end), last.term);
         // If what it lacks is compacted, it does not learn more.
