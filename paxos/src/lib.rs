@@ -13,6 +13,9 @@ pub mod registers;
 mod settings;
 pub mod synod;
 
+// What Raft and the Paxos log share.
+use quorate_quorum::log as shared;
+
 // Types of the public interface, so that users depend on this crate alone.
 pub use bytes::Bytes;
 pub use quorate_machine::{

@@ -6,9 +6,9 @@
 
 extern crate alloc;
 
-mod majority;
 #[doc(hidden)]
-pub mod retention;
+pub mod log;
+mod majority;
 #[cfg(feature = "serde")]
 mod sides;
 mod slots;

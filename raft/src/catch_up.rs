@@ -1,12 +1,12 @@
 //! What a leader keeps for followers that are catching up: the log after their snapshot, by the rules of
-//! [`quorate_quorum::retention`], and that snapshot for as long as its transfer makes progress.
+//! [`crate::shared::retention`], and that snapshot for as long as its transfer makes progress.
 
 use quorate_machine::Time;
-use quorate_quorum::retention::{Compaction, Position, Retention};
 
 use crate::{
     id::Index,
     progress::{Flow, Progress, Transfer},
+    shared::retention::{Compaction, Position, Retention},
     snapshot::Snapshot,
     state::{Raft, State},
 };

@@ -62,6 +62,17 @@ impl Index {
     }
 }
 
+#[doc(hidden)]
+impl crate::shared::LogIndex for Index {
+    fn new(number: u64) -> Self {
+        Self(number)
+    }
+
+    fn get(self) -> u64 {
+        self.0
+    }
+}
+
 impl LogId {
     /// The position before the first entry.
     pub const ZERO: Self = Self { term: Term(0), index: Index(0) };

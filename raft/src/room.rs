@@ -1,13 +1,13 @@
 //! What a node holds in memory at most, and what it says when that is not enough.
 
 use bytes::Bytes;
-use quorate_quorum::retention;
 
 use crate::{
     config::Config,
     event::Refusal,
     id::Index,
     record::Record,
+    shared::retention,
     state::{Raft, State},
 };
 

@@ -36,6 +36,7 @@ fn main() {
     let copy = Path::new(&env::var_os("OUT_DIR").unwrap()).join("src");
     let _ = fs::remove_dir_all(&copy);
     copy_all(Path::new("../src"), &copy);
+    copy_shared(&copy);
 
     let table: toml::Table = fs::read_to_string("mutants.toml").unwrap().parse().unwrap();
     let (mut switches, mut list, mut tests) = (Vec::new(), String::new(), BTreeSet::new());
@@ -68,7 +69,18 @@ fn named_tests(paths: &BTreeSet<String>) -> String {
     format!("#[macro_export] macro_rules! named_tests {{ () => {{ &[{}] }} }}", rows.join(",\n"))
 }
 
-/// Copies a folder of source files. Unit tests are switched off. Inner attributes and inner documentation are left out, since
+/// Raft and Paxos import what they share from `quorate-quorum`. Their copies get it as a module, so that it can have mutants too.
+fn copy_shared(copy: &Path) {
+    const IMPORT: &str = "use quorate_quorum::log as shared;";
+    let root = fs::read_to_string(copy.join("lib.rs")).unwrap();
+    if root.contains(IMPORT) {
+        println!("cargo::rerun-if-changed=../../quorum/src/log");
+        copy_all(Path::new("../../quorum/src/log"), &copy.join("shared"));
+        fs::write(copy.join("lib.rs"), root.replace(IMPORT, "mod shared;")).unwrap();
+    }
+}
+
+/// Copies a directory of source files. Unit tests are switched off. Inner attributes and inner documentation are left out, since
 /// `include!` accepts neither.
 fn copy_all(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();

@@ -11,8 +11,8 @@ use super::{
     message::Body,
     propose::Queued,
     state::Log,
-    timeout::Retry,
 };
+use crate::shared::timeout::Retry;
 
 /// A change that this node has proposed. The old voters have committed it, but the new ones may not know that yet.
 #[derive(Clone, Debug)]
@@ -41,7 +41,7 @@ impl Log {
         self.expire_at = self.expire_at.min(retry.at());
         self.proposals.change = Some(Change { tag, at, since, known_by: Tally::default(), retry });
         self.ask_new_voters(at.index, out);
-        if self.disk.epoch == at.index {
+        if self.durable_epoch == at.index {
             self.count_new_voter(self.config.id, at.index, out);
         }
     }

@@ -13,9 +13,8 @@ use super::{
     message::Body,
     propose::{Queued, bytes_of, entries_of, payloads},
     state::{Log, State},
-    timeout::Retry,
 };
-use crate::synod::Ballot;
+use crate::{shared::timeout::Retry, synod::Ballot};
 
 /// The batch that waits for the leader's answer.
 #[derive(Clone, Debug, Default)]

@@ -17,8 +17,8 @@ use super::{
     message::Body,
     propose::Queued,
     state::Log,
-    timeout::oldest,
 };
+use crate::shared::timeout::oldest;
 
 /// The membership changes that wait for their voters.
 #[derive(Clone, Debug, Default)]
@@ -108,7 +108,7 @@ impl Log {
     /// A node responds once it has `target` on disk. No leader sends the log to a joining node, so that is told that there is more to
     /// fetch. Like every `Fetched`, this needs the epoch on disk.
     fn probe(&self, node: NodeId, target: Index, out: &mut OutboxOf<Self>) {
-        if !self.voters().contains(node) && self.disk.epoch == self.epoch() {
+        if !self.voters().contains(node) && self.durable_epoch == self.epoch() {
             self.send(node, Body::Fetched { prev: LogId::ZERO, entries: Entries::new() }, out);
         }
         self.send(node, Body::Fetch { after: target, held: None }, out);

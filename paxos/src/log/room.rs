@@ -1,7 +1,5 @@
 //! What a node holds in memory at most, and what it says when that is not enough.
 
-use quorate_quorum::retention::compaction_bytes;
-
 use super::{
     catch_up::Partial,
     config::Config,
@@ -11,6 +9,7 @@ use super::{
     record::Record,
     state::{Log, State},
 };
+use crate::shared::retention::compaction_bytes;
 
 impl Log {
     /// Whether the log is full, and this node has refused a proposal or ignored entries for that reason. Only a snapshot makes room: pass the

@@ -4,7 +4,6 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
 use quorate_machine::{NodeId, OutboxOf, Time};
-use quorate_quorum::retention::{Compaction, Position, Retention};
 
 use super::{
     catch_up::PARTS_AT_ONCE,
@@ -13,6 +12,7 @@ use super::{
     snapshot::Snapshot,
     state::{Log, State},
 };
+use crate::shared::retention::{Compaction, Position, Retention};
 
 /// The nodes that catch up from this one.
 #[derive(Clone, Debug, Default)]
@@ -71,7 +71,7 @@ impl Log {
         if epoch == self.epoch() && self.go_back(now, from, after) {
             return;
         }
-        if self.disk.epoch < self.epoch() {
+        if self.durable_epoch < self.epoch() {
             return; // whoever is answered relies on this node to stay in its epoch
         }
         // A membership change probes with an old index, although its node needs no snapshot.

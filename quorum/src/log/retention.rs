@@ -1,6 +1,4 @@
-//! When a replicated log is compacted, and how much of it stays. Raft and the Paxos log share these rules.
-//!
-//! Not part of the public API: this module may change in any release.
+//! When a replicated log is compacted, and how much of it stays.
 //!
 //! A peer that receives a snapshot needs the entries after it. If they are compacted before the transfer ends, it needs the
 //! next snapshot, and under steady writes it never catches up. So a compaction keeps the log for each peer that is catching

@@ -1,0 +1,40 @@
+//! What the replicated logs of `quorate-raft` and `quorate-paxos` share: bookkeeping that neither paper describes. Elections,
+//! replication and commitment are in those crates.
+//!
+//! Not part of the public API: this module may change in any release.
+//!
+//! Both crates import it as `shared`, and their mutant builds copy this directory under that name. So its files refer to each
+//! other through `super`, and to nothing else in this crate.
+
+pub mod disk;
+pub mod retention;
+pub mod timeout;
+
+use core::{fmt::Debug, hash::Hash};
+
+/// A position in a log. Each protocol has its own public type for it. All arithmetic saturates.
+pub trait LogIndex: Copy + Debug + Default + Hash + Ord {
+    /// The index with this number.
+    fn new(number: u64) -> Self;
+
+    /// The number of this index.
+    fn get(self) -> u64;
+
+    /// The index that is higher by `entries`.
+    #[must_use]
+    fn plus(self, entries: u64) -> Self {
+        Self::new(self.get().saturating_add(entries))
+    }
+
+    /// The next index.
+    #[must_use]
+    fn next(self) -> Self {
+        self.plus(1)
+    }
+
+    /// The previous index.
+    #[must_use]
+    fn previous(self) -> Self {
+        Self::new(self.get().saturating_sub(1))
+    }
+}
