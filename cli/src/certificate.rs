@@ -3,7 +3,6 @@
 use std::{
     fs,
     io::Write as _,
-    os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
     process::ExitCode,
     time::{Duration, SystemTime},
@@ -15,7 +14,7 @@ use quorate_machine::NodeId;
 use quorate_tls::{Authority, Mutual, new_key};
 use tempfile::NamedTempFile;
 
-use crate::{problem::Problem, terminal, text};
+use crate::{platform, problem::Problem, terminal, text};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -83,6 +82,12 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     for node in &options.nodes {
         issue(options, &authority, node, &certificate, until)?;
     }
+    if !platform::RESTRICTS_ACCESS {
+        terminal::remark(format_args!(
+            "warning: the keys inherit the permissions of {}: make sure that no other user can read it",
+            folder.display()
+        ));
+    }
     Ok(ExitCode::SUCCESS)
 }
 
@@ -139,7 +144,7 @@ fn issue(
 fn key_in(file: &Path) -> Result<String, Problem> {
     let failed = |error| Problem::new(error).of(file);
     if let Some(folder) = file.parent() {
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(failed)?;
+        platform::create_private_directory(folder).map_err(failed)?;
     }
     if let Some(key) = read_if_exists(file)? {
         return Ok(key);

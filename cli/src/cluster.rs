@@ -4,12 +4,12 @@ use std::{collections::BTreeMap, path::PathBuf, process::ExitCode, time::Duratio
 
 use clap::Args;
 use tokio::{
-    signal::unix::{SignalKind, signal},
     sync::mpsc,
     time::{Instant, timeout},
 };
 
 use crate::{
+    platform,
     problem::Problem,
     process::{self, Layout, News, NodeProcess},
     terminal,
@@ -50,8 +50,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     layout.check_ports()?;
     terminal::detach(); // Ctrl-C must work while nobody reads
     let failed = |error| Problem::new(format!("signals cannot be caught: {error}"));
-    let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
-    let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
+    let mut interrupt = platform::ctrl_c().map_err(failed)?;
+    let mut terminate = platform::terminate().map_err(failed)?;
 
     let mut cluster = Cluster::start(layout)?;
     let watched = async {
@@ -148,10 +148,11 @@ impl Cluster {
              redis-cli -p {} SET greeting hello\n  \
              {program} client --client {last} GET greeting\n  \
              {program} status {}\n  \
-             kill -9 {pid}\n\n\
+             {} {pid}\n\n\
              Data stays in {}; the same command continues with it. Ctrl-C stops all nodes.\n",
             second.port(),
             clients.join(" "),
+            platform::KILL,
             layout.data.display(),
         ));
     }

@@ -15,6 +15,7 @@ use self::{
     stage::Stage,
 };
 use crate::{
+    platform,
     problem::Problem,
     process::Layout,
     terminal::{self, count, span},
@@ -130,6 +131,10 @@ async fn kill_the_leader(stage: &mut Stage, recorder: &Recorder) -> Result<(), P
 }
 
 async fn pause_the_leader(stage: &mut Stage, recorder: &Recorder) -> Result<(), Problem> {
+    if !platform::CAN_PAUSE {
+        terminal::say("\n4. Pausing the leader is skipped: this system has no SIGSTOP.");
+        return Ok(());
+    }
     let (leader, _) = stage.leader().await?;
     terminal::say(format_args!(
         "\n4. Node {leader}, the leader, is paused (SIGSTOP). The others take it for dead, and it does not notice the pause."

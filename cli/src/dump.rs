@@ -9,10 +9,10 @@ use std::{
 
 use clap::Args;
 use quorate_kv::dump::{DumpError, Server};
-use rustix::fs::{Stat, fstat, stat};
 
 use crate::{
     connection::{Access, Pass},
+    platform,
     problem::Problem,
     terminal::{self, count},
     units,
@@ -25,7 +25,7 @@ Examples:
   quorate dump - | gzip > store.gz                   to standard output
 
 The file holds all keys, values and expiry times of one moment, with checksums. You can ask any node. An existing file is \
-replaced when the dump is complete, and keeps its permissions. A new one is readable by its owner only.";
+replaced when the dump is complete, and keeps its permissions. On Unix, a new one is readable by its owner only.";
 
 /// Write all keys and values to a file
 #[derive(Debug, Args)]
@@ -64,8 +64,7 @@ pub(crate) fn destination(file: &Path) -> Result<&Path, Problem> {
 
 /// Prints a line about a dump, but never into it.
 pub(crate) fn tell(dump: &Path, line: impl Display) {
-    let id = |file: Stat| (file.st_dev, file.st_ino);
-    if dump.is_file() && stat(dump).map(id) != fstat(io::stdout()).map(id) {
+    if dump.is_file() && !platform::may_be_stdout(dump) {
         terminal::say(line);
     } else {
         terminal::remark(line);

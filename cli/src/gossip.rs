@@ -11,11 +11,7 @@ use clap::Args;
 use quorate_group::{Config, Member};
 
 use self::show::Show;
-use crate::{
-    problem::Problem,
-    serve::{Signals, log_to_stderr},
-    units,
-};
+use crate::{problem::Problem, serve::log_to_stderr, signals::Signals, units};
 
 const EXAMPLES: &str = "\
 Three members, each line in a terminal of its own:

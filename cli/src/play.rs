@@ -18,7 +18,7 @@ use tokio::{
     task::spawn_blocking,
 };
 
-use crate::{problem::Problem, serve::Signals, terminal};
+use crate::{problem::Problem, signals::Signals, terminal};
 
 const EXAMPLES: &str = "\
 Open the address that it prints. The page runs the same code as in production, with a network, disks and a clock that you control:

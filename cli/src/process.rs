@@ -5,16 +5,19 @@ use std::{
     net::{Ipv4Addr, SocketAddr, TcpListener},
     path::{Path, PathBuf},
     process::{ExitStatus, Stdio},
+    sync::Arc,
 };
 
-use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncRead, BufReader},
     process::{Child, ChildStdin},
-    sync::mpsc,
+    sync::{Notify, mpsc},
 };
 
-use crate::problem::Problem;
+use crate::{
+    platform::{self, shell_word},
+    problem::Problem,
+};
 
 /// The first word of the line that a node prints when clients can connect.
 pub(crate) const READY: &str = "ready";
@@ -118,14 +121,6 @@ fn busy(id: u16, address: SocketAddr, what: &str, error: &io::Error) -> Problem 
     )
 }
 
-fn shell_word(word: &str) -> String {
-    let plain = |letter: char| letter.is_ascii_alphanumeric() || "/.:=_-+,@".contains(letter);
-    if !word.is_empty() && word.chars().all(plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
-}
-
 /// News of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum News {
@@ -141,7 +136,9 @@ pub(crate) enum News {
 
 /// A node running as a child of this process.
 pub(crate) struct NodeProcess {
-    pid: Option<Pid>,
+    pid: u32,
+    /// Asks the task that owns the child to kill it.
+    kill: Arc<Notify>,
     /// The node stops when this closes, however this process ends.
     stdin: Option<ChildStdin>,
 }
@@ -158,16 +155,15 @@ impl NodeProcess {
         command.args(layout.arguments(id)).arg("--until-stdin-closes").kill_on_drop(true);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         // A terminal sends Ctrl-C to a whole group. This process stops the nodes itself, and a second request would end them at once.
-        command.process_group(0);
+        platform::use_own_process_group(&mut command);
         let mut child = command.spawn().map_err(failed)?;
-        let pid = child.id().and_then(|pid| Pid::from_raw(i32::try_from(pid).ok()?));
-        let stdin = child.stdin.take();
-        tokio::spawn(follow(child, id, news));
-        Ok(Self { pid, stdin })
+        let (pid, stdin, kill) = (child.id().unwrap_or(0), child.stdin.take(), Arc::new(Notify::new()));
+        tokio::spawn(follow(child, id, news, Arc::clone(&kill)));
+        Ok(Self { pid, kill, stdin })
     }
 
-    pub(crate) fn pid(&self) -> i32 {
-        Pid::as_raw(self.pid)
+    pub(crate) fn pid(&self) -> u32 {
+        self.pid
     }
 
     /// Asks it to stop. It answers pending requests first.
@@ -177,28 +173,21 @@ impl NodeProcess {
 
     /// `kill -9`.
     pub(crate) fn kill(&self) {
-        self.signal(Signal::KILL);
+        self.kill.notify_one();
     }
 
     /// Sends SIGSTOP. Connections stay open, but silent.
     pub(crate) fn pause(&self) {
-        self.signal(Signal::STOP);
+        platform::set_paused(self.pid, true);
     }
 
     pub(crate) fn resume(&self) {
-        self.signal(Signal::CONT);
-    }
-
-    fn signal(&self, signal: Signal) {
-        if let Some(pid) = self.pid {
-            // The process may have ended already.
-            let _ = kill_process(pid, signal);
-        }
+        platform::set_paused(self.pid, false);
     }
 }
 
 /// Reports news until the process has ended and all of its output is read.
-async fn follow(mut child: Child, id: u16, news: mpsc::UnboundedSender<(u16, News)>) {
+async fn follow(mut child: Child, id: u16, news: mpsc::UnboundedSender<(u16, News)>, kill: Arc<Notify>) {
     let (said, complained) = (child.stdout.take(), child.stderr.take());
     let said = lines(said, |line| {
         if let Some(told) = parse(&line) {
@@ -209,8 +198,16 @@ async fn follow(mut child: Child, id: u16, news: mpsc::UnboundedSender<(u16, New
     let complained = lines(complained, |line| {
         let _ = news.send((id, News::Complaint(line)));
     });
-    tokio::join!(said, complained);
-    if let Ok(status) = child.wait().await {
+    let ended = async {
+        tokio::select! {
+            status = child.wait() => return status,
+            () = kill.notified() => {}
+        }
+        // The process may have exited already.
+        let _ = child.start_kill();
+        child.wait().await
+    };
+    if let ((), (), Ok(status)) = tokio::join!(said, complained, ended) {
         let _ = news.send((id, News::Ended(status)));
     }
 }
@@ -240,8 +237,7 @@ fn parse(line: &str) -> Option<News> {
 
 /// Describes how a process ended.
 pub(crate) fn ending(status: ExitStatus) -> String {
-    use std::os::unix::process::ExitStatusExt as _;
-    match (status.code(), status.signal()) {
+    match (status.code(), platform::fatal_signal(status)) {
         (Some(0), _) => "stopped".to_owned(),
         (Some(code), _) => format!("ended with exit code {code}"),
         (None, Some(9)) => "was killed (signal 9)".to_owned(),
@@ -253,7 +249,7 @@ pub(crate) fn ending(status: ExitStatus) -> String {
 /// The numbers of the nodes that already have a folder.
 pub(crate) fn nodes_in(data: &Path) -> Vec<u16> {
     let Ok(entries) = std::fs::read_dir(data) else { return Vec::new() };
-    let number = |name: &str| name.strip_prefix('n')?.parse().ok();
+    let number = |name: &str| name.strip_prefix('n')?.parse::<u16>().ok();
     let mut nodes: Vec<u16> = entries.filter_map(|entry| number(entry.ok()?.file_name().to_str()?)).collect();
     nodes.sort_unstable();
     nodes
@@ -261,7 +257,7 @@ pub(crate) fn nodes_in(data: &Path) -> Vec<u16> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Layout, News, parse, shell_word};
+    use super::{Layout, News, parse};
 
     #[test]
     fn nodes_have_ports_of_their_own() {
@@ -286,12 +282,5 @@ mod tests {
         assert_eq!(parse("ready node=1 pid=2"), Some(News::Ready));
         assert_eq!(parse("role node=2"), None);
         assert_eq!(parse("anything else"), None);
-    }
-
-    #[test]
-    fn words_survive_a_shell() {
-        assert_eq!(shell_word("1=127.0.0.1:7101"), "1=127.0.0.1:7101");
-        assert_eq!(shell_word("my data"), "'my data'");
-        assert_eq!(shell_word("it's"), r"'it'\''s'");
     }
 }

@@ -2,11 +2,9 @@
 
 mod explain;
 mod network;
-mod notify;
 mod options;
 
 use std::{
-    fs,
     future::pending,
     hint,
     io::{self, IsTerminal as _, Read as _},
@@ -17,21 +15,18 @@ use std::{
 
 use quorate_kv::{Node, server::RoleView};
 use quorate_raft::Role;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tokio::{
-    signal::unix::{Signal, SignalKind, signal},
-    sync::oneshot,
-};
+use tokio::sync::oneshot;
 use tracing_subscriber::{
     filter::{LevelFilter, Targets},
     layer::SubscriberExt as _,
     util::SubscriberInitExt as _,
 };
 
-use self::notify::notify;
 use crate::{
+    platform::{notify, raise_open_files_limit},
     problem::Problem,
     process::{READY, ROLE},
+    signals::Signals,
     terminal,
 };
 
@@ -108,66 +103,6 @@ async fn release_free_memory() {
         tokio::time::sleep(Duration::from_millis(500)).await;
         drop(hint::black_box(Vec::<u8>::with_capacity(8 << 20)));
     }
-}
-
-/// Each client takes a file descriptor. The usual soft limit of 1,024 exists only for programs that use `select`.
-fn raise_open_files_limit() {
-    let limit = getrlimit(Resource::Nofile);
-    if limit.current != limit.maximum {
-        // If this fails, the node accepts fewer clients and logs a warning.
-        let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
-    }
-}
-
-/// Ctrl-C, SIGTERM, and SIGHUP, which the end of a terminal sends.
-pub(crate) struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-    /// Without it, the system's or the caller's rule applies.
-    hangup: Option<Signal>,
-}
-
-impl Signals {
-    pub(crate) fn catch() -> Result<Self, Problem> {
-        let failed = |error| Problem::new(format!("signals cannot be caught: {error}"));
-        let terminate = signal(SignalKind::terminate()).map_err(failed)?;
-        let interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
-        let hangup = hangup_ends_it().then(|| signal(SignalKind::hangup())).transpose().map_err(failed)?;
-        Ok(Self { terminate, interrupt, hangup })
-    }
-
-    /// Waits until the process is asked to stop.
-    pub(crate) async fn next(&mut self) {
-        let Self { terminate, interrupt, hangup } = self;
-        let hangup = async {
-            match hangup {
-                Some(hangup) => hangup.recv().await,
-                None => pending().await,
-            }
-        };
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-            _ = hangup => {}
-        }
-    }
-
-    /// Waits until a stopping process is asked again. SIGHUP does not count: the shell and the terminal both send it.
-    async fn again(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
-        }
-    }
-}
-
-/// Whether SIGHUP would end this process. `nohup` starts programs that ignore it, and a handler would undo that. Only Linux tells, so elsewhere this is
-/// false.
-fn hangup_ends_it() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    // The last bit is that of signal 1.
-    ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 0)
 }
 
 /// Resolves at the end of standard input. Uses a thread, because a read of standard input cannot be cancelled and the

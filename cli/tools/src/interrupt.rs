@@ -9,9 +9,7 @@ use std::{
     thread,
 };
 
-use tokio::signal::unix::{SignalKind, signal};
-
-use crate::problem::Problem;
+use crate::{platform, problem::Problem};
 
 /// The exit code after an interruption, as in shells.
 pub const EXIT_CODE: u8 = 130;
@@ -27,7 +25,7 @@ impl Interrupt {
         let mut pressed = {
             let _inside = runtime.enter();
             let failed = |error| Problem::new(format!("signals cannot be caught: {error}"));
-            signal(SignalKind::interrupt()).map_err(failed)?
+            platform::ctrl_c().map_err(failed)?
         };
         let noticed = interrupt.clone();
         thread::spawn(move || {

@@ -19,6 +19,7 @@ pub mod check;
 pub mod columns;
 pub mod connection;
 pub mod interrupt;
+pub mod platform;
 pub mod problem;
 pub mod recorded;
 pub mod reply;

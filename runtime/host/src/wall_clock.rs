@@ -7,7 +7,10 @@ use std::{
 
 use quorate_machine::NodeId;
 
-use crate::clocks::{Clocks, are_far_apart};
+use crate::{
+    clocks::{Clocks, are_far_apart},
+    platform::uptime,
+};
 
 /// How often the own clock is checked, and told to each peer.
 pub(crate) const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -72,24 +75,6 @@ impl WallClock {
         let mut clocks = self.clocks.lock().unwrap_or_else(PoisonError::into_inner);
         act(&mut clocks, uptime().saturating_sub(self.begun))
     }
-}
-
-/// A monotonic clock that goes on while the system is suspended, so that waking up is no jump of the wall clock. `Instant` does not on these systems.
-#[cfg(any(target_os = "linux", target_os = "macos"))]
-fn uptime() -> Duration {
-    use rustix::time::{ClockId, clock_gettime};
-
-    #[cfg(target_os = "linux")]
-    let clock = ClockId::Boottime;
-    #[cfg(target_os = "macos")]
-    let clock = ClockId::Monotonic;
-    clock_gettime(clock).try_into().unwrap_or_default()
-}
-
-#[cfg(not(any(target_os = "linux", target_os = "macos")))]
-fn uptime() -> Duration {
-    static FIRST: std::sync::OnceLock<std::time::Instant> = std::sync::OnceLock::new();
-    FIRST.get_or_init(std::time::Instant::now).elapsed()
 }
 
 /// Zero if the clock is set to a time before the Unix epoch.

@@ -20,7 +20,7 @@ use quorate_wire::{
 use crate::{
     WriteError,
     files::{self, Marker},
-    folder,
+    platform,
 };
 
 /// How many bytes of a checkpoint are encoded before they are written.
@@ -99,7 +99,7 @@ impl Checkpoint {
             }
         }
         file.sync_all()?;
-        folder::sync_folder(folder)?;
+        platform::sync_directory(folder)?;
         Ok(Written { bytes, frames: frames.sequence_next() - 1 })
     }
 }

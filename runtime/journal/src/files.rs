@@ -16,6 +16,7 @@ use crate::{
     JournalFolderError,
     disk::Disk,
     folder::{self, TEMPORARY},
+    platform,
 };
 
 pub(crate) const CURRENT: &str = "CURRENT";
@@ -78,7 +79,7 @@ pub(crate) fn create(folder: &Path, generation: u64, header: &Header) -> io::Res
     let mut file = File::create(journal_path(folder, generation))?;
     file.write_all(&header.encode())?;
     file.sync_all()?;
-    folder::sync_folder(folder)?;
+    platform::sync_directory(folder)?;
     Ok(file)
 }
 
@@ -104,7 +105,7 @@ pub(crate) fn replace(
         return written;
     };
     fs::rename(&temporary, path)?;
-    folder::sync_folder(folder)?;
+    platform::sync_directory(folder)?;
     Ok(file)
 }
 

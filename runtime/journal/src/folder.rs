@@ -13,7 +13,7 @@ use std::{
 use fs4::{FileExt, TryLockError};
 use quorate_machine::NodeId;
 
-use crate::{files, members};
+use crate::{files, members, platform};
 
 /// The format of data folders that this crate writes, and the highest that it reads.
 pub const FORMAT_VERSION: u32 = 1;
@@ -289,17 +289,9 @@ fn create(path: &Path) -> Result<(), FolderError> {
         return Ok(());
     }
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let made = fs::create_dir_all(parent).and_then(|()| create_private(path));
+    let made = fs::create_dir_all(parent).and_then(|()| platform::create_private_directory(path));
     made.map_err(FolderError::unwritable(path))?;
-    sync_folder(parent).map_err(FolderError::unwritable(parent))
-}
-
-/// Creates a folder that only its owner can read.
-fn create_private(path: &Path) -> io::Result<()> {
-    let mut folder = fs::DirBuilder::new();
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut folder, 0o700);
-    folder.recursive(true).create(path)
+    platform::sync_directory(parent).map_err(FolderError::unwritable(parent))
 }
 
 fn lock(path: &Path) -> Result<File, FolderError> {
@@ -407,28 +399,5 @@ fn publish_through(folder: &Path, temporary: &str, name: &str, text: &str) -> io
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
     fs::rename(&temporary, folder.join(name))?;
-    sync_folder(folder)
-}
-
-/// Makes created, renamed and deleted files in the directory durable, if its file system can sync directories. Some network and shared file systems
-/// cannot, and answer with `EINVAL` or `ENOTSUP`.
-pub(crate) fn sync_folder(folder: &Path) -> io::Result<()> {
-    match File::open(folder)?.sync_all() {
-        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => {
-            Ok(())
-        }
-        synced => synced,
-    }
-}
-
-#[cfg(all(test, target_os = "linux"))]
-mod tests {
-    use super::sync_folder;
-
-    /// Like the shared folders of many virtual machines, procfs answers with `EINVAL`.
-    #[test]
-    fn a_file_system_that_cannot_sync_directories_is_no_error() {
-        sync_folder("/proc".as_ref()).unwrap();
-        assert!(sync_folder("/proc/missing".as_ref()).is_err());
-    }
+    platform::sync_directory(folder)
 }

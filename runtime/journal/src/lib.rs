@@ -16,6 +16,8 @@ mod journal;
 mod limits;
 mod members;
 mod open;
+#[doc(hidden)]
+pub mod platform;
 mod read_only;
 mod recover;
 mod report;

@@ -18,6 +18,7 @@ mod health;
 pub mod node;
 mod number;
 mod operation;
+mod platform;
 mod query;
 mod reply;
 pub mod rescue;

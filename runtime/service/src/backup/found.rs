@@ -2,14 +2,17 @@
 
 use std::{
     collections::BTreeSet,
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io,
     path::Path,
     sync::Arc,
 };
 
 use quorate_host::begin_from;
-use quorate_journal::{Folder, Journal, Limits, ReadOnlyFolder};
+use quorate_journal::{
+    Folder, Journal, Limits, ReadOnlyFolder,
+    platform::{create_private_directory, sync_directory},
+};
 use quorate_machine::{NodeId, Ticket, Time};
 use quorate_raft::{Index, LogId, Raft, Record, Term};
 use quorate_replica::snapshot_records;
@@ -118,20 +121,6 @@ fn clear(data: &Path) -> Result<bool, BackupError> {
 fn create_private(directory: &Path) -> io::Result<()> {
     let directory = std::path::absolute(directory)?;
     let missing = directory.ancestors().take_while(|ancestor| !ancestor.exists()).count();
-    let mut builder = DirBuilder::new();
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.recursive(true).create(&directory)?;
+    create_private_directory(&directory)?;
     directory.ancestors().skip(1).take(missing).try_for_each(sync_directory)
-}
-
-/// Makes created and deleted files durable. Only Unix opens a directory as a file.
-fn sync_directory(directory: &Path) -> io::Result<()> {
-    match if cfg!(unix) { File::open(directory)?.sync_all() } else { Ok(()) } {
-        // Some network and shared file systems cannot sync directories.
-        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => {
-            Ok(())
-        }
-        synced => synced,
-    }
 }

@@ -4,11 +4,13 @@ use std::{
     fs::{self, File, Permissions},
     io::{self, ErrorKind, Write as _},
     iter,
-    os::fd::AsFd as _,
     path::{Path, PathBuf},
 };
 
+use quorate_journal::platform::sync_directory;
 use tempfile::Builder;
+
+use crate::platform;
 
 /// Ends a cycle of symbolic links. Linux follows no more than these.
 const LINKS_MAX: usize = 41;
@@ -20,7 +22,7 @@ const LINKS_MAX: usize = 41;
 pub(super) fn put(file: &Path, bytes: &[u8]) -> io::Result<()> {
     if links(file).any(|name| name == Path::new("/dev/stdout")) {
         // A socket, or the pipe of another user, cannot be opened again.
-        return write_into(io::stdout().as_fd().try_clone_to_owned()?.into(), bytes);
+        return write_into(platform::stdout()?, bytes);
     }
     match fs::metadata(file) {
         Ok(found) if found.is_file() && !links(file).any(|name| is_descriptor(&name)) => {
@@ -46,16 +48,9 @@ pub(crate) fn would_change(file: &Path, directory: &Path) -> io::Result<bool> {
     Ok(false)
 }
 
-/// Whether both paths exist and lead to one file or directory. Inodes also reveal hard links and bind mounts.
+/// Whether both paths exist and lead to one file or directory.
 fn is_same(one: &Path, other: &Path) -> bool {
-    #[cfg(unix)]
-    let id = |path: &Path| {
-        use std::os::unix::fs::MetadataExt as _;
-        fs::metadata(path).map(|found| (found.dev(), found.ino()))
-    };
-    #[cfg(not(unix))]
-    let id = |path: &Path| fs::canonicalize(path);
-    matches!((id(one), id(other)), (Ok(one), Ok(other)) if one == other)
+    matches!((platform::file_id(one), platform::file_id(other)), (Ok(one), Ok(other)) if one == other)
 }
 
 /// Whether this names a file that a process has open, to which others may write as well. Other files below `/dev` and `/proc` are ordinary ones.
@@ -89,19 +84,18 @@ fn replace(file: &Path, permissions: Option<Permissions>, bytes: &[u8]) -> io::R
     if let Some(permissions) = permissions {
         temporary.as_file().set_permissions(permissions)?;
     }
-    temporary.as_file().sync_all()?;
+    platform::sync(temporary.as_file())?;
     temporary.persist(file)?;
-    sync_if_possible(&File::open(folder)?)
+    sync_directory(folder)
 }
 
 fn write_into(mut file: File, bytes: &[u8]) -> io::Result<()> {
     file.write_all(bytes)?;
-    sync_if_possible(&file)
-}
-
-/// Pipes and most devices have nothing to sync, and some file systems cannot sync directories.
-fn sync_if_possible(file: &File) -> io::Result<()> {
-    match file.sync_all() {
+    // Pipes and most devices have nothing to sync, and each system reports that with another error.
+    if !file.metadata().is_ok_and(|found| platform::is_storage(&found)) {
+        return Ok(());
+    }
+    match platform::sync(&file) {
         Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => Ok(()),
         synced => synced,
     }

@@ -2,17 +2,16 @@
 
 use std::{
     fs, io,
-    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use quorate_machine::Time;
-use rustix::fs::statvfs;
 
 use crate::{
     NodeConfig,
     core::{Core, Room},
+    platform,
 };
 
 /// The shortest pause between two looks at the disk.
@@ -116,13 +115,14 @@ impl Space {
     fn of(folder: &Path) -> io::Result<Self> {
         let mut used = 0;
         for file in fs::read_dir(folder)? {
-            used += file?.metadata().map_or(0, |file| file.blocks() * 512); // it may have been deleted meanwhile
+            // By path, because on Windows a directory entry has an outdated length while the file is open. The file may have been deleted meanwhile.
+            used += fs::symlink_metadata(file?.path()).map_or(0, |file| platform::bytes_on_disk(&file));
         }
-        let disk = statvfs(folder)?;
-        if disk.f_blocks == 0 || disk.f_frsize == 0 {
+        let disk = fs4::statvfs(folder)?;
+        if disk.total_space() == 0 {
             return Err(io::Error::other("the file system reports no size"));
         }
-        Ok(Self { free: disk.f_frsize.saturating_mul(disk.f_bavail), used })
+        Ok(Self { free: disk.available_space(), used })
     }
 }
 
