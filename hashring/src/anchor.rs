@@ -39,9 +39,9 @@ use crate::{
 /// nodes have left for good, a new table of the remaining ones is faster, but places most keys elsewhere.
 ///
 /// ```
-/// use quorate_hashring::{Anchor, Hashing};
+/// use quorate_hashring::Anchor;
 ///
-/// let mut table = Anchor::new(Hashing::default());
+/// let mut table = Anchor::default();
 /// for name in ["a", "b", "c", "d"] {
 ///     table.add_node(name)?;
 /// }
@@ -321,6 +321,13 @@ const fn rehash(hash: KeyHash, bucket: u32) -> KeyHash {
     /// The fraction of the square root of 2, an odd number.
     const STEP: u64 = 0x6a09_e667_f3bc_c909;
     KeyHash::new(mix(hash.get().wrapping_add((bucket as u64 + 1).wrapping_mul(STEP))))
+}
+
+impl Default for Anchor {
+    /// An empty table with [`Hashing::default`] and no capacity limit.
+    fn default() -> Self {
+        Self::new(Hashing::default())
+    }
 }
 
 impl Place for Anchor {

@@ -33,9 +33,9 @@ use crate::{
 /// to 1.4 · 10⁻⁹, so all platforms agree. If two nodes have the same score, the first by name wins.
 ///
 /// ```
-/// use quorate_hashring::{Hashing, Hrw, Node, Weight};
+/// use quorate_hashring::{Hrw, Node, Weight};
 ///
-/// let mut table = Hrw::new(Hashing::default());
+/// let mut table = Hrw::default();
 /// for (name, weight) in [("small", 1), ("large", 8), ("middle", 3)] {
 ///     table.add_node(Node::new(name).weighing(Weight::new(weight)?))?;
 /// }
@@ -233,6 +233,13 @@ fn insert<S: Ord + Copy>(few: &mut [(S, usize); FEW], mut falling: (S, usize)) {
 #[inline]
 fn wanted(seed: u64, hash: KeyHash) -> u64 {
     mix(seed ^ hash.get())
+}
+
+impl Default for Hrw {
+    /// An empty table with [`Hashing::default`].
+    fn default() -> Self {
+        Self::new(Hashing::default())
+    }
 }
 
 impl Place for Hrw {

@@ -11,15 +11,18 @@ mod bounded;
 #[cfg(feature = "compat")]
 mod compat;
 mod counted;
+pub mod guide;
 mod hash;
 mod hrw;
 mod jump;
 mod jumpback;
 mod maglev;
+mod map;
 mod mod_n;
 mod named;
 mod node;
 mod nodes;
+mod parse;
 mod place;
 pub mod plan;
 mod range;
@@ -40,9 +43,11 @@ pub use crate::{
     jump::{Jump, jump},
     jumpback::{JumpBack, jump_back},
     maglev::{Maglev, MaglevSize, MaglevSizeError},
+    map::{InsertError, NodeMap, PreferenceList, TableNotEmpty},
     mod_n::ModN,
     node::{Node, Weight, ZeroWeight},
     nodes::{NodeIx, Nodes},
+    parse::ParseError,
     place::{AddError, AddReason, Elastic, Place, PlaceExt, UnknownNode, WeightError, WeightReason},
     plan::Plan,
     range::{

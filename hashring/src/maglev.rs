@@ -30,9 +30,9 @@ use crate::{
 /// The placement depends only on the hashing, the size and the set of nodes, not on their order or history.
 ///
 /// ```
-/// use quorate_hashring::{Hashing, Maglev, MaglevSize, Node, Weight};
+/// use quorate_hashring::{Maglev, Node, Weight};
 ///
-/// let mut table = Maglev::new(Hashing::default(), MaglevSize::SMALL);
+/// let mut table = Maglev::default();
 /// table.add_node("small")?;
 /// let large = table.add_node(Node::new("large").weighing(Weight::new(3)?))?;
 /// assert_eq!(table.slots_of(large), 49_152); // of 65,537
@@ -186,6 +186,13 @@ impl Maglev {
 fn remainder(hash: KeyHash, by: u32) -> u32 {
     let remainder = hash.get().checked_rem(by.into()).unwrap_or(0);
     u32::try_from(remainder).unwrap_or(0)
+}
+
+impl Default for Maglev {
+    /// An empty table with [`Hashing::default`] and [`MaglevSize::SMALL`].
+    fn default() -> Self {
+        Self::new(Hashing::default(), MaglevSize::SMALL)
+    }
 }
 
 impl Place for Maglev {

@@ -1,6 +1,11 @@
 //! Names and keys: what most programs need from a table, as methods of the table itself, so that no trait has to be in scope.
 
-use alloc::{string::String, vec::Vec};
+use alloc::{
+    string::{String, ToString},
+    sync::Arc,
+    vec::Vec,
+};
+use core::net::SocketAddr;
 
 use crate::{
     anchor::Anchor,
@@ -16,6 +21,14 @@ macro_rules! named {
     ($($table:ty),*) => {$(
         impl $table {
             /// The name of the node to which a key belongs. `None` exactly if there are no nodes.
+            ///
+            /// ```
+            #[doc = concat!("let mut table = quorate_hashring::", stringify!($table), "::default();")]
+            /// assert_eq!(table.node_for("user:17"), None);
+            /// table.add_node("a")?;
+            /// assert_eq!(table.node_for("user:17"), Some("a"));
+            /// # Ok::<(), quorate_hashring::AddError>(())
+            /// ```
             pub fn node_for(&self, key: impl AsRef<[u8]>) -> Option<&str> {
                 self.owner(key.as_ref()).map(Node::name)
             }
@@ -27,7 +40,15 @@ macro_rules! named {
                 nodes.filter_map(|index| self.nodes().get(index)).map(Node::name).collect()
             }
 
-            /// Adds a node: a name, or a [`Node`] with a weight and failure domains.
+            /// Adds a node: a name, a socket address, or a [`Node`] with a weight and failure domains.
+            ///
+            /// ```
+            #[doc = concat!("let mut table = quorate_hashring::", stringify!($table), "::default();")]
+            /// let address = std::net::SocketAddr::from(([10, 0, 0, 1], 6379));
+            /// table.add_node(address)?;
+            /// assert!(table.add_node("10.0.0.1:6379").is_err()); // the same name
+            /// # Ok::<(), quorate_hashring::AddError>(())
+            /// ```
             ///
             /// # Errors
             ///
@@ -62,4 +83,75 @@ impl From<String> for Node {
     fn from(name: String) -> Self {
         Self::new(name)
     }
+}
+
+impl From<Arc<str>> for Node {
+    /// A node of weight 1 without failure domains.
+    fn from(name: Arc<str>) -> Self {
+        Self::new(name)
+    }
+}
+
+impl From<SocketAddr> for Node {
+    /// A node of weight 1 whose name is the address as text: `10.0.0.1:6379` or `[::1]:6379`.
+    fn from(address: SocketAddr) -> Self {
+        Self::new(address.to_string())
+    }
+}
+
+/// Converts `&String`, `&Arc<str>` and `&SocketAddr`. For a type of your own, implement `From`:
+///
+/// ```
+/// use quorate_hashring::{Node, Ring};
+///
+/// struct Server {
+///     host: String,
+/// }
+///
+/// impl From<&Server> for Node {
+///     fn from(server: &Server) -> Self {
+///         Self::from(&server.host)
+///     }
+/// }
+///
+/// let mut ring = Ring::default();
+/// ring.add_node(&Server { host: "a".to_owned() })?;
+/// assert_eq!(ring.node_for("user:17"), Some("a"));
+/// # Ok::<(), quorate_hashring::AddError>(())
+/// ```
+impl<T: ToString> From<&T> for Node
+where
+    sealed::Unknown: sealed::Name<T, Accepted = sealed::Yes>,
+{
+    fn from(name: &T) -> Self {
+        Self::new(name.to_string())
+    }
+}
+
+/// Accepts references to some types without changing type inference.
+///
+/// `add_node(string.as_ref())` passes a `&_`. It compiles only while `From<&str>` is the one impl that can apply to that, so a
+/// plain `From<&String>` would break it. For a `T` that is not inferred yet, the compiler prefers the trait object's own impl of
+/// `Name<()>`, whose `Accepted` is not `Yes`, and so rules out the impl above.
+mod sealed {
+    use super::{Arc, SocketAddr, String};
+
+    pub trait Name<T> {
+        type Accepted;
+    }
+
+    #[derive(Debug)]
+    pub struct Yes;
+
+    pub(super) type Unknown = dyn Name<(), Accepted = ()>;
+
+    macro_rules! accept {
+        ($($name:ty),*) => {$(
+            impl<D: ?Sized> Name<$name> for D {
+                type Accepted = Yes;
+            }
+        )*};
+    }
+
+    accept!(String, Arc<str>, SocketAddr);
 }

@@ -3,6 +3,7 @@
 mod allocate;
 mod arcs;
 mod capacity;
+mod collect;
 #[cfg(feature = "compat")]
 mod dialect;
 mod elastic;
@@ -12,7 +13,6 @@ mod points;
 mod probe;
 mod tokens;
 
-#[cfg(feature = "serde")]
 use alloc::vec::Vec;
 use core::{fmt, num::NonZeroU32};
 
@@ -33,7 +33,7 @@ use crate::{
     walk::Walk,
 };
 
-/// A ring of tokens (Karger et al. 1997; Stoica et al. 2001 for several tokens per node). Each node has a number of tokens. A
+/// A consistent hash ring (Karger et al. 1997; Stoica et al. 2001). Each node has a number of tokens, or virtual nodes. A
 /// hash belongs to the first token that is not below it, and after the last token the ring wraps around to the first.
 ///
 /// - **Choose it** for caches and stores whose nodes come and go: if weights differ, if the replicas of a key should be on the
@@ -49,15 +49,13 @@ use crate::{
 /// its nodes and the number of tokens per unit of weight, not on the order in which nodes were added.
 ///
 /// You can also give a node its tokens explicitly, for compatibility with other rings: see [`Ring::add_at`]. [`Ring::allocate`]
-/// computes tokens that are better than random ones.
+/// computes tokens that are better than random ones. To look up values of your own instead of names, use a
+/// [`NodeMap`](crate::NodeMap).
 ///
 /// ```
-/// use quorate_hashring::{Hashing, Node, Ring, Weight};
+/// use quorate_hashring::{Node, Ring, Weight};
 ///
-/// let mut ring = Ring::new(Hashing::default(), Ring::TOKENS);
-/// for name in ["a", "b", "c"] {
-///     ring.add_node(name)?;
-/// }
+/// let mut ring: Ring = ["a", "b", "c"].into_iter().collect();
 /// assert_eq!(ring.node_for("user:1"), Some("c"));
 /// assert_eq!(ring.nodes_for("user:1", 2), ["c", "a"]); // the owner and the next node
 ///
@@ -66,7 +64,7 @@ use crate::{
 /// assert_eq!(ring.shares(1).iter().sum::<u128>(), 1 << 64);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Eq)]
 pub struct Ring {
     hashing: Hashing,
     points: Points,
@@ -74,13 +72,33 @@ pub struct Ring {
     /// The explicitly given tokens of nodes, in order.
     given: Given,
     tokens: Tokens,
+    /// What `extend` could not add. Not part of the table.
+    rejected: Vec<AddError>,
+}
+
+impl PartialEq for Ring {
+    fn eq(&self, other: &Self) -> bool {
+        let Self { hashing, points, nodes, given, tokens, rejected: _ } = self;
+        (hashing, points, nodes, given, tokens)
+            == (&other.hashing, &other.points, &other.nodes, &other.given, &other.tokens)
+    }
+}
+
+impl Default for Ring {
+    /// An empty ring with [`Hashing::default`] and [`Ring::TOKENS`] tokens (virtual nodes) per unit of weight.
+    fn default() -> Self {
+        Self::new(Hashing::default(), Self::TOKENS)
+    }
 }
 
 /// With the number of tokens instead of the tokens.
 impl fmt::Debug for Ring {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Ring")
-            .field("hashing", &self.hashing)
+        let mut ring = f.debug_struct("Ring");
+        if !self.rejected.is_empty() {
+            ring.field("rejected", &self.rejected);
+        }
+        ring.field("hashing", &self.hashing)
             .field("points", &self.points)
             .field("nodes", &self.nodes)
             .field("tokens", &self.tokens)
@@ -96,7 +114,7 @@ impl Ring {
     /// allocated, adding or reweighting a node fails with `OutOfMemory`.
     pub const TOKENS_MAX: u64 = Tokens::COUNT_MAX as u64;
 
-    /// An empty ring whose nodes will have `tokens` tokens per unit of weight.
+    /// An empty ring whose nodes will have `tokens` tokens per unit of weight. [`Ring::default`] has the usual settings.
     pub fn new(hashing: Hashing, tokens: NonZeroU32) -> Self {
         Self::empty(hashing, Points::PerWeight(tokens))
     }
@@ -119,7 +137,14 @@ impl Ring {
     }
 
     fn empty(hashing: Hashing, points: Points) -> Self {
-        Self { hashing, points, nodes: Nodes::new(), given: Given::new(), tokens: Tokens::new() }
+        Self {
+            hashing,
+            points,
+            nodes: Nodes::new(),
+            given: Given::new(),
+            tokens: Tokens::new(),
+            rejected: Vec::new(),
+        }
     }
 
     /// The same nodes in a ring with another hash function.
@@ -147,7 +172,7 @@ impl Ring {
     fn made(hashing: Hashing, points: Points, nodes: Nodes, given: Given) -> Result<Self, AddError> {
         points.check_room(&nodes, &given)?;
         let tokens = points.of_all(&hashing, &nodes, &given);
-        Ok(Self { hashing, points, nodes, given, tokens })
+        Ok(Self { hashing, points, nodes, given, tokens, rejected: Vec::new() })
     }
 
     /// How keys and nodes are hashed.

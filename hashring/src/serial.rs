@@ -4,6 +4,7 @@
 //! any platform. Unknown versions and impossible tables are errors.
 
 mod anchor;
+mod config;
 mod hashing;
 mod maglev;
 mod nodes;

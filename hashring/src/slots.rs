@@ -94,9 +94,22 @@ impl Default for SlotSpec {
     }
 }
 
-#[cfg(feature = "compat")]
 impl SlotSpec {
+    /// Checks the limits, and returns the number of replicas of all slots together.
+    pub(crate) fn entries(&self) -> Result<usize, SlotsError> {
+        if self.count == 0 || self.count > Slots::COUNT_MAX {
+            return Err(SlotsError::Count { count: self.count });
+        }
+        if self.copies == 0 || self.copies > Slots::COPIES_MAX {
+            return Err(SlotsError::Copies { copies: self.copies });
+        }
+        let entries = u64::from(self.count) * u64::from(self.copies);
+        let room = usize::try_from(entries).ok().filter(|_| entries <= Slots::ENTRIES_MAX);
+        room.ok_or(SlotsError::Entries { entries })
+    }
+
     /// The slots of Redis Cluster: 16,384, with hash tags.
+    #[cfg(feature = "compat")]
     pub const fn redis(copies: u32) -> Self {
         Self { hashing: Hashing::RedisSlot, count: 16_384, copies, apart: None, tags: true }
     }
@@ -169,16 +182,7 @@ impl Slots {
     ///
     /// A parameter is out of range: see [`SlotsError`].
     pub fn new(spec: SlotSpec) -> Result<Self, SlotsError> {
-        if spec.count == 0 || spec.count > Self::COUNT_MAX {
-            return Err(SlotsError::Count { count: spec.count });
-        }
-        if spec.copies == 0 || spec.copies > Self::COPIES_MAX {
-            return Err(SlotsError::Copies { copies: spec.copies });
-        }
-        let entries = u64::from(spec.count) * u64::from(spec.copies);
-        let room = usize::try_from(entries).ok().filter(|_| entries <= Self::ENTRIES_MAX);
-        let room = room.ok_or(SlotsError::Entries { entries })?;
-        let replicas = vec![NOBODY; room];
+        let replicas = vec![NOBODY; spec.entries()?];
         Ok(Self { spec, nodes: Nodes::new(), epoch: Epoch::new(1), replicas, pinned: BTreeSet::new() })
     }
 

@@ -10,6 +10,8 @@ extern crate quorate_hashring_mutants as quorate_hashring;
 
 #[path = "../../tests/replicas/bounds.rs"]
 mod bounds;
+#[path = "../../tests/collect.rs"]
+mod collect;
 #[path = "../../tests/ring/dialects.rs"]
 mod dialects;
 #[path = "../../tests/golden/files.rs"]
@@ -20,6 +22,8 @@ mod given;
 mod hashes;
 #[path = "../../tests/partitions/loads.rs"]
 mod loads;
+#[path = "../../tests/map.rs"]
+mod map;
 #[path = "../../tests/ring/model.rs"]
 mod model;
 #[path = "../../tests/partitions/plans.rs"]

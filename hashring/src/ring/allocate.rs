@@ -27,9 +27,9 @@ impl Ring {
     /// Takes `O(T log T)` for a ring of `T` tokens, and about as much memory as the ring.
     ///
     /// ```
-    /// use quorate_hashring::{Hashing, Node, Ring, Weight};
+    /// use quorate_hashring::{Node, Ring, Weight};
     ///
-    /// let mut ring = Ring::new(Hashing::default(), Ring::TOKENS);
+    /// let mut ring = Ring::default();
     /// for name in ["a", "b", "c"] {
     ///     let tokens = ring.allocate(Weight::ONE, 16);
     ///     ring.add_at(Node::new(name), tokens)?;

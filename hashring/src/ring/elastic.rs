@@ -16,9 +16,9 @@ impl Ring {
     /// Adds a node with exactly these tokens, whatever its weight. For a ring of 32 bits, pass `u64::from(token) << 32`.
     ///
     /// ```
-    /// use quorate_hashring::{Hashing, KeyHash, Node, Place as _, Ring};
+    /// use quorate_hashring::{KeyHash, Node, Place as _, Ring};
     ///
-    /// let mut ring = Ring::new(Hashing::default(), Ring::TOKENS);
+    /// let mut ring = Ring::default();
     /// let a = ring.add_at(Node::new("a"), vec![100])?;
     /// let b = ring.add_at(Node::new("b"), vec![200, 300])?;
     /// assert_eq!(ring.locate(KeyHash::new(100)), Some(a)); // the token itself belongs to its node

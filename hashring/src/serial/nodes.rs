@@ -42,25 +42,24 @@ struct Written<'a> {
     path: &'a [Arc<str>],
 }
 
-/// A node for reading.
+/// A node for reading, with all its fields.
 #[derive(Deserialize)]
 #[serde(rename = "Node")]
-struct Read {
+pub(super) struct Complete {
     name: Arc<str>,
     weight: Weight,
     path: Vec<Arc<str>>,
 }
 
-impl Serialize for Node {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Written { name: self.name(), weight: self.weight(), path: self.path() }.serialize(serializer)
+impl Complete {
+    pub(super) fn into_node(self) -> Node {
+        Node::new(self.name).weighing(self.weight).within(self.path)
     }
 }
 
-impl<'de> Deserialize<'de> for Node {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Read { name, weight, path } = Read::deserialize(deserializer)?;
-        Ok(Self::new(name).weighing(weight).within(path))
+impl Serialize for Node {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Written { name: self.name(), weight: self.weight(), path: self.path() }.serialize(serializer)
     }
 }
 
@@ -72,6 +71,8 @@ impl Serialize for Nodes {
 
 impl<'de> Deserialize<'de> for Nodes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::from_slots(Vec::deserialize(deserializer)?).map_err(D::Error::custom)
+        let slots = Vec::<Option<Complete>>::deserialize(deserializer)?;
+        let slots = slots.into_iter().map(|slot| slot.map(Complete::into_node));
+        Self::from_slots(slots.collect()).map_err(D::Error::custom)
     }
 }

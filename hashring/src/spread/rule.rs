@@ -11,8 +11,9 @@ use alloc::{sync::Arc, vec::Vec};
 pub struct Rule {
     pub(crate) copies: u16,
     /// The widest level first.
-    #[cfg_attr(feature = "serde", serde(deserialize_with = "widest_first"))]
+    #[cfg_attr(feature = "serde", serde(default, deserialize_with = "widest_first"))]
     pub(crate) limits: Vec<(usize, Limit)>,
+    #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) positional: bool,
 }
 

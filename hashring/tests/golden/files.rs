@@ -5,7 +5,9 @@ use std::{env, fs, path::Path};
 /// Compares the text with the file. With `QUORATE_GOLDEN=write`, writes the file instead.
 #[allow(clippy::disallowed_methods, reason = "whether golden files are written is asked for from outside")]
 pub(crate) fn is_as_written(file: &str, text: &str) -> Result<String, String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(file);
+    // The mutants' package, one directory below the crate, includes this module too.
+    let tests = if env!("CARGO_PKG_NAME").ends_with("-mutants") { "../tests" } else { "tests" };
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(tests).join("golden").join(file);
     if env::var("QUORATE_GOLDEN").is_ok_and(|value| value == "write") {
         fs::write(&path, text).map_err(|error| error.to_string())?;
     }

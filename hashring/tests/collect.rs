@@ -1,0 +1,82 @@
+//! Rings from iterators, and nodes from the types that programs have.
+#![allow(
+    clippy::unwrap_used,
+    clippy::unnecessary_wraps,
+    reason = "a test fails loudly; the mutants need a `Result`"
+)]
+
+use std::{
+    borrow::{Borrow as _, Cow},
+    net::SocketAddr,
+    num::NonZeroU32,
+    sync::Arc,
+};
+
+use quorate_hashring::{AddReason, Hashing, Node, Place as _, Ring, RingDialect, Weight};
+
+#[test]
+fn collecting_is_adding_one_by_one() {
+    let names = ["c", "a", "c", "b", "a"];
+    let mut added = Ring::new(Hashing::default(), Ring::TOKENS);
+    let duplicates = names.iter().filter(|name| added.add_node(**name).is_err()).count();
+    assert_eq!(duplicates, 2);
+    let mut collected: Ring = names.iter().collect();
+    assert_eq!(collected, added);
+    assert_eq!(collected.take_rejected(), []);
+}
+
+#[test]
+fn extending_keeps_the_nodes_that_a_ring_has() {
+    let mut given = Ring::default();
+    given.add_at(Node::new("given"), vec![1, 2]).unwrap();
+    for mut ring in [given, Ring::like(RingDialect::Twemproxy)] {
+        ring.add_node(Node::new("heavy").weighing(Weight::new(3).unwrap()).within(["north"])).unwrap();
+        let mut added = ring.clone();
+        added.add_node("new").unwrap();
+        ring.extend(["heavy", "new"]);
+        assert_eq!(ring, added);
+    }
+}
+
+pub(crate) fn names_that_do_not_fit_are_returned() -> Result<String, String> {
+    let mut ring = Ring::new(Hashing::default(), NonZeroU32::new(1 << 27).unwrap());
+    ring.add_at(Node::new("given"), vec![1]).unwrap();
+    let before = ring.clone();
+    ring.extend(["a", "given", "b", "a"]);
+    assert_eq!(ring, before);
+    assert!(format!("{ring:?}").contains("TooManyTokens"));
+    let rejected = ring.take_rejected();
+    assert_eq!(rejected.iter().map(|error| error.node.name()).collect::<Vec<_>>(), ["a", "b"]);
+    assert!(rejected.iter().all(|error| matches!(error.reason, AddReason::TooManyTokens { .. })));
+    assert_eq!(ring.take_rejected(), []);
+    Ok("two names".into())
+}
+
+#[test]
+fn a_full_ring_loses_no_name() {
+    names_that_do_not_fit_are_returned().unwrap();
+}
+
+#[test]
+#[allow(clippy::needless_borrows_for_generic_args, reason = "references are what is tested")]
+fn strings_and_addresses_are_nodes() {
+    let address: SocketAddr = "[::1]:80".parse().unwrap();
+    let (string, shared) = (address.to_string(), Arc::<str>::from("[::1]:80"));
+    let nodes: [Node; 5] =
+        [(&string).into(), (&shared).into(), (&address).into(), shared.into(), address.into()];
+    assert!(nodes.iter().all(|node| *node == Node::new("[::1]:80")));
+    let mut ring = Ring::default();
+    ring.add_node(&string).unwrap();
+    assert_eq!(ring.node_for("key"), Some("[::1]:80"));
+}
+
+/// These calls compiled while `&str` was the only reference that converts into a node, and must keep compiling.
+#[test]
+fn conversions_do_not_disturb_inference() {
+    let mut ring = Ring::default();
+    ring.add_node(String::from("a").as_ref()).unwrap();
+    ring.add_node(String::from("b").borrow()).unwrap();
+    ring.add_node(Cow::from("c").as_ref()).unwrap();
+    ring.add_node(Node::from("d".as_ref())).unwrap();
+    assert_eq!(ring.nodes().len(), 4);
+}

@@ -1,0 +1,46 @@
+//! Settings from configuration files.
+#![allow(clippy::unwrap_used, reason = "a test fails loudly")]
+
+use quorate_hashring::{Hashing, Node, Rule, SlotSpec, Weight};
+use serde::de::DeserializeOwned;
+use serde_json::from_str;
+
+#[track_caller]
+fn rejects<T: DeserializeOwned>(json: &str, message: &str) {
+    let error = from_str::<T>(json).err().unwrap().to_string();
+    assert!(error.contains(message), "{json}: {error}");
+}
+
+#[test]
+fn missing_fields_get_their_defaults() {
+    assert_eq!(from_str::<Node>(r#"{"name": "a"}"#).unwrap(), Node::new("a"));
+    assert_eq!(from_str::<Node>(r#"{"name": "a", "path": ["z"]}"#).unwrap(), Node::new("a").within(["z"]));
+    assert_eq!(from_str::<Rule>(r#"{"copies": 3}"#).unwrap(), Rule::copies(3));
+    assert_eq!(
+        from_str::<SlotSpec>(r#"{"copies": 3}"#).unwrap(),
+        SlotSpec { copies: 3, ..SlotSpec::default() }
+    );
+}
+
+#[test]
+fn invalid_settings_are_rejected() {
+    rejects::<Node>(r#"{"name": "a", "wieght": 2}"#, "unknown field `wieght`");
+    rejects::<Node>(r#"{"name": "a", "weight": 0}"#, "a weight is at least 1");
+    rejects::<Node>(r#"{"name": "a", "name": "b"}"#, "duplicate field `name`");
+    rejects::<Node>(r#"{"weight": 2}"#, "missing field `name`");
+    rejects::<SlotSpec>(r#"{"cuont": 2}"#, "unknown field `cuont`");
+    rejects::<SlotSpec>(r#"{"count": 0}"#, "slots, not 0");
+    rejects::<SlotSpec>(r#"{"count": 16777216, "copies": 5}"#, "copies in total");
+}
+
+#[test]
+fn complete_settings_are_read_in_every_form() {
+    let node = Node::new("a").weighing(Weight::new(2).unwrap()).within(["z"]);
+    for json in [r#"["a", 2, ["z"]]"#, r#"{"name": "a", "weight": 2, "path": ["z"], "port": 80}"#] {
+        assert_eq!(from_str::<Node>(json).unwrap(), node);
+    }
+    let spec = SlotSpec { hashing: Hashing::keyed([1, 2]), count: 7, copies: 2, apart: Some(1), tags: true };
+    let both = (node, spec);
+    assert_eq!(postcard::from_bytes(&postcard::to_allocvec(&both).unwrap()).as_ref(), Ok(&both));
+    assert_eq!(from_str::<(Node, SlotSpec)>(&serde_json::to_string(&both).unwrap()).unwrap(), both);
+}
