@@ -63,6 +63,8 @@ mod persist;
 mod record;
 mod repair;
 mod room;
+#[cfg(feature = "serde")]
+mod serial;
 mod state;
 mod status;
 mod step;

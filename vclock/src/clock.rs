@@ -102,6 +102,14 @@ impl<A: Ord> VClock<A> {
 
     /// Records a new event of the actor, and returns its dot. For a known actor, this neither allocates nor clones.
     ///
+    /// ```
+    /// let mut clock = quorate_vclock::VClock::new();
+    /// clock.increment("alice")?;
+    /// assert_eq!(clock.increment("alice")?.to_string(), "alice:2");
+    /// assert_eq!((clock.get("alice"), clock.get("bob")), (2, 0));
+    /// # Ok::<(), quorate_vclock::Overflow>(())
+    /// ```
+    ///
     /// # Errors
     /// [`Overflow`] if the actor's counter is at its maximum. The clock is unchanged then.
     pub fn increment(&mut self, actor: A) -> Result<Dot<A>, Overflow>

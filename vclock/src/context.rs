@@ -4,6 +4,7 @@ mod algebra;
 pub(crate) mod blocks;
 mod runs;
 pub(crate) mod seen;
+mod text;
 
 use alloc::vec::Vec;
 use core::{borrow::Borrow, fmt, num::NonZeroU64};

@@ -5,6 +5,14 @@ use thiserror::Error;
 /// The name of one event: the `counter`-th event of `actor`, counted from 1.
 ///
 /// A dot must never be used for two events. An actor that has lost its memory must continue under a new name.
+///
+/// ```
+/// use quorate_vclock::{Dot, VClock};
+///
+/// let dot: Dot<String> = "alice:2".parse()?;
+/// assert!(VClock::from([("alice".to_owned(), 3)]).contains(&dot));
+/// # Ok::<(), quorate_vclock::TextError>(())
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Dot<A> {

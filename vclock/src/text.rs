@@ -1,16 +1,17 @@
-//! Parses clocks that people write.
+//! Parses clocks and stamps.
 
 mod scan;
+mod stamps;
 
 use alloc::{collections::BTreeMap, string::String};
 use core::str::FromStr;
 
 use thiserror::Error;
 
-use self::scan::Scanner;
+pub(crate) use self::scan::Scanner;
 use crate::VClock;
 
-/// Why a text is not a valid clock.
+/// Why a text is not a valid clock, context, stamp or dot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("column {column}: {mistake}")]
 pub struct TextError {
@@ -20,7 +21,7 @@ pub struct TextError {
     pub mistake: TextMistake,
 }
 
-/// The mistakes in a clock's text.
+/// What is wrong with a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum TextMistake {
@@ -57,9 +58,33 @@ pub enum TextMistake {
     /// A `\` is not followed by a valid JSON escape.
     #[error("this is not a valid JSON escape")]
     Escape,
-    /// More text follows after the clock.
-    #[error("unexpected text after the clock")]
+    /// More text follows after the clock, stamp or dot.
+    #[error("unexpected text at the end")]
     Trailing,
+    /// A separator or bracket of the value's notation is missing.
+    #[error("a separator or bracket is missing")]
+    Separator,
+    /// The type of the actors rejects this one.
+    #[error("this is not a valid actor")]
+    InvalidActor,
+    /// A dot has the counter 0, or an actor of a context has no events.
+    #[error("events are counted from 1")]
+    Zero,
+    /// The logical counter of an [`HlcStamp`](crate::HlcStamp) exceeds 32 bits.
+    #[error("a logical counter must be at most 4294967295")]
+    LogicalTooLarge,
+    /// A range ends before it starts.
+    #[error("the range ends before it starts")]
+    Backwards,
+    /// An event of a context is not at least 2 above the one before it.
+    #[error("events after `+` must ascend and leave a gap")]
+    NoGap,
+    /// A tree of an interval tree stamp is not in normal form, or its id has a value other than 0 and 1.
+    #[error("the tree is not in normal form")]
+    NotNormal,
+    /// The value would take too much memory: see `FromStr` of its type.
+    #[error("the value exceeds the size limit")]
+    Limit,
 }
 
 /// Parses the output of [`Display`](core::fmt::Display), JSON objects, and variants of these: without braces or
@@ -67,7 +92,7 @@ pub enum TextMistake {
 ///
 /// A name without quotes ends at a space, comma, brace or quote, and before the last colon: `10.0.0.1:7001:3` is a
 /// single entry. Write other names in quotes, with the escapes of JSON. [`Display`](core::fmt::Display) writes no
-/// quotes, so its output cannot be parsed if a name needs them.
+/// quotes, so its output cannot be parsed if a name needs them. For other types of actors, use [`VClock::parse`].
 ///
 /// ```
 /// use quorate_vclock::{TextMistake, VClock};
@@ -84,6 +109,24 @@ impl FromStr for VClock<String> {
     type Err = TextError;
 
     fn from_str(text: &str) -> Result<Self, TextError> {
+        Self::parse(text)
+    }
+}
+
+// `FromStr` cannot be generic too: callers rely on `parse::<VClock<_>>()` to infer `String`.
+impl<A: Ord + FromStr> VClock<A> {
+    /// Parses a clock whose actors are not strings. Accepts the same forms as `FromStr` for `VClock<String>`.
+    ///
+    /// ```
+    /// use quorate_vclock::VClock;
+    ///
+    /// let clock = VClock::from([(1_u64, 5), (2, 3)]);
+    /// assert_eq!(VClock::parse(&clock.to_string()), Ok(clock));
+    /// ```
+    ///
+    /// # Errors
+    /// If the text is not a clock, an actor cannot be parsed, or two entries have the same actor.
+    pub fn parse(text: &str) -> Result<Self, TextError> {
         let mut scanner = Scanner::new(text);
         scanner.space();
         if scanner.is_at_end() {
@@ -102,7 +145,7 @@ impl FromStr for VClock<String> {
             }
             let start = scanner;
             let (actor, counter) = scanner.entry()?;
-            if entries.insert(actor, counter).is_some() {
+            if entries.insert(start.actor(&actor)?, counter).is_some() {
                 return Err(start.mistake(TextMistake::Twice));
             }
         }
@@ -145,10 +188,7 @@ pub(crate) fn read_json(text: &str, own: &str) -> Result<(VClock<String>, bool),
     Ok((finish(scanner, entries)?, has_own))
 }
 
-fn finish(mut scanner: Scanner<'_>, entries: BTreeMap<String, u64>) -> Result<VClock<String>, TextError> {
+fn finish<A: Ord>(mut scanner: Scanner<'_>, entries: BTreeMap<A, u64>) -> Result<VClock<A>, TextError> {
     scanner.space();
-    if !scanner.is_at_end() {
-        return Err(scanner.mistake(TextMistake::Trailing));
-    }
-    Ok(entries.into_iter().collect())
+    scanner.end(entries.into_iter().collect())
 }

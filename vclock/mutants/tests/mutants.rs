@@ -28,6 +28,8 @@ mod invariants;
 #[path = "../../tests/text/logs.rs"]
 #[allow(dead_code, reason = "some checks catch no mutant")]
 mod logs;
+#[path = "../../tests/text/parse.rs"]
+mod parse;
 #[path = "../../tests/text/serial.rs"]
 mod serial;
 #[path = "../../tests/sets/siblings.rs"]

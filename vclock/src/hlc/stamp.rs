@@ -5,6 +5,16 @@ use core::fmt;
 ///
 /// One clock never issues a stamp twice, but two clocks may issue equal stamps. For a total order, add the actor:
 /// `(stamp, actor)`.
+///
+/// ```
+/// use quorate_vclock::HlcStamp;
+///
+/// let stamp: HlcStamp = "1700000000000,3".parse()?;
+/// assert_eq!(stamp, HlcStamp::new(1_700_000_000_000, 3));
+/// assert!(stamp < HlcStamp::new(1_700_000_000_001, 0));
+/// assert!((stamp, "alice") < (stamp, "bob"));
+/// # Ok::<(), quorate_vclock::TextError>(())
+/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct HlcStamp {

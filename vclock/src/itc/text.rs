@@ -1,7 +1,11 @@
 use alloc::vec::Vec;
-use core::fmt;
+use core::{fmt, str::FromStr};
 
-use super::{Stamp, tree::Tree};
+use super::{
+    Limits, Stamp,
+    tree::{Builder, Tree},
+};
+use crate::{TextError, TextMistake, text::Scanner};
 
 /// In the notation of the paper: `((1, 0), (0, 1, 0))` is the id and the history.
 impl fmt::Display for Stamp {
@@ -43,5 +47,71 @@ fn write_tree(f: &mut fmt::Formatter<'_>, tree: &Tree, bases: bool) -> fmt::Resu
             f.write_str(")")?;
         }
     }
+    Ok(())
+}
+
+/// Parses the output of `Display`, with or without spaces after commas. Like [`Stamp::decode`], it rejects trees that are not in
+/// normal form or exceed the [default limits](Limits::default). The result is a copy of the stamp: only one may record events.
+impl FromStr for Stamp {
+    type Err = TextError;
+
+    fn from_str(text: &str) -> Result<Self, TextError> {
+        let mut scanner = Scanner::new(text);
+        scanner.expect('(')?;
+        let id = read_tree(&mut scanner, false)?;
+        comma(&mut scanner)?;
+        let history = read_tree(&mut scanner, true)?;
+        scanner.expect(')')?;
+        scanner.end(Self { id, history })
+    }
+}
+
+fn read_tree(scanner: &mut Scanner<'_>, bases: bool) -> Result<Tree, TextError> {
+    let (start, Limits { nodes_max, depth_max }) = (*scanner, Limits::default());
+    let (mut built, mut written) = (Builder::default(), Vec::new());
+    // For each open parent, the sum of the bases down to it, and whether its left half has been read.
+    let mut open: Vec<(u64, bool)> = Vec::new();
+    while written.is_empty() || !open.is_empty() {
+        let node = *scanner;
+        if written.len() >= nodes_max || open.len() > depth_max {
+            return Err(node.mistake(TextMistake::Limit));
+        }
+        let is_parent = scanner.take('(');
+        let base = if is_parent && !bases { 0 } else { scanner.number()? };
+        let above = open.last().map_or(0, |(sum, _)| *sum);
+        let sum = above.checked_add(base).ok_or_else(|| node.mistake(TextMistake::TooLarge))?;
+        written.push(base);
+        if is_parent {
+            if bases {
+                comma(scanner)?;
+            }
+            built.open(None);
+            open.push((sum, false));
+            continue;
+        }
+        built.leaf(sum);
+        while let Some((_, left_read)) = open.last_mut() {
+            if !*left_read {
+                *left_read = true;
+                comma(scanner)?;
+                break;
+            }
+            open.pop();
+            scanner.expect(')')?;
+        }
+    }
+    // The builder normalizes, so it changes exactly the trees that were not in normal form.
+    let tree = built.finish();
+    let is_normal = tree.nodes.iter().map(|node| &node.base).eq(&written);
+    if is_normal && (bases || written.iter().all(|value| *value <= 1)) {
+        Ok(tree)
+    } else {
+        Err(start.mistake(TextMistake::NotNormal))
+    }
+}
+
+fn comma(scanner: &mut Scanner<'_>) -> Result<(), TextError> {
+    scanner.expect(',')?;
+    scanner.space();
     Ok(())
 }

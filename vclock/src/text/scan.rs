@@ -1,29 +1,30 @@
 use alloc::{borrow::ToOwned as _, string::String};
+use core::{num::NonZeroU64, str::FromStr};
 
 use super::{TextError, TextMistake};
 
 /// The rest of a text that is being parsed.
 #[derive(Clone, Copy)]
-pub(super) struct Scanner<'a> {
+pub(crate) struct Scanner<'a> {
     whole: &'a str,
     rest: &'a str,
 }
 
 impl<'a> Scanner<'a> {
-    pub(super) const fn new(text: &'a str) -> Self {
+    pub(crate) const fn new(text: &'a str) -> Self {
         Self { whole: text, rest: text }
     }
 
-    pub(super) const fn is_at_end(&self) -> bool {
+    pub(crate) const fn is_at_end(&self) -> bool {
         self.rest.is_empty()
     }
 
-    pub(super) fn looks_at(&self, char: char) -> bool {
+    pub(crate) fn looks_at(&self, char: char) -> bool {
         self.rest.starts_with(char)
     }
 
     /// This mistake at the current position.
-    pub(super) fn mistake(&self, mistake: TextMistake) -> TextError {
+    pub(crate) fn mistake(&self, mistake: TextMistake) -> TextError {
         self.mistake_at(self.rest, mistake)
     }
 
@@ -34,17 +35,63 @@ impl<'a> Scanner<'a> {
         TextError { column, mistake }
     }
 
-    pub(super) fn take(&mut self, char: char) -> bool {
+    pub(crate) fn take(&mut self, char: char) -> bool {
         let after = self.rest.strip_prefix(char);
         self.rest = after.unwrap_or(self.rest);
         after.is_some()
     }
 
     /// Skips spaces. Returns whether there were any.
-    pub(super) fn space(&mut self) -> bool {
+    pub(crate) fn space(&mut self) -> bool {
         let before = self.rest.len();
         self.rest = self.rest.trim_start();
         self.rest.len() < before
+    }
+
+    pub(super) const fn rest(&self) -> &'a str {
+        self.rest
+    }
+
+    /// Takes a character that must come next.
+    pub(crate) fn expect(&mut self, char: char) -> Result<(), TextError> {
+        if self.take(char) { Ok(()) } else { Err(self.mistake(TextMistake::Separator)) }
+    }
+
+    /// Returns the parsed value if no text is left.
+    pub(crate) fn end<T>(self, value: T) -> Result<T, TextError> {
+        if self.is_at_end() { Ok(value) } else { Err(self.mistake(TextMistake::Trailing)) }
+    }
+
+    /// Takes decimal digits.
+    pub(crate) fn number(&mut self) -> Result<u64, TextError> {
+        let (digits, after) = self.rest.split_at(self.rest.bytes().take_while(u8::is_ascii_digit).count());
+        let mistake = if digits.is_empty() { TextMistake::Counter } else { TextMistake::TooLarge };
+        let number = digits.parse().map_err(|_| self.mistake(mistake))?;
+        self.rest = after;
+        Ok(number)
+    }
+
+    /// Takes the `..=7` of a range that starts at `first`.
+    pub(crate) fn range_end(&mut self, first: NonZeroU64) -> Result<NonZeroU64, TextError> {
+        "..=".chars().try_for_each(|char| self.expect(char))?;
+        let start = *self;
+        let last = NonZeroU64::new(self.number()?).filter(|last| *last >= first);
+        last.ok_or_else(|| start.mistake(TextMistake::Backwards))
+    }
+
+    /// Parses the name of an actor that starts here.
+    pub(super) fn actor<A: FromStr>(&self, name: &str) -> Result<A, TextError> {
+        name.parse().map_err(|_| self.mistake(TextMistake::InvalidActor))
+    }
+
+    /// Takes an actor and its colon, which is the last one of `entry`. The rest must start with `entry`.
+    pub(crate) fn actor_before_colon<A: FromStr>(&mut self, entry: &str) -> Result<A, TextError> {
+        let Some((name, _)) = entry.rsplit_once(':') else {
+            return Err(self.mistake_at(self.rest.split_at(entry.len()).1, TextMistake::Colon));
+        };
+        let actor = self.actor(name)?;
+        self.rest = self.rest.split_at(name.len() + 1).1;
+        Ok(actor)
     }
 
     /// An actor and its counter.
@@ -74,7 +121,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// The text up to the next space, comma, brace or quote, and the rest.
-    fn word(&self) -> (&'a str, &'a str) {
+    pub(crate) fn word(&self) -> (&'a str, &'a str) {
         let ends = |char: char| char.is_whitespace() || matches!(char, ',' | '{' | '}' | '"');
         self.rest.split_at(self.rest.find(ends).unwrap_or(self.rest.len()))
     }

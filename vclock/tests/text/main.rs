@@ -7,11 +7,13 @@
 )]
 
 mod bytes;
+mod config;
 mod executions;
 mod golden;
 mod json;
 mod laws;
 mod logs;
+mod parse;
 mod serial;
 mod shiviz;
 mod tagged;

@@ -12,6 +12,7 @@ mod hlc;
 mod itc;
 mod lamport;
 mod serial;
+mod system;
 
 /// Prints the summary of a check.
 fn reached(check: Result<String, String>) {

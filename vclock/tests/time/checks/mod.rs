@@ -5,6 +5,7 @@ pub(crate) mod execution;
 pub(crate) mod hlc;
 pub(crate) mod itc;
 pub(crate) mod lamport;
+pub(crate) mod system;
 
 /// Converts a number, which is always small in these tests.
 pub(crate) fn count(number: usize) -> u64 {

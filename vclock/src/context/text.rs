@@ -1,0 +1,61 @@
+//! Parses the text form of contexts.
+
+use alloc::collections::BTreeMap;
+use core::{num::NonZeroU64, str::FromStr};
+
+use super::{CausalContext, Seen};
+use crate::{TextError, TextMistake, text::Scanner};
+
+/// The number of events in all ranges of one text. A few characters can describe a range whose bitmap takes gigabytes.
+const RANGE_EVENTS_MAX: u64 = 1 << 24;
+
+/// Parses the output of `Display`: `{a:2+5+8..=9, b:0+3}`. Actors may be in any order, and must not contain spaces, commas, braces
+/// or quotes.
+///
+/// Like deserialization, it rejects duplicate actors, actors without events, and events that are out of order. Ranges may have
+/// 2²⁴ events in total, which take about 3 MB; beyond that, memory is proportional to the text.
+impl<A: Ord + FromStr> FromStr for CausalContext<A> {
+    type Err = TextError;
+
+    fn from_str(text: &str) -> Result<Self, TextError> {
+        let mut scanner = Scanner::new(text);
+        let (mut actors, mut budget) = (BTreeMap::new(), RANGE_EVENTS_MAX);
+        scanner.expect('{')?;
+        while !scanner.take('}') {
+            if scanner.is_at_end() {
+                return Err(scanner.mistake(TextMistake::Close));
+            }
+            if !actors.is_empty() {
+                scanner.expect(',')?;
+                scanner.space();
+            }
+            let start = scanner;
+            let actor = scanner.actor_before_colon(start.word().0)?;
+            if actors.insert(actor, events(&mut scanner, &mut budget)?).is_some() {
+                return Err(start.mistake(TextMistake::Twice));
+            }
+        }
+        scanner.end(Self { actors: actors.into_iter().collect() })
+    }
+}
+
+/// The events of one actor: `2+5+8..=9`.
+fn events(scanner: &mut Scanner<'_>, budget: &mut u64) -> Result<Seen, TextError> {
+    let floor = *scanner;
+    let mut latest = scanner.number()?;
+    let mut seen = Seen::up_to(latest);
+    while scanner.take('+') {
+        let start = *scanner;
+        let first = NonZeroU64::new(scanner.number()?).filter(|first| first.get() - 1 > latest);
+        let first = first.ok_or_else(|| start.mistake(TextMistake::NoGap))?;
+        let mut last = first;
+        if scanner.looks_at('.') {
+            last = scanner.range_end(first)?;
+            let left = budget.checked_sub(last.get() - first.get() + 1);
+            *budget = left.ok_or_else(|| start.mistake(TextMistake::Limit))?;
+        }
+        seen.insert_above(first, last);
+        latest = last.get();
+    }
+    if seen.is_empty() { Err(floor.mistake(TextMistake::Zero)) } else { Ok(seen) }
+}

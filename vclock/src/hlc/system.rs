@@ -1,0 +1,125 @@
+//! A hybrid logical clock that reads the system time.
+
+use core::time::Duration;
+use std::{
+    sync::{Mutex, PoisonError},
+    time::{SystemTime, UNIX_EPOCH},
+};
+
+use super::{HlcError, HlcStamp, follows};
+
+/// The limit for the time and for the drift, 146 million years. Their sum leaves more stamps than a process can issue.
+const MILLIS_MAX: u64 = 1 << 62;
+
+/// A hybrid logical clock (HLC) that reads the system time and can be shared between threads. Needs the feature `std`.
+///
+/// Its stamps are strictly increasing, across all threads and even if the wall clock steps back. [`HlcStamp::wall`] is in
+/// milliseconds since the Unix epoch.
+///
+/// ```
+/// use std::time::Duration;
+///
+/// use quorate_vclock::SystemHlc;
+///
+/// static CLOCK: SystemHlc = SystemHlc::new(Duration::from_millis(500)); // or in an `Arc`
+///
+/// let first = CLOCK.now();
+/// let second = std::thread::spawn(|| CLOCK.now()).join().unwrap();
+/// assert!(first < second);
+/// ```
+///
+/// It persists nothing: if the wall clock is behind the last stamp after a restart, stamps can repeat. To prevent that, pass the
+/// greatest stamp in your storage to [`update`](Self::update) at startup, or use an [`Hlc`](crate::Hlc) with a persisted bound.
+#[derive(Debug)]
+#[doc(alias = "HLC")]
+pub struct SystemHlc {
+    last: Mutex<HlcStamp>,
+    /// In milliseconds.
+    max_drift: u64,
+    clock: fn() -> SystemTime,
+}
+
+impl SystemHlc {
+    /// Creates a clock that rejects received stamps more than `max_drift` ahead of the wall clock, rounded down to milliseconds.
+    /// Choose several times the usual clock skew between your hosts.
+    pub const fn new(max_drift: Duration) -> Self {
+        Self::with_clock(max_drift, SystemTime::now)
+    }
+
+    /// Like [`new`](Self::new), with another source of time, for example in tests. Times before 1970 count as 1970.
+    pub const fn with_clock(max_drift: Duration, clock: fn() -> SystemTime) -> Self {
+        Self { last: Mutex::new(HlcStamp::new(0, 0)), max_drift: millis(max_drift), clock }
+    }
+
+    /// The stamp of a local event or of a message to send. Greater than all stamps that this clock has issued or accepted.
+    ///
+    /// It never fails. If the wall clock steps back, stamps keep the latest time and count up until it has caught up. Peers
+    /// reject them while that time is more than their `max_drift` ahead.
+    ///
+    /// ```
+    /// use std::time::{Duration, UNIX_EPOCH};
+    ///
+    /// use quorate_vclock::{HlcStamp, SystemHlc};
+    ///
+    /// let stopped = SystemHlc::with_clock(Duration::from_millis(500), || UNIX_EPOCH + Duration::from_secs(7));
+    /// assert_eq!([stopped.now(), stopped.now()], [HlcStamp::new(7_000, 0), HlcStamp::new(7_000, 1)]);
+    /// ```
+    pub fn now(&self) -> HlcStamp {
+        self.issue(self.physical(), HlcStamp::new(0, 0))
+    }
+
+    /// Accepts a received stamp, and returns the stamp of receiving it: greater than `remote` and all stamps issued before.
+    ///
+    /// ```
+    /// use quorate_vclock::{HlcError, HlcStamp, SystemHlc};
+    ///
+    /// let (sender, receiver) = (SystemHlc::default(), SystemHlc::default());
+    /// let sent = sender.now();
+    /// assert!(receiver.update(sent)? > sent);
+    ///
+    /// let next_day = HlcStamp::new(sent.wall + 86_400_000, 0);
+    /// assert!(matches!(receiver.update(next_day), Err(HlcError::RemoteAhead { .. })));
+    /// # Ok::<(), HlcError>(())
+    /// ```
+    ///
+    /// # Errors
+    /// [`HlcError::RemoteAhead`], in milliseconds, if `remote` is more than `max_drift` ahead of the wall clock. The clock is
+    /// unchanged then. Stamps from the past are always accepted.
+    #[doc(alias = "update_with_timestamp", alias = "receive")]
+    pub fn update(&self, remote: HlcStamp) -> Result<HlcStamp, HlcError> {
+        let physical = self.physical();
+        let by = remote.wall.saturating_sub(physical);
+        if by > self.max_drift {
+            return Err(HlcError::RemoteAhead { by, max: self.max_drift });
+        }
+        Ok(self.issue(physical, remote))
+    }
+
+    fn physical(&self) -> u64 {
+        (self.clock)().duration_since(UNIX_EPOCH).map_or(0, millis)
+    }
+
+    fn issue(&self, physical: u64, remote: HlcStamp) -> HlcStamp {
+        // Nothing panics while the lock is held, and any stamp is a valid state.
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let latest = remote.max(*last);
+        let wall = latest.wall.max(physical);
+        *last = match u32::try_from(follows(latest, wall)) {
+            Ok(logical) => HlcStamp::new(wall, logical),
+            Err(_) => HlcStamp::new(wall + 1, 0),
+        };
+        *last
+    }
+}
+
+impl Default for SystemHlc {
+    /// A clock with a maximum drift of 500 ms.
+    fn default() -> Self {
+        Self::new(Duration::from_millis(500))
+    }
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "it is below the limit")]
+const fn millis(duration: Duration) -> u64 {
+    if duration.as_millis() < MILLIS_MAX as u128 { duration.as_millis() as u64 } else { MILLIS_MAX }
+}

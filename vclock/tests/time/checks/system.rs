@@ -1,0 +1,78 @@
+//! `SystemHlc`, with a wall clock that the test sets.
+#![allow(
+    clippy::disallowed_types,
+    clippy::unnecessary_wraps,
+    clippy::unwrap_used,
+    reason = "the clock under test reads a `SystemTime`; the mutants need a `Result`"
+)]
+
+use std::{
+    cell::Cell,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use quorate_machine::Rng;
+use quorate_vclock::{Hlc, HlcError, HlcStamp, SystemHlc};
+
+const NOON: u64 = 1_700_000_000_000;
+
+thread_local! {
+    static MILLIS: Cell<u64> = const { Cell::new(0) };
+}
+
+fn wall() -> SystemTime {
+    UNIX_EPOCH + Duration::from_millis(MILLIS.get())
+}
+
+fn clock_at_noon(max_drift: Duration) -> SystemHlc {
+    MILLIS.set(NOON);
+    SystemHlc::with_clock(max_drift, wall)
+}
+
+/// The wall clock jumps by up to an hour in both directions. The model is an `Hlc` without a drift limit.
+pub(crate) fn stamps_increase_whatever_the_wall_clock_does() -> Result<String, String> {
+    let (clock, mut model) = (clock_at_noon(Duration::from_millis(500)), Hlc::new(u64::MAX));
+    let (mut rng, mut last, mut rejected) = (Rng::new(47), HlcStamp::default(), 0);
+    for _ in 0..5_000 {
+        let jump = if rng.below(50) == 0 { 3_600_000 } else { 2 };
+        MILLIS.set(MILLIS.get() + rng.below(2 * jump + 1) - jump);
+        let physical = MILLIS.get();
+        let remote = HlcStamp::new(physical + rng.below(1_200) - 600, u32::try_from(rng.below(9)).unwrap());
+        let stamp = if rng.below(2) == 0 {
+            let stamp = clock.now();
+            assert_eq!(model.now(physical), Ok(stamp));
+            stamp
+        } else if remote.wall > physical + 500 {
+            assert_eq!(
+                clock.update(remote),
+                Err(HlcError::RemoteAhead { by: remote.wall - physical, max: 500 })
+            );
+            rejected += 1;
+            continue;
+        } else {
+            let stamp = clock.update(remote).unwrap();
+            assert_eq!(model.receive(physical, remote), Ok(stamp));
+            stamp
+        };
+        assert!(stamp > last);
+        last = stamp;
+    }
+    assert!(rejected > 0);
+    Ok(format!("{rejected} stamps were rejected"))
+}
+
+pub(crate) fn the_drift_limit_is_exact_and_does_not_accumulate() -> Result<String, String> {
+    let clock = clock_at_noon(Duration::from_millis(500));
+    assert_eq!(clock.update(HlcStamp::new(NOON + 500, 7)), Ok(HlcStamp::new(NOON + 500, 8)));
+    assert_eq!(clock.update(HlcStamp::new(NOON + 501, 0)), Err(HlcError::RemoteAhead { by: 501, max: 500 }));
+    assert_eq!(clock.now(), HlcStamp::new(NOON + 500, 9));
+    Ok("500 ms".into())
+}
+
+pub(crate) fn no_received_stamp_exhausts_the_clock() -> Result<String, String> {
+    let clock = clock_at_noon(Duration::MAX);
+    assert_eq!(clock.update(HlcStamp::new(NOON, u32::MAX)), Ok(HlcStamp::new(NOON + 1, 0)));
+    assert!(clock.update(HlcStamp::new(u64::MAX, u32::MAX)).is_err());
+    assert_eq!(clock.now(), HlcStamp::new(NOON + 1, 1));
+    Ok("the greatest counter and the greatest stamp".into())
+}
