@@ -22,8 +22,7 @@ use crate::{Beat, Detector, Model, Stamp, Threshold};
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_machine::Time;
-/// use quorate_phi_detector::{Detector, Threshold, calibration::Calibration, memory::Window, model::Normal};
+/// use quorate_phi_detector::{Time, Detector, Threshold, calibration::Calibration, memory::Window, model::Normal};
 ///
 /// let ms = Duration::from_millis;
 /// let mut peer = Detector::new(Normal::new(Window::new(100, ms(10_000))?, ms(50), ms(1_000))?);

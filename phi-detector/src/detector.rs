@@ -1,39 +1,35 @@
 use alloc::{boxed::Box, vec};
-use core::{fmt, mem};
+use core::{fmt, mem, time::Duration};
 
 use quorate_machine::Time;
 
 use crate::{
     Beat, Learned, Model, Sample, Stamp, Threshold,
+    model::{IntervalError, Normal},
     pulse::{Heard, Pulse},
 };
 
-/// Decides whether one peer is suspicious, by its heartbeats.
+/// A φ accrual failure detector for one peer.
 ///
-/// [`Detector::phi`] says how suspicious the present silence is. [`Detector::deadline`] returns the instant at which φ will
-/// reach a threshold unless a heartbeat comes first, so there is no need to poll. Nothing is allocated after construction.
+/// [`Detector::is_available`] says whether to trust the peer, and [`Detector::phi`] how suspicious the time since its last
+/// heartbeat is. [`Detector::deadline`] returns the instant at which φ will reach a threshold unless a heartbeat comes
+/// first, so there is no need to poll. Nothing is allocated after construction.
 ///
 /// ```
-/// use core::time::Duration;
-/// use quorate_machine::Time;
-/// use quorate_phi_detector::{Detector, Threshold, memory::Window, model::Normal};
+/// use std::time::Duration;
+/// use quorate_phi_detector::{Detector, Threshold, Time};
 ///
-/// let ms = Duration::from_millis;
-/// let model = Normal::new(Window::new(100, ms(10_000))?, ms(50), ms(1_000))?;
-/// let mut peer = Detector::new(model);
-/// let mut now = Time::ZERO;
-/// for _ in 0..=101 {
-///     now = now + ms(1_000);
-///     peer.heartbeat(now);
+/// let at = |millis| Time::ZERO + Duration::from_millis(millis);
+/// let mut peer = Detector::for_interval(Duration::from_secs(1))?;
+/// for second in 0..=60 {
+///     peer.heartbeat(at(1_000 * second));
 /// }
-/// let suspect = Threshold::new(8.0)?;
-/// let at = peer.deadline(&suspect).expect("it was heard");
-/// assert_eq!(at.since(now), ms(1_000) + Duration::from_nanos(280_600_063)); // mean + 5.612 · 50 ms
-/// assert!(peer.phi(at) >= 8.0);
+/// assert!(peer.is_available(at(64_000), &Threshold::default()));
+/// assert!(!peer.is_available(at(65_000), &Threshold::default()));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, PartialEq)]
-pub struct Detector<M: Model> {
+pub struct Detector<M: Model = Normal> {
     model: M,
     stats: M::Stats,
     ring: Box<[u32]>,
@@ -69,8 +65,26 @@ pub struct Counts {
     pub clamped: u64,
 }
 
+impl Detector {
+    /// A detector for a peer that sends a heartbeat every `interval`. It tolerates three lost heartbeats in a row; see
+    /// [`Normal::for_interval`] for its settings.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_phi_detector::Detector;
+    /// assert!(Detector::for_interval(Duration::from_millis(250)).is_ok());
+    /// assert!(Detector::for_interval(Duration::ZERO).is_err());
+    /// ```
+    ///
+    /// # Errors
+    /// The interval is below a microsecond or above four hours.
+    pub fn for_interval(interval: Duration) -> Result<Self, IntervalError> {
+        Normal::for_interval(interval).map(Self::new)
+    }
+}
+
 impl<M: Model> Detector<M> {
-    /// A detector for a peer without any heartbeat yet: φ is 0, and there is no deadline.
+    /// A detector with a model of your choice. Until the first heartbeat, φ is 0 and there is no deadline.
     pub fn new(model: M) -> Self {
         let mut ring = vec![0; model.slots()].into_boxed_slice();
         let stats = model.start(&mut ring);
@@ -84,6 +98,18 @@ impl<M: Model> Detector<M> {
 
     /// Records a heartbeat with a stamp. A stamp that is not greater than all before it gives [`Beat::Stale`] and changes
     /// nothing.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_phi_detector::{Beat, Detector, Stamp, Time};
+    /// let at = |millis| Time::ZERO + Duration::from_millis(millis);
+    /// let mut peer = Detector::for_interval(Duration::from_secs(1))?;
+    /// let stamp = |sequence| Stamp { generation: 1, sequence };
+    /// assert_eq!(peer.stamped(at(1_000), stamp(1)), Beat::First);
+    /// assert_eq!(peer.stamped(at(3_000), stamp(3)), Beat::Next { missed: 1 });
+    /// assert_eq!(peer.stamped(at(3_100), stamp(2)), Beat::Stale);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn stamped(&mut self, now: Time, stamp: Stamp) -> Beat {
         self.hear(now, Some(stamp))
     }
@@ -125,7 +151,38 @@ impl<M: Model> Detector<M> {
         }
     }
 
+    /// Whether φ is below the threshold, so that the peer counts as alive.
+    ///
+    /// **This is true before the first heartbeat**, as in Akka. To suspect a peer that never sends one, call
+    /// [`excuse`](Self::excuse) when you start to expect heartbeats.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_phi_detector::{Detector, Threshold, Time};
+    /// let at = |millis| Time::ZERO + Duration::from_millis(millis);
+    /// let mut peer = Detector::for_interval(Duration::from_secs(1))?;
+    /// peer.excuse(at(0));
+    /// assert!(!peer.is_available(at(6_000), &Threshold::default()));
+    /// peer.heartbeat(at(7_000));
+    /// assert!(peer.is_available(at(7_000), &Threshold::default()));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[doc(alias = "is_alive")]
+    pub fn is_available(&self, now: Time, threshold: &Threshold) -> bool {
+        self.deadline(threshold).is_none_or(|deadline| now < deadline)
+    }
+
     /// The suspicion of the present silence: see [`Model::phi`]. 0 if there was no heartbeat yet.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_phi_detector::{Detector, Time};
+    /// let at = |millis| Time::ZERO + Duration::from_millis(millis);
+    /// let mut peer = Detector::for_interval(Duration::from_secs(1))?;
+    /// peer.heartbeat(at(0));
+    /// assert!(peer.phi(at(1_000)) < 0.1 && peer.phi(at(6_000)) > 8.0);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn phi(&self, now: Time) -> f64 {
         match self.pulse.heard {
             Heard::Never => 0.0,
@@ -135,6 +192,18 @@ impl<M: Model> Detector<M> {
 
     /// The instant at which φ reaches the threshold if no heartbeat comes first. `None` if there was no heartbeat yet, or if the
     /// instant cannot be represented.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_phi_detector::{Detector, Threshold, Time};
+    /// let at = |millis| Time::ZERO + Duration::from_millis(millis);
+    /// let mut peer = Detector::for_interval(Duration::from_secs(1))?;
+    /// peer.heartbeat(at(0));
+    /// let deadline = peer.deadline(&Threshold::default()).unwrap();
+    /// assert!(at(5_400) < deadline && deadline < at(5_500));
+    /// assert!(peer.phi(deadline) >= 8.0);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn deadline(&self, threshold: &Threshold) -> Option<Time> {
         match self.pulse.heard {
             Heard::Never => None,

@@ -11,12 +11,15 @@ pub mod calibration;
 mod detector;
 pub mod gauss;
 pub mod grain;
+pub mod guide;
 pub mod memory;
 pub mod model;
 pub mod monitor;
 mod nanos;
 mod pulse;
 pub mod qos;
+#[cfg(feature = "serde")]
+mod serial;
 mod threshold;
 pub mod trace;
 

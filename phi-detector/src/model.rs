@@ -14,7 +14,7 @@ pub use self::{
     any::{AnyModel, AnyStats},
     chen::{Chen, ChenError, ChenStats, ConfigureError, Network, Requirements},
     exponential::{Exponential, ExponentialError},
-    normal::{Normal, NormalError},
+    normal::{IntervalError, Normal, NormalError},
     tail::{Tail, TailError, TailStats},
     timeout::{Timeout, TimeoutError},
 };

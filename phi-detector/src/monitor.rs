@@ -34,9 +34,8 @@
 //! ```
 //! use std::time::Duration;
 //!
-//! use quorate_machine::{Lab, NodeId, Time};
 //! use quorate_phi_detector::{
-//!     Threshold,
+//!     Lab, NodeId, Threshold, Time,
 //!     memory::Window,
 //!     model::Normal,
 //!     monitor::{Command, Config, Duty, Event, Monitor},

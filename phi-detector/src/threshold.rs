@@ -56,6 +56,19 @@ impl Threshold {
     }
 }
 
+impl Default for Threshold {
+    /// φ = 8, the usual threshold for treating a peer as failed. It is a constant, so it costs nothing to create.
+    ///
+    /// ```
+    /// use quorate_phi_detector::Threshold;
+    ///
+    /// assert_eq!(Threshold::new(8.0), Ok(Threshold::default()));
+    /// ```
+    fn default() -> Self {
+        Self { phi: 8.0, deviations: 5.612_001_244_174_789, nats: 8.0 * LN_10 }
+    }
+}
+
 /// The number cannot be a threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Error)]
 #[error("a threshold is a number from {} to {}, and {phi} is not", Threshold::PHI_MIN, Threshold::PHI_MAX)]

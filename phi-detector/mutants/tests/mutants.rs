@@ -22,6 +22,8 @@ mod cluster;
 mod defects;
 #[path = "../../tests/models/heard.rs"]
 mod heard;
+#[path = "../../tests/interval.rs"]
+mod interval;
 #[path = "../../tests/monitor/invariants.rs"]
 mod invariants;
 #[path = "../../tests/models/kinds.rs"]

@@ -20,6 +20,7 @@ pub struct Window {
 
 /// What to do with intervals above the maximum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
 pub enum Beyond {
     /// Do not learn them. The sender was away.
     #[default]

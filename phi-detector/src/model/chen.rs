@@ -30,8 +30,7 @@ use crate::{
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_machine::Time;
-/// use quorate_phi_detector::{Detector, Stamp, Threshold, model::Chen};
+/// use quorate_phi_detector::{Time, Detector, Stamp, Threshold, model::Chen};
 ///
 /// let ms = Duration::from_millis;
 /// let mut peer = Detector::new(Chen::new(100, ms(1_000), ms(50))?);
@@ -46,11 +45,11 @@ use crate::{
 pub struct Chen {
     interval: u64,
     margin: f64,
-    shift: u64,
-    errors: u16,
+    pub(crate) shift: u64,
+    pub(crate) errors: u16,
     unit_bits: u8,
-    two_windows: bool,
-    numbered: bool,
+    pub(crate) two_windows: bool,
+    pub(crate) numbered: bool,
 }
 
 impl Chen {

@@ -18,8 +18,7 @@ use crate::{
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_machine::Time;
-/// use quorate_phi_detector::{Detector, Threshold, memory::Window, model::Exponential};
+/// use quorate_phi_detector::{Time, Detector, Threshold, memory::Window, model::Exponential};
 ///
 /// let model = Exponential::new(Window::new(1000, Duration::from_secs(10))?, Duration::from_secs(2))?;
 /// let mut peer = Detector::new(model);
@@ -31,8 +30,8 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Exponential<H = Window> {
     memory: H,
-    first: u64,
-    weight: u16,
+    pub(crate) first: u64,
+    pub(crate) weight: u16,
 }
 
 impl<H: Memory> Exponential<H> {

@@ -6,7 +6,7 @@ use crate::{
     Threshold, gauss,
     grain::{coarse, least},
     memory::{Memory, Window},
-    model::{Learned, Model, Sample},
+    model::{Learned, Model, Sample, compatible::Akka},
     nanos::{nanos, to_float},
 };
 
@@ -16,12 +16,53 @@ use crate::{
 /// counts as late. Choose it if heartbeats are hardly ever lost and jitter is what delays them. After one lost heartbeat the
 /// next one is a whole interval late. With little jitter that is so many standard deviations that no threshold can distinguish
 /// it from a crash; a pause of one interval solves this.
+///
+/// ```
+/// use std::time::Duration;
+/// use quorate_phi_detector::{Detector, Threshold, Time, memory::Window, model::Normal};
+///
+/// // Heartbeats every second, with at least 50 ms of jitter. One may be lost.
+/// let ms = Duration::from_millis;
+/// let model = Normal::new(Window::new(100, ms(10_000))?, ms(50), ms(1_000))?.with_pause(ms(1_000))?;
+/// let mut peer = Detector::new(model);
+/// for second in 0..=100 {
+///     peer.heartbeat(Time::ZERO + ms(1_000 * second));
+/// }
+/// let deadline = peer.deadline(&Threshold::default()).unwrap();
+/// assert_eq!(deadline.since(peer.last().unwrap()).as_millis(), 2_280); // mean + pause + 5.6 · 50 ms
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Normal<H = Window> {
     memory: H,
-    deviation_min: f64,
-    pause: f64,
-    prior: [u64; 2],
+    pub(crate) deviation_min: f64,
+    pub(crate) pause: f64,
+    pub(crate) prior: [u64; 2],
+}
+
+impl Normal {
+    /// The model for heartbeats that are sent every `interval`: Akka's default settings, scaled from one second.
+    ///
+    /// It learns from the last 1,000 intervals, assumes a standard deviation of at least a tenth of `interval`, and tolerates a
+    /// pause of three intervals. With the default [`Threshold`], a steady peer is suspected after 4.6 intervals, and a new one
+    /// after 5.4. Intervals more than 5.3 times as long are not learned, so a peer that keeps sending that slowly is suspected
+    /// before each heartbeat.
+    ///
+    /// # Errors
+    /// The interval is below a microsecond or above four hours.
+    pub fn for_interval(interval: Duration) -> Result<Self, IntervalError> {
+        // Up to four hours, the longest interval to learn is within the limit of a window.
+        if !(Duration::from_micros(1)..=Duration::from_secs(4 * 3600)).contains(&interval) {
+            return Err(IntervalError { interval });
+        }
+        let settings = Akka {
+            min_std_deviation: interval / 10,
+            acceptable_heartbeat_pause: interval * 3,
+            first_heartbeat_estimate: interval,
+            ..Akka::default()
+        };
+        settings.model().map_err(|_| IntervalError { interval })
+    }
 }
 
 impl<H: Memory> Normal<H> {
@@ -136,4 +177,13 @@ pub enum NormalError {
         /// The refused value.
         pause: Duration,
     },
+}
+
+/// The heartbeat interval is out of range.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("the heartbeat interval must be from a microsecond to four hours, not {interval:?}")]
+#[non_exhaustive]
+pub struct IntervalError {
+    /// The rejected interval.
+    pub interval: Duration,
 }

@@ -44,8 +44,7 @@ use crate::{
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_machine::Time;
-/// use quorate_phi_detector::{Detector, Threshold, memory::Window, model::Tail};
+/// use quorate_phi_detector::{Time, Detector, Threshold, memory::Window, model::Tail};
 ///
 /// let ms = Duration::from_millis;
 /// let model = Tail::new(Window::new(1000, ms(10_000))?, ms(1), ms(100))?;
@@ -66,8 +65,8 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Tail {
     window: Window,
-    deviation_min: f64,
-    prior: [u64; 2],
+    pub(crate) deviation_min: f64,
+    pub(crate) prior: [u64; 2],
 }
 
 impl Tail {

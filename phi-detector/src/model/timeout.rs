@@ -28,7 +28,7 @@ use crate::{
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Timeout {
-    timeout: f64,
+    pub(crate) timeout: f64,
 }
 
 impl Timeout {

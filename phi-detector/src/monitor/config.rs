@@ -10,8 +10,7 @@ use crate::{Model, Threshold};
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_machine::{NodeId, Time};
-/// use quorate_phi_detector::{Threshold, model::Timeout, monitor::{Config, ConfigError, Monitor}};
+/// use quorate_phi_detector::{NodeId, Time, Threshold, model::Timeout, monitor::{Config, ConfigError, Monitor}};
 ///
 /// // Heartbeats every 200 ms. A peer is suspected after a second of silence, and given up after five.
 /// let ms = Duration::from_millis;
@@ -81,7 +80,7 @@ impl<M> Config<M> {
 }
 
 impl<M: Model> Config<M> {
-    pub(super) fn check(&self) -> Result<(), ConfigError> {
+    pub(crate) fn check(&self) -> Result<(), ConfigError> {
         let levels = self.levels.len();
         if levels == 0 || levels > Self::LEVELS_MAX {
             return Err(ConfigError::Levels { levels });

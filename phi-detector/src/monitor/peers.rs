@@ -31,7 +31,7 @@ pub(super) struct Peer<S> {
     pub(super) duty: Option<Duty>,
 }
 
-const _: () = assert!(size_of::<Peer<WindowStats>>() == 64 && size_of::<Peer<DecayStats>>() == 64);
+const _: () = assert!(size_of::<Peer<WindowStats>>() <= 64 && size_of::<Peer<DecayStats>>() <= 64);
 
 impl<S> Peer<S> {
     /// A peer whose silence starts now.

@@ -11,29 +11,24 @@ use super::{
 };
 use crate::{Model, agenda::Agenda, nanos::nanos};
 
-/// Watches many peers. See the [module documentation](super).
+/// Watches many peers. See the [module documentation](super), and the [guide](crate::guide) for an event loop.
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_machine::{Effect, Input, Machine, NodeId, Outbox, Tag, Time};
-/// use quorate_phi_detector::{Threshold, model::Timeout, monitor::{Command, Config, Duty, Event, Monitor}};
+/// use quorate_phi_detector::{Effect, NodeId, Stepper, Threshold, Time, model::Timeout, monitor::{Command, Config, Duty, Event, Monitor}};
 ///
 /// let second = Duration::from_secs(1);
 /// let levels = vec![Threshold::new(1.0)?, Threshold::new(3.0)?];
 /// let config = Config { beat: None, ..Config::new(NodeId(1), Timeout::new(second)?, levels) };
-/// let mut monitor = Monitor::new(config, 1, Time::ZERO)?;
-/// let mut out = Outbox::new();
-/// monitor.step(Time::ZERO, Input::Wake, &mut out);
-/// let watch = Command::Watch { peer: NodeId(2), duty: Duty::Hear };
-/// monitor.step(Time::ZERO, Input::Submit { tag: Tag(7), command: watch }, &mut out);
+/// let mut node = Stepper::new(Monitor::new(config, 1, Time::ZERO)?);
+/// let tag = node.submit(Time::ZERO, Command::Watch { peer: NodeId(2), duty: Duty::Hear });
+/// assert_eq!(node.poll(Time::ZERO), Some(Effect::Emit(Event::Done { tag })));
+/// assert_eq!(node.poll(Time::ZERO), None);
 ///
-/// // A peer that never sends a heartbeat is suspected as well. There is no need to poll before the deadline.
-/// let at = monitor.deadline().expect("somebody is waited for");
-/// assert_eq!(at, Time::ZERO + second);
-/// monitor.step(at, Input::Wake, &mut out);
+/// // A peer that never sends a heartbeat is suspected as well. There is no need to poll before the timeout.
+/// assert_eq!(node.timeout(Time::ZERO), second);
 /// let reached = Event::Reached { peer: NodeId(2), level: 0, silence: second };
-/// assert_eq!(out.effects().last(), Some(&Effect::Emit(reached)));
-/// assert_eq!(monitor.deadline(), Some(Time::ZERO + second * 3));
+/// assert_eq!(node.poll(Time::ZERO + second), Some(Effect::Emit(reached)));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone)]

@@ -1,0 +1,101 @@
+//! Settings from configuration files.
+#![allow(clippy::unwrap_used, reason = "a test fails loudly")]
+
+use core::{fmt::Debug, time::Duration};
+
+use quorate_phi_detector::{
+    NodeId, Threshold,
+    memory::{Beyond, Decay, Window},
+    model::{
+        AnyModel, Chen, Exponential, Normal, Tail, Timeout,
+        compatible::{Akka, Cassandra, Chitchat},
+    },
+    monitor::Config,
+};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, from_value, json, to_value};
+
+#[track_caller]
+fn round_trips<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) {
+    assert_eq!(&from_value::<T>(to_value(value).unwrap()).unwrap(), value);
+    assert_eq!(&postcard::from_bytes::<T>(&postcard::to_allocvec(value).unwrap()).unwrap(), value);
+}
+
+#[track_caller]
+fn rejects<T: DeserializeOwned>(json: Value, message: &str) {
+    let error = from_value::<T>(json).err().unwrap().to_string();
+    assert!(error.contains(message), "{error}");
+}
+
+fn secs(secs: u64) -> Value {
+    json!({"secs": secs, "nanos": 0})
+}
+
+/// A monitor's required fields, and one more.
+fn monitor(field: &str, value: Value) -> Value {
+    let mut config = json!({"id": 1, "model": {"timeout": secs(3)}, "levels": [1, 2.5]});
+    config[field] = value;
+    config
+}
+
+#[test]
+fn every_setting_round_trips() {
+    let [short, odd, long] = [3, 1_000_000_007, 86_399_999_999_999].map(Duration::from_nanos);
+    let window = Window::new(99, long).unwrap().with_beyond(Beyond::Clamp);
+    let models: [AnyModel; 7] = [
+        Timeout::new(long).unwrap().into(),
+        Normal::new(window, short, odd).unwrap().with_pause(long).unwrap().into(),
+        Normal::new(Decay::new(7, long).unwrap(), short, odd).unwrap().into(),
+        Exponential::new(window, odd).unwrap().with_weight(5).into(),
+        Tail::new(window, short, odd).unwrap().into(),
+        Chen::new(9, odd, short).unwrap().two_windows().into(),
+        Chen::new(1, odd, short).unwrap().with_shift(long).unwrap().unnumbered().into(),
+    ];
+    for model in models {
+        let config = Config::new(NodeId(1), model, vec![Threshold::new(0.1).unwrap(), Threshold::default()]);
+        round_trips(&config);
+        round_trips(&Config { beat: None, stall: None, unlearned: Some(1), ..config });
+    }
+    round_trips(&(Akka::default(), Cassandra::default(), Chitchat::default()));
+}
+
+#[test]
+fn missing_fields_get_their_defaults() {
+    let second = Duration::from_secs(1);
+    let levels = vec![Threshold::new(1.0).unwrap(), Threshold::new(2.5).unwrap()];
+    let defaults = Config::new(NodeId(1), AnyModel::from(Timeout::new(3 * second).unwrap()), levels);
+    let read = |field, value| from_value::<Config<AnyModel>>(monitor(field, value)).unwrap();
+    assert_eq!(read("batch", json!(9)), Config { batch: 9, ..defaults.clone() });
+
+    let listener = Config { beat: None, ..defaults };
+    assert_eq!([read("beat", json!("off")), read("beat", Value::Null)], [listener.clone(), listener.clone()]);
+    assert_eq!(to_value(listener).unwrap()["beat"], "off");
+
+    assert_eq!(from_value(json!({"threshold": 12})).ok(), Some(Akka { threshold: 12.0, ..Akka::default() }));
+    assert_eq!(from_value(json!({})).ok(), Some(Cassandra::default()));
+    assert_eq!(from_value(json!({})).ok(), Some(Chitchat::default()));
+    let chen = json!({"samples": 9, "interval": secs(1), "margin": secs(2)});
+    assert_eq!(from_value(chen).ok(), Some(Chen::new(9, second, 2 * second).unwrap()));
+    let normal =
+        json!({"memory": {"samples": 9, "longest": secs(5)}, "deviation_min": secs(1), "first": secs(2)});
+    assert_eq!(
+        from_value(normal).ok(),
+        Normal::new(Window::new(9, 5 * second).unwrap(), second, 2 * second).ok()
+    );
+}
+
+#[test]
+fn invalid_settings_are_rejected() {
+    rejects::<Threshold>(json!(0), "a threshold is a number from");
+    rejects::<Window>(json!({"samples": 5000, "longest": secs(1)}), "5000");
+    rejects::<Akka>(json!({"min_std_deviation": secs(0)}), "deviation");
+    rejects::<Cassandra>(json!({"phi_convict_threshold": -1}), "a threshold is a number from");
+    rejects::<Chitchat>(json!({"phi": 8}), "unknown field `phi`");
+    rejects::<Config<AnyModel>>(monitor("levels", json!([8, 1])), "level 1 is not above");
+    rejects::<Config<AnyModel>>(
+        monitor("model", json!({"timeout": secs(0)})),
+        "a timeout must be above zero",
+    );
+    rejects::<Config<AnyModel>>(monitor("beat", json!("on")), "expected \"off\"");
+    rejects::<Config<AnyModel>>(monitor("beats", secs(1)), "unknown field `beats`");
+}
