@@ -9,6 +9,7 @@ extern crate alloc;
 mod clock;
 mod few;
 pub mod follower;
+pub mod guide;
 mod seen;
 pub mod store;
 

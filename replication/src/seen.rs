@@ -10,7 +10,7 @@ use quorate_vclock::{
 
 use crate::clock::{Clock, Dot, Dots, Origin};
 
-/// What a client has seen. Each answer has a new one; hand it back with the next call, to any node.
+/// A session token: what a client has seen. Each response has a new one; pass it with the next command, to any node.
 ///
 /// A call with it acts on a state that includes everything the client has read and written. So a client sees its own
 /// writes, never goes back in time, and its writes are seen after what it had read. With the default, which has seen
@@ -18,6 +18,24 @@ use crate::clock::{Clock, Dot, Dots, Origin};
 ///
 /// It also says which values the client has read or written, so that [`Put`](crate::Command::Put) replaces exactly those of its key: the ones
 /// of the last answer, and the latest 64 of earlier answers that nothing has replaced.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use quorate_replication::{Command, Event, Lab, NodeId, Seen, Store, store::{Config, Copies}};
+/// # let ids = [1, 2, 3].map(NodeId);
+/// let mut lab: Lab<Store> = Lab::new(); // with three nodes
+/// # for id in ids { lab.start(id, Config::new(id, ids))?; }
+/// # lab.run(Duration::from_secs(1));
+/// # let mut call = |id, command| { lab.submit(NodeId(id), command); lab.next_event(Duration::from_secs(9)).unwrap().1 };
+/// let copies = Copies::One;
+/// let put = Command::Put { key: "k".into(), value: Some("v".into()), copies, seen: Seen::default() };
+/// let Event::Stored { seen, .. } = call(1, put) else { panic!() };
+///
+/// // Another node waits until it has the write.
+/// let read = call(2, Command::Get { key: "k".into(), copies, seen });
+/// assert!(matches!(read, Event::Got { values, .. } if values[..] == ["v"]));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Seen {
     pub(crate) clock: Clock,

@@ -6,6 +6,20 @@ use super::{
 };
 
 /// The side of a copy: knows what it has, and what to ask for.
+///
+/// ```
+/// use quorate_replication::follower::{Change, Epochs, Follower, Leader};
+///
+/// let log = ["a", "b", "c"];
+/// let mut leader = Leader::new(1, Epochs::default())?;
+/// leader.append(3);
+///
+/// let mut follower = Follower::default();
+/// let answer = leader.answer(follower.ask(), 2, |index| log.get(index as usize - 1).copied())?;
+/// assert_eq!(follower.receive(answer)?, Change::Append(vec!["a", "b"]));
+/// assert_eq!(follower.lag(), 1);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Follower {
     /// The newest epoch that this copy knows.

@@ -5,6 +5,16 @@ use quorate_machine::NodeId;
 use thiserror::Error;
 
 /// The settings of one node. Sizes are in bytes; the defaults suit a local network.
+///
+/// ```
+/// use std::time::Duration;
+/// use quorate_replication::{NodeId, store::Config};
+///
+/// let members = [1, 2, 3].map(NodeId);
+/// let config = Config { give_up_after: Duration::from_secs(10), ..Config::new(NodeId(1), members) };
+/// assert!(config.validate().is_ok());
+/// assert!(Config::new(NodeId(4), members).validate().is_err());
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// This node's id.

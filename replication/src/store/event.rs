@@ -4,11 +4,28 @@ use thiserror::Error;
 
 use crate::{Few, Seen};
 
-/// How many nodes must confirm a command.
+/// The consistency level of a command: how many replicas must confirm it.
 ///
 /// If the writes and the reads of a key have a node in common, as with two majorities or with one and all, a read finds every write that
 /// was stored before it.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use quorate_replication::{Command, Event, Lab, NodeId, Seen, Store, store::{Config, Copies}};
+/// # let ids = [1, 2, 3].map(NodeId);
+/// let mut lab: Lab<Store> = Lab::new(); // with three nodes
+/// # for id in ids { lab.start(id, Config::new(id, ids))?; }
+/// # lab.run(Duration::from_secs(1));
+/// lab.crash(NodeId(3));
+/// # let mut call = |id, command| { lab.submit(NodeId(id), command); lab.next_event(Duration::from_secs(9)).unwrap().1 };
+/// let put = |copies| Command::Put { key: "k".into(), value: Some("v".into()), copies, seen: Seen::default() };
+/// assert!(matches!(call(1, put(Copies::Majority)), Event::Stored { .. }));
+/// assert!(matches!(call(1, put(Copies::All)), Event::Unknown { .. }));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "lowercase"))]
+#[doc(alias = "ConsistencyLevel", alias = "quorum")]
 pub enum Copies {
     /// This node alone. It needs no other one, and is as fast as its disk.
     One,
@@ -29,6 +46,25 @@ impl Copies {
 }
 
 /// A command from the local caller. Each ends in exactly one event with its tag.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use quorate_replication::{Command, Event, Lab, NodeId, Seen, Store, store::{Config, Copies}};
+/// # let ids = [1, 2, 3].map(NodeId);
+/// let mut lab: Lab<Store> = Lab::new(); // with three nodes
+/// # for id in ids { lab.start(id, Config::new(id, ids))?; }
+/// # lab.run(Duration::from_secs(1));
+/// # let mut call = |id, command| { lab.submit(NodeId(id), command); lab.next_event(Duration::from_secs(9)).unwrap().1 };
+/// let copies = Copies::Majority;
+/// let get = || Command::Get { key: "k".into(), copies, seen: Seen::default() };
+/// call(1, Command::Put { key: "k".into(), value: Some("v".into()), copies, seen: Seen::default() });
+///
+/// // To delete a key, read it first.
+/// let Event::Got { seen, .. } = call(2, get()) else { panic!() };
+/// call(2, Command::Put { key: "k".into(), value: None, copies, seen });
+/// assert!(matches!(call(3, get()), Event::Got { values, .. } if values.is_empty()));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Command {
     /// Reads a key.
@@ -71,6 +107,24 @@ impl Command {
 }
 
 /// An event for the local caller.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use quorate_replication::{Command, Event, Lab, NodeId, Seen, Store, store::{Config, Copies}};
+/// # let ids = [1, 2, 3].map(NodeId);
+/// let mut lab: Lab<Store> = Lab::new(); // with three nodes
+/// # for id in ids { lab.start(id, Config::new(id, ids))?; }
+/// # lab.run(Duration::from_secs(1));
+/// # let mut call = |id, command| { lab.submit(NodeId(id), command); lab.next_event(Duration::from_secs(9)).unwrap().1 };
+/// let get = Command::Get { key: vec![0; 2_000].into(), copies: Copies::One, seen: Seen::default() };
+/// let response = match call(1, get) {
+///     Event::Got { values, .. } => format!("{} values", values.len()),
+///     Event::Refused { refusal, .. } => refusal.to_string(),
+///     other => format!("{other:?}"),
+/// };
+/// assert_eq!(response, "2000 bytes exceed the limit of 1024");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {

@@ -2,7 +2,7 @@
 //!
 //! Every node has all keys. A call says how many nodes must confirm it: one is fast and always works, a majority for reads and writes makes
 //! them linearizable. What was written on two sides of a partition stays side by side until somebody merges it.
-//! The [crate page](crate) has an example.
+//! The [guide](crate::guide) shows the event loop, restarts and conflict resolution.
 
 mod config;
 mod event;
@@ -13,6 +13,8 @@ mod pending;
 mod record;
 mod recover;
 mod request;
+#[cfg(feature = "serde")]
+mod serial;
 mod spread;
 mod state;
 mod status;

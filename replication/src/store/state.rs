@@ -22,6 +22,32 @@ use crate::clock::{Clock, Dot, Origin};
 /// [`Durable::recover`](quorate_machine::Durable::recover) makes one: from [`Image::default`] for an empty disk, else from the image
 /// of its journal. The seed must be a new number at every start, for instance the time: the node names its writes by it when its disk is
 /// empty.
+///
+/// ```
+/// use quorate_replication::{Command, Durable, Effect, Event, NodeId, Seen, Stepper, Store, Time};
+/// use quorate_replication::store::{Config, Copies, Image};
+///
+/// let (id, seed, now) = (NodeId(1), 1_700_000_000, Time::ZERO);
+/// let mut node = Stepper::new(Store::recover(Config::new(id, [id]), Image::default(), seed, now)?);
+/// let (key, value) = ("cart".into(), Some("milk".into()));
+/// node.submit(now, Command::Put { key, value, copies: Copies::One, seen: Seen::default() });
+///
+/// let (mut wal, mut events) = (Vec::new(), Vec::new());
+/// while let Some(effect) = node.poll(now) {
+///     match effect {
+///         Effect::Send { .. } => unreachable!("there is no other node"),
+///         Effect::Persist { ticket, record } => {
+///             wal.push(record);
+///             if let Some(ticket) = ticket {
+///                 node.persisted(now, ticket); // after an fsync
+///             }
+///         }
+///         Effect::Emit(event) => events.push(event),
+///     }
+/// }
+/// assert!(matches!(events[..], [Event::Stored { .. }]));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone)]
 pub struct Store {
     pub(crate) config: Config,
@@ -131,6 +157,19 @@ impl Peer {
 
 impl Store {
     /// How this node is doing.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_replication::{Command, Event, Lab, NodeId, Seen, Store, store::{Config, Copies}};
+    /// # let ids = [1, 2, 3].map(NodeId);
+    /// let mut lab: Lab<Store> = Lab::new(); // with three nodes
+    /// # for id in ids { lab.start(id, Config::new(id, ids))?; }
+    /// # lab.run(Duration::from_secs(1));
+    /// let status = lab.node(NodeId(1)).unwrap().status();
+    /// assert!(status.vouches); // all others have responded, so this node counts towards read quorums
+    /// assert_eq!(status.keys, 0);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn status(&self) -> Status {
         Status {
             origin: self.origin(),
