@@ -77,6 +77,6 @@ fn conversions_do_not_disturb_inference() {
     ring.add_node(String::from("a").as_ref()).unwrap();
     ring.add_node(String::from("b").borrow()).unwrap();
     ring.add_node(Cow::from("c").as_ref()).unwrap();
-    ring.add_node(Node::from("d".as_ref())).unwrap();
+    ring.add_node(Node::from(String::from("d").as_ref())).unwrap();
     assert_eq!(ring.nodes().len(), 4);
 }
