@@ -4,35 +4,58 @@ use bytes::Bytes;
 use quorate_machine::NodeId;
 use thiserror::Error;
 
-/// The settings of one node. Durations and limits must be the same on all nodes. The defaults suit a local network.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The id, address, intervals and limits of a node. Set them with [`Builder::configure`](crate::Builder::configure).
+///
+/// Intervals and limits must be the same on all members. With the feature `serde`, fields other than `id` and `address` may be missing.
+///
+/// ```
+/// use std::time::Duration;
+/// use quorate_gossip::{Builder, NodeId};
+///
+/// let builder = Builder::lan(NodeId(1), "10.0.0.1:7946").configure(|config| config.probe_every *= 2);
+/// assert_eq!(builder.config().probe_every, Duration::from_secs(2));
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(from = "crate::file::ConfigFile", into = "crate::file::ConfigFile"))]
 pub struct Config {
     /// This node's id, unique in the group. The highest 64 ids are reserved.
     pub id: NodeId,
     /// Where others reach this node. Only the driver reads it.
+    #[doc(alias = "AdvertiseAddr", alias = "advertise_addr")]
     pub address: Bytes,
-    /// How often this node probes another one. A dead node is suspected after about one and a half times this.
+    /// How often this node probes another one. A dead node is suspected after about one and a half times this. Default: 1 s, WAN 5 s.
+    #[doc(alias = "ProbeInterval", alias = "probe_interval", alias = "probe_period")]
     pub probe_every: Duration,
     /// How long an answer may take before others are asked to probe as well. Well above the round-trip time, and at most half of
-    /// `probe_every`.
+    /// `probe_every`. Default: 300 ms, WAN 2 s.
+    #[doc(alias = "ProbeTimeout", alias = "probe_rtt")]
     pub probe_timeout: Duration,
-    /// How often news is passed on, while there is any.
+    /// How often updates are gossiped, while there are any. Default: 200 ms, WAN 500 ms.
+    #[doc(alias = "GossipInterval", alias = "gossip_interval", alias = "periodic_gossip")]
     pub gossip_every: Duration,
-    /// How often this node pings a few of those that are down, and one address of a `Join`, to heal a partition.
+    /// How often this node pings a few of those that are down, and one address of a `Join`, to heal a partition. Default: 10 s, WAN 30 s.
+    #[doc(alias = "periodic_announce_to_down_members", alias = "reconnect_interval")]
     pub heal_every: Duration,
     /// How long a node that is down or has left is remembered. Longer than messages can be on their way, and than a node can be
-    /// paused.
+    /// paused. Default: 24 hours.
+    #[doc(alias = "remove_down_after", alias = "dead_node_grace_period")]
     pub forget_after: Duration,
-    /// The largest encoded message, in bytes. Leave room for the headers of UDP and of the driver.
+    /// The largest encoded message, in bytes: at least 1,100, which fits into a QUIC datagram. Leave room for the headers of UDP and of the
+    /// driver. Default: 1,350.
+    ///
+    /// A broadcast is sized for its origin. If it is near the limit, a member with a longer id or address exceeds the limit by the difference
+    /// when it forwards it. The driver may drop such a message: the origin retries.
+    #[doc(alias = "UDPBufferSize", alias = "max_packet_size", alias = "mtu")]
     pub message_bytes_max: usize,
-    /// The most nodes in the table, including those that are gone but not forgotten.
+    /// The most nodes in the table, including those that are gone but not forgotten. Default: 100,000.
     pub members_max: usize,
-    /// The most bytes of keys and values that one node may publish.
+    /// The most bytes of keys and values that one node may publish, including the tombstones of deleted keys. Default: 64 KiB.
     pub state_bytes_max: usize,
 }
 
 impl Config {
-    /// The default settings for node `id`, which others reach at `address`.
+    /// The settings for a local network. Superseded by [`Builder::lan`](crate::Builder::lan), which has more options.
     pub fn new(id: NodeId, address: impl Into<Bytes>) -> Self {
         Self {
             id,
@@ -85,8 +108,8 @@ impl Config {
 /// The longest address, in bytes: enough for a host name and a port.
 pub(crate) const ADDRESS_BYTES_MAX: usize = 260;
 
-/// Enough for a message with two claims, or with one page of checksums.
-const MESSAGE_BYTES_MIN: usize = 1_200;
+/// Enough for a message with two claims, or with the sender's claim and all checksums, even with the longest addresses.
+const MESSAGE_BYTES_MIN: usize = 1_100;
 
 /// Why a configuration is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -127,5 +150,17 @@ pub enum ConfigError {
     Zero {
         /// The name of the field.
         field: &'static str,
+    },
+    /// A setting is too low or too high.
+    #[error("{field} is {value}, but must be between {min} and {max}")]
+    OutOfRange {
+        /// The name of the setting.
+        field: &'static str,
+        /// Its value.
+        value: u64,
+        /// The lowest valid value.
+        min: u64,
+        /// The highest valid value.
+        max: u64,
     },
 }

@@ -4,29 +4,64 @@ use bytes::Bytes;
 use quorate_machine::{NodeId, Tag};
 use thiserror::Error;
 
-/// A command from the local caller. Each ends in exactly one event with its tag.
+/// A command from the local caller. Each ends in exactly one event with its tag: [`Event::Done`] or [`Event::Refused`].
+///
+/// ```
+/// # use quorate_gossip::{Builder, Command, Effect, Event, NodeId, Refusal, Stepper, Time};
+/// # let now = Time::ZERO;
+/// # let mut node = Stepper::new(Builder::lan(NodeId(1), "10.0.0.1:7946").start(7, now).unwrap());
+/// let tag = node.submit(now, Command::Set { key: "role".into(), value: Some("cache".into()) });
+/// assert_eq!(node.poll(now), Some(Effect::Emit(Event::Done { tag })));
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Command {
-    /// Meets the nodes at these addresses. They are tried until one answers, and again whenever everybody seems gone. Ends at once;
-    /// [`Event::Up`] tells who is there.
+    /// Joins the group through these seed addresses, at most 32. They are retried as long as the node runs, so one member that is up suffices.
+    /// The command ends immediately; [`Event::Up`] reports the members.
+    #[doc(alias = "announce", alias = "seed_nodes", alias = "bootstrap")]
     Join(Vec<Bytes>),
-    /// Publishes a value under a key of this node; `None` takes it back.
+    /// Publishes a value under a key of this node; `None` deletes the key. A deletion, or a value no longer than the one it replaces, is never
+    /// rejected for its size. See also [short-lived keys](crate::guide::short_lived_keys).
+    #[doc(alias = "metadata", alias = "NodeMeta", alias = "tags", alias = "delete")]
     Set {
         /// The key.
         key: Bytes,
         /// The value.
         value: Option<Bytes>,
     },
-    /// Tells every member that this node knows, each once. Ends when all have confirmed it but those that this node has taken for gone
-    /// meanwhile, or when this node leaves.
+    /// Broadcasts a message to every member that this node knows, each once. Ends when all have acknowledged it except those that this node has
+    /// considered gone meanwhile, or when this node leaves. The 64 newest members get it directly, the rest through other members.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_gossip::{Builder, Command, Event, Gossip, Lab, NodeId};
+    /// # let mut lab: Lab<Gossip> = Lab::new();
+    /// # lab.resolve(|event| match event {
+    /// #     Event::Contact { id, address } => Some((*id, String::from_utf8_lossy(address).parse().ok()?)),
+    /// #     _ => None,
+    /// # });
+    /// # let [one, two] = [1, 2].map(NodeId);
+    /// # for id in [one, two] {
+    /// #     lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).unwrap();
+    /// # }
+    /// # lab.submit(two, Command::Join(vec!["n1".into()]));
+    /// # lab.run(Duration::from_secs(1));
+    /// # lab.take_events();
+    /// let tag = lab.submit(one, Command::Tell("flush caches".into()));
+    /// lab.run(Duration::from_secs(1));
+    /// let received = Event::Told { from: one, message: "flush caches".into() };
+    /// assert_eq!(lab.take_events(), [(two, received), (one, Event::Done { tag })]);
+    /// ```
+    #[doc(alias = "broadcast", alias = "add_broadcast", alias = "QueueBroadcast")]
     Tell(Bytes),
-    /// Says goodbye. Ends when others have heard it, so that the process may end, or after [`Config::probe_every`](crate::Config::probe_every).
-    /// If nobody has heard it by then, the others take this node for dead after a while.
+    /// Leaves the group gracefully. Ends when others have acknowledged it, so that the process may exit, or after
+    /// [`Config::probe_every`](crate::Config::probe_every). If no member has received it by then, the others detect a failure instead.
+    #[doc(alias = "leave_cluster", alias = "shutdown")]
     Leave,
 }
 
 /// A node that is up.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Member {
     /// Its id.
     pub id: NodeId,
@@ -36,19 +71,46 @@ pub struct Member {
     pub life: u32,
 }
 
-/// An event for the local caller.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// An event for the local caller. Pass each to [`route`](Self::route) as well.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use quorate_gossip::{Builder, Command, Event, Gossip, Lab, NodeId};
+/// # let mut lab: Lab<Gossip> = Lab::new();
+/// # lab.resolve(|event| match event {
+/// #     Event::Contact { id, address } => Some((*id, String::from_utf8_lossy(address).parse().ok()?)),
+/// #     _ => None,
+/// # });
+/// # let [one, two] = [1, 2].map(NodeId);
+/// # for id in [one, two] {
+/// #     lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).unwrap();
+/// # }
+/// # use quorate_gossip::Why;
+/// lab.submit(two, Command::Set { key: "role".into(), value: Some("cache".into()) });
+/// lab.submit(two, Command::Join(vec!["n1".into()]));
+/// lab.run(Duration::from_secs(1));
+/// lab.submit(two, Command::Leave);
+/// lab.run(Duration::from_secs(1));
+///
+/// let events: Vec<_> = lab.take_events().into_iter().filter(|(at, _)| *at == one).map(|(_, event)| event).collect();
+/// assert!(matches!(events[..], [Event::Up(_), Event::Set { .. }, Event::Gone { why: Why::Left, .. }]));
+/// ```
+#[doc(alias = "Notification", alias = "EventDelegate")]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Event {
     /// A node is up. Comes before anything is sent there.
+    #[doc(alias = "MemberUp", alias = "NotifyJoin")]
     Up(Member),
     /// A node that was up is gone, with what it has published.
+    #[doc(alias = "MemberDown", alias = "NotifyLeave")]
     Gone {
         /// The node.
         id: NodeId,
         /// Why it is gone.
         why: Why,
     },
-    /// A node that is up has published, changed or taken back a value. It may take back a key that it has never published.
+    /// A node that is up has published, changed or deleted a value. A deletion may name a key that this node has never seen.
+    #[doc(alias = "NotifyUpdate", alias = "KeyChangeEvent", alias = "subscribe_event")]
     Set {
         /// The node.
         node: NodeId,
@@ -64,15 +126,16 @@ pub enum Event {
         /// The message.
         message: Bytes,
     },
-    /// For the driver: what this step sends to this id goes to this address. The node there is not up, or its id is not known yet.
+    /// For the driver: later messages to this id go to this address. It says nothing about membership. Read it with [`route`](Self::route).
     Contact {
         /// The id.
         id: NodeId,
         /// The address.
         address: Bytes,
     },
-    /// Another live process uses this node's id, and has done so for longer, or has replaced this one while it was frozen or isolated. This one is silent
-    /// from now on: end it, or give it an id of its own.
+    /// Another live process uses this node's id, and has done so for longer, or has replaced this one while it was frozen or isolated. This one sends
+    /// nothing from now on: stop it, or give it an id of its own.
+    #[doc(alias = "NotifyConflict", alias = "Defunct")]
     Replaced {
         /// Where the other one is reached.
         by: Bytes,
@@ -95,8 +158,32 @@ pub enum Event {
     },
 }
 
+impl Event {
+    /// The address for later messages to an id, if this event reports one. Keep the latest address of each id in one map: then every
+    /// [`Effect::Send`](crate::Effect::Send) finds its receiver there.
+    ///
+    /// ```
+    /// use std::collections::HashMap;
+    /// use quorate_gossip::{Event, Member, NodeId};
+    ///
+    /// let mut routes = HashMap::new();
+    /// let event = Event::Up(Member { id: NodeId(2), address: "10.0.0.2:7946".into(), life: 1 });
+    /// routes.extend(event.route());
+    /// assert_eq!(routes[&NodeId(2)], "10.0.0.2:7946");
+    /// ```
+    ///
+    /// The [driver guide](crate::guide::driver#routes) says when entries can be removed.
+    pub fn route(&self) -> Option<(NodeId, Bytes)> {
+        if let Self::Up(Member { id, address, .. }) | Self::Contact { id, address } = self {
+            return Some((*id, address.clone()));
+        }
+        None
+    }
+}
+
 /// Why a node is gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Why {
     /// It has said goodbye.
     Left,
@@ -109,8 +196,17 @@ pub enum Why {
     Restarted,
 }
 
-/// Why a command was refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+/// Why a command was rejected.
+///
+/// ```
+/// # use quorate_gossip::{Builder, Command, Effect, Event, NodeId, Refusal, Stepper, Time};
+/// # let now = Time::ZERO;
+/// # let mut node = Stepper::new(Builder::lan(NodeId(1), "10.0.0.1:7946").start(7, now).unwrap());
+/// node.submit(now, Command::Tell(vec![0; 2_000].into()));
+/// let Some(Effect::Emit(Event::Refused { refusal, .. })) = node.poll(now) else { panic!() };
+/// assert!(matches!(refusal, Refusal::TooLarge { bytes: 2_000, .. }));
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum Refusal {
     /// A message, or a key with its value, does not fit into one datagram.
@@ -121,8 +217,8 @@ pub enum Refusal {
         /// The limit in bytes.
         max: usize,
     },
-    /// The write would grow this node's state beyond its limit. Removed keys still count, since others must learn of them. A removal, or a value that is no
-    /// longer than the one it replaces, is never rejected.
+    /// The write would grow this node's state beyond its limit. The tombstones of deleted keys count, until they
+    /// [expire](crate::Builder::tombstone_ttl). A deletion, or a value that is no longer than the one it replaces, is never rejected.
     #[error("this node publishes as much as it may")]
     Full,
     /// Too many messages are on their way to everybody. Retry when some have arrived.

@@ -10,6 +10,7 @@ use crate::{
     config::ADDRESS_BYTES_MAX,
     event::{Event, Refusal, Why},
     node::Gossip,
+    published::Published,
 };
 
 /// The ids from here on stand for addresses whose node is not known yet.
@@ -74,6 +75,8 @@ impl Gossip {
             return self.meet(now, teller, &claim, is_news, out);
         };
         let (version, status) = (row.version, row.status);
+        // A process never changes its address, so another address means another process even if it has reused the seed.
+        let is_same = version.life == claim.version.life && row.address == claim.address;
         if !claim.replaces(version, status) {
             if claim.version == version && claim.status == Status::Suspect && status == Status::Suspect {
                 self.confirm(now, &claim);
@@ -88,7 +91,7 @@ impl Gossip {
             }
         }
         self.table.update(&claim);
-        self.on_changed(now, &claim, Some((version.life, status)), out);
+        self.on_changed(now, &claim, Some((is_same, status)), out);
         self.note_news(now, teller, &claim, is_news || claim.status == Status::Suspect, out);
     }
 
@@ -127,19 +130,20 @@ impl Gossip {
         self.want_keys(now, teller, claim.node, out);
     }
 
-    /// Tells the caller what has changed, and begins or ends what depends on it.
+    /// Tells the caller what has changed, and begins or ends what depends on it. `before` says whether the row was about the same process, and
+    /// has its status.
     fn on_changed(
         &mut self,
         now: Time,
         claim: &Claim,
-        before: Option<(u32, Status)>,
+        before: Option<(bool, Status)>,
         out: &mut OutboxOf<Self>,
     ) {
         let id = claim.node;
         let was_live = before.is_some_and(|(_, status)| status.is_live());
-        let is_same = before.is_some_and(|(life, _)| life == claim.version.life);
+        let is_same = before.is_some_and(|(is_same, _)| is_same);
+        self.reset_keys(claim, was_live, is_same);
         if was_live && !(is_same && claim.status.is_live()) {
-            self.published.remove(&id);
             self.newest.retain(|known| *known != id);
             let why = match claim.status {
                 _ if !is_same => Why::Restarted,
@@ -163,6 +167,18 @@ impl Gossip {
         }
     }
 
+    /// Keys are visible only while their process is up, and never in a state from before it came up.
+    fn reset_keys(&mut self, claim: &Claim, was_live: bool, is_same: bool) {
+        if !is_same {
+            self.published.remove(&claim.node);
+        }
+        if !claim.status.is_live() {
+            self.published.entry(claim.node).and_modify(Published::clear);
+        } else if !(was_live && is_same) && claim.keys > 0 {
+            self.published.entry(claim.node).or_default().hide_before(claim.keys);
+        }
+    }
+
     pub(crate) fn forget_old(&mut self, now: Time) {
         let old = self.gone.iter().filter(|(_, gone)| gone.since + self.config.forget_after <= now);
         for id in old.map(|(id, _)| *id).collect::<Vec<_>>() {
@@ -180,6 +196,7 @@ impl Gossip {
         self.gone.remove(&id);
         self.rumours.drop(id);
         self.heard.remove(&id);
+        self.published.remove(&id);
         if let Some((status, address)) = self.table.get(id).map(|row| (row.status, row.address.clone())) {
             self.remember_address(status, &address);
         }

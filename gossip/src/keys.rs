@@ -1,92 +1,81 @@
 //! What nodes publish: each changes only its own keys, and others fetch the changes that they lack.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::vec::Vec;
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{
+    claim::Claim,
     event::{Event, Refusal},
     message::{Body, Entry},
     node::Gossip,
+    published::{Page, Published},
     task::Task,
 };
 
-/// The keys and values of one node.
-#[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct Published {
-    /// With the version of the last change. A key that was taken back stays, so that others hear of it.
-    entries: BTreeMap<Bytes, (u64, Option<Bytes>)>,
-    /// All changes up to this version are known.
-    upto: u64,
-    bytes: usize,
-    /// Whether changes were asked for.
-    is_awaited: bool,
-}
-
-impl Published {
-    fn apply(&mut self, entry: Entry) {
-        self.bytes += entry.bytes();
-        let Entry { at, key, value } = entry;
-        if let Some((at, value)) = self.entries.insert(key.clone(), (at, value)) {
-            self.bytes -= Entry { at, key, value }.bytes();
-        }
-    }
-
-    /// The latest change of a key.
-    fn get(&self, key: &Bytes) -> Option<Entry> {
-        self.entries.get(key).map(|(at, value)| Entry { at: *at, key: key.clone(), value: value.clone() })
-    }
-
-    /// By how many bytes a change would grow the state.
-    fn growth(&self, entry: &Entry) -> usize {
-        entry.bytes().saturating_sub(self.get(&entry.key).map_or(0, |old| old.bytes()))
-    }
-
-    /// The changes after a version, oldest first.
-    fn after(&self, after: u64) -> Vec<Entry> {
-        let newer = self.entries.iter().filter(|(_, (at, _))| *at > after);
-        let mut newer: Vec<Entry> = newer
-            .map(|(key, (at, value))| Entry { at: *at, key: key.clone(), value: value.clone() })
-            .collect();
-        newer.sort_unstable_by_key(|entry| entry.at);
-        newer
-    }
-
-    /// The values, by key.
-    pub(crate) fn values(&self) -> impl Iterator<Item = (&Bytes, &Bytes)> {
-        self.entries.iter().filter_map(|(key, (_, value))| Some((key, value.as_ref()?)))
-    }
-}
-
 impl Gossip {
-    pub(crate) fn set(&mut self, now: Time, key: Bytes, value: Option<Bytes>) -> Result<(), Refusal> {
+    pub(crate) fn set(&mut self, now: Time, key: &Bytes, value: Option<&Bytes>) -> Result<(), Refusal> {
+        let result = self.write(now, key.clone(), value.cloned());
+        if result == Err(Refusal::Full) && self.expire_tombstones(now) {
+            return self.write(now, key.clone(), value.cloned());
+        }
+        result
+    }
+
+    fn write(&mut self, now: Time, key: Bytes, value: Option<Bytes>) -> Result<(), Refusal> {
         let at = self.own().version.number + 1;
         let entry = Entry { at, key, value };
-        let empty = Body::Keys { node: self.config.id, life: 0, after: 0, upto: 0, entries: Vec::new() };
-        let (bytes, max) = (entry.bytes(), self.room_for_claims(&empty));
+        let expires = self.tuning.tombstone_ttl.is_some();
+        let reserved = if expires { Page::WATERMARK_BYTES_MAX } else { 0 };
+        let (bytes, max) = (entry.bytes(), self.room_for_entries() - reserved);
         let published = self.published.entry(self.config.id).or_default();
         let old = published.get(&entry.key);
         if old.is_none() && entry.value.is_none() {
             return Ok(()); // no member has this key, so it needs no tombstone
         }
         // A higher version may take another byte. That does not count, or a full node could not even overwrite a key.
-        if old.is_none_or(|old| bytes > Entry { at, ..old }.bytes()) {
+        if old.clone().is_none_or(|old| bytes > Entry { at, ..old }.bytes()) {
             if bytes > max {
                 return Err(Refusal::TooLarge { bytes, max });
             }
-            if published.bytes + published.growth(&entry) > self.config.state_bytes_max {
+            if published.bytes() + published.growth(&entry) > self.config.state_bytes_max {
                 return Err(Refusal::Full);
             }
         }
-        published.apply(entry);
-        published.upto = at;
+        if let Some(old) = old {
+            self.tombstones.remove(&old.at);
+        }
+        if expires && entry.value.is_none() {
+            self.tombstones.insert(at, now);
+        }
+        published.write(entry);
         self.renew(now, at, |own| own.keys = at);
         Ok(())
     }
 
+    /// Drops this node's tombstones that have outlived their TTL, and returns whether there were any.
+    fn expire_tombstones(&mut self, now: Time) -> bool {
+        let Some(ttl) = self.tuning.tombstone_ttl else { return false };
+        let expired = self.tombstones.iter().take_while(|(_, deleted)| now.since(**deleted) >= ttl);
+        let Some((&watermark, _)) = expired.last() else { return false };
+        self.tombstones = self.tombstones.split_off(&(watermark + 1));
+        let version = self.own().version.number;
+        let published = self.published.entry(self.config.id).or_default();
+        published.expire(watermark, version);
+        let at = published.upto();
+        if at > version {
+            self.renew(now, at, |own| own.keys = at);
+        }
+        true
+    }
+
+    fn room_for_entries(&self) -> usize {
+        self.room_for_claims(&Body::Keys { node: NodeId(0), life: 0, after: 0, upto: 0, entries: Vec::new() })
+    }
+
     fn known_keys(&self, node: NodeId) -> u64 {
-        self.published.get(&node).map_or(0, |published| published.upto)
+        self.published.get(&node).map_or(0, Published::upto)
     }
 
     /// Asks `teller` for the changes that this node lacks, unless it has asked somebody.
@@ -98,7 +87,7 @@ impl Gossip {
         }
         let published = self.published.entry(node).or_default();
         if !core::mem::replace(&mut published.is_awaited, true) {
-            let after = published.upto;
+            let after = published.upto();
             self.agenda.add(now + self.config.probe_timeout, Task::Want(node));
             self.send(teller, Body::Want { node, after }, out);
         }
@@ -115,25 +104,21 @@ impl Gossip {
 
     pub(crate) fn on_want(&mut self, from: NodeId, (node, after): (NodeId, u64), out: &mut OutboxOf<Self>) {
         let Some(life) = self.table.get(node).map(|row| row.version.life) else { return };
-        let Some(published) = self.published.get(&node).filter(|published| published.upto > after) else {
+        let Some(published) = self.published.get(&node).filter(|published| published.upto() > after) else {
             return;
         };
-        let (mut entries, mut upto) = (published.after(after), published.upto);
-        let empty = Body::Keys { node, life, after, upto, entries: Vec::new() };
-        let mut left = self.room_for_claims(&empty);
-        let mut fits = |entry: &Entry| {
-            let fits = entry.bytes() <= left;
-            left -= entry.bytes().min(left);
-            fits
-        };
+        // A member that is behind the watermark must know how far it has to catch up, or it would delete keys that are on later pages.
+        let starts_resync = published.watermark() > after && node != self.config.id;
+        let claim = self.claim_about(node).filter(|_| starts_resync);
+        let mut page = published.page_after(after);
+        let room = self.room_for_entries().saturating_sub(claim.as_ref().map_or(0, Claim::bytes));
         // An entry that fitted when it was written can exceed the estimate once versions are longer. The estimate has slack for that.
-        let fitting =
-            entries.iter().take_while(|entry| fits(entry)).count().max(usize::from(node == self.config.id));
-        if fitting < entries.len() {
-            entries.truncate(fitting);
-            upto = entries.last().map_or(after, |entry| entry.at);
+        page.truncate(room, usize::from(node == self.config.id));
+        let body = Body::Keys { node, life, after: page.after, upto: page.upto, entries: page.encode() };
+        match claim {
+            Some(claim) => self.send_claims(from, body, alloc::vec![claim], out),
+            None => self.send(from, body, out),
         }
-        self.send(from, Body::Keys { node, life, after, upto, entries }, out);
     }
 
     pub(crate) fn on_keys(
@@ -141,31 +126,21 @@ impl Gossip {
         now: Time,
         from: NodeId,
         (node, life): (NodeId, u32),
-        (after, upto, entries): (u64, u64, Vec<Entry>),
+        page: Page,
         out: &mut OutboxOf<Self>,
     ) {
-        let is_current =
-            self.table.get(node).is_some_and(|row| row.status.is_live() && row.version.life == life);
-        let max = self.config.state_bytes_max;
-        let Some(published) = self.published.get_mut(&node).filter(|_| is_current && node != self.config.id)
-        else {
+        let row = self.table.get(node).filter(|row| row.status.is_live() && row.version.life == life);
+        let Some(latest) = row.map(|row| row.keys).filter(|_| node != self.config.id) else { return };
+        let Some(published) = self.published.get_mut(&node).filter(|it| it.is_continued_by(&page)) else {
             return;
         };
-        if after > published.upto || upto <= published.upto {
-            return;
-        }
-        let news = entries.into_iter().filter(|entry| entry.at > published.upto).collect::<Vec<_>>();
-        if published.bytes + news.iter().map(|entry| published.growth(entry)).sum::<usize>()
-            > max.saturating_mul(2)
-        {
+        let bytes_max = self.config.state_bytes_max.saturating_mul(2);
+        let mut notify = |key, value| out.emit(Event::Set { node, key, value });
+        if published.merge(page, latest, bytes_max, &mut notify).is_err() {
             self.counters.nonsense += 1;
             return;
         }
-        for entry in news {
-            out.emit(Event::Set { node, key: entry.key.clone(), value: entry.value.clone() });
-            published.apply(entry);
-        }
-        (published.upto, published.is_awaited) = (upto, false);
+        published.is_awaited = false;
         self.want_keys(now, from, node, out);
     }
 }

@@ -2,11 +2,12 @@
 
 use alloc::vec::Vec;
 
-use quorate_machine::{OutboxOf, Tag, Time};
+use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 
 use crate::{
     claim::Status,
     event::Event,
+    join::FIRST_CONTACT,
     message::Body,
     node::{Gossip, Presence},
     task::Task,
@@ -34,6 +35,12 @@ impl Gossip {
         let number = self.own().version.number;
         self.renew(now, number, |own| own.status = Status::Left);
         let witnesses = self.table.sample(&mut self.rng, WITNESSES, None);
+        if witnesses.is_empty() {
+            // A `Join` may have made this node known, although no response has arrived yet.
+            for (nth, address) in (0..).zip(self.contacts.clone()) {
+                self.ping_at(NodeId(FIRST_CONTACT.0 + nth), address, out);
+            }
+        }
         let open: Vec<u64> = witnesses.iter().map(|_| self.next_number()).collect();
         for (to, number) in witnesses.into_iter().zip(&open) {
             self.send(to, Body::Ping(*number), out);

@@ -6,10 +6,15 @@
 
 extern crate alloc;
 
+mod builder;
 mod claim;
 mod compare;
 mod config;
 mod event;
+#[cfg(feature = "serde")]
+mod file;
+#[cfg(any(doc, doctest))]
+pub mod guide;
 mod heal;
 mod join;
 mod keys;
@@ -17,6 +22,7 @@ mod leave;
 mod message;
 mod node;
 mod probe;
+mod published;
 mod rumours;
 mod status;
 mod step;
@@ -35,6 +41,7 @@ pub use quorate_machine::{
 };
 
 pub use crate::{
+    builder::Builder,
     claim::{Claim, Status, Version},
     config::{Config, ConfigError},
     event::{Command, Event, Member, Refusal, Why},

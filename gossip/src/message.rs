@@ -8,7 +8,9 @@ use crate::{
     tell::Errand,
 };
 
-/// A message between nodes. It fits into one datagram.
+/// A message between nodes. It fits into one datagram, if integers are encoded as varints, as `postcard` does.
+///
+/// A driver encodes and decodes it with the feature `serde`, and reads only `sender.node`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Message {
@@ -65,7 +67,8 @@ pub enum Body {
         after: u64,
         /// The changes are complete up to this version.
         upto: u64,
-        /// The changes, oldest first.
+        /// The changes, oldest first. Once tombstones have expired, they follow a range tombstone: an entry without key and value whose
+        /// version, the watermark, is at most `after`. No change up to the watermark is current any more.
         entries: Vec<Entry>,
     },
     /// A message for all members. The receiver passes it on to its part of them.

@@ -5,14 +5,15 @@ use bytes::Bytes;
 use quorate_machine::{Agenda, Aside, Clock, Durable, NodeId, OutboxOf, Rng, Time};
 
 use crate::{
+    builder::{Builder, Tuning},
     claim::{Claim, Status, Version},
     config::{Config, ConfigError},
     event::Event,
     join::Gone,
-    keys::Published,
     leave::Leaving,
     message::{Body, Message},
     probe::{IndirectProbe, Probe},
+    published::Published,
     rumours::Rumours,
     status::Counters,
     succession::Predecessor,
@@ -22,12 +23,28 @@ use crate::{
     tell::{Broadcast, Errand, Heard},
 };
 
-/// One member of a group, as a [`Machine`](quorate_machine::Machine). It keeps nothing on disk.
+/// One member of a group, as a sans-IO state machine. It keeps nothing on disk.
 ///
-/// The seed of [`Durable::recover`] identifies the process, so it must differ at every start.
+/// Start it with a [`Builder`], and [drive](crate::guide::driver) it with a [`Stepper`](crate::Stepper).
+///
+/// ```
+/// use quorate_gossip::{Builder, Command, Effect, NodeId, Stepper, Time};
+///
+/// # let (random_seed, now) = (7, Time::ZERO);
+/// let mut node = Stepper::new(Builder::lan(NodeId(2), "10.0.0.2:7946").start(random_seed, now)?);
+/// node.submit(now, Command::Join(vec!["10.0.0.1:7946".into()]));
+///
+/// // It reports an address, and then sends a message there.
+/// let Some(Effect::Emit(event)) = node.poll(now) else { panic!() };
+/// let Some(Effect::Send { to, .. }) = node.poll(now) else { panic!() };
+/// assert_eq!(event.route(), Some((to, "10.0.0.1:7946".into())));
+/// # Ok::<(), quorate_gossip::ConfigError>(())
+/// ```
 #[derive(Clone, Debug)]
+#[doc(alias = "Foca", alias = "Memberlist", alias = "Chitchat", alias = "SWIM")]
 pub struct Gossip {
     pub(crate) config: Config,
+    pub(crate) tuning: Tuning,
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
     pub(crate) agenda: Agenda<Task>,
@@ -63,8 +80,10 @@ pub struct Gossip {
     pub(crate) joined_by: Option<u32>,
     pub(crate) presence: Presence,
 
-    /// What each live node has published, this one included.
+    /// What each live node has published, this one included. For a node that is gone, only how far that was known.
     pub(crate) published: BTreeMap<NodeId, Published>,
+    /// When each of this node's tombstones was written, by version. Empty if they never expire.
+    pub(crate) tombstones: BTreeMap<u64, Time>,
     /// How many messages this node has told everybody.
     pub(crate) told: u64,
     pub(crate) broadcasts: BTreeMap<Errand, Broadcast>,
@@ -93,8 +112,35 @@ impl Durable for Gossip {
         Ok(())
     }
 
+    /// Superseded by [`Builder::start`], which has more options.
     fn recover(config: Config, (): (), seed: u64, now: Time) -> Result<Self, ConfigError> {
-        config.validate()?;
+        Builder::from(config).start(seed, now)
+    }
+
+    fn checkpoint(&self, _: &mut dyn FnMut(())) {}
+}
+
+impl Gossip {
+    /// Starts a node with the settings for a local network: short for [`Builder::lan`] and [`Builder::start`]. Draw a new random `seed` at
+    /// every start.
+    ///
+    /// ```
+    /// use std::hash::{BuildHasher, RandomState};
+    /// use quorate_gossip::{Gossip, NodeId, Time};
+    ///
+    /// let gossip = Gossip::new(NodeId(1), "10.0.0.1:7946", RandomState::new().hash_one(()), Time::ZERO)?;
+    /// assert!(gossip.summary().is_member);
+    /// # Ok::<(), quorate_gossip::ConfigError>(())
+    /// ```
+    ///
+    /// # Errors
+    /// If the id is reserved or the address is too long.
+    pub fn new(id: NodeId, address: impl Into<Bytes>, seed: u64, now: Time) -> Result<Self, ConfigError> {
+        Builder::lan(id, address).start(seed, now)
+    }
+
+    /// The settings must be valid.
+    pub(crate) fn start(Builder { config, tuning }: Builder, seed: u64, now: Time) -> Self {
         let mut rng = Rng::new(seed);
         // Life 0 is nobody's.
         let life = u32::try_from(1 + rng.below(u64::from(u32::MAX))).unwrap_or(1);
@@ -109,8 +155,9 @@ impl Durable for Gossip {
         let mut agenda = Agenda::default();
         agenda.add(now, Task::Probe);
         agenda.add(now + config.heal_every, Task::Heal);
-        Ok(Self {
+        Self {
             config,
+            tuning,
             clock: Clock::starting(now),
             rng,
             agenda,
@@ -132,19 +179,16 @@ impl Durable for Gossip {
             joined_by: None,
             presence: Presence::Here,
             published: BTreeMap::new(),
+            tombstones: BTreeMap::new(),
             told: 0,
             broadcasts: BTreeMap::new(),
             heard: BTreeMap::new(),
             newest: Vec::new(),
             is_full: false,
             counters: Aside::new(Counters::default()),
-        })
+        }
     }
 
-    fn checkpoint(&self, _: &mut dyn FnMut(())) {}
-}
-
-impl Gossip {
     /// What this node says of itself.
     pub(crate) fn own(&self) -> Claim {
         self.claim_about(self.config.id).unwrap_or_else(|| unreachable!("the table begins with this node"))
@@ -176,7 +220,7 @@ impl Gossip {
         let mut claims = Vec::new();
         // Who is wrongly taken for gone, or for its predecessor, must hear that to object.
         if self.contact == Some(to) || self.table.get(to).is_some_and(|row| row.status != Status::Up) {
-            claims.extend(self.claim_about(to));
+            claims.extend(self.claim_about(to).filter(|claim| claim.bytes() <= room));
         }
         self.take_rumours(room, &mut claims);
         self.send_claims(to, body, claims, out);
@@ -206,6 +250,14 @@ impl Gossip {
     pub(crate) fn reach(&mut self, id: NodeId, address: Bytes, out: &mut OutboxOf<Self>) {
         out.emit(Event::Contact { id, address });
         self.contact = Some(id);
+    }
+
+    /// Ends the effect of [`reach`](Self::reach). A driver keeps only the latest address of each id, so a live member gets its own back.
+    pub(crate) fn restore_route(&mut self, address: &Bytes, out: &mut OutboxOf<Self>) {
+        let row = self.contact.take().and_then(|id| self.table.get(id));
+        if let Some(row) = row.filter(|row| row.status.is_live() && row.address != address) {
+            out.emit(Event::Contact { id: row.id, address: row.address.clone() });
+        }
     }
 
     /// An interval that grows when this node is in trouble, so that it blames others less.

@@ -12,8 +12,6 @@ use crate::{
     task::Task,
 };
 
-/// How many others are asked to probe a node that does not answer.
-const RELAYS: usize = 3;
 /// How much more patient than usual a node may become.
 const TROUBLE_MAX: u32 = 7;
 /// How many probes on behalf of others may be open.
@@ -90,7 +88,7 @@ impl Gossip {
         let open = |probe: &&mut Probe| probe.number == number && !probe.is_answered && !probe.is_displaced;
         let Some(probe) = self.probe.as_mut().filter(open) else { return };
         let target = probe.target;
-        let relays = self.table.sample(&mut self.rng, RELAYS, Some(target));
+        let relays = self.table.sample(&mut self.rng, self.tuning.indirect_probes, Some(target));
         probe.missing = u32::try_from(relays.len()).unwrap_or(0);
         probe.indirect = Some(indirect);
         for relay in relays {

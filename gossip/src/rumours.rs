@@ -10,9 +10,6 @@ use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{claim::Claim, message::Body, node::Gossip, task::Task};
 
-/// To how many nodes news is passed on at once.
-const FANOUT: usize = 3;
-
 /// The nodes about which there is news. Only ids: what is sent is always the latest claim.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rumours {
@@ -60,7 +57,7 @@ impl Gossip {
         if self.rumours.is_empty() {
             return;
         }
-        for peer in self.table.sample(&mut self.rng, FANOUT, None) {
+        for peer in self.table.sample(&mut self.rng, self.tuning.fanout, None) {
             self.send(peer, Body::News, out);
         }
         if !self.rumours.is_empty() {
@@ -68,9 +65,10 @@ impl Gossip {
         }
     }
 
-    /// How often a node passes on each piece of news, so that almost surely everybody hears it.
+    /// How often a node passes on each piece of news, so that almost surely everybody hears it. It lasts for at least one round.
     fn sends_max(&self) -> u32 {
-        4 + 5 * (self.table.live() as u64 + 1).ilog2() / 4
+        let round = u32::try_from(self.tuning.fanout).unwrap_or(u32::MAX);
+        round.max(4 + 5 * (self.table.live() as u64 + 1).ilog2() / 4)
     }
 
     /// Adds as many claims as fit into `room` bytes to `claims`, those first that were sent least.

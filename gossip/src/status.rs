@@ -4,12 +4,13 @@ use quorate_machine::NodeId;
 use crate::{
     claim::Version,
     event::Member,
-    keys::Published,
     node::{Gossip, Presence},
+    published::Published,
 };
 
 /// A summary of a node's state, for display.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Summary {
     /// The node's id.
     pub id: NodeId,
@@ -32,7 +33,8 @@ pub struct Summary {
 }
 
 /// Event counts since the instance was made.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Counters {
     /// Messages and claims that no correct node sends.
     pub nonsense: u64,
@@ -43,7 +45,17 @@ pub struct Counters {
 }
 
 impl Gossip {
-    /// A summary of the node's state.
+    /// A summary of the node's state, for metrics and status pages.
+    ///
+    /// ```
+    /// # use quorate_gossip::{Builder, Command, Effect, Event, NodeId, Refusal, Stepper, Time};
+    /// # let now = Time::ZERO;
+    /// # let mut node = Stepper::new(Builder::lan(NodeId(1), "10.0.0.1:7946").start(7, now).unwrap());
+    /// node.submit(now, Command::Leave);
+    /// let summary = node.machine().summary();
+    /// assert_eq!((summary.is_member, summary.live), (false, 0));
+    /// ```
+    #[doc(alias = "num_members", alias = "NumMembers", alias = "GetHealthScore")]
     pub fn summary(&self) -> Summary {
         Summary {
             id: self.config.id,
@@ -59,12 +71,41 @@ impl Gossip {
     }
 
     /// All others that are up or suspect, in no particular order.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use quorate_gossip::{Builder, Command, Event, Gossip, Lab, NodeId};
+    /// # let mut lab: Lab<Gossip> = Lab::new();
+    /// # lab.resolve(|event| match event {
+    /// #     Event::Contact { id, address } => Some((*id, String::from_utf8_lossy(address).parse().ok()?)),
+    /// #     _ => None,
+    /// # });
+    /// # let [one, two] = [1, 2].map(NodeId);
+    /// # for id in [one, two] {
+    /// #     lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).unwrap();
+    /// # }
+    /// lab.submit(two, Command::Join(vec!["n1".into()]));
+    /// lab.run(Duration::from_secs(1));
+    /// let others: Vec<_> = lab.node(one).unwrap().members().map(|member| member.id).collect();
+    /// assert_eq!(others, [two]);
+    /// ```
+    #[doc(alias = "iter_members", alias = "live_nodes")]
     pub fn members(&self) -> impl Iterator<Item = Member> {
         let others = self.table.rows().iter().filter(|row| row.id != self.config.id && row.status.is_live());
         others.map(crate::table::Row::member)
     }
 
-    /// What a live node publishes, by key.
+    /// The keys and values of a live member or of this node, sorted by key.
+    ///
+    /// ```
+    /// # use quorate_gossip::{Builder, Command, Effect, Event, NodeId, Refusal, Stepper, Time};
+    /// # let now = Time::ZERO;
+    /// # let mut node = Stepper::new(Builder::lan(NodeId(1), "10.0.0.1:7946").start(7, now).unwrap());
+    /// node.submit(now, Command::Set { key: "role".into(), value: Some("cache".into()) });
+    /// let role = node.machine().published(NodeId(1)).find(|(key, _)| *key == "role");
+    /// assert_eq!(role.unwrap().1, "cache");
+    /// ```
+    #[doc(alias = "node_state", alias = "key_values", alias = "metadata")]
     pub fn published(&self, node: NodeId) -> impl Iterator<Item = (&Bytes, &Bytes)> {
         self.published.get(&node).into_iter().flat_map(Published::values)
     }

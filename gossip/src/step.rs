@@ -6,6 +6,7 @@ use crate::{
     event::{Command, Event, Refusal},
     message::{Body, Message},
     node::{Gossip, Presence},
+    published::Page,
     table::Row,
     task::Task,
 };
@@ -76,7 +77,7 @@ impl Gossip {
         let is_known = |row: &Row| row.version == version && row.status.is_live();
         if !self.table.get(from).is_none_or(is_known) {
             // It does not know what others say about it. Perhaps it has restarted, at this address.
-            self.reach(from, address, out);
+            self.reach(from, address.clone(), out);
         }
         let is_news = !matches!(body, Body::Compared { .. });
         for claim in claims {
@@ -86,7 +87,7 @@ impl Gossip {
             self.on_body(now, from, body, out);
             self.compare(now, from, (sum, is_quiet), out);
         }
-        self.contact = None;
+        self.restore_route(&address, out);
     }
 
     fn on_body(&mut self, now: Time, from: NodeId, body: Body, out: &mut OutboxOf<Self>) {
@@ -103,7 +104,7 @@ impl Gossip {
             Body::Compared { more } => self.on_compared(now, from, more, out),
             Body::Want { node, after } => self.on_want(from, (node, after), out),
             Body::Keys { node, life, after, upto, entries } => {
-                self.on_keys(now, from, (node, life), (after, upto, entries), out);
+                self.on_keys(now, from, (node, life), Page::decode(after, upto, entries), out);
             }
             Body::Tell { errand, message } => self.on_tell(now, from, errand, message, out),
             Body::Told(share) => self.on_told(share, out),
@@ -116,7 +117,7 @@ impl Gossip {
         }
         let result = match &command {
             Command::Join(addresses) => self.join(addresses, out),
-            Command::Set { key, value } => self.set(now, key.clone(), value.clone()),
+            Command::Set { key, value } => self.set(now, key, value.as_ref()),
             Command::Tell(message) => match self.tell(now, tag, message.clone(), out) {
                 Ok(()) => return, // others must confirm it first
                 Err(refusal) => Err(refusal),

@@ -92,7 +92,8 @@ impl Gossip {
     /// Grows with the size of the group, as the way of an objection does.
     pub(crate) fn shortest_wait(&self) -> Duration {
         let nodes = self.table.live() as u64 + 1;
-        self.config.probe_every.saturating_mul(4.max(5 * nodes.ilog2() / 4))
+        let quarters = 4.max(5 * nodes.ilog2() / 4) * self.tuning.suspicion_multiplier;
+        self.config.probe_every.saturating_mul(quarters) / 4
     }
 
     /// The longest time that a live node needs to object.

@@ -3,6 +3,9 @@
 mod checksums;
 mod churn;
 mod deployments;
+mod embedding;
+mod expiry;
+mod files;
 mod fleet;
 mod groups;
 mod laws;

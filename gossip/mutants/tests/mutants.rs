@@ -9,6 +9,10 @@ extern crate quorate_subjects_mutants as quorate_subjects;
 mod churn;
 #[path = "../../tests/deployments.rs"]
 mod deployments;
+#[path = "../../tests/embedding.rs"]
+mod embedding;
+#[path = "../../tests/expiry.rs"]
+mod expiry;
 #[path = "../../tests/fleet.rs"]
 mod fleet;
 #[path = "../../tests/scenarios.rs"]

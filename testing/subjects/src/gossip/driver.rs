@@ -1,38 +1,48 @@
-use core::hash::Hasher;
+use core::{hash::Hasher, marker::PhantomData};
 
 use bytes::Bytes;
 use litemap::LiteMap;
-use quorate_gossip::{Command, Config, ConfigError, Event, Gossip, Message};
+use quorate_gossip::{Builder, Command, Config, ConfigError, Event, Gossip, Message};
 use quorate_machine::{Durable, Effect, InputOf, Machine, NodeId, Outbox, OutboxOf, Time};
 
 /// A member with its driver, which sends only to addresses that the machine has reported. An address is a number,
-/// which replaces the receiver's id.
+/// which replaces the receiver's id. `C` is what it starts from: a [`Builder`] or a [`Config`].
 #[derive(Clone, Debug)]
-pub struct Driven {
+pub struct DrivenFrom<C> {
     gossip: Gossip,
     own: NodeId,
+    /// The latest result of [`Event::route`] for each id.
+    routes: LiteMap<NodeId, Bytes>,
+    /// The addresses of the members that are up, to check the routes.
     addresses: LiteMap<NodeId, Bytes>,
+    config: PhantomData<C>,
 }
+
+/// A member with its driver that starts from a [`Config`].
+pub type Driven = DrivenFrom<Config>;
+
+/// A member with its driver that starts from a [`Builder`].
+pub type Tuned = DrivenFrom<Builder>;
 
 fn number(address: &Bytes) -> NodeId {
     let number = std::str::from_utf8(address).ok().and_then(|text| text.parse().ok());
     NodeId(number.expect("an address is a number"))
 }
 
-impl Driven {
+impl<C> DrivenFrom<C> {
     pub const fn gossip(&self) -> &Gossip {
         &self.gossip
     }
 }
 
-impl Machine for Driven {
+impl<C> Machine for DrivenFrom<C> {
     type Message = Message;
     type Command = Command;
     type Record = ();
     type Event = Event;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
-        let Self { gossip, own, addresses } = self;
+        let Self { gossip, own, routes, addresses, .. } = self;
         let mut contact = None;
         out.embed(
             &mut Outbox::new(),
@@ -40,9 +50,10 @@ impl Machine for Driven {
             |effect, out| match effect {
                 Effect::Send { to, message } => {
                     let contact = contact.as_ref().filter(|(id, _)| *id == to).map(|(_, address)| address);
-                    let address = contact.or_else(|| addresses.get(&to));
-                    let address = address.unwrap_or_else(|| panic!("nobody has told the address of {to}"));
-                    let node = number(address);
+                    let valid = [contact, addresses.get(&to)];
+                    let route = routes.get(&to).filter(|route| valid.contains(&Some(route)));
+                    let node =
+                        number(route.unwrap_or_else(|| panic!("the route to {to} is not in {valid:?}")));
                     // An earlier node may have had this node's address.
                     if node != *own {
                         out.send(node, message);
@@ -50,6 +61,9 @@ impl Machine for Driven {
                 }
                 Effect::Persist { .. } => unreachable!("nothing is kept on disk"),
                 Effect::Emit(event) => {
+                    if let Some((id, address)) = event.route() {
+                        routes.insert(id, address);
+                    }
                     match &event {
                         Event::Up(member) => {
                             addresses.insert(member.id, member.address.clone());
@@ -75,8 +89,8 @@ impl Machine for Driven {
     }
 }
 
-impl Durable for Driven {
-    type Config = Config;
+impl<C: Into<Builder>> Durable for DrivenFrom<C> {
+    type Config = C;
     type Image = ();
     type Error = ConfigError;
 
@@ -84,10 +98,12 @@ impl Durable for Driven {
         Ok(())
     }
 
-    fn recover(config: Config, image: (), seed: u64, now: Time) -> Result<Self, ConfigError> {
-        let address = config.address.clone();
-        let gossip = Gossip::recover(config, image, seed, now)?;
-        Ok(Self { gossip, own: number(&address), addresses: LiteMap::new() })
+    fn recover(config: C, (): (), seed: u64, now: Time) -> Result<Self, ConfigError> {
+        let builder: Builder = config.into();
+        let address = builder.config().address.clone();
+        let gossip = builder.start(seed, now)?;
+        let (routes, addresses) = (LiteMap::new(), LiteMap::new());
+        Ok(Self { gossip, own: number(&address), routes, addresses, config: PhantomData })
     }
 
     fn checkpoint(&self, each: &mut dyn FnMut(())) {

@@ -3,11 +3,11 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use litemap::LiteMap;
-use quorate_gossip::{Event, Gossip, Refusal, Why};
+use quorate_gossip::{Body, Event, Gossip, Refusal, Why};
 use quorate_machine::{Effect, NodeId, Tag};
 use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, View};
 
-use super::{Driven, Group, address, forgets_soon};
+use super::{Group, Tuned, address, contacts, forgets_soon, message_bytes_max};
 
 /// What one process has heard about the others.
 #[derive(Clone, Debug, Default)]
@@ -56,7 +56,7 @@ impl Invariant<Group> for Events {
     }
 }
 
-const fn event<M, R>(effect: &Effect<M, R, Event>) -> Option<&Event> {
+pub(super) const fn event<M, R>(effect: &Effect<M, R, Event>) -> Option<&Event> {
     if let Effect::Emit(event) = effect { Some(event) } else { None }
 }
 
@@ -75,7 +75,7 @@ impl Invariant<Group> for Told {
 
     fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
         let Some(node) = view.node(step.node) else { return Ok(()) };
-        let Some(gossip) = node.machine().map(Driven::gossip) else { return Ok(()) };
+        let Some(gossip) = node.machine().map(Tuned::gossip) else { return Ok(()) };
         if let StepKind::Submit(tag) = step.kind {
             self.due.insert((step.node, tag), gossip.members().map(|member| member.id).collect());
         }
@@ -114,6 +114,30 @@ impl Told {
 fn members<'a>(view: &View<'a, Group>) -> impl Iterator<Item = (NodeId, &'a Gossip)> + use<'a> {
     let running = view.nodes().iter().filter_map(|node| Some((node.id(), node.machine()?.gossip())));
     running.filter(|(_, gossip)| gossip.summary().is_member)
+}
+
+/// No encoded message exceeds the limit.
+#[derive(Debug)]
+pub(super) struct Fits;
+
+impl Invariant<Group> for Fits {
+    fn name(&self) -> &'static str {
+        "messages fit"
+    }
+
+    fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
+        for effect in step.effects {
+            let Effect::Send { message, .. } = effect else { continue };
+            // The bound is quicker to compute. All limits are at least this.
+            if message.bytes_bound() > 1_100 {
+                let bytes = postcard::to_allocvec(message).map_err(|error| error.to_string())?.len();
+                if bytes > message_bytes_max(view.plan()) {
+                    return Err(format!("{} sends {bytes} bytes: {message:?}", step.node));
+                }
+            }
+        }
+        Ok(())
+    }
 }
 
 /// In a healthy group, no node is considered down.
@@ -155,6 +179,8 @@ impl Invariant<Group> for Agreement {
     fn at_rest(&mut self, view: &View<'_, Group>) -> Result<(), String> {
         let running: LiteMap<_, _> = members(view).collect();
         let core = || running.iter().filter(|(id, _)| view.core().contains(**id));
+        // If all contacts have left or failed, a node that starts cannot find the others.
+        let can_join = contacts(view.plan()).any(|contact| core().any(|(id, _)| *id == contact));
         for (id, gossip) in core() {
             if let Some(ghost) = gossip.members().find(|member| !running.contains_key(&member.id)) {
                 return Err(format!("{id} takes {} for up", ghost.id));
@@ -162,6 +188,9 @@ impl Invariant<Group> for Agreement {
             for (other, it) in core().filter(|(other, _)| *other != id) {
                 let life = it.summary().version.life;
                 let known = gossip.members().find(|member| member.id == *other && member.life == life);
+                if known.is_none() && !can_join {
+                    continue;
+                }
                 if known.is_none_or(|member| member.address != address(*other, view.plan())) {
                     return Err(format!("{id} does not know {other}"));
                 }
@@ -184,8 +213,10 @@ const DELETED: &str = "somebody saw a value taken back";
 const OBJECTED: &str = "a node objected to being suspected";
 const COMPARED: &str = "tables were compared";
 const FULL: &str = "a node published as much as it may";
+const EXPIRED: &str = "a node sent its keys after tombstones had expired";
+const RESYNC: &str = "a third member helped one that was behind the watermark";
 pub(super) const MARKS: &[&str] =
-    &[DOWN, RESTARTED, LEFT, TOLD, TOLD_NEW, SET, DELETED, OBJECTED, COMPARED, FULL];
+    &[DOWN, RESTARTED, LEFT, TOLD, TOLD_NEW, SET, DELETED, OBJECTED, COMPARED, FULL, EXPIRED, RESYNC];
 
 pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut Marks) {
     for event in step.effects.iter().filter_map(event) {
@@ -197,6 +228,15 @@ pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut M
             Event::Set { value: Some(_), .. } => marks.hit(SET),
             Event::Set { value: None, .. } => marks.hit(DELETED),
             Event::Refused { refusal: Refusal::Full, .. } => marks.hit(FULL),
+            _ => {}
+        }
+    }
+    for effect in step.effects {
+        let Effect::Send { message, .. } = effect else { continue };
+        let Body::Keys { node, after, entries, .. } = &message.body else { continue };
+        match entries.first() {
+            Some(first) if first.at <= *after && *node == step.node => marks.hit(EXPIRED),
+            Some(first) if first.at == *after => marks.hit(RESYNC),
             _ => {}
         }
     }

@@ -3,49 +3,52 @@
 pub mod curves;
 mod driver;
 mod invariants;
+mod keys;
 mod samples;
 
 use core::time::Duration;
 
 use bytes::Bytes;
 use litemap::LiteMap;
-use quorate_gossip::{Command, Config, Event};
+use quorate_gossip::{Builder, Command, Event};
 use quorate_machine::{Chance, NodeId, Rng, Tag, Time};
 use quorate_sim::{
     Answers, App, Bounds, Fault, Invariant, Marks, NetworkPlan, NodeSet, Plan, Portrait, Step, Subject,
     Trigger, View, generate,
 };
 
-pub use self::driver::Driven;
-use self::invariants::{Agreement, Calm, Events, Told};
+pub use self::driver::{Driven, DrivenFrom, Tuned};
+use self::{
+    invariants::{Agreement, Calm, Events, Fits, Told},
+    keys::Keys,
+};
 
 /// Members that find each other, publish values, tell messages and leave.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Group;
 
 impl Subject for Group {
-    type Machine = Driven;
+    type Machine = Tuned;
     type App = Member;
 
-    fn config(&self, id: NodeId, plan: &Plan, _: &Member) -> Config {
+    fn config(&self, id: NodeId, plan: &Plan, _: &Member) -> Builder {
         let forget_after = Duration::from_millis(if forgets_soon(plan) { 600 } else { 60_000 });
-        Config {
-            probe_every: Duration::from_millis(100),
-            probe_timeout: Duration::from_millis(40),
-            gossip_every: Duration::from_millis(20),
-            heal_every: Duration::from_millis(300),
-            forget_after,
-            message_bytes_max: 1_200,
-            members_max: 20,
-            state_bytes_max: 1_500,
-            ..Config::new(id, address(id, plan))
-        }
+        let builder = Builder::lan(id, address(id, plan)).configure(|config| {
+            config.probe_every = Duration::from_millis(100);
+            config.probe_timeout = Duration::from_millis(40);
+            config.gossip_every = Duration::from_millis(20);
+            config.heal_every = Duration::from_millis(300);
+            config.forget_after = forget_after;
+            config.message_bytes_max = message_bytes_max(plan);
+            config.members_max = 20;
+            config.state_bytes_max = 1_500;
+        });
+        tune(builder, id, plan)
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Member {
-        // Every majority includes one of these nodes.
-        let known = u64::from(plan.nodes).div_ceil(2);
-        Member { contacts: (1..=known).map(|id| address(NodeId(id), plan)).collect(), told: LiteMap::new() }
+        let contacts = contacts(plan).map(|id| address(id, plan)).collect();
+        Member { contacts, told: LiteMap::new(), has_jobs: has_jobs(plan) }
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
@@ -67,7 +70,14 @@ impl Subject for Group {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(Events::default()), Box::new(Told::default()), Box::new(Calm), Box::new(Agreement)]
+        vec![
+            Box::new(Events::default()),
+            Box::new(Told::default()),
+            Box::new(Keys::default()),
+            Box::new(Fits),
+            Box::new(Calm),
+            Box::new(Agreement),
+        ]
     }
 
     fn marks(&self) -> &'static [&'static str] {
@@ -78,7 +88,7 @@ impl Subject for Group {
         invariants::mark(view, step, marks);
     }
 
-    fn portrait(&self, member: &Driven) -> Portrait {
+    fn portrait(&self, member: &Tuned) -> Portrait {
         Portrait { role: String::new(), state: format!("{:#?}", member.gossip().summary()) }
     }
 
@@ -92,6 +102,41 @@ impl Subject for Group {
 
     fn disks_lost_max(&self, plan: &Plan) -> usize {
         plan.nodes.into()
+    }
+}
+
+/// The nodes that all others join. Every majority includes one of them.
+fn contacts(plan: &Plan) -> impl Iterator<Item = NodeId> {
+    (1..=u64::from(plan.nodes).div_ceil(2)).map(NodeId)
+}
+
+/// A choice among `count` that is the same for all nodes of a plan, and independent for each `topic`.
+fn choice(plan: &Plan, topic: u64, count: u64) -> u64 {
+    Rng::new(plan.seed).fork(0x6f70_7473).fork(topic).below(count)
+}
+
+fn message_bytes_max(plan: &Plan) -> usize {
+    if choice(plan, 0, 2) == 0 { 1_100 } else { 1_200 }
+}
+
+/// Whether the members publish short-lived keys, and most of them let tombstones expire.
+fn has_jobs(plan: &Plan) -> bool {
+    choice(plan, 1, 3) == 0
+}
+
+/// Draws the options. They differ between the nodes, as during a rolling restart with new settings.
+fn tune(mut builder: Builder, id: NodeId, plan: &Plan) -> Builder {
+    let mut rng = Rng::new(plan.seed).fork(0x7475_6e65).fork(id.0);
+    let mut below = |count: u8| u8::try_from(rng.below(count.into())).unwrap_or(0);
+    if choice(plan, 2, 2) == 0 {
+        builder = builder
+            .fanout(1 + usize::from(below(7)))
+            .indirect_probes(below(6).into())
+            .suspicion_multiplier(1 + u32::from(below(6)));
+    }
+    match [1, 1, 50, 500].get(usize::from(below(5))) {
+        Some(ttl) if has_jobs(plan) => builder.tombstone_ttl(Duration::from_millis(*ttl)),
+        _ => builder,
     }
 }
 
@@ -113,18 +158,27 @@ pub struct Member {
     contacts: Vec<Bytes>,
     /// The messages that this process has told the others.
     told: LiteMap<Tag, Bytes>,
+    /// Whether each write of a client starts some jobs, which publish a key for a short time.
+    has_jobs: bool,
 }
 
-impl App<Driven> for Member {
+impl<C: Into<Builder>> App<DrivenFrom<C>> for Member {
     type Op = ();
 
     fn on_start(&mut self, answers: &mut Answers<'_, Command, ()>) {
         answers.submit(Command::Join(self.contacts.clone()));
     }
 
-    fn on_client(&mut self, _: u64, tag: Tag, command: &Command, _: &mut Answers<'_, Command, ()>) {
+    fn on_client(&mut self, k: u64, tag: Tag, command: &Command, answers: &mut Answers<'_, Command, ()>) {
         if let Command::Tell(message) = command {
             self.told.insert(tag, message.clone());
+        } else if self.has_jobs && matches!(command, Command::Set { .. }) {
+            for nth in 0..6 {
+                let (key, start) = (keys::job(k, nth), Duration::from_millis(120 * nth));
+                let end = start + Duration::from_millis(40 + 100 * (k % 3));
+                answers.submit_after(start, Command::Set { key: key.clone(), value: Some("runs".into()) });
+                answers.submit_after(end, Command::Set { key, value: None });
+            }
         }
     }
 

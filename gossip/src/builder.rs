@@ -1,0 +1,183 @@
+use core::{ops::RangeInclusive, time::Duration};
+
+use bytes::Bytes;
+use quorate_machine::{NodeId, Time};
+
+use crate::{
+    config::{Config, ConfigError},
+    node::Gossip,
+};
+
+/// Configures and starts a [`Gossip`] node. Begin with the preset for your network, [`lan`](Self::lan) or [`wan`](Self::wan).
+///
+/// Give all members the same settings, apart from id and address. The [tuning guide](crate::guide::tuning) says what to change when, and how
+/// to read a builder from a file with the feature `serde`.
+///
+/// ```
+/// use std::time::Duration;
+/// use quorate_gossip::{Builder, NodeId, Time};
+///
+/// # let random_seed = 7;
+/// let gossip = Builder::wan(NodeId(3), "10.0.0.3:7946")
+///     .suspicion_multiplier(6)
+///     .tombstone_ttl(Duration::from_secs(60))
+///     .configure(|config| config.message_bytes_max = 1_100)
+///     .start(random_seed, Time::ZERO)?;
+/// assert_eq!(gossip.members().count(), 0); // until it joins a group
+/// # Ok::<(), quorate_gossip::ConfigError>(())
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(from = "crate::file::BuilderFile", into = "crate::file::BuilderFile"))]
+#[doc(alias = "ChitchatConfig", alias = "Options")]
+#[must_use]
+pub struct Builder {
+    pub(crate) config: Config,
+    pub(crate) tuning: Tuning,
+}
+
+/// The settings that are not in [`Config`], which cannot get more fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Tuning {
+    pub(crate) fanout: usize,
+    pub(crate) indirect_probes: usize,
+    pub(crate) suspicion_multiplier: u32,
+    pub(crate) tombstone_ttl: Option<Duration>,
+}
+
+impl Builder {
+    /// Settings for a local network, with round trips well below 300 ms: a probe every second, and gossip to 3 members every 200 ms.
+    ///
+    /// `id` must be unique in the group. `address` is where others reach this node, in any form that their drivers understand, in at most
+    /// 260 bytes.
+    ///
+    /// ```
+    /// use quorate_gossip::{Builder, NodeId};
+    ///
+    /// let builder = Builder::lan(NodeId(1), "10.0.0.1:7946");
+    /// assert_eq!(builder.config().probe_every.as_secs(), 1);
+    /// ```
+    #[doc(alias = "new_lan", alias = "DefaultLANConfig")]
+    pub fn lan(id: NodeId, address: impl Into<Bytes>) -> Self {
+        Config::new(id, address).into()
+    }
+
+    /// Settings for a wide-area network, with round trips well below 2 s: a probe every 5 s, and gossip to 4 members every 500 ms.
+    /// Failure detection takes five times as long as with [`lan`](Self::lan).
+    #[doc(alias = "new_wan", alias = "DefaultWANConfig")]
+    pub fn wan(id: NodeId, address: impl Into<Bytes>) -> Self {
+        Self::lan(id, address).fanout(4).configure(|config| {
+            config.probe_every = Duration::from_secs(5);
+            config.probe_timeout = Duration::from_secs(2);
+            config.gossip_every = Duration::from_millis(500);
+            config.heal_every = Duration::from_secs(30);
+        })
+    }
+
+    /// To how many random members a node sends its updates every [`Config::gossip_every`]: 1 to 64. The default is 3, or 4 for a WAN.
+    ///
+    /// A higher fan-out spreads an update in fewer rounds, with larger bursts of messages. It costs nothing while there are no updates.
+    #[doc(alias = "GossipNodes", alias = "gossip_nodes", alias = "num_members")]
+    pub const fn fanout(mut self, members: usize) -> Self {
+        self.tuning.fanout = members;
+        self
+    }
+
+    /// How many other members are asked to probe a node that has not responded within [`Config::probe_timeout`]: 0 to 64. The default is 3.
+    ///
+    /// More of them prevent false suspicions on a lossy network, at up to four messages each. With 0, a single broken link causes
+    /// suspicions, and a slow node notices its own slowness only when it is suspected.
+    #[doc(alias = "IndirectChecks", alias = "indirect_checks", alias = "num_indirect_probes")]
+    #[doc(alias = "ping-req")]
+    pub const fn indirect_probes(mut self, members: usize) -> Self {
+        self.tuning.indirect_probes = members;
+        self
+    }
+
+    /// How long a suspect has to refute the suspicion before it is declared dead, in units of [`Config::probe_every`]: 1 to 64. The default
+    /// is 4.
+    ///
+    /// That is the shortest timeout in a group of up to 15 members. It grows with the logarithm of the size: it is twice as long with
+    /// 128 members, and three times with 1,024. In a group of 6 or more it starts six times as long, and shrinks as three more members
+    /// confirm the suspicion.
+    ///
+    /// A higher multiplier tolerates longer pauses and outages, and detects real failures that much later. The member with the lowest
+    /// one decides for the group.
+    #[doc(alias = "SuspicionMult", alias = "suspicion_mult", alias = "suspect_to_down_after")]
+    pub const fn suspicion_multiplier(mut self, probe_intervals: u32) -> Self {
+        self.tuning.suspicion_multiplier = probe_intervals;
+        self
+    }
+
+    /// Lets this node publish short-lived keys forever. When a write would exceed [`Config::state_bytes_max`], the node first drops the
+    /// tombstones of the keys that it deleted at least `ttl` ago. By default tombstones are kept until the process exits.
+    ///
+    /// Any `ttl` above zero is safe: a member that has missed a dropped tombstone still deletes the key. A shorter one allows more deletions
+    /// per second, and costs more traffic. **Upgrade all members to 0.1.1 first.** The [guide](crate::guide::short_lived_keys) has the
+    /// details.
+    #[doc(alias = "marked_for_deletion_grace_period", alias = "gc", alias = "garbage_collection")]
+    pub const fn tombstone_ttl(mut self, ttl: Duration) -> Self {
+        self.tuning.tombstone_ttl = Some(ttl);
+        self
+    }
+
+    /// Changes the intervals and limits in [`Config`].
+    pub fn configure(mut self, change: impl FnOnce(&mut Config)) -> Self {
+        change(&mut self.config);
+        self
+    }
+
+    /// The id, address, intervals and limits: for instance to bind a socket and size its buffer.
+    pub const fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// Starts a node that is alone until it gets [`Command::Join`](crate::Command::Join), or another node joins it.
+    ///
+    /// **The seed identifies the process, so draw a new random one at every start.** With a constant seed a restart goes unnoticed: the
+    /// others keep the old keys, and discard new broadcasts as duplicates.
+    ///
+    /// ```
+    /// use std::hash::{BuildHasher, RandomState};
+    /// use quorate_gossip::{Builder, NodeId, Time};
+    ///
+    /// let seed = RandomState::new().hash_one(()); // random, without another dependency
+    /// let error = Builder::lan(NodeId(1), "10.0.0.1:7946").fanout(0).start(seed, Time::ZERO).unwrap_err();
+    /// assert_eq!(error.to_string(), "fanout is 0, but must be between 1 and 64");
+    /// ```
+    ///
+    /// # Errors
+    /// The first rule that the settings break.
+    pub fn start(self, seed: u64, now: Time) -> Result<Gossip, ConfigError> {
+        self.config.validate()?;
+        self.tuning.validate()?;
+        Ok(Gossip::start(self, seed, now))
+    }
+}
+
+/// Continues from an existing configuration. The other settings are those of [`Builder::lan`].
+impl From<Config> for Builder {
+    fn from(config: Config) -> Self {
+        let tuning = Tuning { fanout: 3, indirect_probes: 3, suspicion_multiplier: 4, tombstone_ttl: None };
+        Self { config, tuning }
+    }
+}
+
+impl Tuning {
+    fn validate(&self) -> Result<(), ConfigError> {
+        check_range("fanout", self.fanout as u64, 1..=64)?;
+        check_range("indirect_probes", self.indirect_probes as u64, 0..=64)?;
+        check_range("suspicion_multiplier", self.suspicion_multiplier.into(), 1..=64)?;
+        if self.tombstone_ttl == Some(Duration::ZERO) {
+            return Err(ConfigError::Zero { field: "tombstone_ttl" });
+        }
+        Ok(())
+    }
+}
+
+fn check_range(field: &'static str, value: u64, range: RangeInclusive<u64>) -> Result<(), ConfigError> {
+    if range.contains(&value) {
+        return Ok(());
+    }
+    Err(ConfigError::OutOfRange { field, value, min: *range.start(), max: *range.end() })
+}

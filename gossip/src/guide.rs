@@ -1,0 +1,18 @@
+//! Guides to topics that span several types.
+
+#[doc = include_str!("../docs/driver.md")]
+pub mod driver {}
+
+#[doc = include_str!("../docs/ids.md")]
+pub mod ids {}
+
+#[doc = include_str!("../docs/security.md")]
+#[doc(alias = "encryption", alias = "label", alias = "cluster_id", alias = "keyring", alias = "SecretKey")]
+pub mod security {}
+
+#[doc = include_str!("../docs/short_lived_keys.md")]
+#[doc(alias = "tombstones")]
+pub mod short_lived_keys {}
+
+#[doc = include_str!("../docs/tuning.md")]
+pub mod tuning {}

@@ -1,0 +1,257 @@
+//! The keys of one node, at that node or at another member: a log of changes, of which only the latest for each key is kept.
+//!
+//! A deleted key leaves a tombstone. To drop tombstones, the publisher raises a *watermark* above them, and writes the values below it again
+//! with new versions. So no change up to the watermark is current, and a member that has missed tombstones needs no list of them: it continues
+//! from the watermark, and then deletes the values that were not written again.
+//!
+//! A member only ever accepts versions above those that it has. That is why a stale member cannot bring a key back, and why no timing
+//! matters for safety.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+
+use bytes::Bytes;
+
+use crate::message::Entry;
+
+/// The keys and values of one process.
+#[derive(Clone, Debug, Default, Hash)]
+pub(crate) struct Published {
+    /// The version and value of each key's latest known change. Only values are ever at or below the watermark: those are outdated, but stay
+    /// visible until their next change arrives or the resync ends.
+    entries: BTreeMap<Bytes, (u64, Option<Bytes>)>,
+    /// Every key whose latest change is above the watermark and up to this version has its entry. At least the watermark.
+    upto: u64,
+    bytes: usize,
+    watermark: u64,
+    /// Set while outdated values may belong to keys whose tombstones were missed: the publisher's version when that was noticed.
+    resync_to: Option<u64>,
+    /// The caller sees nothing before `upto` gets here, since an older state may have keys that are known to be deleted.
+    visible_from: u64,
+    /// Whether changes were requested.
+    pub(crate) is_awaited: bool,
+}
+
+/// The content of a [`Body::Keys`](crate::Body::Keys): all current changes with versions in `after + 1..=upto`.
+#[derive(Debug)]
+pub(crate) struct Page {
+    /// At most `after`; 0 if no tombstone has expired.
+    pub(crate) watermark: u64,
+    pub(crate) after: u64,
+    pub(crate) upto: u64,
+    pub(crate) entries: Vec<Entry>,
+}
+
+/// A page would take more memory than a correct publisher can cause.
+#[derive(Debug)]
+pub(crate) struct Overflow;
+
+/// Receives the changes that the caller must see: a key and its value.
+type Notify<'a> = &'a mut dyn FnMut(Bytes, Option<Bytes>);
+
+impl Published {
+    pub(crate) const fn upto(&self) -> u64 {
+        self.upto
+    }
+
+    pub(crate) const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(crate) const fn watermark(&self) -> u64 {
+        self.watermark
+    }
+
+    /// The latest change of a key.
+    pub(crate) fn get(&self, key: &Bytes) -> Option<Entry> {
+        self.entries.get(key).map(|(at, value)| Entry { at: *at, key: key.clone(), value: value.clone() })
+    }
+
+    /// By how many bytes a change would grow the state.
+    pub(crate) fn growth(&self, entry: &Entry) -> usize {
+        entry.bytes().saturating_sub(self.get(&entry.key).map_or(0, |old| old.bytes()))
+    }
+
+    /// The visible values, by key.
+    pub(crate) fn values(&self) -> impl Iterator<Item = (&Bytes, &Bytes)> {
+        let visible = self.is_visible().then_some(&self.entries).into_iter().flatten();
+        visible.filter_map(|(key, (_, value))| Some((key, value.as_ref()?)))
+    }
+
+    /// What a member lacks that has all changes up to `after`.
+    pub(crate) fn page_after(&self, after: u64) -> Page {
+        let after = after.max(self.watermark);
+        Page { watermark: self.watermark, after, upto: self.upto, entries: self.changes(|at| at > after) }
+    }
+
+    /// The changes with the wanted versions, oldest first.
+    fn changes(&self, is_wanted: impl Fn(u64) -> bool) -> Vec<Entry> {
+        let wanted = self.entries.iter().filter(|(_, (at, _))| is_wanted(*at));
+        let mut changes: Vec<Entry> = wanted
+            .map(|(key, (at, value))| Entry { at: *at, key: key.clone(), value: value.clone() })
+            .collect();
+        changes.sort_unstable_by_key(|entry| entry.at);
+        changes
+    }
+
+    fn insert(&mut self, entry: Entry) {
+        self.remove(&entry.key);
+        self.bytes += entry.bytes();
+        self.entries.insert(entry.key, (entry.at, entry.value));
+    }
+
+    fn remove(&mut self, key: &Bytes) {
+        if let Some((key, (at, value))) = self.entries.remove_entry(key) {
+            self.bytes -= Entry { at, key, value }.bytes();
+        }
+    }
+
+    /// The entries at or below the watermark, oldest first.
+    fn outdated(&self) -> Vec<Entry> {
+        self.changes(|at| at <= self.watermark)
+    }
+
+    fn raise_watermark(&mut self, watermark: u64) {
+        self.watermark = watermark;
+        self.upto = self.upto.max(watermark);
+        for tombstone in self.outdated().into_iter().filter(|entry| entry.value.is_none()) {
+            self.remove(&tombstone.key);
+        }
+    }
+}
+
+/// At the publisher.
+impl Published {
+    /// Adds a change whose version is above all others.
+    pub(crate) fn write(&mut self, entry: Entry) {
+        self.upto = entry.at;
+        self.insert(entry);
+    }
+
+    /// Drops the tombstones up to `watermark`, and gives the values up to there the versions after `version`.
+    pub(crate) fn expire(&mut self, watermark: u64, version: u64) {
+        self.raise_watermark(watermark);
+        for (at, entry) in (version + 1..).zip(self.outdated()) {
+            self.write(Entry { at, ..entry });
+        }
+    }
+}
+
+/// At the other members.
+impl Published {
+    const fn is_visible(&self) -> bool {
+        self.upto >= self.visible_from
+    }
+
+    /// The publisher is up, and has changed its keys at this version.
+    pub(crate) fn hide_before(&mut self, version: u64) {
+        self.visible_from = self.visible_from.max(version);
+    }
+
+    /// The publisher is gone. If it returns, its keys must not go back to an older state.
+    pub(crate) fn clear(&mut self) {
+        *self = Self { visible_from: self.visible_from.max(self.upto), ..Self::default() };
+    }
+
+    /// Whether a page has new changes, and leaves no gap before them.
+    pub(crate) fn is_continued_by(&self, page: &Page) -> bool {
+        page.after <= self.upto.max(page.watermark) && page.upto > self.upto && page.upto >= page.after
+    }
+
+    /// Adds a page that [continues](Self::is_continued_by) this state. `latest` is the version of the publisher's last known change.
+    pub(crate) fn merge(
+        &mut self,
+        page: Page,
+        latest: u64,
+        bytes_max: usize,
+        notify: Notify<'_>,
+    ) -> Result<(), Overflow> {
+        if self.is_visible() {
+            return self.apply(page, latest, bytes_max, notify);
+        }
+        let result = self.apply(page, latest, bytes_max, &mut |_, _| {});
+        if self.is_visible() {
+            self.delete_outdated(&mut |_, _| {});
+            self.changes(|_| true).into_iter().for_each(|entry| notify(entry.key, entry.value));
+        }
+        result
+    }
+
+    fn apply(
+        &mut self,
+        page: Page,
+        latest: u64,
+        bytes_max: usize,
+        notify: Notify<'_>,
+    ) -> Result<(), Overflow> {
+        // A resync ends once this member has caught up. If the publisher is always ahead, it ends one page after its original goal.
+        let is_overdue = self.resync_to.is_some_and(|goal| self.upto >= goal);
+        if page.watermark > self.upto {
+            self.resync_to.get_or_insert(latest);
+        }
+        if page.watermark > self.watermark {
+            self.raise_watermark(page.watermark);
+        }
+        let new: Vec<_> = page.entries.into_iter().filter(|entry| entry.at > self.upto).collect();
+        let fits =
+            |it: &Self| it.bytes + new.iter().map(|entry| it.growth(entry)).sum::<usize>() <= bytes_max;
+        if !fits(self) {
+            self.delete_outdated(notify);
+            if !fits(self) {
+                return Err(Overflow);
+            }
+        }
+        for entry in new {
+            let is_rewrite = |old: Entry| old.at <= self.watermark && old.value == entry.value;
+            if !self.get(&entry.key).is_some_and(is_rewrite) {
+                notify(entry.key.clone(), entry.value.clone());
+            }
+            self.insert(entry);
+        }
+        self.upto = page.upto;
+        if self.resync_to.is_some() && (self.upto >= latest || is_overdue) {
+            self.delete_outdated(notify);
+        }
+        Ok(())
+    }
+
+    /// Ends a resync. If one of these keys still exists, its change is above `upto`, and brings it back.
+    fn delete_outdated(&mut self, notify: Notify<'_>) {
+        self.resync_to = None;
+        for entry in self.outdated() {
+            self.remove(&entry.key);
+            notify(entry.key, None);
+        }
+    }
+}
+
+impl Page {
+    /// The most bytes that the watermark adds to a message.
+    pub(crate) const WATERMARK_BYTES_MAX: usize = 12;
+
+    /// Reads the fields of a message.
+    pub(crate) fn decode(after: u64, upto: u64, mut entries: Vec<Entry>) -> Self {
+        let has_watermark = entries.first().is_some_and(|first| first.at <= after);
+        let watermark = if has_watermark { entries.remove(0).at } else { 0 };
+        Self { watermark, after, upto, entries }
+    }
+
+    /// The entries of a message. Version 0.1.0 skips the watermark, as a change that it already has.
+    pub(crate) fn encode(self) -> Vec<Entry> {
+        let watermark = Entry { at: self.watermark, key: Bytes::new(), value: None };
+        (self.watermark > 0).then_some(watermark).into_iter().chain(self.entries).collect()
+    }
+
+    /// Keeps the oldest changes that fit into `room` bytes with the watermark, but at least `min` of them.
+    pub(crate) fn truncate(&mut self, room: usize, min: usize) {
+        let mut bytes = if self.watermark > 0 { Self::WATERMARK_BYTES_MAX } else { 0 };
+        let fits = |entry: &&Entry| {
+            bytes += entry.bytes();
+            bytes <= room
+        };
+        let count = self.entries.iter().take_while(fits).count().max(min);
+        if count < self.entries.len() {
+            self.entries.truncate(count);
+            self.upto = self.entries.last().map_or(self.after, |entry| entry.at);
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! What a driver relies on: options have their documented effect, routes are right, and messages fit.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use quorate_gossip::{
+    Body, Builder, Claim, Command, Effect, Event, Gossip, Lab, Message, NodeId, Status, Stepper, Time,
+    Version, Why,
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn claim(id: u64, number: u64, address: &str) -> Claim {
+    let (version, address) = (Version { number, life: 1 }, address.to_owned().into());
+    Claim { node: NodeId(id), version, status: Status::Up, by: NodeId(0), keys: 0, address }
+}
+
+fn receive(node: &mut Stepper<Gossip>, sender: Claim, body: Body, claims: Vec<Claim>) {
+    node.receive(Time::ZERO, sender.node, Message { sender, sum: 0, body, claims });
+}
+
+/// A node that knows `others` members, none of which ever responds. It has no updates to gossip.
+fn node_among(builder: Builder, others: u64) -> Stepper<Gossip> {
+    let mut node = Stepper::new(builder.start(1, Time::ZERO).expect("valid settings"));
+    let claims = (2..2 + others).map(|id| claim(id, 0, "address")).collect();
+    receive(&mut node, claim(2, 0, "address"), Body::Compared { more: false }, claims);
+    node
+}
+
+fn sent_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Message> {
+    let effects = core::iter::from_fn(|| node.poll(Time::ZERO + Duration::from_millis(millis)));
+    effects
+        .filter_map(|it| if let Effect::Send { message, .. } = it { Some(message) } else { None })
+        .collect()
+}
+
+fn lan() -> Builder {
+    Builder::lan(NodeId(1), "1")
+}
+
+#[test]
+pub(crate) fn a_round_of_gossip_reaches_as_many_members_as_the_fanout() {
+    for (builder, fanout) in [(lan(), 3), (Builder::wan(NodeId(1), "1"), 4), (lan().fanout(12), 12)] {
+        let mut node = node_among(builder, 15);
+        sent_at(&mut node, 0);
+        node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some("value".into()) });
+        let mut sent = sent_at(&mut node, 500);
+        sent.retain(|it| it.body == Body::News && it.claims.iter().any(|claim| claim.node == NodeId(1)));
+        assert_eq!(sent.len(), fanout);
+    }
+}
+
+#[test]
+pub(crate) fn a_failed_probe_is_repeated_by_the_configured_number_of_members() {
+    for (builder, count) in [(lan(), 3), (lan().indirect_probes(0), 0), (lan().indirect_probes(7), 7)] {
+        let mut node = node_among(builder, 15);
+        sent_at(&mut node, 0);
+        let sent = sent_at(&mut node, 300);
+        assert_eq!(sent.iter().filter(|it| matches!(it.body, Body::Relay { .. })).count(), count);
+    }
+}
+
+/// A lab whose addresses are the ids. All nodes have submitted a `Join` of node 1.
+fn lab(nodes: u64, builder: impl Fn(NodeId, String) -> Builder) -> Lab<Gossip> {
+    let mut lab = Lab::new();
+    lab.resolve(|event| {
+        let Event::Contact { id, address } = event else { return None };
+        Some((*id, String::from_utf8_lossy(address).parse().ok()?))
+    });
+    for id in (1..=nodes).map(NodeId) {
+        lab.start_with(id, |(), seed, now| builder(id, id.to_string()).start(seed, now)).expect("valid");
+        lab.submit(id, Command::Join(vec!["n1".into()]));
+    }
+    lab
+}
+
+fn next_gone(lab: &mut Lab<Gossip>) -> Option<Why> {
+    let mut events = core::iter::from_fn(|| lab.next_event(100 * SECOND));
+    events.find_map(|(_, event)| if let Event::Gone { why, .. } = event { Some(why) } else { None })
+}
+
+#[test]
+pub(crate) fn the_suspicion_multiplier_counts_probe_intervals() {
+    let [short, default, long] = [1, 4, 10].map(|multiplier| {
+        let mut lab = lab(2, |id, address| Builder::lan(id, address).suspicion_multiplier(multiplier));
+        lab.run(10 * SECOND);
+        lab.crash(NodeId(2));
+        assert_eq!(next_gone(&mut lab), Some(Why::Silent { by: NodeId(1) }));
+        lab.now()
+    });
+    assert_eq!([default.since(short), long.since(default)], [3 * SECOND, 6 * SECOND]);
+}
+
+#[test]
+pub(crate) fn only_the_wan_preset_tolerates_round_trips_of_seconds() {
+    let suspicions = [Builder::lan, Builder::wan].map(|preset| {
+        let mut lab = lab(3, preset);
+        lab.delay(|_, _, _| SECOND * 9 / 10);
+        lab.run(60 * SECOND);
+        let summary = lab.node(NodeId(1)).expect("it runs").summary();
+        (summary.live, summary.counters.objections > 0)
+    });
+    assert_eq!(suspicions, [(2, true), (2, false)]);
+}
+
+#[test]
+pub(crate) fn a_node_that_leaves_before_its_join_is_answered_says_goodbye() {
+    let mut lab = lab(2, Builder::lan);
+    lab.submit(NodeId(2), Command::Leave);
+    assert_eq!(next_gone(&mut lab), Some(Why::Left));
+}
+
+/// The member restarts at a new address, with the same seed. A delayed message of its earlier process is answered at the old address.
+#[test]
+pub(crate) fn the_route_of_a_member_survives_a_message_from_its_old_address() {
+    let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+    let (mut routes, mut pongs) = (BTreeMap::new(), Vec::new());
+    for sender in [claim(2, 0, "old"), claim(2, 9, "new"), claim(2, 0, "old"), claim(2, 9, "new")] {
+        receive(&mut node, sender, Body::Ping(1), Vec::new());
+        while let Some(effect) = node.poll(Time::ZERO) {
+            if let Effect::Emit(event) = effect {
+                routes.extend(event.route());
+            } else if let Effect::Send { to, message: Message { body: Body::Pong(_), .. } } = effect {
+                pongs.push(routes[&to].clone());
+            }
+        }
+    }
+    assert_eq!(pongs, ["old", "new", "old", "new"]);
+}
+
+/// Ids, addresses and checksums are as long as they can be, and the receiver is suspect, which a message tells it if there is space.
+#[test]
+pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
+    let (id, address) = (u64::MAX - 100, "x".repeat(260));
+    let builder = Builder::lan(NodeId(id), address.clone()).configure(|it| it.message_bytes_max = 1_100);
+    let mut node = Stepper::new(builder.start(1, Time::ZERO).expect("valid settings"));
+    assert!((0..1_100).rev().any(|bytes| {
+        node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some(vec![0; bytes].into()) });
+        node.machine().published(NodeId(id)).count() == 1
+    }));
+    let member = |nth| claim(id - nth, 1 << 59, &address);
+    let mut claims: Vec<_> = (2..400).map(member).collect();
+    claims.push(Claim { status: Status::Suspect, by: NodeId(id - 2), ..member(1) });
+    receive(&mut node, member(1), Body::Compared { more: true }, claims);
+    for body in [Body::Ping(u64::MAX), Body::Compare(vec![0; 64]), Body::Want { node: NodeId(id), after: 0 }]
+    {
+        receive(&mut node, member(1), body, Vec::new());
+    }
+    let sent = sent_at(&mut node, 0);
+    assert!(sent.iter().any(|it| matches!(it.body, Body::Compare(_))));
+    assert!(sent.iter().any(|it| matches!(&it.body, Body::Keys { entries, .. } if entries.len() == 1)));
+    let largest = sent.iter().map(Message::bytes_bound).max();
+    assert!(largest.is_some_and(|bytes| bytes <= 1_100), "{largest:?}");
+}

@@ -1,0 +1,368 @@
+//! Expiry of tombstones, one rule at a time. The tests decide who fetches which page of keys from whom.
+
+use core::time::Duration;
+
+use quorate_gossip::{
+    Body, Builder, Bytes, Claim, Command, Effect, Event, Gossip, Input, InputOf, Machine, Message, NodeId,
+    Outbox, Refusal, Status, Tag, Time,
+};
+
+const TTL: Duration = Duration::from_secs(60);
+const PUBLISHER: NodeId = NodeId(1);
+
+/// A node whose timers never run.
+#[derive(Clone)]
+struct Peer {
+    gossip: Gossip,
+    now: Time,
+    /// Its latest request for keys.
+    want: Option<Message>,
+    /// Its `Event::Set`s, as `+key` and `-key`, without those about [`Peer::fill`]'s keys.
+    changes: Vec<String>,
+    refusal: Option<Refusal>,
+}
+
+impl Peer {
+    /// Only the publisher has a TTL.
+    fn new(id: u64, state_bytes_max: usize) -> Self {
+        let builder =
+            Builder::lan(NodeId(id), id.to_string()).configure(|it| it.state_bytes_max = state_bytes_max);
+        let builder = if NodeId(id) == PUBLISHER { builder.tombstone_ttl(TTL) } else { builder };
+        let gossip = builder.start(id, Time::ZERO).expect("valid settings");
+        Self { gossip, now: Time::ZERO, want: None, changes: Vec::new(), refusal: None }
+    }
+
+    fn group(state_bytes_max: usize) -> [Self; 3] {
+        [1, 2, 3].map(|id| Self::new(id, state_bytes_max))
+    }
+
+    fn step(&mut self, input: InputOf<Gossip>) -> Vec<Message> {
+        let (mut out, mut sent) = (Outbox::new(), Vec::new());
+        self.gossip.step(self.now, input, &mut out);
+        for effect in out.drain() {
+            if let Effect::Send { message, .. } = effect {
+                sent.push(message);
+            } else if let Effect::Emit(Event::Set { key, value, .. }) = effect {
+                let change = format!("{}{}", if value.is_some() { '+' } else { '-' }, text(&key));
+                self.changes.extend((!key.starts_with(b"0")).then_some(change));
+            } else if let Effect::Emit(Event::Refused { refusal, .. }) = effect {
+                self.refusal = Some(refusal);
+            }
+        }
+        let want = sent.iter().find(|message| matches!(message.body, Body::Want { .. }));
+        self.want = want.cloned().or(self.want.take());
+        sent
+    }
+
+    fn receive(&mut self, message: Message) -> Vec<Message> {
+        self.step(Input::Receive { from: message.sender.node, message })
+    }
+
+    /// Writes a value of this length, or deletes the key.
+    fn try_set(&mut self, key: &str, bytes: Option<usize>) -> Result<(), Refusal> {
+        let command = Command::Set { key: key.to_owned().into(), value: bytes.map(|n| vec![b'x'; n].into()) };
+        self.step(Input::Submit { tag: Tag(0), command });
+        self.refusal.take().map_or(Ok(()), Err)
+    }
+
+    fn set(&mut self, keys: &[&str], bytes: Option<usize>) {
+        for key in keys {
+            assert_eq!(self.try_set(key, bytes), Ok(()), "{key}");
+        }
+    }
+
+    /// Uses up the space with tombstones, and returns the key that was rejected.
+    fn fill(&mut self) -> String {
+        for _ in 0..1_000 {
+            let key = format!("{:050}", self.gossip.summary().version.number);
+            if self.try_set(&key, Some(0)).is_err() {
+                return key;
+            }
+            self.set(&[&key], None);
+        }
+        unreachable!("tombstones expire before their TTL has passed")
+    }
+
+    /// Makes all tombstones expire.
+    fn expire(&mut self) {
+        let key = self.fill();
+        self.now = self.now + TTL;
+        self.set(&[&key], Some(0));
+        self.set(&[&key], None);
+    }
+
+    /// A message with this node's current claim about itself.
+    fn ping(&mut self) -> Message {
+        self.step(Input::Submit { tag: Tag(0), command: Command::Join(vec!["0".into()]) }).remove(0)
+    }
+
+    fn page_for(&mut self, asker: &Self) -> Option<Message> {
+        let responses = self.receive(asker.want.clone()?);
+        responses.into_iter().find(|message| matches!(message.body, Body::Keys { .. }))
+    }
+
+    fn fetch_page(&mut self, from: &mut Self) {
+        let page = from.page_for(self).expect("it has newer keys");
+        self.receive(page);
+    }
+
+    fn fetch_all(&mut self, from: &mut Self) {
+        self.receive(from.ping());
+        for _ in 0..20 {
+            if self.want.is_some() && from.page_for(self).is_some() {
+                self.fetch_page(from);
+            }
+        }
+    }
+
+    /// Receives a third member's verdict that the publisher is dead.
+    fn lose(&mut self, publisher: Claim, third: &mut Self) {
+        self.receive(Message { claims: vec![Claim { status: Status::Down, ..publisher }], ..third.ping() });
+        assert!(self.gossip.members().all(|member| member.id != PUBLISHER));
+    }
+
+    fn keys(&self) -> Vec<String> {
+        self.gossip.published(PUBLISHER).map(|(key, _)| text(key)).collect()
+    }
+
+    fn take_changes(&mut self) -> Vec<String> {
+        core::mem::take(&mut self.changes)
+    }
+}
+
+fn text(bytes: &Bytes) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+/// Each of the three values takes a page. All members have them, and a key `job`.
+fn group_with_three_pages() -> [Peer; 3] {
+    let [mut publisher, mut member, mut third] = Peer::group(2_600);
+    publisher.set(&["job"], Some(1));
+    publisher.set(&["a", "b", "c"], Some(700));
+    for peer in [&mut member, &mut third] {
+        peer.fetch_all(&mut publisher);
+        assert_eq!(peer.take_changes(), ["+job", "+a", "+b", "+c"]);
+    }
+    [publisher, member, third]
+}
+
+#[test]
+pub(crate) fn short_lived_keys_can_be_published_forever() {
+    let [mut publisher, mut member, _] = Peer::group(200);
+    publisher.set(&["url"], Some(20));
+    member.fetch_all(&mut publisher);
+    member.take_changes();
+    for job in 0..100 {
+        let key = format!("job-{job}");
+        for (bytes, sign) in [(Some(10), '+'), (None, '-')] {
+            publisher.set(&[&key], bytes);
+            member.receive(publisher.ping());
+            member.fetch_page(&mut publisher);
+            assert_eq!(member.take_changes(), [format!("{sign}{key}")]);
+        }
+        publisher.now = publisher.now + TTL / 4;
+    }
+    assert_eq!(member.keys(), ["url"]);
+}
+
+#[test]
+pub(crate) fn a_tombstone_is_kept_for_its_ttl() {
+    let mut publisher = Peer::new(1, 200);
+    let key = publisher.fill();
+    publisher.now = publisher.now + TTL.saturating_sub(Duration::from_nanos(1));
+    assert_eq!(publisher.try_set(&key, Some(0)), Err(Refusal::Full));
+    publisher.now = publisher.now + Duration::from_nanos(1);
+    assert_eq!(publisher.try_set(&key, Some(0)), Ok(()));
+}
+
+#[test]
+pub(crate) fn tombstones_do_not_expire_by_default() {
+    let mut publisher = Peer::new(2, 200);
+    let key = publisher.fill();
+    publisher.now = publisher.now + TTL * 1_000_000;
+    assert_eq!(publisher.try_set(&key, Some(0)), Err(Refusal::Full));
+}
+
+#[test]
+pub(crate) fn a_key_that_comes_and_goes_takes_constant_memory() {
+    let mut publisher = Peer::new(1, 200);
+    let sizes = [100, 300].map(|rounds| {
+        for _ in 0..rounds {
+            publisher.set(&["key"], Some(1));
+            publisher.set(&["key"], None);
+        }
+        format!("{:?}", publisher.gossip).len()
+    });
+    assert!(sizes[1] < sizes[0] + 100, "{sizes:?}");
+}
+
+#[test]
+pub(crate) fn a_member_that_missed_a_tombstone_deletes_only_that_key() {
+    let [mut publisher, mut member, _] = group_with_three_pages();
+    publisher.set(&["job"], None);
+    publisher.expire();
+    member.fetch_all(&mut publisher);
+    assert_eq!(member.take_changes(), ["-job"]);
+    assert_eq!(member.keys(), ["a", "b", "c"]);
+}
+
+/// The member knows only an old version of the publisher, and the third member has stopped gossiping about the new one.
+#[test]
+pub(crate) fn a_third_member_can_serve_a_resync() {
+    let [mut publisher, mut member, mut third] = group_with_three_pages();
+    publisher.set(&["job"], None);
+    member.receive(publisher.ping());
+    publisher.expire();
+    third.fetch_all(&mut publisher);
+    for _ in 0..20 {
+        third.receive(member.ping());
+    }
+    member.fetch_all(&mut third);
+    assert_eq!(member.take_changes(), ["-job"]);
+    assert_eq!(member.keys(), ["a", "b", "c"]);
+}
+
+#[test]
+pub(crate) fn pages_of_a_stale_member_bring_no_key_back() {
+    let [mut publisher, mut member, mut stale] = group_with_three_pages();
+    publisher.set(&["late"], Some(1));
+    stale.fetch_all(&mut publisher);
+    publisher.set(&["job", "late"], None);
+    publisher.expire();
+    member.receive(publisher.ping());
+    let old_page = stale.page_for(&member).expect("it is ahead of the member");
+    for _ in 0..3 {
+        member.fetch_page(&mut publisher);
+        member.receive(old_page.clone());
+    }
+    assert_eq!(member.take_changes(), ["-job"]);
+}
+
+/// The response to an earlier request overlaps with what the member has received since.
+#[test]
+pub(crate) fn a_delayed_page_repeats_no_change() {
+    let [mut publisher, mut member, _] = Peer::group(200);
+    publisher.set(&["a"], Some(1));
+    member.receive(publisher.ping());
+    let first = publisher.page_for(&member).expect("a page");
+    publisher.set(&["b"], Some(1));
+    let second = publisher.page_for(&member).expect("a page");
+    member.receive(first);
+    member.receive(second);
+    assert_eq!(member.take_changes(), ["+a", "+b"]);
+}
+
+#[test]
+pub(crate) fn a_page_after_a_gap_is_ignored() {
+    let [mut publisher, mut member, mut third] = group_with_three_pages();
+    publisher.set(&["job"], None);
+    third.fetch_all(&mut publisher);
+    publisher.set(&["new"], Some(1));
+    third.receive(publisher.ping());
+    member.receive(publisher.page_for(&third).expect("a page"));
+    member.fetch_all(&mut publisher);
+    assert_eq!(member.take_changes(), ["-job", "+new"]);
+}
+
+/// The member has considered the publisher dead, so it fetches all keys again: first from a stale member.
+#[test]
+pub(crate) fn a_returning_publisher_is_not_shown_with_deleted_keys() {
+    let [mut publisher, mut member, mut stale] = group_with_three_pages();
+    member.lose(publisher.ping().sender, &mut stale);
+    publisher.set(&["job"], None);
+    publisher.expire();
+    member.receive(publisher.ping());
+    member.fetch_all(&mut stale);
+    assert_eq!((member.take_changes(), member.keys()), (vec![], vec![]));
+    // The publisher stays ahead, so the keys become visible before the resync ends.
+    member.fetch_page(&mut publisher);
+    publisher.set(&["a"], Some(700));
+    publisher.set(&["b"], Some(700));
+    member.fetch_all(&mut publisher);
+    assert!(member.take_changes().iter().all(|change| !change.contains("job")));
+    assert_eq!(member.keys(), ["a", "b", "c"]);
+}
+
+/// Even the claims about the publisher's death and return are older than the deletion that the member has seen.
+#[test]
+pub(crate) fn a_member_never_goes_back_to_an_older_state() {
+    let [mut publisher, mut member, mut third] = Peer::group(200);
+    let mut stale = Peer::new(4, 200);
+    publisher.set(&["job"], Some(1));
+    let before = publisher.ping();
+    publisher.set(&["url"], Some(1));
+    let after = publisher.ping();
+    stale.fetch_all(&mut publisher);
+    publisher.set(&["job"], None);
+    third.fetch_all(&mut publisher);
+    member.receive(before.clone());
+    let page = third.page_for(&member).expect("a page");
+    member.receive(Message { claims: Vec::new(), ..page });
+    assert_eq!(member.take_changes(), ["+url", "-job"]);
+
+    member.lose(before.sender, &mut third);
+    member.receive(after);
+    member.fetch_page(&mut stale);
+    member.fetch_all(&mut publisher);
+    assert_eq!(member.take_changes(), ["+url", "-job"]);
+}
+
+#[test]
+pub(crate) fn a_resync_ends_although_the_publisher_is_always_ahead() {
+    let [mut publisher, mut member, _] = group_with_three_pages();
+    publisher.set(&["job"], None);
+    publisher.expire();
+    member.receive(publisher.ping());
+    for _ in 0..4 {
+        member.fetch_page(&mut publisher);
+        publisher.set(&["b", "c"], Some(700));
+    }
+    assert!(!member.keys().contains(&"job".to_owned()));
+}
+
+/// Between two pages, the publisher replaces all its keys and drops their tombstones.
+#[test]
+pub(crate) fn outdated_values_make_way_for_new_ones() {
+    let [mut publisher, mut member, _] = Peer::group(1_600);
+    publisher.set(&["a", "b"], Some(700));
+    member.fetch_all(&mut publisher);
+    for [old, new] in [[["a", "b"], ["c", "d"]], [["c", "d"], ["e", "f"]]] {
+        publisher.set(&old, None);
+        publisher.set(&new, Some(700));
+        publisher.expire();
+        member.receive(publisher.ping());
+        member.fetch_page(&mut publisher);
+    }
+    member.fetch_all(&mut publisher);
+    assert_eq!(member.keys(), ["e", "f"]);
+}
+
+#[test]
+pub(crate) fn the_largest_value_fits_into_a_message_with_the_watermark() {
+    let [mut publisher, mut member, _] = Peer::group(1_500);
+    publisher.expire();
+    publisher.now = publisher.now + TTL;
+    assert!((1_200..1_350).rev().any(|bytes| publisher.try_set("large", Some(bytes)).is_ok()));
+    publisher.set(&["a", "b", "c"], Some(0));
+    member.receive(publisher.ping());
+    while member.keys().is_empty() {
+        let page = publisher.page_for(&member).expect("a page");
+        assert!(page.bytes_bound() <= 1_350, "{} bytes", page.bytes_bound());
+        member.receive(page);
+    }
+}
+
+/// Version 0.1.0 ignores a page whose `after` is above the version that it has, and each entry up to that version.
+#[test]
+pub(crate) fn version_0_1_0_cannot_mistake_a_resync_for_a_complete_page() {
+    let [mut publisher, mut member, _] = group_with_three_pages();
+    publisher.set(&["job"], None);
+    publisher.expire();
+    member.receive(publisher.ping());
+    let bodies = [member.want.clone(), publisher.page_for(&member)].map(|it| it.map(|message| message.body));
+    let [Some(Body::Want { after: has, .. }), Some(Body::Keys { after, entries, .. })] = bodies else {
+        unreachable!("{bodies:?}")
+    };
+    assert!(after > has);
+    assert_eq!((entries[0].at, entries[0].key.len(), &entries[0].value), (after, 0, &None));
+}

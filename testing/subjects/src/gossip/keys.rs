@@ -1,0 +1,98 @@
+//! What members see of each other's keys while these change.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use litemap::LiteMap;
+use quorate_gossip::{Event, Gossip, Why};
+use quorate_machine::NodeId;
+use quorate_sim::{Invariant, Step, StepKind, View};
+
+use super::{Group, forgets_soon, invariants::event};
+
+/// The key of a job, which is set once and deleted once. A few of their tombstones fill a node's state.
+pub(super) fn job(k: u64, nth: u64) -> Bytes {
+    format!("job {k:0150}.{nth}").into()
+}
+
+/// What the events of one process have said about the keys of another one.
+#[derive(Debug, Default)]
+struct Mirror {
+    life: u32,
+    values: LiteMap<Bytes, Bytes>,
+    /// The jobs that it has seen end.
+    deleted: BTreeSet<Bytes>,
+}
+
+/// Events match [`Gossip::published`], and a member that has seen a deletion never sees the key again.
+#[derive(Debug, Default)]
+pub(super) struct Keys(LiteMap<(NodeId, NodeId), Mirror>);
+
+fn gossip<'a>(view: &View<'a, Group>, id: NodeId) -> Option<&'a Gossip> {
+    Some(view.node(id)?.machine()?.gossip())
+}
+
+impl Keys {
+    /// Applies an event of `observer`, and returns whose keys it is about.
+    fn apply(
+        &mut self,
+        view: &View<'_, Group>,
+        observer: NodeId,
+        event: &Event,
+    ) -> Result<Option<NodeId>, String> {
+        let (Event::Up(quorate_gossip::Member { id, .. })
+        | Event::Gone { id, .. }
+        | Event::Set { node: id, .. }) = event
+        else {
+            return Ok(None);
+        };
+        let mirror = self.0.entry((observer, *id)).or_default();
+        match event {
+            Event::Up(member) if member.life != mirror.life => {
+                *mirror = Mirror { life: member.life, ..Mirror::default() };
+            }
+            Event::Gone { why, .. } if *why == Why::Restarted || forgets_soon(view.plan()) => {
+                *mirror = Mirror::default();
+            }
+            Event::Gone { .. } => mirror.values.clear(),
+            Event::Set { key, value: Some(_), .. } if mirror.deleted.contains(key) => {
+                return Err(format!("{observer} sees {key:?} of {id} again"));
+            }
+            Event::Set { key, value: Some(value), .. } => {
+                _ = mirror.values.insert(key.clone(), value.clone())
+            }
+            Event::Set { key, value: None, .. } => {
+                mirror.values.remove(key);
+                // A resync may remove a key that still exists, until its next page arrives.
+                let publisher = gossip(view, *id).filter(|it| it.summary().version.life == mirror.life);
+                let is_deleted = publisher.is_some_and(|it| it.published(*id).all(|(other, _)| other != key));
+                if is_deleted && key.starts_with(b"job") {
+                    mirror.deleted.insert(key.clone());
+                }
+            }
+            _ => {}
+        }
+        Ok(Some(*id))
+    }
+}
+
+impl Invariant<Group> for Keys {
+    fn name(&self) -> &'static str {
+        "deleted keys stay deleted"
+    }
+
+    fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
+        if step.kind == StepKind::Started {
+            self.0.retain(|(observer, _), _| *observer != step.node);
+        }
+        let mut changed = BTreeSet::new();
+        for event in step.effects.iter().filter_map(event) {
+            changed.extend(self.apply(view, step.node, event)?);
+        }
+        let Some(observer) = gossip(view, step.node) else { return Ok(()) };
+        let differs = |id: &NodeId| !observer.published(*id).eq(self.0[&(step.node, *id)].values.iter());
+        changed.into_iter().find(differs).map_or(Ok(()), |id| {
+            Err(format!("the events of {} do not match the keys that it has of {id}", step.node))
+        })
+    }
+}
