@@ -6,6 +6,7 @@
 
 extern crate alloc;
 
+mod entries;
 #[doc(hidden)]
 pub mod log;
 mod majority;

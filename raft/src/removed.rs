@@ -6,7 +6,10 @@
 
 use quorate_machine::NodeId;
 
-use crate::{effects::Effects, id::LogId, message::Body, roster::Roster, state::Raft};
+use crate::{
+    effects::Effects, entry::Entries, id::LogId, log::last_not_above, message::Body, roster::Roster,
+    state::Raft,
+};
 
 impl Raft {
     /// Whether this node leads, and `node` is no member.
@@ -17,10 +20,10 @@ impl Raft {
     /// Sends a removed member what comes after `last` in its log. If that is not where the logs match, it answers with an earlier entry.
     pub(crate) fn tell_removed(&self, to: NodeId, last: LogId, out: &mut impl Effects) {
         let end = self.members().at().min(self.committed);
-        let prev = self.log.last_not_above(last.index.min(end), last.term);
+        let prev = last_not_above(&self.log, last.index.min(end), last.term);
         // If what it lacks is compacted, it does not learn more.
         if self.is_removed(to) && prev.index <= last.index {
-            let entries = self.log.slice(prev.index.next(), end);
+            let entries = Entries(self.log.slice(prev.index.next(), end));
             self.send(to, Body::Append { prev, entries, committed: self.committed, round: 0 }, out);
         }
     }

@@ -70,8 +70,8 @@ impl Raft {
 
     /// There is a new snapshot, up to `last`, and the log is compacted.
     pub(crate) fn measure_log(&mut self, last: Index) {
-        self.kept_bytes = self.log.bytes_before(last.next());
-        self.delivered_bytes = self.log.bytes_before(self.delivered.next()).saturating_sub(self.kept_bytes);
+        self.kept_bytes = self.log.bytes_upto(last);
+        self.delivered_bytes = self.log.bytes_upto(self.delivered).saturating_sub(self.kept_bytes);
         (self.recovered_bytes, self.refused_bytes) = (0, 0);
     }
 }

@@ -114,7 +114,7 @@ impl Log {
     }
 
     pub(crate) fn on_own_promise(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let found = (self.vote, self.slots.sealed().index);
+        let found = (self.vote, self.slots.last_sealed());
         if self.count_promise(self.config.id, found) {
             self.send_to_all(&Body::Prepare, out);
             self.take_over(now, out);
@@ -155,7 +155,7 @@ impl Log {
             return;
         }
         if best.node == self.config.id {
-            return self.become_leader(now, self.slots.sealed().index, out);
+            return self.become_leader(now, self.slots.last_sealed(), out);
         }
         preparing.copied = Some(self.committed);
         self.fetch(now, best.node, out);

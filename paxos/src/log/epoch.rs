@@ -147,7 +147,7 @@ impl Log {
 
     /// Records that the epoch has begun. The record of the entry that has set its voters is older than that.
     fn record_epoch(&mut self, out: &mut OutboxOf<Self>) {
-        let (first, committed) = (self.slots.sealed().index.next(), self.committed);
+        let (first, committed) = (self.slots.last_sealed().next(), self.committed);
         self.disk.note_commit(committed);
         let record = Record::Append { first, entries: Entries::new(), committed };
         self.persist(record, Mark::Epoch(self.epoch()), out);

@@ -226,7 +226,7 @@ impl Log {
         let kept = first.max(self.slots.base().index.next());
         let count = usize::try_from(self.delivered.next().distance_from(kept)).unwrap_or(usize::MAX);
         let known = if kept == first { count } else { 0 };
-        self.slots.from(kept).take(known).cloned()
+        self.slots.entries_from(kept).take(known).cloned()
     }
 
     /// The ballot has ended, and only its leader can respond to the batch. Waits for that until it is overdue, two heartbeats at

@@ -39,7 +39,6 @@ mod record;
 mod recover;
 mod room;
 mod serve;
-mod slots;
 mod snapshot;
 mod state;
 mod status;

@@ -86,10 +86,11 @@ impl Log {
 
     /// There is a new snapshot, up to `last`, and the log is compacted.
     pub(crate) fn measure_log(&mut self, last: Index) {
-        let later: usize = self.slots.from(last.next()).map(Entry::bytes_bound).sum();
+        let later: usize = self.slots.entries_from(last.next()).map(Entry::bytes_bound).sum();
         self.kept_bytes = self.slots.bytes() - later;
         let delivered = usize::try_from(self.delivered.distance_from(last)).unwrap_or(usize::MAX);
-        self.delivered_bytes = self.slots.from(last.next()).take(delivered).map(Entry::bytes_bound).sum();
+        self.delivered_bytes =
+            self.slots.entries_from(last.next()).take(delivered).map(Entry::bytes_bound).sum();
         self.refused_bytes = 0;
     }
 }

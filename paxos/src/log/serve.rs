@@ -7,6 +7,7 @@ use quorate_machine::{NodeId, OutboxOf, Time};
 
 use super::{
     catch_up::PARTS_AT_ONCE,
+    entry::Entries,
     id::{Index, LogId},
     message::Body,
     snapshot::Snapshot,
@@ -79,12 +80,13 @@ impl Log {
             return self.send_parts(now, from, held, out);
         }
         let after = after.max(base);
-        let last = if copies_vote { self.slots.sealed().index } else { self.committed };
+        let last = if copies_vote { self.slots.last_sealed() } else { self.committed };
         // A response shows that this node has the log up to `after` on disk. A membership change waits for that.
         if after > last.min(self.disk.log) {
             return;
         }
-        let (prev, entries) = self.slots.slice(after.next(), last);
+        let Some(prev) = self.slots.id_at(after) else { return };
+        let entries = Entries(self.slots.slice(after.next(), last));
         self.send(from, Body::Fetched { prev, entries }, out);
     }
 

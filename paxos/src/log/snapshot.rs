@@ -12,7 +12,7 @@ use super::{
     event::{Command, Refusal},
     id::{Index, LogId},
     record::Record,
-    state::Log,
+    state::{Log, Slots},
 };
 
 /// The application's state after the entry `last`, in parts. Cheap to clone.
@@ -96,7 +96,7 @@ impl Log {
         if let Some(bytes) = parts.iter().map(Bytes::len).find(|bytes| *bytes > max) {
             return Err(Refusal::TooLarge { bytes, max });
         }
-        self.slots.ballot_at(upto).map(|ballot| LogId { ballot, index: upto }).ok_or(out_of_range)
+        self.slots.id_at(upto).ok_or(out_of_range)
     }
 
     fn replace_snapshot(&mut self, snapshot: Snapshot, keep: bool, mark: Mark, out: &mut OutboxOf<Self>) {
@@ -117,7 +117,7 @@ impl Log {
             self.slots.compact(last.index);
         } else {
             self.truncate(self.slots.base().index.next(), out);
-            self.slots = super::slots::Slots::new(last, [], self.slots.limits());
+            self.slots = Slots::new(last, [], self.slots.limits());
         }
         self.measure_log(last.index);
         self.epochs.restart(last.index, snapshot.epoch.clone());

@@ -140,7 +140,7 @@ impl Log {
             committed: self.committed,
             delivered: self.delivered,
             first: self.slots.base().index.next(),
-            last: self.slots.sealed(),
+            last: self.slots.id_at(self.slots.last_sealed()).unwrap_or_default(),
             durable: self.disk.log,
             log_bytes: self.slots.bytes(),
             snapshot: self.snapshot.as_ref().map_or(LogId::ZERO, |snapshot| snapshot.last),
@@ -152,12 +152,12 @@ impl Log {
     /// The ballot of the leader that proposed the entry at `index`. `None` if the log does not hold it; the last compacted entry
     /// is still known.
     pub fn ballot_at(&self, index: Index) -> Option<Ballot> {
-        self.slots.ballot_at(index)
+        self.slots.term_at(index).filter(|_| index <= self.slots.last_sealed())
     }
 
     /// The entries in the log that have a record, with their indices.
     pub fn entries(&self) -> impl Iterator<Item = (Index, &Entry)> {
-        let first = self.slots.base().index.next();
-        self.slots.entries().enumerate().map(move |(nth, entry)| (first.plus(nth as u64), entry))
+        let indices = self.slots.base().index.next().0..=self.slots.last_sealed().0;
+        indices.map(Index).zip(self.slots.entries())
     }
 }

@@ -6,8 +6,10 @@
 //! Both crates import it as `shared`, and their mutant builds copy this directory under that name. So its files refer to each
 //! other through `super`, and to nothing else in this crate.
 
+pub mod batch;
 pub mod disk;
 pub mod retention;
+pub mod store;
 pub mod timeout;
 
 use core::{fmt::Debug, hash::Hash};
@@ -37,4 +39,29 @@ pub trait LogIndex: Copy + Debug + Default + Hash + Ord {
     fn previous(self) -> Self {
         Self::new(self.get().saturating_sub(1))
     }
+}
+
+/// An entry of a log, with the types that identify it.
+pub trait LogEntry: Clone {
+    /// Names the leader that created an entry: a term in Raft, a ballot in Paxos.
+    type Term: Copy + Debug + Hash + Ord;
+    /// The protocol's index type.
+    type Index: LogIndex;
+    /// A term and an index.
+    type Id;
+
+    /// Joins a term and an index.
+    fn id(term: Self::Term, index: Self::Index) -> Self::Id;
+
+    /// The inverse of [`id`](Self::id).
+    fn split(id: Self::Id) -> (Self::Term, Self::Index);
+
+    /// The entry's term.
+    fn term(&self) -> Self::Term;
+
+    /// An upper bound of the entry's encoded size, in bytes.
+    fn bytes_bound(&self) -> usize;
+
+    /// Whether the entry is a membership change.
+    fn is_membership(&self) -> bool;
 }

@@ -1,0 +1,452 @@
+//! The entries of a log in memory.
+
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+
+use super::{LogEntry, LogIndex, batch::Batch};
+
+/// The log after its base, in the batches that records and messages carry, so that all of them share the entries.
+#[derive(Clone, Debug)]
+pub struct Store<E: LogEntry> {
+    /// The entry before the first one in the log: the last that was compacted, or zero.
+    base: Key<E>,
+    /// The last entry, or the base.
+    last: Key<E>,
+    /// All entries from this index on have the last one's term, so a lookup there touches no entry. Earlier ones may have it too.
+    last_term_from: E::Index,
+    /// In order and without gaps. The first batch may begin at or before the base.
+    batches: Vec<Stored<E>>,
+    batch_bytes: usize,
+    /// The newest entries of a leader, until [`seal`](Self::seal) makes a batch of them. They have no record yet.
+    fresh: Vec<E>,
+    fresh_bytes: usize,
+    /// The latest membership change that was a fresh entry.
+    members_at: E::Index,
+    limits: Limits,
+}
+
+/// The most that one batch holds, because it becomes a record, a message and an event.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// The number of entries.
+    pub entries: usize,
+    /// Their size.
+    pub bytes: usize,
+}
+
+#[derive(Clone, Debug)]
+struct Key<E: LogEntry> {
+    term: E::Term,
+    index: E::Index,
+}
+
+#[derive(Clone, Debug)]
+struct Stored<E: LogEntry> {
+    first: E::Index,
+    last: E::Index,
+    entries: Batch<E>,
+}
+
+impl<E: LogEntry> Store<E> {
+    /// A log of `entries`, which follow `base`.
+    pub fn new(base: E::Id, entries: impl IntoIterator<Item = E>, limits: Limits) -> Self {
+        let (term, index) = E::split(base);
+        let mut log = Self {
+            base: Key { term, index },
+            last: Key { term, index },
+            last_term_from: index,
+            batches: Vec::new(),
+            batch_bytes: 0,
+            fresh: Vec::new(),
+            fresh_bytes: 0,
+            members_at: E::Index::default(),
+            limits,
+        };
+        // One batch per entry: all entries together may be more than a message can carry.
+        entries.into_iter().for_each(|entry| log.extend(Batch::one(entry)));
+        log
+    }
+
+    /// The limits of a batch.
+    pub const fn limits(&self) -> Limits {
+        self.limits
+    }
+
+    /// The entry before the first one.
+    pub fn base(&self) -> E::Id {
+        E::id(self.base.term, self.base.index)
+    }
+
+    /// The last entry, or the base.
+    pub fn last(&self) -> E::Id {
+        E::id(self.last.term, self.last.index)
+    }
+
+    /// The index of [`last`](Self::last).
+    pub const fn last_index(&self) -> E::Index {
+        self.last.index
+    }
+
+    /// The index of the last entry that has a record, or of the base.
+    #[inline]
+    pub fn last_sealed(&self) -> E::Index {
+        E::Index::new(self.last.index.get() - self.fresh.len() as u64)
+    }
+
+    /// An upper bound of the encoded size of all entries, in bytes. A batch counts in full until its last entry is compacted,
+    /// because it takes memory until then.
+    #[inline]
+    pub const fn bytes(&self) -> usize {
+        self.batch_bytes + self.fresh_bytes
+    }
+
+    /// The size of the entries after `index`.
+    pub fn bytes_after(&self, index: E::Index) -> usize {
+        if index >= self.last.index {
+            return 0;
+        }
+        self.entries_from(index.max(self.base.index).next()).map(E::bytes_bound).sum()
+    }
+
+    /// The value of [`bytes`](Self::bytes) without the entries after `index`.
+    #[inline]
+    pub fn bytes_upto(&self, index: E::Index) -> usize {
+        self.bytes() - self.bytes_after(index)
+    }
+
+    /// The entries after the base.
+    pub fn entries(&self) -> impl Iterator<Item = &E> {
+        self.entries_from(self.base.index.next())
+    }
+
+    /// The entries from `first` on; `first` must be after the base.
+    pub fn entries_from(&self, first: E::Index) -> impl Iterator<Item = &E> {
+        let later = &self.batches[self.place_of(first)..];
+        let begin = later.first().map_or(self.last_sealed().next(), |batch| batch.first);
+        later.iter().flat_map(|batch| &*batch.entries).chain(&self.fresh).skip(count(begin, first))
+    }
+
+    /// The position of the batch that holds the entry at `index`, or the number of batches if none does.
+    fn place_of(&self, index: E::Index) -> usize {
+        self.batches.partition_point(|batch| batch.last < index)
+    }
+
+    /// The term of the entry at `index`, which may be the base; `None` outside the log.
+    #[inline]
+    pub fn term_at(&self, index: E::Index) -> Option<E::Term> {
+        if index > self.last.index || index < self.base.index {
+            return None;
+        }
+        Some(if index >= self.last_term_from { self.last.term } else { self.older_term_at(index) })
+    }
+
+    #[cold]
+    fn older_term_at(&self, index: E::Index) -> E::Term {
+        let entry = if index > self.base.index { self.entries_from(index).next() } else { None };
+        entry.map_or(self.base.term, E::term)
+    }
+
+    /// The id of the entry at `index`, which may be the base; `None` outside the log.
+    #[inline]
+    pub fn id_at(&self, index: E::Index) -> Option<E::Id> {
+        self.term_at(index).map(|term| E::id(term, index))
+    }
+
+    /// Whether this entry is in the log, or is the base.
+    #[inline]
+    pub fn contains(&self, id: E::Id) -> bool {
+        let (term, index) = E::split(id);
+        self.term_at(index) == Some(term)
+    }
+
+    /// Appends a leader's new entry, which is no membership change. [`seal`](Self::seal) will put it into a batch.
+    #[inline]
+    pub fn push(&mut self, entry: E) {
+        self.advance(entry.term(), 1);
+        self.fresh_bytes += entry.bytes_bound();
+        self.fresh.push(entry);
+    }
+
+    /// Appends a leader's membership change, like [`push`](Self::push).
+    pub fn push_members(&mut self, entry: E) {
+        self.push(entry);
+        self.members_at = self.last.index;
+    }
+
+    /// Appends a leader's new entries of one term, like [`push`](Self::push).
+    #[expect(clippy::manual_inspect, reason = "`inspect` hides the exact length from `extend`")]
+    pub fn push_all(&mut self, entries: impl Iterator<Item = E>) {
+        let (before, mut bytes) = (self.fresh.len(), 0);
+        self.fresh.extend(entries.map(|entry| {
+            bytes += entry.bytes_bound();
+            entry
+        }));
+        self.fresh_bytes += bytes;
+        if let Some(first) = self.fresh.get(before) {
+            self.advance(first.term(), (self.fresh.len() - before) as u64);
+        }
+    }
+
+    /// The log gets longer by `count` entries of this term.
+    #[inline]
+    fn advance(&mut self, term: E::Term, count: u64) {
+        if self.last.term != term {
+            (self.last.term, self.last_term_from) = (term, self.last.index.next());
+        }
+        self.last.index = self.last.index.plus(count);
+    }
+
+    /// Whether a leader has appended entries that are in no batch yet.
+    pub fn has_fresh(&self) -> bool {
+        !self.fresh.is_empty()
+    }
+
+    /// Makes a batch of the first fresh entries, as many as the limits allow, but at least one. Returns it with its first index.
+    #[inline]
+    pub fn seal(&mut self) -> (E::Index, Batch<E>) {
+        let first = self.last_sealed().next();
+        let entries = if self.fresh.len() <= self.limits.entries && self.fresh_bytes <= self.limits.bytes {
+            self.take_fresh()
+        } else {
+            let fit = fitting(&self.fresh, self.limits);
+            self.fresh.drain(..fit).collect()
+        };
+        self.fresh_bytes -= entries.bytes_bound();
+        self.store(first, self.last_sealed(), entries.clone());
+        (first, entries)
+    }
+
+    /// Takes all fresh entries, which have one term. Moves the list that holds them, unless there is only one.
+    fn take_fresh(&mut self) -> Batch<E> {
+        if self.fresh.len() == 1 {
+            return self.fresh.pop().map_or_else(Batch::new, Batch::one);
+        }
+        let may_have_members = self.members_at > self.last_sealed();
+        let next = Vec::with_capacity(self.fresh.len());
+        let mut entries = core::mem::replace(&mut self.fresh, next);
+        entries.shrink_to(2 * entries.len()); // the batch before may have been much larger
+        Batch::many(entries, self.fresh_bytes, true, may_have_members)
+    }
+
+    /// Appends a batch that has a record.
+    #[inline]
+    pub fn extend(&mut self, entries: Batch<E>) {
+        debug_assert!(self.fresh.is_empty(), "a leader's own entries are in batches before it follows");
+        let Some((first_term, last_term)) = entries.terms() else { return };
+        let first = self.last.index.next();
+        if first_term == last_term && entries.is_rising() {
+            self.advance(last_term, entries.count());
+        } else {
+            self.advance_by_each(&entries);
+        }
+        self.store(first, self.last.index, entries);
+    }
+
+    #[cold]
+    fn advance_by_each(&mut self, entries: &[E]) {
+        for entry in entries {
+            self.advance(entry.term(), 1);
+        }
+    }
+
+    #[inline]
+    fn store(&mut self, first: E::Index, last: E::Index, entries: Batch<E>) {
+        self.batch_bytes += entries.bytes_bound();
+        self.batches.push(Stored { first, last, entries });
+    }
+
+    /// Removes the entries from `first` on.
+    pub fn truncate(&mut self, first: E::Index) {
+        debug_assert!(self.fresh.is_empty(), "a leader's own entries are in batches before it follows");
+        let index = first.previous().max(self.base.index);
+        let Some(term) = self.term_at(index) else { return };
+        (self.last, self.last_term_from) = (Key { term, index }, self.last_term_from.min(index));
+        let cut = self.batches.split_off(self.place_of(index.next()));
+        self.batch_bytes -= cut.iter().map(|batch| batch.entries.bytes_bound()).sum::<usize>();
+        if let Some(Stored { first, entries, .. }) = cut.first().filter(|batch| batch.first <= index) {
+            self.store(*first, index, entries.iter().take(count(*first, index.next())).cloned().collect());
+        }
+    }
+
+    /// Removes the entries up to `upto`, which becomes the base. None of them is fresh: only entries with a record are
+    /// delivered, and only delivered ones are compacted.
+    pub fn compact(&mut self, upto: E::Index) {
+        let Some(term) = self.term_at(upto) else { return };
+        let dropped = self.batches.drain(..self.place_of(upto.next()));
+        self.batch_bytes -= dropped.map(|batch| batch.entries.bytes_bound()).sum::<usize>();
+        self.base = Key { term, index: upto };
+    }
+
+    /// The entries from `first` to `last`, as many as the limits allow, but at least one if there is one. Copies nothing if they
+    /// are exactly one batch.
+    #[inline]
+    pub fn slice(&self, first: E::Index, last: E::Index) -> Batch<E> {
+        // The usual case: the last batch, or on a follower the one before it. It came as one record or message, so it fits
+        // into another one.
+        match self.batches.as_slice() {
+            [.., batch] | [.., batch, _] if batch.first == first && batch.last == last => {
+                batch.entries.clone()
+            }
+            _ => self.older_slice(first, last),
+        }
+    }
+
+    #[inline(never)]
+    fn older_slice(&self, first: E::Index, last: E::Index) -> Batch<E> {
+        let (first, last) = (first.max(self.base.index.next()), last.min(self.last.index));
+        let wanted = count(first, last.next()).min(self.limits.entries);
+        if wanted == 0 {
+            return Batch::new();
+        }
+        let batch = self.batches.get(self.place_of(first)).filter(|batch| batch.first == first);
+        match batch.map(|batch| &batch.entries) {
+            Some(entries) if entries.len() == wanted && entries.bytes_bound() <= self.limits.bytes => {
+                entries.clone()
+            }
+            _ => {
+                let fit = fitting(self.entries_from(first), Limits { entries: wanted, ..self.limits });
+                self.entries_from(first).take(fit).cloned().collect()
+            }
+        }
+    }
+
+    /// Passes all entries that have a record to `append`, in batches with their first index. Without entries, it passes an empty
+    /// batch if the record must carry a commit index.
+    pub fn checkpoint(&self, committed: E::Index, mut append: impl FnMut(E::Index, Batch<E>)) {
+        let (mut first, last) = (self.base.index.next(), self.last_sealed());
+        if last == self.base.index && committed.get() > 0 {
+            append(first, Batch::new());
+        }
+        while first <= last {
+            let entries = self.slice(first, last);
+            let next = first.plus(entries.count());
+            append(first, entries);
+            first = next;
+        }
+    }
+}
+
+impl<E: LogEntry + Hash> Store<E> {
+    /// Hashes the base and the entries, however they are batched.
+    pub fn digest(&self, mut hasher: &mut dyn Hasher) {
+        (self.base.term, self.base.index).hash(&mut hasher);
+        self.entries().for_each(|entry| entry.hash(&mut hasher));
+    }
+}
+
+/// The number of entries from `first` up to, but without, `end`.
+fn count<I: LogIndex>(first: I, end: I) -> usize {
+    usize::try_from(end.get().saturating_sub(first.get())).unwrap_or(usize::MAX)
+}
+
+/// How many of the first entries the limits allow, but at least one if there is one.
+fn fitting<'a, E: LogEntry + 'a>(entries: impl IntoIterator<Item = &'a E>, limits: Limits) -> usize {
+    let mut bytes = 0_usize;
+    let fits = |(nth, entry): &(usize, &E)| {
+        bytes = bytes.saturating_add(entry.bytes_bound());
+        *nth == 0 || bytes <= limits.bytes
+    };
+    entries.into_iter().take(limits.entries).enumerate().take_while(fits).count()
+}
+
+#[cfg(test)]
+mod tests {
+    use quickcheck::{Gen, QuickCheck};
+
+    use super::*;
+
+    impl LogIndex for u64 {
+        fn new(number: u64) -> Self {
+            number
+        }
+
+        fn get(self) -> u64 {
+            self
+        }
+    }
+
+    /// An entry is its own term and size.
+    impl LogEntry for u8 {
+        type Term = Self;
+        type Index = u64;
+        type Id = (Self, u64);
+
+        fn id(term: Self, index: u64) -> (Self, u64) {
+            (term, index)
+        }
+
+        fn split(id: (Self, u64)) -> (Self, u64) {
+            id
+        }
+
+        fn term(&self) -> Self {
+            *self
+        }
+
+        fn bytes_bound(&self) -> usize {
+            usize::from(*self)
+        }
+
+        fn is_membership(&self) -> bool {
+            false
+        }
+    }
+
+    /// `terms` begins with that of the base. They may fall, as ballots do after a membership change.
+    fn equals_a_list(changes: Vec<(u8, u8, u16)>) -> bool {
+        let mut log = Store::new((0, 0), [], Limits { entries: 5, bytes: usize::MAX });
+        let (mut base, mut terms) = (0, alloc::vec![0_u8]);
+        changes.into_iter().all(|(kind, amount, bits)| {
+            let amount = usize::from(amount % 8);
+            let held = amount.min(terms.len() - 1);
+            match kind % 6 {
+                0 => {
+                    terms.truncate(terms.len() - held);
+                    log.truncate(base + terms.len() as u64);
+                }
+                1 => {
+                    base += terms.drain(..held).count() as u64;
+                    log.compact(base);
+                }
+                2 | 3 => {
+                    let new = (0..amount).map(|nth| (bits >> (2 * nth)).to_le_bytes()[0] % 4);
+                    terms.extend(new.clone());
+                    log.extend(new.collect());
+                }
+                _ => {
+                    let new = core::iter::repeat_n(kind % 4, amount);
+                    terms.extend(new.clone());
+                    log.push_all(new);
+                    while log.has_fresh() {
+                        log.seal();
+                    }
+                }
+            }
+            let expected = |index: u64| terms.get(usize::try_from(index.checked_sub(base)?).ok()?).copied();
+            let entries = &terms[1..];
+            log.entries().eq(entries)
+                && (0..log.last_index() + 2).all(|index| log.term_at(index) == expected(index))
+                && (log.base(), log.last().0) == ((terms[0], base), terms[entries.len()])
+                && *log.slice(base + 1, u64::MAX) == entries[..entries.len().min(5)]
+                && log.bytes_after(base) == entries.iter().map(u8::bytes_bound).sum()
+                && log.bytes() == log.batches.iter().map(|batch| batch.entries.bytes_bound()).sum()
+        })
+    }
+
+    #[test]
+    fn the_store_equals_a_list() {
+        QuickCheck::new()
+            .rng(Gen::from_size_and_seed(60, 7))
+            .tests(quorate_sim::depth::scaled(4_000))
+            .quickcheck(equals_a_list as fn(Vec<(u8, u8, u16)>) -> bool);
+    }
+
+    #[test]
+    fn a_slice_keeps_both_limits_but_gives_one_at_least() {
+        let log = |entries, bytes| Store::new((0, 0), [100_u8; 10], Limits { entries, bytes });
+        let slice = |entries, bytes| log(entries, bytes).slice(3, 9).len();
+        assert_eq!((slice(99, usize::MAX), slice(4, usize::MAX)), (7, 4));
+        assert_eq!((slice(99, 300), slice(99, 299), slice(99, 0)), (3, 2, 1));
+        assert_eq!(log(9, usize::MAX).slice(11, 20).len(), 0);
+    }
+}
