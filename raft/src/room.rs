@@ -7,7 +7,7 @@ use crate::{
     event::Refusal,
     id::Index,
     record::Record,
-    shared::retention,
+    shared::capacity::{Capacity, NoCapacity},
     state::{Raft, State},
 };
 
@@ -17,9 +17,7 @@ impl Raft {
     pub fn needs_snapshot(&self) -> bool {
         // A leader waits until all of its log is delivered, so that one snapshot can include all.
         let waits = matches!(self.state, State::Leader(_)) && self.delivered < self.log.last_index();
-        self.refused_bytes > 0
-            && self.log_bytes().saturating_add(self.refused_bytes) > self.config.log_bytes_max
-            && !waits
+        self.capacity.is_exhausted(&self.log) && !waits
     }
 
     /// Whether to pass the application's state to [`Command::Compact`](crate::Command::Compact) now. Ask after you have applied what was delivered.
@@ -27,13 +25,12 @@ impl Raft {
     /// A snapshot costs as much as the state is large. So this waits for as much delivered log as the latest snapshot has, for 64 MiB at least, and for half of
     /// `log_bytes_max` at most. Nodes with other ids wait a little shorter, so that not all write their snapshots at the same time.
     pub fn should_compact(&self) -> bool {
-        let (last, bytes) = self.snapshot.as_ref().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
-        let enough = retention::compaction_bytes(self.config.id, bytes, self.config.log_bytes_max);
-        // During a replay, one snapshot near its end does what many on the way would do.
-        let replays = self.delivered < self.committed.min(self.disk.log);
-        let rest = self.log_bytes().saturating_sub(self.delivered_bytes);
-        let is_long = self.delivered_bytes > enough && !(replays && rest > enough);
-        self.compaction.is_none() && last < self.delivered && (is_long || (self.needs_snapshot() && !replays))
+        let last = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
+        let is_replaying = self.delivered < self.committed.min(self.disk.log);
+        let is_long = self.capacity.is_worth_compacting(&self.log, self.config.id, is_replaying);
+        self.compaction.is_none()
+            && last < self.delivered
+            && (is_long || (self.needs_snapshot() && !is_replaying))
     }
 
     /// Whether this node needs the snapshot of its leader, and that is larger than `snapshot_parts_max` × `snapshot_part_bytes_max` allow.
@@ -45,34 +42,17 @@ impl Raft {
 
     #[inline]
     pub(crate) fn has_room_for(&mut self, bytes: usize) -> Result<(), Refusal> {
-        let held = self.log_bytes().saturating_sub(self.recovered_bytes) + self.proposals.queued_bytes;
-        if held.saturating_add(bytes) > self.config.log_bytes_max {
-            return Err(self.refuse(bytes));
+        match self.capacity.admit(&self.log, self.proposals.queued.bytes(), bytes) {
+            Ok(()) if self.outstanding() < self.config.outstanding_max => Ok(()),
+            Ok(()) | Err(NoCapacity::Full) => Err(Refusal::Busy),
+            Err(NoCapacity::TooLarge) => Err(Refusal::TooLarge { bytes, max: self.config.log_bytes_max }),
         }
-        if self.outstanding() >= self.config.outstanding_max { Err(Refusal::Busy) } else { Ok(()) }
     }
 
-    #[cold]
-    fn refuse(&mut self, bytes: usize) -> Refusal {
-        let max = self.config.log_bytes_max;
-        if bytes > max {
-            return Refusal::TooLarge { bytes, max }; // an empty log has no room for it either
-        }
-        self.refused_bytes = self.refused_bytes.max(bytes);
-        Refusal::Busy
-    }
-
-    /// The size of the log without what the snapshot includes. No new snapshot can remove that, so it must not be in the way.
-    #[inline]
-    pub(crate) const fn log_bytes(&self) -> usize {
-        self.log.bytes().saturating_sub(self.kept_bytes)
-    }
-
-    /// There is a new snapshot, up to `last`, and the log is compacted.
-    pub(crate) fn measure_log(&mut self, last: Index) {
-        self.kept_bytes = self.log.bytes_upto(last);
-        self.delivered_bytes = self.log.bytes_upto(self.delivered).saturating_sub(self.kept_bytes);
-        (self.recovered_bytes, self.refused_bytes) = (0, 0);
+    /// Call it when the log has been recovered, or compacted by a new snapshot.
+    pub(crate) fn measure_log(&mut self) {
+        let snapshot = self.snapshot.as_ref().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
+        self.capacity = Capacity::measure(&self.log, snapshot, self.delivered, self.config.log_bytes_max);
     }
 }
 

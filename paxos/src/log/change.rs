@@ -9,10 +9,9 @@ use super::{
     event::{Command, Event, Refusal},
     id::{Index, LogId},
     message::Body,
-    propose::Queued,
     state::Log,
 };
-use crate::shared::timeout::Retry;
+use crate::{shared::backlog::Queued, shared::timeout::Retry};
 
 /// A change that this node has proposed. The old voters have committed it, but the new ones may not know that yet.
 #[derive(Clone, Debug)]
@@ -74,12 +73,12 @@ impl Log {
         self.report_change(out);
         while self.reject_unready(Refusal::Outdated, out) {}
         for _ in 0..self.proposals.queued.len() {
-            let Some(queued) = self.proposals.pop_queued() else { return };
+            let Some(queued) = self.proposals.queued.pop() else { return };
             let Queued { tag, command, .. } = queued;
             if matches!(command, Command::ChangeVoters(_)) {
                 out.emit(Event::Refused { tag, command, refusal: Refusal::Outdated });
             } else {
-                self.proposals.push_queued(Queued { command, ..queued });
+                self.proposals.queued.push(Queued { command, ..queued });
             }
         }
     }

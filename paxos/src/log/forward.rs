@@ -11,10 +11,14 @@ use super::{
     event::{Command, Event, Refusal},
     id::{Index, LogId},
     message::Body,
-    propose::{Queued, bytes_of, entries_of, payloads},
+    propose::{entries_of, payloads},
     state::{Log, State},
 };
-use crate::{shared::timeout::Retry, synod::Ballot};
+use crate::{
+    shared::backlog::{Proposed, Queued},
+    shared::timeout::Retry,
+    synod::Ballot,
+};
 
 /// The batch that waits for the leader's answer.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +30,7 @@ pub(crate) struct Forwards {
 
 #[derive(Clone, Debug)]
 struct Batch {
-    commands: Vec<Queued>,
+    commands: Vec<Queued<Command>>,
     entries: Entries,
     retry: Retry,
     /// It is sent only in this ballot, to its leader.
@@ -84,14 +88,14 @@ impl Log {
         }
         let (mut commands, mut all, mut bytes) = (Vec::new(), Vec::new(), 0);
         while let Some(queued) = self.proposals.queued.front() {
-            bytes += bytes_of(&queued.command);
+            bytes += queued.command.bytes_bound();
             if !commands.is_empty() && bytes > self.config.entries_bytes_max() {
                 break;
             }
             let changes_voters = matches!(queued.command, Command::ChangeVoters(_));
             let payloads = payloads(queued.command.clone());
             all.extend(payloads.map(|payload| Entry { ballot: Ballot::ZERO, payload }));
-            commands.extend(self.proposals.pop_queued());
+            commands.extend(self.proposals.queued.pop());
             if changes_voters {
                 break; // nothing may follow it
             }

@@ -15,10 +15,9 @@ use super::{
     event::{Command, Event, Refusal},
     id::{Index, LogId},
     message::Body,
-    propose::Queued,
     state::Log,
 };
-use crate::shared::timeout::oldest;
+use crate::{shared::backlog::Queued, shared::timeout::oldest};
 
 /// The membership changes that wait for their voters.
 #[derive(Clone, Debug, Default)]
@@ -142,7 +141,7 @@ impl Log {
             return;
         }
         let Some(Waiting { tag, voters, .. }) = self.proposals.readiness.pop() else { return };
-        self.proposals.push_queued(Queued { tag, command: Command::ChangeVoters(voters), since: now });
+        self.proposals.queued.push(Queued { tag, command: Command::ChangeVoters(voters), since: now });
         self.flush_soon(now);
     }
 

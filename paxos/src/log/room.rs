@@ -3,13 +3,12 @@
 use super::{
     catch_up::Partial,
     config::Config,
-    entry::Entry,
     event::Refusal,
     id::Index,
     record::Record,
     state::{Log, State},
 };
-use crate::shared::retention::compaction_bytes;
+use crate::shared::capacity::{Capacity, NoCapacity};
 
 impl Log {
     /// Whether the log is full, and this node has refused a proposal or ignored entries for that reason. Only a snapshot makes room: pass the
@@ -19,9 +18,7 @@ impl Log {
         let leads = matches!(self.state, State::Leader(_));
         let waits =
             self.delivered < if leads { self.slots.last_index() } else { self.committed.min(self.disk.log) };
-        self.refused_bytes > 0
-            && self.log_bytes().saturating_add(self.refused_bytes) > self.config.log_bytes_max
-            && !waits
+        self.capacity.is_exhausted(&self.slots) && !waits
     }
 
     /// Whether to pass the application's state to [`Command::Compact`](super::Command::Compact) now. Ask after you have applied what was delivered.
@@ -46,8 +43,8 @@ impl Log {
     /// ```
     pub fn should_compact(&self) -> bool {
         let last = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
-        let enough = compaction_bytes(self.config.id, self.snapshot_bytes, self.config.log_bytes_max);
-        let is_long = self.delivered_bytes.min(self.log_bytes()) > enough;
+        let is_replaying = self.delivered < self.committed.min(self.disk.log);
+        let is_long = self.capacity.is_worth_compacting(&self.slots, self.config.id, is_replaying);
         last < self.delivered && (is_long || self.needs_snapshot())
     }
 
@@ -61,37 +58,17 @@ impl Log {
 
     #[inline]
     pub(crate) fn has_room_for(&mut self, bytes: usize) -> Result<(), Refusal> {
-        let held = self.log_bytes() + self.proposals.queued_bytes;
-        if held.saturating_add(bytes) > self.config.log_bytes_max {
-            return Err(self.refuse(bytes));
+        match self.capacity.admit(&self.slots, self.proposals.queued.bytes(), bytes) {
+            Ok(()) if self.outstanding() < self.config.outstanding_max => Ok(()),
+            Ok(()) | Err(NoCapacity::Full) => Err(Refusal::Busy),
+            Err(NoCapacity::TooLarge) => Err(Refusal::TooLarge { bytes, max: self.config.log_bytes_max }),
         }
-        if self.outstanding() >= self.config.outstanding_max { Err(Refusal::Busy) } else { Ok(()) }
     }
 
-    #[cold]
-    fn refuse(&mut self, bytes: usize) -> Refusal {
-        let max = self.config.log_bytes_max;
-        if bytes > max {
-            return Refusal::TooLarge { bytes, max }; // an empty log has no room for it either
-        }
-        self.refused_bytes = self.refused_bytes.max(bytes);
-        Refusal::Busy
-    }
-
-    /// The size of the log without what the snapshot includes. No new snapshot can remove that, so it must not be in the way.
-    #[inline]
-    pub(crate) const fn log_bytes(&self) -> usize {
-        self.slots.bytes().saturating_sub(self.kept_bytes)
-    }
-
-    /// There is a new snapshot, up to `last`, and the log is compacted.
-    pub(crate) fn measure_log(&mut self, last: Index) {
-        let later: usize = self.slots.entries_from(last.next()).map(Entry::bytes_bound).sum();
-        self.kept_bytes = self.slots.bytes() - later;
-        let delivered = usize::try_from(self.delivered.distance_from(last)).unwrap_or(usize::MAX);
-        self.delivered_bytes =
-            self.slots.entries_from(last.next()).take(delivered).map(Entry::bytes_bound).sum();
-        self.refused_bytes = 0;
+    /// Call it when the log has been recovered, or compacted by a new snapshot.
+    pub(crate) fn measure_log(&mut self) {
+        let snapshot = self.snapshot.as_ref().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
+        self.capacity = Capacity::measure(&self.slots, snapshot, self.delivered, self.config.log_bytes_max);
     }
 }
 

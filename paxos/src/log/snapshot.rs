@@ -78,7 +78,6 @@ impl Log {
             Err(refusal) => return Err((Command::Compact { upto, parts }, refusal)),
         };
         self.trim_log(upto, parts.iter().map(Bytes::len).sum());
-        self.measure_log(upto);
         self.epochs.compact(upto);
         let snapshot = Snapshot::new(last, self.epochs.at(upto).clone(), parts);
         let mark = Mark::Compacted { tag: Aside::new(tag), last };
@@ -104,8 +103,8 @@ impl Log {
         self.disk.note_commit(snapshot.last.index);
         self.persist(snapshot.record(self.slots.base(), keep), mark, out);
         self.serving.prune(self.slots.base().index);
-        self.snapshot_bytes = snapshot.bytes();
         self.snapshot = Some(snapshot);
+        self.measure_log();
     }
 
     /// Installs a snapshot fetched from another node. If the log holds the snapshot's last entry, the entries after it stay:
@@ -119,7 +118,6 @@ impl Log {
             self.truncate(self.slots.base().index.next(), out);
             self.slots = Slots::new(last, [], self.slots.limits());
         }
-        self.measure_log(last.index);
         self.epochs.restart(last.index, snapshot.epoch.clone());
         self.counters.installs += 1;
         self.replace_snapshot(snapshot, keep, Mark::Installed(last.index), out);

@@ -6,7 +6,9 @@
 //! Both crates import it as `shared`, and their mutant builds copy this directory under that name. So its files refer to each
 //! other through `super`, and to nothing else in this crate.
 
+pub mod backlog;
 pub mod batch;
+pub mod capacity;
 pub mod disk;
 pub mod retention;
 pub mod store;

@@ -1,4 +1,4 @@
-//! When a replicated log is compacted, and how much of it stays.
+//! How much of the log stays when it is compacted.
 //!
 //! A peer that receives a snapshot needs the entries after it. If they are compacted before the transfer ends, it needs the
 //! next snapshot, and under steady writes it never catches up. So a compaction keeps the log for each peer that is catching
@@ -10,21 +10,11 @@ use core::time::Duration;
 
 use quorate_machine::{NodeId, Time};
 
-/// The smallest log that is worth a snapshot, in bytes, if there is capacity for it.
-const COMPACT_BYTES_MIN: usize = 64 << 20;
-
 /// After this many election timeouts without progress, no log is kept for a peer.
 const STALL_TIMEOUTS: u32 = 100;
 
 /// A peer shows no progress while it syncs or restores a snapshot. So it gets a second more per this many bytes.
 const RESTORE_BYTES_PER_SECOND: usize = 16 << 20;
-
-/// How many bytes of entries a snapshot must remove to be worth its cost, which is that of the state. Nodes with other ids
-/// get a little less, so that not all take their snapshots at the same time.
-pub fn compaction_bytes(id: NodeId, snapshot_bytes: usize, log_bytes_max: usize) -> usize {
-    let bytes = snapshot_bytes.max(COMPACT_BYTES_MIN).min(log_bytes_max / 2);
-    bytes - bytes / 16 * usize::try_from(id.0 % 8).unwrap_or(0)
-}
 
 /// How far a peer is. Each step of catching up is greater than the one before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

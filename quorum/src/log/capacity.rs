@@ -1,0 +1,119 @@
+//! How much of `log_bytes_max` a log uses, and when to compact it.
+
+use quorate_machine::NodeId;
+
+use super::{LogEntry, store::Store};
+
+/// The smallest log that is worth a snapshot, in bytes, if there is capacity for it.
+const COMPACT_BYTES_MIN: usize = 64 << 20;
+
+/// The sizes that decide whether a log takes more entries, in bytes.
+#[derive(Clone, Debug, Default)]
+pub struct Capacity {
+    max: usize,
+    snapshot: usize,
+    /// How much of the log the snapshot includes: entries that stay for others, or share memory with later ones. No new
+    /// snapshot can remove them, so they do not count.
+    kept: usize,
+    /// The delivered entries after the snapshot, which a new snapshot could remove.
+    delivered: usize,
+    /// What the log held after a restart, if that must not keep new entries out.
+    exempt: usize,
+    /// The largest proposal or batch that was rejected since the last compaction.
+    rejected: usize,
+}
+
+/// Why a log does not take entries.
+#[derive(Clone, Copy, Debug)]
+pub enum NoCapacity {
+    /// They fit after a compaction.
+    Full,
+    /// They would not fit into an empty log.
+    TooLarge,
+}
+
+impl Capacity {
+    /// Measures a log that has just been recovered or compacted. `snapshot` is the last index and the size of its snapshot.
+    pub fn measure<E: LogEntry>(
+        log: &Store<E>,
+        (last, snapshot): (E::Index, usize),
+        delivered: E::Index,
+        max: usize,
+    ) -> Self {
+        let kept = log.bytes_upto(last);
+        let delivered = log.bytes_upto(delivered).saturating_sub(kept);
+        Self { max, snapshot, kept, delivered, exempt: 0, rejected: 0 }
+    }
+
+    /// The size of the log without what the snapshot includes.
+    #[inline]
+    pub const fn used<E: LogEntry>(&self, log: &Store<E>) -> usize {
+        log.bytes().saturating_sub(self.kept)
+    }
+
+    /// How much of the log up to `last` counts against the limit.
+    #[inline]
+    pub fn counted_upto<E: LogEntry>(&self, log: &Store<E>, last: E::Index) -> usize {
+        log.bytes_upto(last).saturating_sub(self.kept.saturating_add(self.exempt))
+    }
+
+    /// Until the next compaction, the present entries do not count against the limit.
+    pub fn exempt_all<E: LogEntry>(&mut self, log: &Store<E>) {
+        self.exempt = self.used(log);
+    }
+
+    /// Checks that `bytes` more fit into the log, after the `queued` ones.
+    ///
+    /// # Errors
+    /// If they do not.
+    #[inline]
+    pub fn admit<E: LogEntry>(
+        &mut self,
+        log: &Store<E>,
+        queued: usize,
+        bytes: usize,
+    ) -> Result<(), NoCapacity> {
+        let held = self.used(log).saturating_sub(self.exempt) + queued;
+        if held.saturating_add(bytes) > self.max { Err(self.reject(bytes)) } else { Ok(()) }
+    }
+
+    #[cold]
+    fn reject(&mut self, bytes: usize) -> NoCapacity {
+        if bytes > self.max {
+            return NoCapacity::TooLarge;
+        }
+        self.on_rejected(bytes);
+        NoCapacity::Full
+    }
+
+    /// So many bytes of entries were rejected because the log is full.
+    pub fn on_rejected(&mut self, bytes: usize) {
+        self.rejected = self.rejected.max(bytes);
+    }
+
+    /// So many bytes of entries were delivered to the application.
+    #[inline]
+    pub fn on_delivered(&mut self, bytes: usize) {
+        self.delivered += bytes;
+    }
+
+    /// Whether entries were rejected that still do not fit.
+    pub fn is_exhausted<E: LogEntry>(&self, log: &Store<E>) -> bool {
+        self.rejected > 0 && self.used(log).saturating_add(self.rejected) > self.max
+    }
+
+    /// Whether a snapshot would remove enough to be worth its cost, which is that of the state. The threshold is a little lower
+    /// for some ids, so that not all nodes take their snapshots at the same time.
+    pub fn is_worth_compacting<E: LogEntry>(&self, log: &Store<E>, id: NodeId, is_replaying: bool) -> bool {
+        let bytes = self.snapshot.max(COMPACT_BYTES_MIN).min(self.max / 2);
+        let enough = bytes - bytes / 16 * usize::try_from(id.0 % 8).unwrap_or(0);
+        // During a replay, one snapshot near its end does what many on the way would do.
+        let rest = self.used(log).saturating_sub(self.delivered);
+        self.delivered > enough && !(is_replaying && rest > enough)
+    }
+
+    /// The part of the state that does not follow from the log, for digests.
+    pub const fn history(&self) -> (usize, usize) {
+        (self.rejected, self.exempt)
+    }
+}
