@@ -1,12 +1,8 @@
 //! What a node holds in memory at most, and what it says when that is not enough.
 
-use bytes::Bytes;
-
 use crate::{
-    config::Config,
     event::Refusal,
     id::Index,
-    record::Record,
     shared::capacity::{Capacity, NoCapacity},
     state::{Raft, State},
 };
@@ -36,8 +32,10 @@ impl Raft {
     /// Whether this node needs the snapshot of its leader, and that is larger than `snapshot_parts_max` × `snapshot_part_bytes_max` allow.
     /// The refusal has the size so far and the limit. The node gets no further entries until it is restarted with higher limits.
     pub fn refuses_snapshot(&self) -> Option<Refusal> {
-        let (bytes, max) = (self.received_bytes, self.config.snapshot_bytes_max());
-        (bytes > max && self.leader.is_some()).then_some(Refusal::TooLarge { bytes, max })
+        let (_, held) = self.partial.as_ref().filter(|_| self.leader.is_some())?;
+        let (bytes, max) =
+            held.excess(self.config.snapshot_parts_max, self.config.snapshot_part_bytes_max)?;
+        Some(Refusal::TooLarge { bytes, max })
     }
 
     #[inline]
@@ -53,18 +51,5 @@ impl Raft {
     pub(crate) fn measure_log(&mut self) {
         let snapshot = self.snapshot.as_ref().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
         self.capacity = Capacity::measure(&self.log, snapshot, self.delivered, self.config.log_bytes_max);
-    }
-}
-
-/// What a part of a snapshot takes in memory, at most.
-pub(crate) fn part_bytes(part: &Bytes) -> usize {
-    Record::OVERHEAD_BYTES + part.len()
-}
-
-impl Config {
-    /// How much of a leader's snapshot a node holds at most, with what each part takes beside its content. One part more may exceed it.
-    pub(crate) const fn snapshot_bytes_max(&self) -> usize {
-        let part = self.snapshot_part_bytes_max.saturating_add(Record::OVERHEAD_BYTES);
-        part.saturating_mul(self.snapshot_parts_max as usize)
     }
 }

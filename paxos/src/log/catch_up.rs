@@ -1,7 +1,7 @@
 //! Catching up: a node that lacks entries fetches them from any node that has them. What is committed never changes, so
 //! it does not matter who sends it.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
@@ -12,8 +12,7 @@ use super::{
     epoch::Epoch,
     id::{Index, LogId},
     message::{Body, part_bound},
-    record::Record,
-    snapshot::Snapshot,
+    snapshot::{Assembly, Snapshot},
     state::{Log, State},
 };
 
@@ -29,11 +28,7 @@ pub(crate) struct Partial {
     since: Aside<Time>,
     /// Whether the sender has dropped the snapshot before this one, as it does in a crash. Then any other sender is preferred.
     is_restarted: bool,
-    parts: Vec<Bytes>,
-    /// What these parts take in memory, at most.
-    bytes: usize,
-    /// Later parts, which have overtaken others.
-    early: BTreeMap<u32, Bytes>,
+    pub(crate) held: Assembly,
 }
 
 /// The latest request, which is not repeated before an answer is overdue.
@@ -134,7 +129,7 @@ impl Log {
     fn request(&mut self, now: Time, to: NodeId, out: &mut OutboxOf<Self>) {
         let after = self.known_from(to);
         let partial = self.partial.as_ref().filter(|partial| partial.from == to);
-        let held = partial.map(|partial| (partial.last, partial.count()));
+        let held = partial.map(|partial| (partial.last, partial.held.count()));
         let patience = self.config.heartbeat.saturating_mul(2);
         let same = |fetch: &Fetch| (fetch.to, fetch.after, fetch.held) == (to, after, held);
         if self.fetch.is_some_and(|fetch| same(&fetch) && now < fetch.at + patience) {
@@ -230,20 +225,19 @@ impl Log {
             is_over || self.snapshot_source(now).is_none()
         };
         if self.partial.as_ref().is_none_or(|partial| part == 0 && !same(partial) && is_over(partial)) {
-            let (since, early) = (Aside::new(now), BTreeMap::new());
+            let (since, held) = (Aside::new(now), Assembly::new(Vec::new()));
             let is_restarted = self.partial.as_ref().is_some_and(|partial| partial.from == from);
-            self.partial =
-                Some(Partial { from, last, since, is_restarted, parts: Vec::new(), bytes: 0, early });
+            self.partial = Some(Partial { from, last, since, is_restarted, held });
         }
         if self.refuses_snapshot().is_some() {
             return;
         }
         let Some(partial) = self.partial.as_mut().filter(|partial| same(partial)) else { return };
-        let held = partial.count();
-        partial.take(part, bytes);
-        let count = partial.count();
+        let held = partial.held.count();
+        partial.held.insert(part, bytes, PARTS_AT_ONCE as usize);
+        let count = partial.held.count();
         if count == parts {
-            let parts = self.partial.take().map(|partial| partial.parts).unwrap_or_default();
+            let parts = self.partial.take().map(|partial| partial.held.into_chunks()).unwrap_or_default();
             self.install(Snapshot::new(last, self.epoch_to_install(epoch), parts), out);
             self.advance_commit(now, last.index, out);
         }
@@ -251,26 +245,5 @@ impl Log {
         if count == parts || count / PARTS_AT_ONCE > held / PARTS_AT_ONCE {
             self.request(now, from, out);
         }
-    }
-}
-
-impl Partial {
-    fn take(&mut self, part: u32, bytes: Bytes) {
-        let next = self.count();
-        if next <= part && part - next < PARTS_AT_ONCE {
-            self.early.insert(part, bytes);
-        }
-        while let Some(bytes) = self.early.remove(&self.count()) {
-            self.bytes = self.bytes.saturating_add(Record::OVERHEAD_BYTES + bytes.len());
-            self.parts.push(bytes);
-        }
-    }
-
-    pub(crate) const fn bytes(&self) -> usize {
-        self.bytes
-    }
-
-    fn count(&self) -> u32 {
-        u32::try_from(self.parts.len()).unwrap_or(u32::MAX)
     }
 }

@@ -1,11 +1,8 @@
 //! What a node holds in memory at most, and what it says when that is not enough.
 
 use super::{
-    catch_up::Partial,
-    config::Config,
     event::Refusal,
     id::Index,
-    record::Record,
     state::{Log, State},
 };
 use crate::shared::capacity::{Capacity, NoCapacity};
@@ -51,9 +48,10 @@ impl Log {
     /// Whether this node needs a snapshot that is larger than `snapshot_parts_max` × `snapshot_part_bytes_max` allow. The refusal has the size so
     /// far and the limit. The node gets no further entries until it is restarted with higher limits.
     pub fn refuses_snapshot(&self) -> Option<Refusal> {
-        let max = self.config.snapshot_bytes_max();
-        let bytes = self.partial.as_ref().map_or(0, Partial::bytes);
-        (bytes > max).then_some(Refusal::TooLarge { bytes, max })
+        let held = &self.partial.as_ref()?.held;
+        let (bytes, max) =
+            held.excess(self.config.snapshot_parts_max, self.config.snapshot_part_bytes_max)?;
+        Some(Refusal::TooLarge { bytes, max })
     }
 
     #[inline]
@@ -69,13 +67,5 @@ impl Log {
     pub(crate) fn measure_log(&mut self) {
         let snapshot = self.snapshot.as_ref().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
         self.capacity = Capacity::measure(&self.slots, snapshot, self.delivered, self.config.log_bytes_max);
-    }
-}
-
-impl Config {
-    /// How much of another node's snapshot a node holds at most, with what each part takes beside its content. One part more may exceed it.
-    pub(crate) const fn snapshot_bytes_max(&self) -> usize {
-        let part = self.snapshot_part_bytes_max.saturating_add(Record::OVERHEAD_BYTES);
-        part.saturating_mul(self.snapshot_parts_max as usize)
     }
 }

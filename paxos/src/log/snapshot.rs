@@ -15,6 +15,9 @@ use super::{
     state::{Log, Slots},
 };
 
+/// The chunks of a snapshot that is being received.
+pub(crate) type Assembly = crate::shared::snapshot::Assembly<Bytes, { Record::OVERHEAD_BYTES }>;
+
 /// The application's state after the entry `last`, in parts. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

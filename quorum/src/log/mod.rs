@@ -11,6 +11,7 @@ pub mod batch;
 pub mod capacity;
 pub mod disk;
 pub mod retention;
+pub mod snapshot;
 pub mod store;
 pub mod timeout;
 

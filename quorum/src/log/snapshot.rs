@@ -1,0 +1,111 @@
+//! Snapshots in chunks: how a node assembles one that it receives, and how it writes its own to disk.
+//!
+//! `OVERHEAD` is what a chunk takes beside its content, in bytes.
+
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
+
+/// The chunks of a snapshot that is being received.
+#[derive(Clone, Debug, Hash)]
+pub struct Assembly<T, const OVERHEAD: usize> {
+    chunks: Vec<T>,
+    bytes: usize,
+    /// Later chunks, which have overtaken others.
+    early: BTreeMap<u32, T>,
+}
+
+impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
+    /// Continues after these first chunks, if any.
+    pub fn new(chunks: Vec<T>) -> Self {
+        let bytes = chunks.iter().map(|chunk| OVERHEAD + chunk.as_ref().len()).sum();
+        Self { chunks, bytes, early: BTreeMap::new() }
+    }
+
+    /// Keeps a chunk if it is one of the next `window` ones. Returns the chunks that now follow the earlier ones without a gap.
+    pub fn insert(&mut self, number: u32, chunk: T, window: usize) -> &[T] {
+        let before = self.chunks.len();
+        if number.checked_sub(self.count()).is_some_and(|ahead| (ahead as usize) < window) {
+            self.early.insert(number, chunk);
+        }
+        while let Some(chunk) = self.early.remove(&self.count()) {
+            self.bytes = self.bytes.saturating_add(OVERHEAD + chunk.as_ref().len());
+            self.chunks.push(chunk);
+        }
+        &self.chunks[before..]
+    }
+
+    /// The chunks before the first gap.
+    pub fn chunks(&self) -> &[T] {
+        &self.chunks
+    }
+
+    /// The same, by value.
+    pub fn into_chunks(self) -> Vec<T> {
+        self.chunks
+    }
+
+    /// How many these are.
+    pub fn count(&self) -> u32 {
+        u32::try_from(self.chunks.len()).unwrap_or(u32::MAX)
+    }
+
+    /// Their size and the limit, if they take more memory than `chunks_max` chunks of `chunk_bytes_max`. Then the caller adds no
+    /// more, so one window of chunks may exceed the limit.
+    pub fn excess(&self, chunks_max: u32, chunk_bytes_max: usize) -> Option<(usize, usize)> {
+        let max = chunk_bytes_max.saturating_add(OVERHEAD).saturating_mul(chunks_max as usize);
+        (self.bytes > max).then_some((self.bytes, max))
+    }
+}
+
+/// Cuts a node's own snapshot into batches. The node writes each once the one before is durable, so votes and entries wait for one
+/// batch at most, however large the snapshot is.
+#[derive(Clone, Debug, Hash)]
+pub struct Writer<T, const OVERHEAD: usize> {
+    chunks: Arc<[T]>,
+    written: usize,
+    /// The size of the log when the latest batch was written.
+    log_bytes: usize,
+}
+
+impl<T: AsRef<[u8]> + Clone, const OVERHEAD: usize> Writer<T, OVERHEAD> {
+    /// Begins to write `chunks`, while the log has `log_bytes`.
+    pub const fn new(chunks: Arc<[T]>, log_bytes: usize) -> Self {
+        Self { chunks, written: 0, log_bytes }
+    }
+
+    /// The chunks that have a record. A checkpoint must include them, since the next batch continues from there.
+    pub fn written(&self) -> &[T] {
+        &self.chunks[..self.written]
+    }
+
+    /// Whether all chunks have a record.
+    pub fn is_complete(&self) -> bool {
+        self.written == self.chunks.len()
+    }
+
+    /// Begins again with the first chunk, because another record has invalidated the written ones.
+    pub const fn restart(&mut self) {
+        self.written = 0;
+    }
+
+    /// How many chunks the next batch needs at least, so that the snapshot is complete before the log is full. That is more if the
+    /// log has grown fast since the last batch.
+    pub fn pace(&mut self, log_bytes: usize, log_bytes_max: usize) -> usize {
+        let grown = log_bytes.saturating_sub(core::mem::replace(&mut self.log_bytes, log_bytes));
+        let capacity = log_bytes_max.saturating_sub(log_bytes) / 2;
+        (self.chunks.len() - self.written).saturating_mul(grown) / capacity.max(1)
+    }
+
+    /// The next chunks with their numbers: at least so many bytes and chunks, if there are as many.
+    pub fn next_batch(&mut self, bytes_min: usize, chunks_min: usize) -> Vec<(u32, T)> {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        for (number, chunk) in (0..).zip(&*self.chunks).skip(self.written) {
+            if bytes >= bytes_min && batch.len() >= chunks_min {
+                break;
+            }
+            bytes += OVERHEAD + chunk.as_ref().len();
+            batch.push((number, chunk.clone()));
+        }
+        self.written += batch.len();
+        batch
+    }
+}
