@@ -17,8 +17,8 @@ pub struct Batch<E: LogEntry>(Option<Arc<Inner<E>>>);
 struct Inner<E: LogEntry> {
     count: u64,
     bytes_bound: usize,
-    terms: (E::Term, E::Term),
-    is_rising: bool,
+    /// The term of all entries, if they have the same.
+    term: Option<E::Term>,
     may_have_members: bool,
     entries: Shape<E>,
 }
@@ -38,24 +38,26 @@ impl<E: LogEntry> Batch<E> {
     /// A batch of one entry.
     #[inline]
     pub fn one(entry: E) -> Self {
-        let (bytes_bound, terms) = (entry.bytes_bound(), (entry.term(), entry.term()));
-        let (may_have_members, entries) = (entry.is_membership(), Shape::One([entry]));
+        let (bytes_bound, term, may_have_members) =
+            (entry.bytes_bound(), Some(entry.term()), entry.is_membership());
         Self(Some(Arc::new(Inner {
             count: 1,
             bytes_bound,
-            terms,
-            is_rising: true,
+            term,
             may_have_members,
-            entries,
+            entries: Shape::One([entry]),
         })))
     }
 
-    /// A batch of entries about which the caller knows the rest.
-    pub(super) fn many(entries: Vec<E>, bytes_bound: usize, is_rising: bool, may_have_members: bool) -> Self {
-        let (Some(first), Some(last)) = (entries.first(), entries.last()) else { return Self::new() };
-        let (count, terms) = (entries.len() as u64, (first.term(), last.term()));
-        let entries = Shape::Many(entries);
-        Self(Some(Arc::new(Inner { count, bytes_bound, terms, is_rising, may_have_members, entries })))
+    /// A batch of at least two entries, about which the caller knows the rest.
+    pub(super) fn many(
+        entries: Vec<E>,
+        bytes_bound: usize,
+        term: Option<E::Term>,
+        may_have_members: bool,
+    ) -> Self {
+        let (count, entries) = (entries.len() as u64, Shape::Many(entries));
+        Self(Some(Arc::new(Inner { count, bytes_bound, term, may_have_members, entries })))
     }
 
     /// An upper bound of the encoded size of all entries, in bytes.
@@ -70,16 +72,10 @@ impl<E: LogEntry> Batch<E> {
         self.0.as_ref().map_or(0, |batch| batch.count)
     }
 
-    /// The terms of the first and of the last entry.
+    /// The term of all entries. `None` if there are none, or if their terms differ, which is rare.
     #[inline]
-    pub fn terms(&self) -> Option<(E::Term, E::Term)> {
-        self.0.as_ref().map(|batch| batch.terms)
-    }
-
-    /// Whether the terms never decrease.
-    #[inline]
-    pub fn is_rising(&self) -> bool {
-        self.0.as_ref().is_none_or(|batch| batch.is_rising)
+    pub fn common_term(&self) -> Option<E::Term> {
+        self.0.as_ref()?.term
     }
 
     /// False only if no entry is a membership change.
@@ -121,9 +117,9 @@ impl<E: LogEntry> From<Vec<E>> for Batch<E> {
             return entries.pop().map_or_else(Self::new, Self::one);
         }
         let bytes_bound = entries.iter().map(E::bytes_bound).sum();
-        let is_rising = entries.is_sorted_by_key(E::term);
+        let term = entries.first().map(E::term).filter(|first| entries.iter().all(|it| it.term() == *first));
         let may_have_members = entries.iter().any(E::is_membership);
-        Self::many(entries, bytes_bound, is_rising, may_have_members)
+        Self::many(entries, bytes_bound, term, may_have_members)
     }
 }
 

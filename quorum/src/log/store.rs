@@ -225,27 +225,29 @@ impl<E: LogEntry> Store<E> {
         let next = Vec::with_capacity(self.fresh.len());
         let mut entries = core::mem::replace(&mut self.fresh, next);
         entries.shrink_to(2 * entries.len()); // the batch before may have been much larger
-        Batch::many(entries, self.fresh_bytes, true, may_have_members)
+        Batch::many(entries, self.fresh_bytes, Some(self.last.term), may_have_members)
     }
 
     /// Appends a batch that has a record.
     #[inline]
     pub fn extend(&mut self, entries: Batch<E>) {
         debug_assert!(self.fresh.is_empty(), "a leader's own entries are in batches before it follows");
-        let Some((first_term, last_term)) = entries.terms() else { return };
-        let first = self.last.index.next();
-        if first_term == last_term && entries.is_rising() {
-            self.advance(last_term, entries.count());
-        } else {
-            self.advance_by_each(&entries);
+        if entries.common_term() != Some(self.last.term) {
+            return self.extend_by_new_terms(entries);
         }
+        let first = self.last.index.next();
+        self.last.index = self.last.index.plus(entries.count());
         self.store(first, self.last.index, entries);
     }
 
     #[cold]
-    fn advance_by_each(&mut self, entries: &[E]) {
-        for entry in entries {
+    fn extend_by_new_terms(&mut self, entries: Batch<E>) {
+        let first = self.last.index.next();
+        for entry in &*entries {
             self.advance(entry.term(), 1);
+        }
+        if !entries.is_empty() {
+            self.store(first, self.last.index, entries);
         }
     }
 
