@@ -430,8 +430,8 @@ mod tests {
                 && (0..log.last_index() + 2).all(|index| log.term_at(index) == expected(index))
                 && (log.base(), log.last().0) == ((terms[0], base), terms[entries.len()])
                 && *log.slice(base + 1, u64::MAX) == entries[..entries.len().min(5)]
-                && log.bytes_after(base) == entries.iter().map(u8::bytes_bound).sum()
-                && log.bytes() == log.batches.iter().map(|batch| batch.entries.bytes_bound()).sum()
+                && log.bytes_after(base) == entries.iter().map(u8::bytes_bound).sum::<usize>()
+                && log.bytes() == log.batches.iter().map(|batch| batch.entries.bytes_bound()).sum::<usize>()
         })
     }
 
