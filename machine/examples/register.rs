@@ -1,8 +1,13 @@
 //! A register that one node writes and a majority stores.
 
-use std::collections::VecDeque;
-use std::hash::{Hash, Hasher};
-use std::time::Duration;
+extern crate alloc;
+
+use alloc::{collections::VecDeque, vec, vec::Vec};
+use core::{
+    convert::Infallible,
+    hash::{Hash, Hasher},
+    time::Duration,
+};
 
 use quorate_machine::{Clock, Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
 
@@ -198,7 +203,7 @@ impl PartialEq for Config {
 impl Durable for Register {
     type Config = Config;
     type Image = Version;
-    type Error = std::convert::Infallible;
+    type Error = Infallible;
 
     fn absorb(image: &mut Version, record: Version) -> Result<(), Self::Error> {
         *image = (*image).max(record);
@@ -226,7 +231,7 @@ impl Durable for Register {
 }
 
 /// Three nodes in one thread. The first two messages are lost, so that the writer sends again.
-fn main() -> Result<(), std::convert::Infallible> {
+fn main() -> Result<(), Infallible> {
     let ids = [1, 2, 3].map(NodeId);
     let mut lab: Lab<Register> = Lab::new();
     for id in ids {

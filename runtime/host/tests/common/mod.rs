@@ -1,9 +1,6 @@
 //! Hosts that run the replicated register from the examples of `quorate-machine`.
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses its part of this")]
 
-#[allow(missing_docs, clippy::pedantic, reason = "an example of another crate")]
-mod register;
-
 use std::{collections::BTreeMap, future::Future, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use bytes::Bytes;
@@ -15,7 +12,7 @@ use quorate_machine::{NodeId, Tag, Time};
 use quorate_wire::Codec;
 use tokio::{sync::mpsc, task::JoinHandle, time::timeout};
 
-pub use register::{Config as RegisterConfig, Event, Message, Register, Version};
+pub use quorate_machine::register::{Config as RegisterConfig, Event, Message, Register, Version};
 
 /// A codec for the register's types, which do not implement serde's traits.
 #[derive(Debug)]

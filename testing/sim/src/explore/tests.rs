@@ -1,18 +1,9 @@
 //! Compares the search with one that skips nothing.
 
-#[allow(
-    unreachable_pub,
-    dead_code,
-    clippy::all,
-    clippy::pedantic,
-    reason = "the example of quorate-machine, which has a main function"
-)]
-mod register;
-
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
-use quorate_machine::{Effect, NodeId, Rng, Tag};
+use quorate_machine::{Effect, NodeId, Rng, Tag, register};
 
 use super::{Breach, Explored, View, names::Names, turn::Stage};
 use crate::{invariant::Step, plan::Plan, subject::Subject};

@@ -1,1 +1,0 @@
-../../../../machine/examples/register.rs
