@@ -14,6 +14,7 @@ mod error;
 mod event;
 mod event_loop;
 mod member;
+mod platform;
 mod post;
 mod view;
 

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use quorate_gossip::{Command, Gossip, Refusal};
 use quorate_machine::{Durable, Time};
 use tokio::{
-    net::UdpSocket,
     sync::{broadcast, mpsc, oneshot, watch},
     time::timeout,
 };
@@ -18,6 +17,7 @@ use crate::{
     Config, Datagrams, Error, Event, View, address,
     datagram::{Key, MESSAGE_BYTES_MAX},
     event_loop::{Ask, EventLoop},
+    platform,
     post::Post,
 };
 
@@ -58,7 +58,7 @@ impl Member {
         }
         address::require(&listen)?;
         let failed = |source| Error::Listen { address: listen.clone(), source };
-        let socket = UdpSocket::bind(&listen).await.map_err(failed)?;
+        let socket = platform::bind(&listen).await.map_err(failed)?;
         let local = socket.local_addr().map_err(failed)?;
         let address = match std::str::from_utf8(&gossip.address) {
             Ok("") => local,
@@ -80,7 +80,7 @@ impl Member {
         let (view, view_out) = watch::channel(first);
         let strangers = broadcast::Sender::new(STRANGERS_MAX);
         let accepted = accepted.iter().map(|secret| Key::new(secret)).collect();
-        let post = Post::new(socket, Key::new(&secret), accepted, strangers.clone());
+        let post = Post::new(socket, local, Key::new(&secret), accepted, strangers.clone());
         tokio::spawn(EventLoop::new(gossip, post, asks, events, view).run());
         Ok((Self { asks: asks_in, view: view_out, address, strangers }, events_out))
     }

@@ -17,6 +17,7 @@ use tokio::{
 
 use crate::{
     datagram::{DATAGRAM_BYTES_MAX, Flaw, Key, OTHER_SECRET},
+    platform,
     view::Datagrams,
 };
 
@@ -25,6 +26,7 @@ const HINT_EVERY: Duration = Duration::from_millis(10);
 
 pub(crate) struct Post {
     pub(crate) socket: UdpSocket,
+    local: SocketAddr,
     key: Key,
     /// Further keys, for receiving only.
     accepted: Vec<Key>,
@@ -48,12 +50,14 @@ pub(crate) enum Received {
 impl Post {
     pub(crate) fn new(
         socket: UdpSocket,
+        local: SocketAddr,
         key: Key,
         accepted: Vec<Key>,
         strangers: broadcast::Sender<SocketAddr>,
     ) -> Self {
         Self {
             socket,
+            local,
             key,
             accepted,
             strangers,
@@ -67,7 +71,7 @@ impl Post {
     pub(crate) fn send(&mut self, message: &Message, to: SocketAddr) {
         let is_sealed = self.key.seal(message, &mut self.datagram);
         debug_assert!(is_sealed, "the machine keeps messages small");
-        match self.socket.try_send_to(&self.datagram, to) {
+        match self.socket.try_send_to(&self.datagram, platform::destination(self.local, to)) {
             Ok(_) => self.datagrams.sent += 1,
             Err(error) => {
                 count(&mut self.datagrams.unsent, || tracing::warn!(%to, %error, "cannot send a datagram"));
