@@ -1,34 +1,67 @@
-use clap::{Parser, Subcommand};
+use std::fmt::Write as _;
+
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::{
     bench, certificate, check, client, clock, cluster, curves, demo, dump, gossip, history, member, phi,
     play, rescue, restore, ring, serve, sim, status,
 };
 
+/// The headings of the help, each with its subcommands.
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("See the algorithms at work", &["play", "demo"]),
+    ("Test a distributed system", &["sim", "check", "history"]),
+    ("Use a primitive from the shell", &["clock", "ring", "phi", "gossip", "curves"]),
+    (
+        "Run the example store, which speaks the Redis protocol",
+        &["cluster", "serve", "client", "status", "bench"],
+    ),
+    ("Operate the store", &["certificate", "member", "dump", "restore", "rescue"]),
+];
+
 const EXAMPLES: &str = "\
 Examples:
-  quorate cluster                           three nodes on this machine, until Ctrl-C
-  quorate certificate 1=10.0.0.1 2=10.0.0.2 certificates for nodes on several machines
-  quorate client SET greeting hello         one command, to any node
-  quorate client                            a prompt
-  quorate member replace 3 4 10.0.0.4:7101  a new node for a lost one
-  quorate bench --seconds 5                 throughput and latency
-  quorate demo                              a tour of 15 seconds
-  quorate play                              see Raft and a replicated store at work, in your browser
+  quorate play                              Raft, Paxos and gossip in your browser
+  quorate sim raft --seeds 1000             simulated clusters under random faults
   quorate check --model cas-register FILE   is a recorded history linearizable?
   quorate clock draw LOG -o log.svg         a diagram of events with vector clocks
-  quorate ring compare                      what a change of nodes moves, for every algorithm
+  quorate ring compare                      which keys move, for each hashing algorithm
   quorate phi ping tcp:127.0.0.1:7001       watch an address with a failure detector
   quorate gossip --id 1 --listen 7301       a member of a group, which sees who is alive
+  quorate cluster                           three nodes of the store, until Ctrl-C
+  quorate client SET greeting hello         one command; redis-cli works too
 
-Any Redis client works too: redis-cli -p 7002 GET greeting";
+`quorate help COMMAND` explains a command and its options, with examples.";
 
-/// A replicated, crash-safe key-value store that speaks the Redis protocol.
+/// The toolbox of the quorate crates: explore, simulate, check and run distributed systems.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, after_help = EXAMPLES, arg_required_else_help = true)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Command,
+}
+
+impl Arguments {
+    /// Parses the arguments of this process. Exits after an error or a request for help.
+    pub(crate) fn read() -> Self {
+        Self::from_arg_matches(&with_groups(Self::command()).get_matches())
+            .unwrap_or_else(|error| error.exit())
+    }
+}
+
+/// Lists the subcommands by [`GROUPS`]. clap has only one heading for all of them.
+fn with_groups(command: clap::Command) -> clap::Command {
+    let (header, literal) = (command.get_styles().get_header(), command.get_styles().get_literal());
+    let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
+    for (heading, names) in GROUPS {
+        let _ = writeln!(template, "\n{header}{heading}:{header:#}");
+        for name in names {
+            let about = command.find_subcommand(name).and_then(clap::Command::get_about).cloned();
+            let _ = writeln!(template, "  {literal}{name:13}{literal:#}{}", about.unwrap_or_default());
+        }
+    }
+    let _ = write!(template, "\n{header}Options:{header:#}\n{{options}}{{after-help}}");
+    command.help_template(template)
 }
 
 #[derive(Debug, Subcommand)]
@@ -59,7 +92,19 @@ pub(crate) enum Command {
 mod tests {
     use clap::CommandFactory as _;
 
-    use super::Arguments;
+    use super::{Arguments, GROUPS, with_groups};
+
+    #[test]
+    fn the_help_lists_each_command_once_with_its_explanation() {
+        let command = Arguments::command();
+        let help = with_groups(command.clone()).render_help().to_string();
+        for listed in command.get_subcommands() {
+            let line = format!("\n  {:13}{}\n", listed.get_name(), listed.get_about().unwrap());
+            assert_eq!(help.matches(&line).count(), 1, "{line} in {help}");
+        }
+        assert_eq!(GROUPS.iter().flat_map(|(_, names)| *names).count(), command.get_subcommands().count());
+        assert!(GROUPS.iter().all(|(heading, _)| help.contains(heading)), "{help}");
+    }
 
     #[test]
     fn the_arguments_are_consistent() {

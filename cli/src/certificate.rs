@@ -24,7 +24,7 @@ Examples:
 Copy the folder of each node to its machine, for `quorate serve --certificates FOLDER`. Clients need ca.crt. Whoever has ca.key can make \
 certificates, so keep it off the nodes. The same command makes new certificates for the same keys, which nodes use without a restart.";
 
-/// Make certificates for the nodes, and an authority that signs them
+/// Create a certificate authority (CA) and TLS certificates for nodes
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

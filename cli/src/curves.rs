@@ -23,7 +23,7 @@ Examples:
   quorate curves --svg curves.svg                 also draw them
   quorate curves --json                           one JSON object per line, for programs";
 
-/// Measure large groups: how fast news and deaths spread, wrong suspicions, and traffic
+/// Measure simulated gossip: dissemination, false positives, traffic
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

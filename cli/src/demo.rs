@@ -28,7 +28,7 @@ Example:
 It uses free ports and a temporary folder, takes about 15 seconds, and leaves nothing behind. The exit code is \
 1 if the history of the clients is not linearizable.";
 
-/// Take a tour: three processes, crashes and pauses, and a verdict on what the clients saw
+/// Crash and pause three real nodes, and check what their clients saw
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

@@ -29,7 +29,7 @@ With --join, commands wait until a member has answered. An address is 127.0.0.1:
 address of this one, and give all members the same --secret-file. Traffic is authenticated, but not encrypted. The exit code is 1 if the \
 member cannot start or another process has its id, and otherwise 0.";
 
-/// Join a group: see which members come and go, publish values, send messages
+/// Join a SWIM group: watch members, publish values, send messages
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

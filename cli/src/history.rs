@@ -30,7 +30,7 @@ Examples:
   quorate history gen --model queue --operations 1000 --bad queue.jsonl   with one wrong result
   quorate history gen --model list-append --level snapshot-isolation --seed 7";
 
-/// Show, convert and generate histories
+/// Show, convert and generate recorded histories
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

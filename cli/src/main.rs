@@ -48,7 +48,6 @@ mod words;
 
 use std::{pin::Pin, process::ExitCode};
 
-use clap::Parser as _;
 use quorate_tools::{
     bench, check, columns, connection, interrupt, problem, recorded, reply, ring, runtime, terminal, text,
     units,
@@ -64,7 +63,7 @@ use crate::{
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let arguments = Arguments::read();
     let code = run(arguments.command).unwrap_or_else(|problem| {
         terminal::remark(problem);
         ExitCode::FAILURE

@@ -28,7 +28,7 @@ A new member first gets the data, and votes once it has it. Until then, another 
 change is complete; after Ctrl-C it goes on without them. Clients can read and write all the time. Name all nodes with --client, so that the \
 leader is among them.";
 
-/// Show the members of a running cluster, add, remove or replace one
+/// List, add, remove or replace the members of a running cluster
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

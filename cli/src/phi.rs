@@ -36,7 +36,7 @@ fits, a threshold of 3 is wrong once in 1000 heartbeats. The measured φ shows w
 The exit code is 1 if nothing answered a ping, 3 if something cannot be read, reached or written, and otherwise 0. Errors name \
 the line.";
 
-/// Detect failures from heartbeats, in files or live, with several models
+/// Run a failure detector on heartbeats, from a file or live
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

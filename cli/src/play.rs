@@ -29,7 +29,7 @@ Open the address that it prints. The page runs the same code as in production, w
 
 The address of the page holds all that you have done, so a bookmark brings it back. Only browsers on this machine can connect.";
 
-/// Watch nodes elect leaders and lose them, and cut their network, in your browser
+/// Watch and break Raft, Paxos, gossip and more in your browser
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

@@ -26,7 +26,7 @@ another name (`quorate serve --cluster-id`), so that old nodes stay out if someb
 The data directory is only read, so its disk may be full or read-only, and the dump must go elsewhere. A torn or corrupt end of \
 the write-ahead log is left out, with a warning.";
 
-/// Save what a node has left if most of its cluster is lost
+/// Dump a stopped node after its cluster has lost its quorum
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

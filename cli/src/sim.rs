@@ -31,7 +31,7 @@ Examples:
   quorate sim raft --explore 'nodes 3, wakes 2, crashes 1'
                                                           every order of events in a small world";
 
-/// Simulate Raft, Paxos or the store with crashes, partitions, lost messages and wrong clocks
+/// Simulate Raft, Paxos or the store under crashes and partitions
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

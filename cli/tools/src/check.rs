@@ -57,7 +57,7 @@ Prints the name of each file, a tab, and true, false or unknown. The exit code i
 2 if one is unknown and none is false, and 3 if a file cannot be read, understood or written. The error names the line, and no \
 part of that history is checked. Ctrl-C ends a long search; undecided results are unknown.";
 
-/// Check whether recorded histories are linearizable, satisfy a weaker model, or keep an isolation level
+/// Check histories: linearizability, weaker models, isolation levels
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Options {

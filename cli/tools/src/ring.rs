@@ -32,7 +32,7 @@ Two programs place keys alike if they have the same nodes, algorithm, tokens and
 
 The exit code is 1 if copies are missing, 3 if something cannot be read, built or written, and otherwise 0. Errors name the line.";
 
-/// Place keys on nodes; plan, measure and compare changes of the nodes
+/// Place keys by consistent hashing; plan and compare rebalancing
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Options {
