@@ -131,8 +131,8 @@ pub enum Refusal {
         /// The limit in bytes.
         max: usize,
     },
-    /// The list of proposals is empty.
-    #[error("the list of proposals is empty")]
+    /// The list of proposals or of membership changes is empty.
+    #[error("the list of proposals or changes is empty")]
     Empty,
     /// The snapshot covers entries that were not delivered, or no more than the previous one, or it has no parts.
     #[error(
@@ -159,4 +159,38 @@ pub enum Refusal {
         /// The member.
         node: NodeId,
     },
+    /// Only the leader accepts this command.
+    #[error("this node is not the leader")]
+    NotLeader {
+        /// The leader, if known.
+        leader: Option<NodeId>,
+    },
+    /// No campaign, because this node has received a leader's message within an election timeout. With lease reads, a node
+    /// assumes so after a start.
+    #[error("a leader may still be alive; transfer its leadership instead")]
+    LeaderMayBeAlive,
+    /// Only a voter can lead.
+    #[error("{node} is not a voter")]
+    NotAVoter {
+        /// The node that was to lead.
+        node: NodeId,
+    },
+    /// The node to remove is not in the latest membership that this node knows.
+    #[error("{node} is not a member")]
+    NotAMember {
+        /// The node to remove.
+        node: NodeId,
+    },
+    /// A membership change has two edits for one node.
+    #[error("the membership change names {node} twice")]
+    NamedTwice {
+        /// That node.
+        node: NodeId,
+    },
+    /// The last voter cannot be removed or demoted, and cannot transfer its leadership.
+    #[error("no other voter would remain")]
+    NoOtherVoter,
+    /// The old and the new voters together would be more than [`Voters::MAX`](crate::Voters::MAX).
+    #[error("there would be more than {} voters", crate::Voters::MAX)]
+    TooManyVoters,
 }

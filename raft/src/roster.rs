@@ -1,8 +1,12 @@
 //! Which members are in force on this node: those of the last entry about members in its log, committed or not (Raft
 //! §6; thesis §4.1).
 
-use alloc::{collections::VecDeque, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, VecDeque},
+    vec::Vec,
+};
 
+use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 
@@ -67,6 +71,16 @@ impl Roster {
             }
         }
         roster
+    }
+
+    /// Gives the initial members their addresses, which then reach the log with them.
+    pub(crate) fn set_initial_addresses(&mut self, addresses: &BTreeMap<NodeId, Bytes>) {
+        self.earlier.first_mut().unwrap_or(&mut self.current).set_initial_addresses(addresses);
+    }
+
+    /// The members in force, then those before them that the log still has.
+    pub(crate) fn newest_first(&self) -> impl Iterator<Item = &Members> {
+        core::iter::once(&self.current).chain(self.earlier.iter().rev())
     }
 
     pub(crate) const fn members(&self) -> &Members {
@@ -147,8 +161,7 @@ impl Roster {
 
     /// The members as of an entry, for the snapshot that ends there. `None` if they were the founding ones.
     pub(crate) fn as_of(&self, upto: Index) -> Option<&Members> {
-        let latest = core::iter::once(&self.current).chain(self.earlier.iter().rev());
-        latest.into_iter().find(|members| members.at() <= upto).filter(|members| members.at() > Index::ZERO)
+        self.newest_first().find(|members| members.at() <= upto).filter(|members| members.at() > Index::ZERO)
     }
 
     /// The log was compacted up to `upto`, so members before those as of then will not come back.

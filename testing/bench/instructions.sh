@@ -4,7 +4,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 export CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_LTO=thin
-engines=${*:-quorate quorate-list quorate-paxos quorate-paxos-list raft-rs raft-rs-tuned omnipaxos noraft}
+engines=${*:-quorate quorate-list quorate-node quorate-paxos quorate-paxos-list raft-rs raft-rs-tuned omnipaxos noraft}
 proposals=16384
 
 cargo build --quiet --release --locked -p quorate-bench-logs

@@ -102,11 +102,22 @@ impl Capacity {
         self.rejected > 0 && self.used(log).saturating_add(self.rejected) > self.max
     }
 
-    /// Whether a snapshot would remove enough to be worth its cost, which is that of the state. The threshold is a little lower
-    /// for some ids, so that not all nodes take their snapshots at the same time.
-    pub fn is_worth_compacting<E: LogEntry>(&self, log: &Store<E>, id: NodeId, is_replaying: bool) -> bool {
+    /// How much delivered log is worth a snapshot, whose cost is that of the state. It is a little less for some ids, so that not
+    /// all nodes take their snapshots at the same time.
+    pub fn compaction_bytes(&self, id: NodeId) -> usize {
         let bytes = self.snapshot.max(COMPACT_BYTES_MIN).min(self.max / 2);
-        let enough = bytes - bytes / 16 * usize::try_from(id.0 % 8).unwrap_or(0);
+        bytes - bytes / 16 * usize::try_from(id.0 % 8).unwrap_or(0)
+    }
+
+    /// Whether at least `bytes` were delivered since the snapshot, or entries were rejected.
+    #[inline]
+    pub const fn has_reached(&self, bytes: usize) -> bool {
+        self.delivered >= bytes || self.rejected > 0
+    }
+
+    /// Whether a snapshot would remove enough to be worth its cost.
+    pub fn is_worth_compacting<E: LogEntry>(&self, log: &Store<E>, id: NodeId, is_replaying: bool) -> bool {
+        let enough = self.compaction_bytes(id);
         // During a replay, one snapshot near its end does what many on the way would do.
         let rest = self.used(log).saturating_sub(self.delivered);
         self.delivered > enough && !(is_replaying && rest > enough)

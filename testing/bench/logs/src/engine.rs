@@ -6,6 +6,7 @@ use crate::{
     noraft::Noraft,
     omnipaxos::Omni,
     quorate::Quorate,
+    quorate_node::QuorateNode,
     quorate_paxos::QuoratePaxos,
     tikv::{Tikv, Tuning},
 };
@@ -17,6 +18,8 @@ pub enum Engine {
     Quorate,
     /// quorate-raft with one command per batch.
     QuorateList,
+    /// The `RaftNode` of quorate-raft with one command per proposal.
+    QuorateNode,
     /// The log of quorate-paxos with one command per proposal.
     QuoratePaxos,
     /// The log of quorate-paxos with one command per batch.
@@ -33,9 +36,10 @@ pub enum Engine {
 
 impl Engine {
     /// All engines.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Quorate,
         Self::QuorateList,
+        Self::QuorateNode,
         Self::QuoratePaxos,
         Self::QuoratePaxosList,
         Self::RaftRs,
@@ -49,6 +53,7 @@ impl Engine {
         match self {
             Self::Quorate => Box::new(Quorate::new(payload_bytes, Ask::Singly)),
             Self::QuorateList => Box::new(Quorate::new(payload_bytes, Ask::AsList)),
+            Self::QuorateNode => Box::new(QuorateNode::new(payload_bytes, Ask::Singly)),
             Self::QuoratePaxos => Box::new(QuoratePaxos::new(payload_bytes, Ask::Singly)),
             Self::QuoratePaxosList => Box::new(QuoratePaxos::new(payload_bytes, Ask::AsList)),
             Self::RaftRs => Box::new(Tikv::new(payload_bytes, Tuning::Default)),
@@ -68,6 +73,7 @@ impl Engine {
         match self {
             Self::Quorate => "quorate",
             Self::QuorateList => "quorate-list",
+            Self::QuorateNode => "quorate-node",
             Self::QuoratePaxos => "quorate-paxos",
             Self::QuoratePaxosList => "quorate-paxos-list",
             Self::RaftRs => "raft-rs",

@@ -8,6 +8,8 @@ mod noraft;
 mod omnipaxos;
 mod quorate;
 #[allow(clippy::duplicate_mod, reason = "the same driver, around another log")]
+mod quorate_node;
+#[allow(clippy::duplicate_mod, reason = "the same driver, around another log")]
 mod quorate_paxos;
 mod tikv;
 

@@ -1,0 +1,147 @@
+use alloc::{collections::BTreeMap, vec::Vec};
+use core::time::Duration;
+
+use bytes::Bytes;
+use quorate_machine::{NodeId, Time};
+use quorate_quorum::Voters;
+
+use super::RaftNode;
+use crate::{Config, Image, Members, MembersError, Raft, RecoverError};
+
+/// The settings of a [`RaftNode`]. The defaults suit a local network.
+///
+/// ```
+/// use std::time::Duration;
+/// use quorate_raft::{Image, NodeId, Time, node::Builder};
+///
+/// let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
+/// let node = Builder::new(NodeId(2), members)?
+///     .election_timeout(Duration::from_secs(1))
+///     .max_message_bytes(60_000)
+///     .configure(|config| config.log_bytes_max = 64 << 20)
+///     .start(Image::default(), 0x5eed, Time::ZERO)?;
+/// assert_eq!(node.address(NodeId(3)).unwrap(), "c:7000");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug, PartialEq)]
+pub struct Builder {
+    config: Config,
+    initial: BTreeMap<NodeId, Bytes>,
+    lease_reads: bool,
+}
+
+impl Builder {
+    /// The settings of node `id`, in a cluster that was bootstrapped with these `initial` members and addresses. Raft only stores the
+    /// addresses, so they can have any form.
+    ///
+    /// **Give every node the same list, including nodes that join later.** A node that is not on it waits until a member
+    /// [adds](super::Command::ChangeMembership) it. A joining node that lists itself could bootstrap a second cluster. Once the log has
+    /// the membership, it overrides the list.
+    ///
+    /// # Errors
+    /// If the list is empty, has an id twice or more than [`Voters::MAX`] of them, or an address is too long.
+    #[doc(alias("bootstrap", "initialize"))]
+    pub fn new<A: AsRef<[u8]>>(
+        id: NodeId,
+        initial: impl IntoIterator<Item = (NodeId, A)>,
+    ) -> Result<Self, MembersError> {
+        let mut addresses = BTreeMap::new();
+        let ids = initial.into_iter().map(|(member, address)| {
+            addresses.insert(member, Bytes::copy_from_slice(address.as_ref()));
+            member
+        });
+        let config = Config::new(id, Voters::majority(ids)?);
+        match addresses.values().map(Bytes::len).find(|bytes| *bytes > Members::ADDRESS_BYTES_MAX) {
+            Some(bytes) => Err(MembersError::AddressTooLong { bytes }),
+            None => Ok(Self { initial: addresses, ..config.into() }),
+        }
+    }
+
+    /// How long a follower waits for its leader before it starts an election: between this and twice as long. The default is 300 ms.
+    /// Choose at least ten round trips and several disk syncs, and the same on every node.
+    ///
+    /// The heartbeat interval becomes a sixth of it. The timeouts for the disk and for commands rise to three and ten times as much,
+    /// unless they are longer already.
+    #[must_use]
+    pub fn election_timeout(mut self, timeout: Duration) -> Self {
+        let config = &mut self.config;
+        (config.election_timeout, config.heartbeat) = (timeout, timeout / 6);
+        config.disk_timeout = config.disk_timeout.max(timeout.saturating_mul(3));
+        config.outcome_timeout = config.outcome_timeout.max(timeout.saturating_mul(10));
+        self
+    }
+
+    /// Limits every message and record to `bytes` in a compact encoding such as postcard. The default is a little over 1 MiB. Use the same
+    /// limit on every node, and do not lower it later: stored entries keep their size.
+    ///
+    /// A proposal can be 192 bytes smaller, and so can the list of members: 24 bytes, and 10 plus the address for each. Snapshots are
+    /// split to fit.
+    #[must_use]
+    #[doc(alias("max_size_per_msg", "mtu"))]
+    pub fn max_message_bytes(mut self, bytes: usize) -> Self {
+        let config = &mut self.config;
+        let payload = bytes.saturating_sub(Config::BATCH_OVERHEAD_BYTES).max(1);
+        (config.batch_bytes_max, config.proposal_bytes_max) = (bytes, payload);
+        if payload < config.snapshot_part_bytes_max {
+            let total = config.snapshot_part_bytes_max.saturating_mul(config.snapshot_parts_max as usize);
+            config.snapshot_part_bytes_max = payload;
+            config.snapshot_parts_max = u32::try_from(total.div_ceil(payload)).unwrap_or(u32::MAX);
+        }
+        self
+    }
+
+    /// Lets a leader answer reads without a round trip, for three quarters of an election timeout after a quorum has confirmed it. Off by
+    /// default. Set it on **all** nodes, with the same election timeout.
+    ///
+    /// **Reads can then be stale if clocks are wrong**: if one node's clock runs a third faster than another's, or stands still while a
+    /// virtual machine is suspended. Without leases, clocks cannot make a read wrong.
+    #[must_use]
+    #[doc(alias("LeaseBased", "leader_lease"))]
+    pub const fn lease_reads(mut self, enabled: bool) -> Self {
+        self.lease_reads = enabled;
+        self
+    }
+
+    /// Edits any other setting. Later calls override earlier ones.
+    #[must_use]
+    pub fn configure(mut self, edit: impl FnOnce(&mut Config)) -> Self {
+        edit(&mut self.config);
+        self
+    }
+
+    /// Starts the node from the `image` of its write-ahead log (WAL): fold all its records with
+    /// [`RaftNode::absorb`](crate::Durable::absorb). Only a node that has never run may start from an empty image.
+    ///
+    /// The `seed` randomizes election timeouts, so it must differ between nodes. The node does nothing until it is polled.
+    ///
+    /// # Errors
+    /// If the settings contradict each other or the image.
+    pub fn start(self, image: Image, seed: u64, now: Time) -> Result<RaftNode, RecoverError> {
+        let mut raft = Raft::recover_member(self.config, image, seed, now)?;
+        raft.roster.set_initial_addresses(&self.initial);
+        if self.lease_reads {
+            raft.use_leases(now);
+        }
+        let mut node = RaftNode {
+            raft,
+            initial: self.initial,
+            changes: Vec::new(),
+            transfer: None,
+            request: None,
+            timer: Time::MAX,
+            follow_up_bytes: 0,
+        };
+        if node.members().voters().len() == 1 {
+            // A sole voter need not wait for anyone. If this is rejected, the election timeout applies.
+            let _ = node.campaign(now);
+        }
+        Ok(node)
+    }
+}
+
+/// For a configuration that was read from a file, or that a [`Raft`] has used so far. Its `voters` are the initial members, without addresses.
+impl From<Config> for Builder {
+    fn from(config: Config) -> Self {
+        Self { config, initial: BTreeMap::new(), lease_reads: false }
+    }
+}

@@ -1,0 +1,115 @@
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use quorate_machine::NodeId;
+
+#[cfg(doc)]
+use super::Event;
+use crate::Index;
+#[cfg(doc)]
+use crate::Refusal;
+
+/// A request to a [`RaftNode`](super::RaftNode). Each ends in exactly one [`Event`] with its tag: the one named below,
+/// [`Event::Rejected`] or [`Event::Unknown`].
+///
+/// ```
+/// # use std::time::Duration;
+/// use quorate_raft::{Lab, NodeId, node::{Builder, Command, Event, RaftNode}};
+/// # let members = [1, 2, 3].map(|id| (NodeId(id), ""));
+/// # let mut lab: Lab<RaftNode> = Lab::new();
+/// # for (id, _) in members { lab.start(id, Builder::new(id, members)?)?; }
+///
+/// let write = lab.submit(NodeId(2), Command::Propose("x = 1".into()));
+/// let mut events = std::iter::from_fn(|| lab.next_event(Duration::from_secs(1)));
+/// let outcome = events.find(|(_, event)| event.tag() == Some(write));
+/// assert!(matches!(outcome, Some((NodeId(2), Event::Proposed { .. }))));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Command {
+    /// Replicates one proposal, on any node: a follower forwards it to the leader. Ends in [`Event::Proposed`] once it is committed.
+    #[doc(alias = "client_write")]
+    Propose(Bytes),
+    /// Replicates several proposals in this order, without others between them. They must fit into one message, and have one outcome.
+    /// After [`Event::Unknown`], the first ones may be committed without the rest.
+    ProposeAll(Vec<Bytes>),
+    /// Asks when the application may answer a linearizable read, on any node. Ends in [`Event::Readable`].
+    #[doc(alias("read_index", "ensure_linearizable"))]
+    Read,
+    /// Log compaction: replaces the log up to `upto` by a snapshot. Submit it after [`Event::SnapshotNeeded`], or whenever you like. Ends in
+    /// [`Event::Compacted`].
+    #[doc(alias = "snapshot")]
+    Compact {
+        /// The last index that was applied to `state`.
+        upto: Index,
+        /// The application's state, of any size. It is stored and sent in chunks, without being copied.
+        state: Bytes,
+    },
+    /// Changes the membership by joint consensus, on any node. All changes in the list take effect together.
+    ///
+    /// Ends in [`Event::Proposed`] once the change has begun. New voters then catch up with the log, and the change is complete when an
+    /// [`Event::Membership`] has members that no longer [change](crate::Members::are_changing). Until the new voters have caught up, another
+    /// command can amend or undo it.
+    ///
+    /// Retry after [`Refusal::Changing`], which a new leader answers at first, and after [`Refusal::Busy`], which a follower reports for any
+    /// rejection by the leader.
+    #[doc(alias("propose_conf_change", "ConfChange", "change_membership", "reconfigure"))]
+    ChangeMembership(Vec<Change>),
+    /// Transfers leadership to this voter, or with `None` to any that is up to date. Submit it to the leader, for example before you stop it.
+    /// Proposals wait meanwhile.
+    ///
+    /// Ends in [`Event::Done`] when this node follows the new leader, or in [`Event::Unknown`] after three election timeouts. A leader that
+    /// finds no successor within the first of them goes on leading.
+    #[doc(alias("transfer_leader", "TimeoutNow"))]
+    TransferLeadership(Option<NodeId>),
+    /// Starts an election without waiting for the election timeout, for example in a new cluster. It is rejected while this node has a
+    /// live leader, and pre-vote protects a leader that the others have.
+    ///
+    /// Ends in [`Event::Done`] immediately. [`Event::Role`] tells who wins.
+    #[doc(alias = "elect")]
+    Campaign,
+}
+
+/// One edit of the membership, for [`Command::ChangeMembership`].
+///
+/// ```
+/// use quorate_raft::{NodeId, node::{Change, Command}};
+///
+/// // Node 4 catches up while node 2 still votes, and then replaces it.
+/// let replace = Command::ChangeMembership(vec![
+///     Change::AddVoter { id: NodeId(4), address: "d:7000".into() },
+///     Change::Remove { id: NodeId(2) },
+/// ]);
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Change {
+    /// Adds a voter, promotes a learner, or changes a voter's address.
+    AddVoter {
+        /// An id that no node with another disk has ever had.
+        id: NodeId,
+        /// Where to reach it, in at most [`Members::ADDRESS_BYTES_MAX`](crate::Members::ADDRESS_BYTES_MAX) bytes.
+        address: Bytes,
+    },
+    /// Adds a learner, demotes a voter, or changes a learner's address. A learner receives the log and takes commands, but never votes.
+    #[doc(alias = "non-voter")]
+    AddLearner {
+        /// An id that no node with another disk has ever had.
+        id: NodeId,
+        /// Where to reach it.
+        address: Bytes,
+    },
+    /// Removes a voter or a learner. A leader that is removed transfers its leadership.
+    Remove {
+        /// The member.
+        id: NodeId,
+    },
+}
+
+impl Change {
+    pub(super) const fn id(&self) -> NodeId {
+        let (Self::AddVoter { id, .. } | Self::AddLearner { id, .. } | Self::Remove { id }) = self;
+        *id
+    }
+}

@@ -1,0 +1,124 @@
+use quorate_machine::{NodeId, Rejected, Tag};
+
+use super::Command;
+use crate::{Entries, Index, LogId, Members, Refusal, Role, Snapshot, Term};
+
+/// What a [`RaftNode`](super::RaftNode) reports. Handle events in order.
+///
+/// Every application must handle the first three. The others are outcomes of commands, or for information.
+///
+/// ```
+/// use quorate_raft::node::{Command, Event};
+///
+/// /// The state is all proposals, concatenated. Returns a command to submit.
+/// fn handle(state: &mut Vec<u8>, event: Event) -> Option<Command> {
+///     match event {
+///         Event::Committed { entries, .. } => entries.data().for_each(|data| state.extend(data)),
+///         Event::Restore { snapshot } => *state = snapshot.parts().concat(),
+///         Event::SnapshotNeeded { upto } => return Some(Command::Compact { upto, state: state.clone().into() }),
+///         _ => {}
+///     }
+///     None
+/// }
+/// ```
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Event {
+    /// These entries are committed and on this node's disk: apply [their data](Entries::data) in order. Between two starts, a node delivers
+    /// every entry exactly once, or a snapshot that includes it.
+    #[doc(alias = "apply")]
+    Committed {
+        /// The index of the first entry.
+        first: Index,
+        /// The entries.
+        entries: Entries,
+    },
+    /// Replace the application's state by this snapshot: its [`parts`](Snapshot::parts), concatenated.
+    #[doc(alias = "install_snapshot")]
+    Restore {
+        /// The state after the entry `snapshot.last`.
+        snapshot: Snapshot,
+    },
+    /// The log is long: submit [`Command::Compact`]. Otherwise it fills up, and proposals are rejected.
+    ///
+    /// Until a snapshot is accepted, this is repeated every [`outcome_timeout`](crate::Config::outcome_timeout). Ignore it while you
+    /// build one in the background.
+    SnapshotNeeded {
+        /// The last index that the events before this one have delivered.
+        upto: Index,
+    },
+    /// This membership is committed. A change reports each of its steps, in log order.
+    ///
+    /// A node that restarts or catches up also reports past memberships, which need not include it.
+    /// [`members`](crate::Raft::members) has the latest one that the node knows.
+    Membership(Members),
+    /// This node's role, term or leader has changed.
+    #[doc(alias("SoftState", "leader_changed"))]
+    Role {
+        /// The role.
+        role: Role,
+        /// The term.
+        term: Term,
+        /// The leader of this term, if known.
+        leader: Option<NodeId>,
+    },
+    /// The command is committed, and an earlier event has delivered it.
+    Proposed {
+        /// The command's tag.
+        tag: Tag,
+        /// Its last entry.
+        at: LogId,
+    },
+    /// Answer the read now, from the application's state. It has every write that was acknowledged on any node before the read was submitted.
+    Readable {
+        /// The command's tag.
+        tag: Tag,
+        /// The index that had to be delivered first.
+        index: Index,
+    },
+    /// The snapshot has replaced the log in memory. A [checkpoint](crate::Stepper::checkpoint) now shortens the WAL, too.
+    Compacted {
+        /// The command's tag.
+        tag: Tag,
+        /// The last entry that the snapshot covers.
+        last: LogId,
+    },
+    /// A leadership transfer has succeeded, or a campaign has begun.
+    Done {
+        /// The command's tag.
+        tag: Tag,
+    },
+    /// The command had no effect and never will. It is safe to retry.
+    Rejected {
+        /// The command's tag.
+        tag: Tag,
+        /// The command, and the reason.
+        error: Rejected<Command, Refusal>,
+    },
+    /// The command may or may not take effect, now or later: the leader was lost or did not respond in time. Retry a proposal only if it
+    /// is idempotent.
+    #[doc(alias = "timeout")]
+    Unknown {
+        /// The command's tag.
+        tag: Tag,
+    },
+}
+
+impl Event {
+    /// The tag of the command that ends with this event, if any.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Proposed { tag, .. }
+            | Self::Readable { tag, .. }
+            | Self::Compacted { tag, .. }
+            | Self::Done { tag }
+            | Self::Rejected { tag, .. }
+            | Self::Unknown { tag } => Some(*tag),
+            Self::Committed { .. }
+            | Self::Restore { .. }
+            | Self::SnapshotNeeded { .. }
+            | Self::Membership(_)
+            | Self::Role { .. } => None,
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Membership changes as lists of edits, and the members' addresses.
+
+use alloc::{collections::BTreeSet, vec::Vec};
+
+use bytes::Bytes;
+use quorate_machine::{Effect, NodeId, OutboxOf, Tag, Time};
+use quorate_quorum::QuorumError;
+
+use super::{Change, Command, Event, RaftNode};
+use crate::{Members, MembersError, Refusal};
+
+impl RaftNode {
+    /// Where to send messages for `node`: its latest address in the log, committed or not, or else the one in the list of initial members.
+    ///
+    /// A node that is behind can hear from a leader that it does not know yet, or that has moved. So a transport must also be able to reply
+    /// to whoever has sent a message. Drop a message if you have no address: Raft retransmits.
+    ///
+    /// ```
+    /// use quorate_raft::{Image, NodeId, Time, node::Builder};
+    ///
+    /// let node = Builder::new(NodeId(4), [(NodeId(1), "a:7000")])?.start(Image::default(), 7, Time::ZERO)?;
+    /// assert_eq!(node.address(NodeId(1)).unwrap(), "a:7000");
+    /// assert_eq!(node.address(NodeId(2)), None);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn address(&self, node: NodeId) -> Option<&Bytes> {
+        let lists = self.raft.roster.newest_first().map(Members::addresses).chain([&self.initial]);
+        lists.filter_map(|addresses| addresses.get(&node)).find(|address| !address.is_empty())
+    }
+
+    pub(super) fn change_membership(
+        &mut self,
+        now: Time,
+        tag: Tag,
+        changes: &[Change],
+    ) -> Result<(), Refusal> {
+        let members = edit(self.members().clone(), changes)?;
+        self.raft.change(now, tag, members).map_err(|(_, refusal)| refusal)?;
+        self.changes.push((tag, changes.to_vec()));
+        Ok(())
+    }
+
+    /// Forgets the changes that have ended in this step. Raft returns a rejected one as a proposal, so this puts the original command back.
+    pub(super) fn settle_changes(&mut self, out: &mut OutboxOf<Self>) {
+        if self.changes.is_empty() {
+            return;
+        }
+        for effect in out.drain().collect::<Vec<_>>() {
+            match effect {
+                Effect::Send { to, message } => out.send(to, message),
+                Effect::Persist { ticket, record } => out.place_record(ticket, record),
+                Effect::Emit(mut event) => {
+                    let ended = self.changes.iter().position(|(tag, _)| event.tag() == Some(*tag));
+                    let ended = ended.map(|at| self.changes.remove(at));
+                    if let (Some((_, changes)), Event::Rejected { error, .. }) = (ended, &mut event) {
+                        error.command = Command::ChangeMembership(changes);
+                    }
+                    out.emit(event);
+                }
+            }
+        }
+    }
+}
+
+fn edit(members: Members, changes: &[Change]) -> Result<Members, Refusal> {
+    if changes.is_empty() {
+        return Err(Refusal::Empty);
+    }
+    let mut named = BTreeSet::new();
+    for change in changes {
+        let node = change.id();
+        if !named.insert(node) {
+            return Err(Refusal::NamedTwice { node });
+        }
+        if matches!(change, Change::Remove { .. }) && !members.addresses().contains_key(&node) {
+            return Err(Refusal::NotAMember { node });
+        }
+    }
+    // New voters first, so that one list can replace all voters, in any order.
+    let adds_voter = |change: &&Change| matches!(change, Change::AddVoter { .. });
+    let mut ordered = changes.iter().filter(adds_voter).chain(changes.iter().filter(|it| !adds_voter(it)));
+    let edited = ordered.try_fold(members, |members, change| match change.clone() {
+        Change::AddVoter { id, address } => members.add(id, address),
+        Change::AddLearner { id, address } => members.add_learner(id, address),
+        Change::Remove { id } => members.remove(id),
+    });
+    edited.map_err(|error| match error {
+        MembersError::AddressTooLong { bytes } => {
+            Refusal::TooLarge { bytes, max: Members::ADDRESS_BYTES_MAX }
+        }
+        MembersError::Voters(QuorumError::Empty) => Refusal::NoOtherVoter,
+        MembersError::Voters(_) => Refusal::TooManyVoters,
+    })
+}

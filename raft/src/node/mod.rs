@@ -1,0 +1,76 @@
+//! A Raft node for your own event loop: make it with a [`Builder`], submit [`Command`]s, and handle [`Event`]s.
+//!
+//! The [guide](crate::guide) has the driver loop, restarts, snapshots, membership changes and reads.
+
+mod builder;
+mod command;
+mod event;
+mod leadership;
+mod membership;
+mod snapshot;
+mod step;
+mod translate;
+
+use alloc::{collections::BTreeMap, vec::Vec};
+use core::ops::Deref;
+
+use bytes::Bytes;
+use quorate_machine::{NodeId, Tag, Time};
+
+pub use self::{
+    builder::Builder,
+    command::{Change, Command},
+    event::Event,
+};
+use self::{leadership::Transfer, snapshot::Request};
+use crate::Raft;
+
+/// One node of a Raft cluster, as a sans-IO state machine. Drive it with a [`Stepper`](crate::Stepper).
+///
+/// It dereferences to [`Raft`] for everything that only reads: [`status`](Raft::status), [`members`](Raft::members),
+/// [`progress`](Raft::progress). Its messages and records are those of `Raft`, so a running cluster can switch node by node.
+///
+/// ```
+/// use quorate_raft::{Effect, Image, NodeId, Stepper, Time, node::{Builder, Command, Event}};
+///
+/// let (id, now) = (NodeId(1), Time::ZERO);
+/// let mut node = Stepper::new(Builder::new(id, [(id, "10.0.0.1:7000")])?.start(Image::default(), 7, now)?);
+/// node.submit(now, Command::Propose("x = 1".into()));
+///
+/// let mut applied = Vec::new();
+/// for now in (0..5).map(Time::from_nanos) {
+///     while let Some(effect) = node.poll(now) {
+///         match effect {
+///             Effect::Persist { ticket: Some(ticket), .. } => node.persisted(now, ticket), // after an fsync
+///             Effect::Emit(Event::Committed { entries, .. }) => applied.extend(entries.data().cloned()),
+///             _ => {}
+///         }
+///     }
+/// }
+/// assert_eq!(applied, ["x = 1"]);
+/// assert_eq!(node.machine().status().leader, Some(id));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug)]
+#[doc(alias = "RawNode")]
+pub struct RaftNode {
+    raft: Raft,
+    /// The addresses of the initial members, as the builder got them.
+    initial: BTreeMap<NodeId, Bytes>,
+    /// The membership changes without an outcome, to return them if they are rejected.
+    changes: Vec<(Tag, Vec<Change>)>,
+    transfer: Option<Transfer>,
+    request: Option<Request>,
+    /// When the transfer or the request expires, whichever is first.
+    timer: Time,
+    /// From how many bytes of delivered log on a step needs a follow-up. Zero while a change, a transfer or a request is open.
+    follow_up_bytes: usize,
+}
+
+impl Deref for RaftNode {
+    type Target = Raft;
+
+    fn deref(&self) -> &Raft {
+        &self.raft
+    }
+}

@@ -1,0 +1,46 @@
+//! Asking the application for a snapshot, and taking it.
+
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use quorate_machine::{OutboxOf, Tag, Time};
+
+use super::{Event, RaftNode};
+use crate::{Index, Refusal, members};
+
+/// The application has been asked for a snapshot.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Request {
+    /// The last index of the snapshot that the node had then. Any other one ends the request.
+    replaces: Index,
+    /// When to ask again. Not immediately after a rejected snapshot: a driver that answers every request would never leave its loop.
+    pub(super) repeat_at: Time,
+}
+
+impl RaftNode {
+    pub(super) fn request_snapshot(&mut self, out: &mut OutboxOf<Self>) {
+        let replaces = self.raft.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
+        self.request.take_if(|request| request.replaces != replaces);
+        if self.request.is_none() && self.should_compact() {
+            let repeat_at = self.raft.clock.latest() + self.raft.config.outcome_timeout;
+            self.request = Some(Request { replaces, repeat_at });
+            out.emit(Event::SnapshotNeeded { upto: self.raft.delivered });
+        }
+    }
+
+    pub(super) fn compact(
+        &mut self,
+        tag: Tag,
+        upto: Index,
+        state: &Bytes,
+        out: &mut OutboxOf<Self>,
+    ) -> Result<(), Refusal> {
+        let chunks = state.chunks(self.raft.config.snapshot_part_bytes_max);
+        let mut parts: Vec<Bytes> = chunks.map(|chunk| state.slice_ref(chunk)).collect();
+        // A snapshot needs a chunk, and its last one must not look like the membership.
+        if parts.last().is_none_or(|last| members::is_marked(last)) {
+            parts.push(Bytes::new());
+        }
+        self.raft.compact(tag, upto, parts, out).map_err(|(_, refusal)| refusal)
+    }
+}
