@@ -9,8 +9,6 @@ extern crate alloc;
 pub mod guide;
 pub mod log;
 pub mod registers;
-#[cfg(feature = "serde")]
-mod settings;
 pub mod synod;
 
 // What Raft and the Paxos log share.

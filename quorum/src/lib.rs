@@ -11,6 +11,9 @@ mod entries;
 pub mod log;
 mod majority;
 #[cfg(feature = "serde")]
+#[doc(hidden)]
+pub mod settings;
+#[cfg(feature = "serde")]
 mod sides;
 mod slots;
 mod tally;

@@ -10,7 +10,7 @@ use crate::{
     snapshot::Snapshot,
 };
 
-/// A command from the local caller. Each ends in exactly one event with its tag.
+/// A command for [`Raft`](crate::Raft). Each ends in exactly one event with its tag. Superseded by [`node::Command`](crate::node::Command).
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub enum Command {
     /// Replicates one proposal. Works on any node: a follower forwards it to the leader.
@@ -29,7 +29,7 @@ pub enum Command {
     },
 }
 
-/// An event for the local caller. Handle events in order.
+/// An event of [`Raft`](crate::Raft). Handle events in order. Superseded by [`node::Event`](crate::node::Event).
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
     /// These entries are committed and on this node's disk: apply them in order. One instance delivers every entry
@@ -107,7 +107,19 @@ pub enum Role {
     Leader,
 }
 
-/// Why a command was refused. It has changed nothing.
+/// Why a command was rejected. It has changed nothing.
+///
+/// ```
+/// use quorate_raft::Refusal;
+///
+/// fn is_worth_a_retry(reason: Refusal) -> bool {
+///     use Refusal::{Busy, Changing, NoLeader, Superseded, Unconfirmed};
+///     matches!(reason, Busy | Changing | NoLeader | Superseded | Unconfirmed)
+/// }
+/// assert!(!is_worth_a_retry(Refusal::TooLarge { bytes: 9, max: 8 }));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[doc(alias = "RejectReason")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Refusal {
@@ -150,8 +162,8 @@ pub enum Refusal {
     /// The members of this cluster cannot change: see [`Raft::recover_member`](crate::Raft::recover_member).
     #[error("the members of this cluster cannot change")]
     Fixed,
-    /// The members are changing or have just changed. Look at them again.
-    #[error("the members are changing or have just changed; look at them again")]
+    /// Another membership change is in progress or has just ended, or the leader is new. Retry shortly.
+    #[error("another membership change or an election is in progress; retry shortly")]
     Changing,
     /// A member that would remain does not follow changes of the members. It is down, or runs an older version.
     #[error("{node} is down or runs an older version; start or upgrade it, or remove it in the same change")]

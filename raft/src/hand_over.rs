@@ -30,6 +30,8 @@ impl HandOver {
 }
 
 impl Raft {
+    /// Leadership transfer; superseded by [`Command::TransferLeadership`](crate::node::Command::TransferLeadership).
+    ///
     /// If this node leads, makes another member lead as soon as one has the whole log. New proposals wait for that one.
     /// After an election timeout without a successor, this node goes on leading. Use it before you stop a node.
     pub fn hand_over(&mut self, now: Time) {

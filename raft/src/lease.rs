@@ -11,6 +11,8 @@ impl Raft {
     ///
     /// **Reads can then be outdated if clocks are wrong**: if one node's clock runs a third faster than another's, or stands still while a virtual machine is
     /// suspended or moved. Without leases, clocks cannot make a read wrong.
+    ///
+    /// Superseded by [`Builder::lease_reads`](crate::node::Builder::lease_reads), which cannot be forgotten at a restart.
     pub fn use_leases(&mut self, now: Time) {
         self.quiet_until = Some(now + self.config.election_timeout);
     }

@@ -9,6 +9,16 @@ use crate::{
 
 /// A message between nodes. Each carries its sender's term: a higher one makes the receiver a follower, a lower one
 /// means that the message is outdated (Raft §5.1).
+///
+/// ```
+/// use quorate_raft::{Body, Message, NodeId, Term};
+///
+/// // A message does not name its sender. The transport does, for example like this:
+/// let datagram = postcard::to_allocvec(&(NodeId(1), Message { term: Term(3), body: Body::Nudge }))?;
+/// let (from, message): (NodeId, Message) = postcard::from_bytes(&datagram)?;
+/// assert_eq!((from, message.term), (NodeId(1), Term(3)));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Message {

@@ -10,7 +10,17 @@ use crate::{
     snapshot::Snapshot,
 };
 
-/// A record for the node's journal.
+/// A record for the node's write-ahead log (WAL). Treat it as opaque: encode it, and append it.
+///
+/// ```
+/// use quorate_raft::{NodeId, Record, Term};
+///
+/// let record = Record::Vote { term: Term(3), vote: Some(NodeId(1)) };
+/// let bytes = postcard::to_allocvec(&record)?; // needs the feature `serde`
+/// assert_eq!(postcard::from_bytes::<Record>(&bytes)?, record);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[doc(alias("HardState", "WAL"))]
 #[derive(Clone, Debug, PartialEq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
@@ -72,7 +82,20 @@ impl Record {
     }
 }
 
-/// The sum of a journal's records: the state from which a node recovers.
+/// The sum of a WAL's records: the state from which a node starts.
+///
+/// ```
+/// use quorate_raft::{Durable, Image, NodeId, Record, Term, node::RaftNode};
+///
+/// let wal = [Record::Incarnation(1), Record::Vote { term: Term(3), vote: Some(NodeId(1)) }];
+/// let mut image = Image::default();
+/// for record in wal {
+///     RaftNode::absorb(&mut image, record)?;
+/// }
+/// assert_eq!(image.term, Term(3));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[doc(alias("Storage", "RaftState"))]
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct Image {
     /// How many times the node has started.

@@ -8,5 +8,8 @@ mod laws;
 #[allow(unreachable_pub, reason = "the tests of the mutants call this as well")]
 mod limits;
 #[allow(unreachable_pub, reason = "the tests of the mutants call this as well")]
+mod node;
+#[allow(unreachable_pub, reason = "the tests of the mutants call this as well")]
 mod reordered;
+mod settings;
 mod sim;

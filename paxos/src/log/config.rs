@@ -77,7 +77,7 @@ pub struct Config {
 }
 
 #[cfg(feature = "serde")]
-crate::settings::deserialize_with_defaults! {
+quorate_quorum::deserialize_with_defaults! {
     joins: bool,
     election_timeout: Duration,
     heartbeat: Duration,

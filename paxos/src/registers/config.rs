@@ -38,7 +38,7 @@ pub struct Config {
 }
 
 #[cfg(feature = "serde")]
-crate::settings::deserialize_with_defaults! {
+quorate_quorum::deserialize_with_defaults! {
     resend_after: Duration,
     backoff: Duration,
     outcome_timeout: Duration,

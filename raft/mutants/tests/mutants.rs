@@ -12,6 +12,8 @@ mod changes;
 mod lab;
 #[path = "../../tests/limits.rs"]
 mod limits;
+#[path = "../../tests/node.rs"]
+mod node;
 #[path = "../../tests/reordered.rs"]
 mod reordered;
 #[path = "../../tests/paper/scenarios.rs"]

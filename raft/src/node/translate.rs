@@ -24,7 +24,7 @@ impl Effects for Out {
                 commit_with_members(first, entries, self);
             }
             crate::Event::Committed { first, entries } => {
-                self.emit_with(move || Event::Committed { first, entries })
+                self.emit_with(move || Event::Committed { first, entries });
             }
             crate::Event::Proposed { tag, at } => self.emit_with(move || Event::Proposed { tag, at }),
             crate::Event::Readable { tag, index } => self.emit(Event::Readable { tag, index }),

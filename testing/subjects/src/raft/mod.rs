@@ -10,6 +10,9 @@ mod invariants;
 mod marks;
 #[cfg(feature = "raft")]
 pub mod members;
+#[cfg(feature = "raft")]
+#[doc(hidden)]
+pub mod node;
 mod reads;
 #[cfg(feature = "raft")]
 pub mod samples;

@@ -140,7 +140,7 @@ impl Scripted for Cluster {
 
 /// The parts of a message that must be on disk before a new node sends them: votes, terms on which others rely,
 /// entries, and the number of its restart.
-fn promises(message: &Message) -> bool {
+pub(super) fn promises(message: &Message) -> bool {
     match message.body {
         Body::Vote { .. }
         | Body::Voted { granted: true }

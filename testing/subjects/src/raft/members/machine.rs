@@ -4,12 +4,22 @@ use core::{hash::Hasher, ops::Deref};
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
-use quorate_raft::{Event, Image, Index, Members, Message, Raft, Record, RecoverError, Refusal, Status};
+use quorate_raft::{
+    Event, Image, Index, Members, Message, Raft, Record, RecoverError, Refusal, Status, node::Builder,
+};
 
-/// A member of a cluster whose members change.
+use super::node::Adapter;
+
+#[derive(Clone, Debug)]
+enum Core {
+    Raft(Raft),
+    Node(Adapter),
+}
+
+/// A member of a cluster whose members change. At each start it is either a `Raft` or a `RaftNode`.
 #[derive(Clone, Debug)]
 pub struct Member {
-    raft: Raft,
+    core: Core,
     /// Whether the node does not know changes, like those of earlier versions.
     pub is_old: bool,
     /// Whether `Durable::recover` made it, and not `Raft::recover_member`.
@@ -41,7 +51,7 @@ pub enum Command {
 
 impl Member {
     pub fn status(&self) -> Status {
-        self.raft.status()
+        Raft::status(self)
     }
 
     /// Whether the leader sends this node no entries during a membership change.
@@ -49,17 +59,22 @@ impl Member {
         self.is_old || (self.is_plain && self.members().at() == Index::ZERO)
     }
 
-    fn change(&mut self, now: Time, tag: Tag, target: u64, out: &mut OutboxOf<Self>) {
+    /// Whether the last command was a campaign that was accepted.
+    pub(super) const fn has_campaigned(&self) -> bool {
+        matches!(&self.core, Core::Node(adapter) if adapter.has_campaigned)
+    }
+
+    fn change(raft: &mut Raft, now: Time, tag: Tag, target: u64, out: &mut OutboxOf<Self>) {
         let has = |bit: u64| target >> bit & 1 == 1;
         let (wanted, others): (Vec<_>, Vec<_>) = (1..=5).map(NodeId).partition(|id| has(id.0 - 1));
-        let members = self.raft.members().clone();
+        let members = raft.members().clone();
         // The last voter can go only after others have come.
         let members = wanted.into_iter().try_fold(members, |members, id| members.add(id, "")).expect("few");
         let leave = |members: Members, id: NodeId| {
             if has(id.0 + 4) { members.add_learner(id, "") } else { members.remove(id) }
         };
         let members = others.into_iter().try_fold(members, leave).expect("others remain");
-        if let Err((command, refusal)) = self.raft.change(now, tag, members) {
+        if let Err((command, refusal)) = raft.change(now, tag, members) {
             out.emit(Event::Refused { tag, command, refusal });
         }
     }
@@ -69,7 +84,10 @@ impl Deref for Member {
     type Target = Raft;
 
     fn deref(&self) -> &Raft {
-        &self.raft
+        match &self.core {
+            Core::Raft(raft) => raft,
+            Core::Node(adapter) => &adapter.node,
+        }
     }
 }
 
@@ -81,38 +99,45 @@ impl Machine for Member {
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         use quorate_raft::Command as Asked;
+        let raft = match &mut self.core {
+            Core::Raft(raft) => raft,
+            Core::Node(adapter) => return adapter.step(now, input, out),
+        };
         let (tag, command) = match input {
             Input::Submit { tag, command } => (tag, command),
             Input::Receive { from, message } => {
-                return self.raft.step(now, Input::Receive { from, message }, out);
+                return raft.step(now, Input::Receive { from, message }, out);
             }
-            Input::Persisted(ticket) => return self.raft.step(now, Input::Persisted(ticket), out),
-            Input::Wake => return self.raft.step(now, Input::Wake, out),
+            Input::Persisted(ticket) => return raft.step(now, Input::Persisted(ticket), out),
+            Input::Wake => return raft.step(now, Input::Wake, out),
         };
         let command = match command {
             Command::Propose(payload) => Asked::Propose(payload),
             Command::ProposeAll(payloads) => Asked::ProposeAll(payloads),
             Command::Read => Asked::Read,
             Command::Compact { upto, parts } => Asked::Compact { upto, parts },
-            Command::Change { target } => return self.change(now, tag, target, out),
+            Command::Change { target } => return Self::change(raft, now, tag, target, out),
             Command::HandOver => {
                 match tag.0 % 10 {
-                    successor @ 1..=5 => self.raft.hand_over_to(now, NodeId(successor)),
-                    _ => self.raft.hand_over(now),
+                    successor @ 1..=5 => raft.hand_over_to(now, NodeId(successor)),
+                    _ => raft.hand_over(now),
                 }
                 let (command, refusal) = (Asked::Read, Refusal::NoLeader);
                 return out.emit(Event::Refused { tag, command, refusal }); // every command has an outcome
             }
         };
-        self.raft.step(now, Input::Submit { tag, command }, out);
+        raft.step(now, Input::Submit { tag, command }, out);
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.raft.deadline()
+        match &self.core {
+            Core::Raft(raft) => raft.deadline(),
+            Core::Node(adapter) => adapter.node.deadline(),
+        }
     }
 
     fn digest(&self, hasher: &mut dyn Hasher) {
-        self.raft.digest(hasher);
+        Raft::digest(self, hasher);
     }
 }
 
@@ -130,19 +155,27 @@ impl Durable for Member {
         // Generic drivers restart a node with `Durable::recover`, whatever made it first.
         let is_restarted_plainly = image.incarnation > 0 && seed % 8 == 1 && config.raft.validate().is_ok();
         let is_plain = config.is_old || is_restarted_plainly;
+        // The driver of some lives writes checkpoints, so that these snapshots are only there.
+        let expects_checkpoints = seed % 3 == 0;
+        if !is_plain && seed / 8 % 2 == 0 {
+            let mut node = Builder::from(config.raft).lease_reads(has_leases).start(image, seed, now)?;
+            if expects_checkpoints {
+                node.expect_checkpoints();
+            }
+            return Ok(Self { core: Core::Node(Adapter::new(node)), is_old: false, is_plain });
+        }
         let recover = if is_plain { Raft::recover } else { Raft::recover_member };
         let mut raft = recover(config.raft, image, seed, now)?;
         if has_leases {
             raft.use_leases(now);
         }
-        // The driver of some lives writes checkpoints, so that these snapshots are only there.
-        if seed % 3 == 0 {
+        if expects_checkpoints {
             raft.expect_checkpoints();
         }
-        Ok(Self { raft, is_old: config.is_old, is_plain })
+        Ok(Self { core: Core::Raft(raft), is_old: config.is_old, is_plain })
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
-        self.raft.checkpoint(record);
+        Raft::checkpoint(self, record);
     }
 }

@@ -19,6 +19,7 @@ pub(super) const ALL: &[&str] = &[
     "a read is answered by a lease",
     "a node with one contact votes",
     "a plain restart finds other members in the log",
+    "a campaign on request begins",
 ];
 
 pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &mut Marks) {
@@ -30,6 +31,9 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
     let votes = |id: NodeId| member.members().voters().contains(id);
     if step.kind == StepKind::Started && member.is_plain && member.members().voters().len() != 3 {
         marks.hit("a plain restart finds other members in the log");
+    }
+    if matches!(step.kind, StepKind::Submit(_)) && member.has_campaigned() {
+        marks.hit("a campaign on request begins");
     }
     for effect in step.effects {
         match effect {

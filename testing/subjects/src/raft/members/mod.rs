@@ -11,6 +11,7 @@ mod learners;
 mod leases;
 mod machine;
 mod marks;
+mod node;
 #[path = "../reads.rs"]
 mod reads;
 

@@ -4,6 +4,8 @@ use serde::{Deserialize, Deserializer};
 
 /// Implements `Deserialize` for the `Config` in scope, given its fields after `id` and `voters` in their order. Missing ones
 /// get the values of `Config::new`.
+#[doc(hidden)]
+#[macro_export]
 macro_rules! deserialize_with_defaults {
     ($($field:ident: $type:ty,)*) => {
         impl<'de> serde::Deserialize<'de> for Config {
@@ -14,7 +16,7 @@ macro_rules! deserialize_with_defaults {
                     id: NodeId,
                     voters: Voters,
                     $(
-                        #[serde(default, deserialize_with = "crate::settings::present")]
+                        #[serde(default, deserialize_with = "quorate_quorum::settings::present")]
                         $field: Option<$type>,
                     )*
                 }
@@ -29,11 +31,11 @@ macro_rules! deserialize_with_defaults {
         }
     };
 }
-pub(crate) use deserialize_with_defaults;
 
 /// Reads a plain value, as `Serialize` writes it, and not an `Option`.
-pub(crate) fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
-    from: D,
-) -> Result<Option<T>, D::Error> {
+///
+/// # Errors
+/// Those of the value.
+pub fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Option<T>, D::Error> {
     T::deserialize(from).map(Some)
 }

@@ -1,0 +1,286 @@
+//! The commands and events that `RaftNode` adds to those of `Raft`.
+#![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::time::Duration;
+
+use quorate_raft::{
+    Bytes, Effect, Image, Index, Lab, Members, MembersError, NodeId, QuorumError, Refusal, Role, Stepper,
+    Tag, Time,
+    node::{Builder, Change, Command, Event, RaftNode},
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MILLI: Duration = Duration::from_millis(1);
+const A: NodeId = NodeId(1);
+const B: NodeId = NodeId(2);
+const C: NodeId = NodeId(3);
+const D: NodeId = NodeId(4);
+
+fn builder(id: NodeId) -> Builder {
+    Builder::new(id, [(A, "a"), (B, "b"), (C, "c")]).unwrap()
+}
+
+/// Three members, of which `A` leads, and `D`, which waits to be added.
+fn cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
+    let mut lab = Lab::new();
+    for id in [A, B, C, D] {
+        lab.start(id, edit(builder(id))).unwrap();
+    }
+    lab.run(2 * SECOND);
+    let leader = node(&lab, A).status().leader.unwrap();
+    assert!(matches!(outcome(&mut lab, leader, Command::TransferLeadership(Some(A))), Event::Done { .. }));
+    lab.run(SECOND);
+    lab.take_events();
+    lab
+}
+
+fn node(lab: &Lab<RaftNode>, id: NodeId) -> &RaftNode {
+    lab.node(id).unwrap()
+}
+
+fn wait_for(lab: &mut Lab<RaftNode>, tag: Tag) -> Event {
+    let events = std::iter::from_fn(|| lab.next_event(10 * SECOND));
+    events.map(|(_, event)| event).take(1_000).find(|event| event.tag() == Some(tag)).unwrap()
+}
+
+fn outcome(lab: &mut Lab<RaftNode>, id: NodeId, command: Command) -> Event {
+    let tag = lab.submit(id, command);
+    wait_for(lab, tag)
+}
+
+/// Why the command is rejected. It must come back unchanged.
+fn rejection(lab: &mut Lab<RaftNode>, id: NodeId, command: &Command) -> Refusal {
+    let event = outcome(lab, id, command.clone());
+    let Event::Rejected { error, .. } = event else { panic!("{command:?} ended in {event:?}") };
+    assert_eq!(error.command, *command);
+    error.reason
+}
+
+fn add(id: NodeId) -> Change {
+    Change::AddVoter { id, address: "new".into() }
+}
+
+#[test]
+fn a_follower_replaces_the_leader_and_every_node_reports_each_step() {
+    let mut lab = cluster(|builder| builder);
+    lab.submit(B, Command::ChangeMembership(vec![Change::Remove { id: A }, add(D)]));
+    lab.run(3 * SECOND);
+    let events = lab.take_events();
+    for id in [B, C] {
+        let steps = events.iter().filter_map(|(of, event)| {
+            let Event::Membership(members) = event else { return None };
+            (*of == id).then(|| (members.voters().ids().to_vec(), members.are_changing()))
+        });
+        assert!(steps.eq([(vec![A, B, C], true), (vec![A, B, C, D], true), (vec![B, C, D], false)]));
+    }
+    let addresses = node(&lab, D).members().addresses();
+    assert!(addresses.values().eq(["b", "c", "new"]), "the initial addresses are in the log");
+    assert_eq!(node(&lab, D).address(A).unwrap(), "a");
+    assert!(matches!(outcome(&mut lab, D, Command::Propose("x".into())), Event::Proposed { .. }));
+}
+
+#[test]
+fn one_list_replaces_the_only_voter() {
+    let mut lab: Lab<RaftNode> = Lab::new();
+    for id in [A, B] {
+        lab.start(id, Builder::new(id, [(A, "a")]).unwrap()).unwrap();
+    }
+    lab.run(10 * MILLI);
+    assert_eq!(node(&lab, A).role(), Role::Leader, "a sole voter leads without a timeout");
+    assert_eq!(rejection(&mut lab, A, &Command::TransferLeadership(None)), Refusal::NoOtherVoter);
+    lab.run(SECOND);
+    lab.submit(A, Command::ChangeMembership(vec![Change::Remove { id: A }, add(B)]));
+    lab.run(3 * SECOND);
+    assert_eq!((node(&lab, B).role(), node(&lab, B).members().target()), (Role::Leader, vec![B]));
+}
+
+#[test]
+fn an_invalid_change_is_returned_with_its_reason() {
+    let mut lab = cluster(|builder| builder);
+    let remove = |id| Change::Remove { id };
+    let long = Change::AddLearner { id: D, address: vec![0; 256].into() };
+    for (changes, reason) in [
+        (vec![], Refusal::Empty),
+        (vec![remove(D)], Refusal::NotAMember { node: D }),
+        (vec![remove(B), add(B)], Refusal::NamedTwice { node: B }),
+        (vec![remove(A), remove(B), remove(C)], Refusal::NoOtherVoter),
+        ((4..=65).map(NodeId).map(add).collect(), Refusal::TooManyVoters),
+        (vec![long], Refusal::TooLarge { bytes: 256, max: 255 }),
+    ] {
+        assert_eq!(rejection(&mut lab, A, &Command::ChangeMembership(changes)), reason);
+    }
+}
+
+pub fn a_change_that_the_leader_rejects_is_returned_to_the_follower() -> bool {
+    let mut lab = cluster(|builder| builder);
+    lab.submit(A, Command::ChangeMembership(vec![add(D)]));
+    rejection(&mut lab, B, &Command::ChangeMembership(vec![Change::Remove { id: C }])) == Refusal::Busy
+}
+
+#[test]
+fn a_transfer_is_rejected_unless_a_leader_names_a_voter() {
+    let mut lab = cluster(|builder| builder);
+    let to = |id| Command::TransferLeadership(Some(id));
+    assert_eq!(rejection(&mut lab, B, &to(C)), Refusal::NotLeader { leader: Some(A) });
+    assert_eq!(rejection(&mut lab, A, &to(D)), Refusal::NotAVoter { node: D });
+    let first = lab.submit(A, to(B));
+    assert_eq!(rejection(&mut lab, A, &to(C)), Refusal::Busy);
+    assert_eq!(wait_for(&mut lab, first), Event::Done { tag: first });
+    assert_eq!(node(&lab, B).role(), Role::Leader);
+}
+
+pub fn a_transfer_to_a_node_that_dies_is_not_done() -> bool {
+    let mut lab = cluster(|builder| builder.election_timeout(SECOND / 10));
+    lab.crash(B);
+    let tag = lab.submit(A, Command::TransferLeadership(Some(B)));
+    // `A` has stepped down, and its messages are lost until `C` leads.
+    lab.lose(|from, _, message| from == A && matches!(message.body, quorate_raft::Body::PreVote { .. }));
+    let event = wait_for(&mut lab, tag);
+    assert_eq!(node(&lab, A).status().leader, Some(C));
+    event == Event::Unknown { tag }
+}
+
+#[test]
+fn a_campaign_elects_a_node_of_a_new_cluster_before_any_timeout() {
+    let mut lab: Lab<RaftNode> = Lab::new();
+    for id in [A, B, C, D] {
+        lab.start(id, builder(id)).unwrap();
+    }
+    assert_eq!(rejection(&mut lab, D, &Command::Campaign), Refusal::NotAVoter { node: D });
+    assert!(matches!(outcome(&mut lab, C, Command::Campaign), Event::Done { .. }));
+    lab.run(20 * MILLI);
+    assert_eq!(node(&lab, A).status().leader, Some(C));
+    assert_eq!(rejection(&mut lab, A, &Command::Campaign), Refusal::LeaderMayBeAlive);
+}
+
+/// The leader's lease rests on `B` alone, and `C` would vote for `B`.
+pub fn a_campaign_does_not_end_a_lease() -> bool {
+    let mut lab = cluster(|builder| builder.lease_reads(true));
+    lab.lose(|from, to, _| [from, to] == [A, C] || [from, to] == [C, A]);
+    lab.run(SECOND);
+    lab.lose(|from, to, _| from == A || to == A);
+    lab.run(2 * MILLI);
+    lab.submit(B, Command::Campaign);
+    lab.submit(B, Command::Propose("x".into()));
+    lab.run(30 * MILLI);
+    let Event::Readable { index, .. } = outcome(&mut lab, A, Command::Read) else { panic!("no lease") };
+    node(&lab, B).status().committed <= index
+}
+
+/// Polls a single node for so long, and answers each request for a snapshot with `compact`. Returns the events.
+fn poll(
+    node: &mut Stepper<RaftNode>,
+    now: &mut Time,
+    span: Duration,
+    compact: fn(Index) -> Command,
+) -> Vec<Event> {
+    let (end, mut events) = (*now + span, Vec::new());
+    while *now < end {
+        while let Some(effect) = node.poll(*now) {
+            assert!(events.len() < 1_000, "the loop does not end");
+            match effect {
+                Effect::Persist { ticket: Some(ticket), .. } => node.persisted(*now, ticket),
+                Effect::Emit(event) => {
+                    if let Event::SnapshotNeeded { upto } = event {
+                        node.submit(*now, compact(upto));
+                    }
+                    events.push(event);
+                }
+                Effect::Persist { .. } | Effect::Send { .. } => {}
+            }
+        }
+        *now = *now + node.timeout(*now);
+    }
+    events
+}
+
+pub fn a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepted() -> bool {
+    let builder = Builder::new(A, [(A, "a")]).unwrap().configure(|config| config.log_bytes_max = 1_000);
+    let (mut node, mut now) =
+        (Stepper::new(builder.start(Image::default(), 1, Time::ZERO).unwrap()), Time::ZERO);
+    node.submit(now, Command::Propose(vec![0; 600].into()));
+    let requests =
+        |events: Vec<Event>| events.iter().filter(|it| matches!(it, Event::SnapshotNeeded { .. })).count();
+    let beyond = |upto: Index| Command::Compact { upto: upto.plus(9), state: Bytes::new() };
+    let rejected = requests(poll(&mut node, &mut now, 7 * SECOND, beyond));
+    let empty = |upto| Command::Compact { upto, state: Bytes::new() };
+    let accepted = requests(poll(&mut node, &mut now, 3 * SECOND, empty));
+    // The next request does not wait for the timeout of the last.
+    node.submit(now, Command::Propose(vec![0; 600].into()));
+    let next = requests(poll(&mut node, &mut now, SECOND / 10, empty));
+    (rejected, accepted, next) == (3, 1, 1)
+}
+
+#[test]
+fn a_full_log_asks_for_a_snapshot_although_it_is_short() {
+    let builder = Builder::new(A, [(A, "a")]).unwrap().configure(|config| config.log_bytes_max = 1_000);
+    let (mut node, mut now) =
+        (Stepper::new(builder.start(Image::default(), 1, Time::ZERO).unwrap()), Time::ZERO);
+    let compact = |upto| Command::Compact { upto, state: Bytes::new() };
+    let mut propose = || {
+        poll(&mut node, &mut now, SECOND, compact);
+        node.submit(now, Command::Propose(vec![0; 900].into()));
+        poll(&mut node, &mut now, SECOND, compact)
+    };
+    assert!(matches!(
+        propose()[..],
+        [Event::Rejected { .. }, Event::SnapshotNeeded { .. }, Event::Compacted { .. }]
+    ));
+    assert!(propose().iter().any(|event| matches!(event, Event::Proposed { .. })));
+}
+
+#[test]
+fn a_state_of_any_size_and_content_reaches_a_new_node_in_small_messages() {
+    let small =
+        |builder: Builder| builder.max_message_bytes(300).configure(|config| config.log_keep_entries = 0);
+    // Bytes that look like a membership.
+    let reserved = node(&cluster(small), A).entries().find_map(|(_, entry)| match &entry.payload {
+        quorate_raft::Payload::Data(data) => Some(data.clone()),
+        quorate_raft::Payload::Noop => None,
+    });
+    for state in [Bytes::new(), reserved.unwrap(), (0..=255).cycle().take(10_000).collect()] {
+        let mut lab = cluster(small);
+        lab.lose(|_, _, message| {
+            assert!(postcard::to_allocvec(message).unwrap().len() <= 300, "{message:?}");
+            false
+        });
+        let upto = node(&lab, A).status().delivered;
+        let compacted = outcome(&mut lab, A, Command::Compact { upto, state: state.clone() });
+        assert!(matches!(compacted, Event::Compacted { .. }), "{compacted:?}");
+        lab.submit(A, Command::ChangeMembership(vec![add(D)]));
+        lab.run(2 * SECOND);
+        let mut events = lab.take_events().into_iter().filter(|(id, _)| *id == D).map(|(_, event)| event);
+        let restored =
+            events.find_map(|it| if let Event::Restore { snapshot } = it { Some(snapshot) } else { None });
+        assert_eq!(restored.unwrap().parts().concat(), state);
+        assert!(matches!(events.next(), Some(Event::Membership(members)) if members.target() == [A, B, C]));
+    }
+}
+
+#[test]
+fn progress_names_a_member_that_never_answered() {
+    let mut lab = cluster(|builder| builder);
+    lab.crash(D);
+    lab.submit(A, Command::ChangeMembership(vec![add(D)]));
+    lab.run(SECOND);
+    let last = node(&lab, A).status().last.index;
+    let progress = node(&lab, A).progress().map(|peer| (peer.id, peer.matched, peer.last_contact.is_some()));
+    assert!(progress.eq([(B, last, true), (C, last, true), (D, Index::ZERO, false)]));
+    assert_eq!(node(&lab, B).progress().count(), 0);
+}
+
+#[test]
+fn an_invalid_list_of_initial_members_is_an_error() {
+    let long = "x".repeat(Members::ADDRESS_BYTES_MAX + 1);
+    assert_eq!(Builder::new(A, [(A, long)]), Err(MembersError::AddressTooLong { bytes: 256 }));
+    assert_eq!(Builder::new(A, [(A, "a"), (A, "b")]), Err(QuorumError::Duplicate { node: A }.into()));
+    assert_eq!(Builder::new::<&str>(A, []), Err(QuorumError::Empty.into()));
+}
+
+#[test]
+fn the_scenarios_of_the_mutants_pass() {
+    assert!(a_change_that_the_leader_rejects_is_returned_to_the_follower());
+    assert!(a_transfer_to_a_node_that_dies_is_not_done());
+    assert!(a_campaign_does_not_end_a_lease());
+    assert!(a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepted());
+}

@@ -1,0 +1,155 @@
+//! Runs the example `raft_udp` as processes, which are this program again.
+#![allow(clippy::disallowed_methods, clippy::panic, clippy::unwrap_used, reason = "a test with processes")]
+
+#[path = "../examples/raft_udp.rs"]
+mod udp;
+
+use std::{
+    env, fs,
+    io::{BufRead, BufReader, Write},
+    net::UdpSocket,
+    path::Path,
+    process::{Child, Command, Output, Stdio},
+    sync::mpsc::{self, Receiver},
+    thread,
+    time::Duration,
+};
+
+use libtest_mimic::{Arguments, Trial};
+
+const AS_EXAMPLE: &str = "QUORATE_RUN_EXAMPLE";
+/// Only so that a failure does not hang.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    if env::var_os(AS_EXAMPLE).is_some() {
+        return udp::main();
+    }
+    let tests: [(&str, fn()); 2] = [
+        ("the_sum_survives_kills_snapshots_and_a_replaced_member", the_sum_survives),
+        ("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", damaged_wals),
+    ];
+    let trials = tests.map(|(name, test)| {
+        Trial::test(name, move || {
+            test();
+            Ok(())
+        })
+    });
+    libtest_mimic::run(&Arguments::from_args(), trials.into()).exit()
+}
+
+fn example(directory: &Path, args: &[&str]) -> Command {
+    let mut command = Command::new(env::current_exe().unwrap());
+    command.env(AS_EXAMPLE, "1").args(args).current_dir(directory);
+    command
+}
+
+fn free_addresses<const N: usize>() -> [String; N] {
+    [(); N].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap()).map(|it| it.local_addr().unwrap().to_string())
+}
+
+/// Killed when it is dropped.
+struct Node {
+    child: Child,
+    lines: Receiver<String>,
+    /// The latest line about the membership.
+    voters: String,
+}
+
+impl Node {
+    fn start(directory: &Path, args: &[&str]) -> Self {
+        let mut child =
+            example(directory, args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let (output, (sender, lines)) = (BufReader::new(child.stdout.take().unwrap()), mpsc::channel());
+        thread::spawn(move || output.lines().try_for_each(|line| sender.send(line.ok()?).ok()));
+        Self { child, lines, voters: String::new() }
+    }
+
+    /// Types a command and returns its outcome.
+    fn ask(&mut self, command: &str) -> String {
+        writeln!(self.child.stdin.as_ref().unwrap(), "{command}").unwrap();
+        loop {
+            let line = self.lines.recv_timeout(PATIENCE).unwrap();
+            if !line.starts_with("voters") {
+                return line;
+            }
+            self.voters = line;
+        }
+    }
+
+    fn read(&mut self) -> i64 {
+        (0..40).find_map(|_| self.ask("read").strip_prefix("sum ")?.parse().ok()).unwrap()
+    }
+
+    /// Adds 1 until the sum is at least `sum`. A retry after an unknown outcome can overshoot.
+    fn count_to(&mut self, sum: i64) -> i64 {
+        let mut sums = (0..5 * sum).filter_map(|_| self.ask("1").strip_prefix("sum ")?.parse().ok());
+        sums.find(|reached| *reached >= sum).unwrap()
+    }
+
+    fn change(&mut self, command: &str, voters: &str) {
+        for _ in 0..100_000 {
+            if self.ask(command).starts_with("sum") || self.voters == voters {
+                break;
+            }
+        }
+        let is_done = (0..100_000).any(|_| !self.ask("read").is_empty() && self.voters == voters);
+        assert!(is_done, "after `{command}`: {}", self.voters);
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+fn the_sum_survives() {
+    let (directory, addresses) = (tempfile::tempdir().unwrap(), free_addresses::<4>());
+    let initial = addresses[..3].join(",");
+    let start = |id: usize| Node::start(directory.path(), &[&id.to_string(), &addresses[id - 1], &initial]);
+    let (mut one, two, three) = (start(1), start(2), start(3));
+    one.count_to(10);
+    // By now the initial members are in the log, and the next 500 entries cannot fit into it.
+    drop(three);
+    one.count_to(510);
+    let wal_bytes = fs::metadata(directory.path().join("raft-1.wal")).unwrap().len();
+    assert!(wal_bytes < 500 * 20, "{wal_bytes} bytes: the WAL was not compacted");
+    let mut three = start(3);
+    assert!(three.read() >= 510);
+
+    let mut four = start(4);
+    one.change(&format!("add 4 {}", addresses[3]), "voters [n1, n2, n3, n4]");
+    four.change("remove 1", "voters [n2, n3, n4]");
+    let sum = four.count_to(520);
+    drop((one, two, three, four));
+
+    // Of the initial members, only node 3 is left.
+    let (mut three, mut four) = (start(3), start(4));
+    assert!((sum..sum + 10).contains(&three.read()));
+    assert!(four.ask("add x").starts_with("rejected"));
+    assert!(four.count_to(sum + 20) >= sum + 20);
+}
+
+fn damaged_wals() {
+    let (directory, [address]) = (tempfile::tempdir().unwrap(), free_addresses());
+    let (args, path) = (["1", &address, &address], directory.path().join("raft-1.wal"));
+    let mut node = Node::start(directory.path(), &args);
+    assert_eq!([node.ask("40"), node.ask("2")], ["sum 40", "sum 42"]);
+    drop(node);
+
+    let whole = fs::read(&path).unwrap();
+    for torn in [&whole[..5], &whole[..13]] {
+        fs::write(&path, [&whole, torn].concat()).unwrap();
+        assert_eq!(Node::start(directory.path(), &args).read(), 42);
+    }
+    for at in [0, 12, whole.len() - 1] {
+        let mut corrupt = whole.clone();
+        corrupt[at] ^= 0x40;
+        fs::write(&path, &corrupt).unwrap();
+        let Output { status, stderr, .. } = example(directory.path(), &args).output().unwrap();
+        assert!(!status.success() && String::from_utf8_lossy(&stderr).contains("is corrupt"));
+        assert_eq!(fs::read(&path).unwrap(), corrupt, "the file stays as it is");
+    }
+}

@@ -1,0 +1,246 @@
+//! A cluster of `RaftNode`s, with invariants for the commands and events that `Raft` lacks. Elections, commits and reads are checked by
+//! [`members`](super::members), in which half of the nodes are of this type.
+
+use bytes::Bytes;
+use litemap::LiteMap;
+use quickcheck::Gen;
+use quorate_machine::{Effect, EffectOf, NodeId, Rng, Tag};
+use quorate_raft::{
+    Index, Members, Message, Refusal,
+    node::{Builder, Change, Command, Event, RaftNode},
+};
+use quorate_sim::{
+    Answers, App, Invariant, Marks, Plan, Step, StepKind, Subject, View, invariant,
+    laws::{Scripted, below, some_node},
+};
+
+use super::{
+    ELECTION_TIMEOUT,
+    draw::{self, Scene},
+    script,
+};
+
+/// Three initial members, and up to two nodes that join.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Cluster;
+
+fn address(id: NodeId) -> Bytes {
+    id.to_string().into()
+}
+
+/// Keeps all proposals. It takes snapshots only when it is asked to, and ignores every third request.
+#[derive(Debug, Default)]
+pub struct Recorder {
+    state: Vec<u8>,
+    applied: Index,
+    requests: u64,
+    membership_at: Index,
+    submitted: LiteMap<Tag, Command>,
+}
+
+impl App<RaftNode> for Recorder {
+    type Op = ();
+
+    fn on_client(&mut self, _: u64, tag: Tag, command: &Command, _: &mut Answers<'_, Command, ()>) {
+        self.submitted.insert(tag, command.clone());
+    }
+
+    fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, ()>) {
+        let submitted = event.tag().and_then(|tag| self.submitted.remove(&tag));
+        match event {
+            Event::Committed { first, entries } => {
+                entries.data().for_each(|data| self.state.extend(data));
+                self.applied = first.plus(entries.len() as u64).previous();
+            }
+            Event::Restore { snapshot } => {
+                (self.state, self.applied) = (snapshot.parts().concat(), snapshot.last.index);
+            }
+            Event::SnapshotNeeded { upto } => {
+                assert_eq!(*upto, self.applied, "a snapshot is requested for what was delivered");
+                self.requests += 1;
+                if self.requests % 3 != 2 {
+                    answers.submit(Command::Compact { upto: *upto, state: self.state.clone().into() });
+                }
+            }
+            Event::Membership(members) => {
+                assert!(
+                    (self.membership_at..=self.applied).contains(&members.at()),
+                    "{members:?} is out of order"
+                );
+                self.membership_at = members.at();
+            }
+            Event::Rejected { error, .. } => {
+                assert!(submitted.is_none_or(|it| it == error.command), "{error:?} returns another command");
+            }
+            _ => {}
+        }
+    }
+
+    fn on_crash(&mut self) {
+        *self = Self::default();
+    }
+}
+
+fn events<'a>(step: &Step<'a, Cluster>) -> impl Iterator<Item = &'a Event> {
+    step.effects.iter().filter_map(|effect| if let Effect::Emit(event) = effect { Some(event) } else { None })
+}
+
+impl Subject for Cluster {
+    type Machine = RaftNode;
+    type App = Recorder;
+
+    fn config(&self, id: NodeId, plan: &Plan, _: &Recorder) -> Builder {
+        let initial = (1..=u64::from(plan.nodes.min(3))).map(NodeId).map(|id| (id, address(id)));
+        let mut pick = crate::plans::limits(plan);
+        let builder = Builder::new(id, initial).expect("distinct ids").election_timeout(ELECTION_TIMEOUT);
+        let builder = builder.max_message_bytes(pick(&[300, 4_000])).lease_reads(pick(&[0, 1]) == 1);
+        builder.configure(|config| (config.log_bytes_max, config.log_keep_entries) = (pick(&[600, 2_000]), 2))
+    }
+
+    fn app(&self, _: NodeId, _: &Plan) -> Recorder {
+        Recorder::default()
+    }
+
+    fn command(&self, k: u64, rng: &mut Rng) -> Command {
+        let id = NodeId(1 + rng.below(5));
+        match rng.below(24) {
+            0 | 1 => Command::ChangeMembership(vec![Change::AddVoter { id, address: address(id) }]),
+            2 => Command::ChangeMembership(vec![Change::AddLearner { id, address: address(id) }]),
+            3 => Command::ChangeMembership(vec![Change::Remove { id }]),
+            4 => Command::TransferLeadership(Some(id)),
+            5 => Command::TransferLeadership(None),
+            6 => Command::Campaign,
+            7 => Command::Read,
+            _ => Command::Propose(k.to_be_bytes().to_vec().into()),
+        }
+    }
+
+    fn tag_of(&self, event: &Event) -> Option<Tag> {
+        event.tag()
+    }
+
+    fn is_leader_event(&self, event: &Event) -> bool {
+        matches!(event, Event::Role { role: quorate_raft::Role::Leader, .. })
+    }
+
+    /// A change may leave a single voter.
+    fn disks_lost_max(&self, _: &Plan) -> usize {
+        0
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
+        let mut states: LiteMap<Index, Vec<u8>> = LiteMap::new();
+        let mut memberships: LiteMap<Index, Members> = LiteMap::new();
+        vec![
+            invariant("one state per index", move |view: &View<'_, Self>, step| {
+                let Some(app) = view.node(step.node).map(quorate_sim::Node::app) else { return Ok(()) };
+                let first = states.entry(app.applied).or_insert_with(|| app.state.clone());
+                if *first == app.state { Ok(()) } else { Err(format!("another state at {}", app.applied)) }
+            }),
+            invariant("one membership per index, with its addresses", move |_, step| {
+                for event in events(step) {
+                    let Event::Membership(members) = event else { continue };
+                    let has_addresses = members.addresses().iter().all(|(id, at)| *at == address(*id));
+                    if !has_addresses || memberships.entry(members.at()).or_insert(members.clone()) != members
+                    {
+                        return Err(format!("{} reports {members:?}", step.node));
+                    }
+                }
+                Ok(())
+            }),
+            invariant("a leader has the address of every follower", |view: &View<'_, Self>, step| {
+                let Some(node) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
+                let has_none = |id: &NodeId| node.address(*id).is_none();
+                node.progress()
+                    .map(|peer| peer.id)
+                    .find(has_none)
+                    .map_or(Ok(()), |id| Err(format!("{id} has none")))
+            }),
+        ]
+    }
+
+    fn marks(&self) -> &'static [&'static str] {
+        &[
+            "a transfer succeeds",
+            "a request is repeated",
+            "a snapshot has several chunks",
+            "the leader rejects a forwarded change",
+        ]
+    }
+
+    fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
+        let is_message = matches!(step.kind, StepKind::Receive(_));
+        for event in events(step) {
+            match event {
+                Event::Done { .. } if is_message => marks.hit("a transfer succeeds"),
+                Event::SnapshotNeeded { .. }
+                    if view.node(step.node).is_some_and(|it| it.app().requests == 3) =>
+                {
+                    marks.hit("a request is repeated");
+                }
+                Event::Restore { snapshot } if snapshot.parts().len() > 1 => {
+                    marks.hit("a snapshot has several chunks");
+                }
+                Event::Rejected { error, .. }
+                    if is_message
+                        && error.reason == Refusal::Busy
+                        && matches!(error.command, Command::ChangeMembership(_)) =>
+                {
+                    marks.hit("the leader rejects a forwarded change");
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+impl Scripted for Cluster {
+    fn message(&self, g: &mut Gen, near: &RaftNode) -> Message {
+        draw::message(g, Scene::of(near))
+    }
+
+    fn plausible_command(&self, g: &mut Gen, near: &RaftNode) -> Command {
+        let change = |g: &mut Gen| {
+            let (id, address) = (some_node(g, 5), vec![b'a'; if below(g, 8) == 0 { 256 } else { 2 }].into());
+            match below(g, 3) {
+                0 => Change::AddVoter { id, address },
+                1 => Change::AddLearner { id, address },
+                _ => Change::Remove { id },
+            }
+        };
+        match (below(g, 8), draw::command(g, Scene::of(near))) {
+            (0, _) => Command::ChangeMembership((0..below(g, 4)).map(|_| change(g)).collect()),
+            (1, _) => Command::TransferLeadership((below(g, 2) == 0).then(|| some_node(g, 5))),
+            (2, _) => Command::Campaign,
+            (_, quorate_raft::Command::Propose(data)) => Command::Propose(data),
+            (_, quorate_raft::Command::ProposeAll(data)) => Command::ProposeAll(data),
+            (_, quorate_raft::Command::Read) => Command::Read,
+            (_, quorate_raft::Command::Compact { upto, parts }) => {
+                Command::Compact { upto, state: parts.concat().into() }
+            }
+        }
+    }
+
+    fn effects_max(&self) -> usize {
+        250
+    }
+
+    fn bad_configs(&self, id: NodeId) -> Vec<Builder> {
+        let good = Builder::new(id, [(id, "")]).expect("one id");
+        vec![good.clone().max_message_bytes(192), good.election_timeout(core::time::Duration::ZERO)]
+    }
+
+    fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<Builder> {
+        Some(Builder::from(draw::config(g, id, plan)).lease_reads(below(g, 2) == 0))
+    }
+
+    fn depends_on_disk(&self, effect: &EffectOf<RaftNode>) -> Option<bool> {
+        match effect {
+            Effect::Send { message, .. } => Some(script::promises(message)),
+            Effect::Emit(Event::Committed { .. } | Event::Proposed { .. } | Event::Membership(_)) => {
+                Some(true)
+            }
+            Effect::Emit(_) | Effect::Persist { .. } => None,
+        }
+    }
+}
