@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, env, error::Error, io::stdin, net::SocketAddr, net::UdpSocket, thread};
 
 use quorate_journal::{Codec as _, Folder, Identity, Limits, NodeId, Output, Postcard, Runner, Tag};
-use quorate_raft::{Command, Config, Event, Raft, Voters};
+use quorate_raft::node::{Builder, Command, Event, RaftNode};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let id = env::args().nth(1).ok_or("which node? Run it with 1, 2 or 3")?.parse()?;
@@ -18,10 +18,9 @@ pub(crate) fn run(id: NodeId, nodes: &BTreeMap<NodeId, SocketAddr>) -> Result<()
     let founders = nodes.keys().copied().collect();
     let identity = Identity { cluster: "udp".into(), node: id };
     let folder = Folder::open_for(format!("quorate-data/udp-{id}").as_ref(), identity, &founders)?;
-    let mut config = Config::new(id, Voters::majority(founders)?);
-    (config.batch_bytes_max, config.proposal_bytes_max) = (60_000, 1_000); // so that a message fits into a datagram
-    config.snapshot_part_bytes_max = 50_000;
-    let mut node: Runner<Raft> = Runner::open(folder, config, Limits::default())?;
+    let builder = Builder::new(id, nodes.iter().map(|(id, address)| (*id, address.to_string())))?;
+    let builder = builder.max_message_bytes(8_000); // so that a message fits into a datagram
+    let mut node: Runner<RaftNode> = Runner::open(folder, builder, Limits::default())?;
 
     let socket = UdpSocket::bind(nodes.get(&id).ok_or("no such node")?)?;
     let (inbox, receiver, senders) = (node.inbox(), socket.try_clone()?, nodes.clone());
@@ -53,7 +52,7 @@ pub(crate) fn run(id: NodeId, nodes: &BTreeMap<NodeId, SocketAddr>) -> Result<()
                 let _ = socket.send_to(&datagram, nodes[&to]); // Raft repeats what is lost
             }
             Output::Emit(Event::Committed { entries, .. }) => {
-                for line in entries.iter().filter_map(|entry| entry.payload.data()) {
+                for line in entries.data() {
                     println!("{}", String::from_utf8_lossy(line));
                 }
             }
