@@ -1,11 +1,11 @@
-//! Books trips: a hotel, a flight, and the payment, each with an action and an undo. The services lose requests and answers, and the process that
+//! Books trips: a hotel, a flight, and the payment, each with an action and a compensation. The services lose requests and responses, and the process that
 //! books them crashes again and again. Every trip ends booked in all three, or in none. Services, disk and time are simulated.
 //!
 //! ```text
 //! $ cargo run -p quorate-txn --example saga
-//! Trip n1-2 is booked.
-//! Trip n1-1 is booked.
-//! Trip n1-3 is not possible.
+//! Trip n1-2 is booked for 320.
+//! Trip n1-1 is booked for 320.
+//! Trip n1-3 is not possible: step card failed.
 //! After 5 crashes there is 320 from ann, 320 from bob, a room for ann, a room for bob, a seat for ann, a seat for bob.
 //! ```
 #![allow(clippy::print_stdout, reason = "it prints what is booked")]
@@ -20,7 +20,10 @@ use std::{
 
 use quorate_txn::{
     Lab, NodeId,
-    saga::{Act, Config, Event, Job, Key, NotDone, Sagas, Script},
+    saga::{
+        Act, Config, Job, Key, NotDone, Script,
+        executor::{Event, Executor},
+    },
 };
 use serde::{Deserialize, Serialize};
 
@@ -46,18 +49,20 @@ fn main() -> Result<(), Box<dyn Error>> {
         .stage([Act::undoable("card", charge_card, cancel).takes("hotel").takes("flight")]);
 
     let (node, services) = (NodeId(1), Services::default());
-    let mut lab: Lab<Sagas> = Lab::new();
+    let mut lab: Lab<Executor> = Lab::new();
     lab.start(node, Config::new(node, vec![trip.plan()]))?;
     for (guest, budget) in [("ann", 400), ("bob", 400), ("cid", 300)] {
-        lab.submit(node, trip.start(&Trip { guest: guest.into(), budget })?);
+        lab.submit(node, trip.begin(&Trip { guest: guest.into(), budget })?);
     }
     let mut events = 0;
     while let Some((_, event)) = lab.next_event(Duration::from_secs(60)) {
         match event {
-            Event::Run(run) => drop(lab.submit(node, trip.answer_now(Arc::clone(&services), &run))),
-            Event::Ended { saga, is_done: true } => println!("Trip {saga} is booked."),
-            Event::Ended { saga, is_done: false } => println!("Trip {saga} is not possible."),
-            Event::Started { .. } | Event::Stuck { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
+            Event::Run(run) => drop(lab.submit(node, trip.execute_now(Arc::clone(&services), &run))),
+            Event::Ended { saga, outcome: Ok(results), .. } => {
+                println!("Trip {saga} is booked for {}.", trip.result::<u32>(&results, "card")?);
+            }
+            Event::Ended { saga, outcome: Err(why), .. } => println!("Trip {saga} is not possible: {why}."),
+            _ => {}
         }
         events += 1;
         if events % 5 == 0 {

@@ -7,6 +7,8 @@
 extern crate alloc;
 
 pub mod commit;
+pub mod guide;
+mod id;
 pub mod saga;
 pub mod three_phase;
 
@@ -16,3 +18,5 @@ pub use quorate_machine::{
     Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, ParseNodeIdError, Rejected,
     Stepper, Tag, Ticket, Time,
 };
+
+pub use crate::id::ParseIdError;

@@ -1,10 +1,14 @@
 //! All tests of transactions in one program.
 
+mod cancel;
 mod costs;
 mod doubt;
+mod driver;
+mod generated;
 mod late;
 mod laws;
 mod lost_participant;
+mod outcomes;
 mod scripts;
 mod stuck;
 mod three_phase;
@@ -14,3 +18,5 @@ mod trips;
 mod two_phase;
 mod types;
 mod uncalled;
+mod values;
+mod vms;

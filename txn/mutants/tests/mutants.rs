@@ -5,12 +5,20 @@
 extern crate quorate_subjects_mutants as quorate_subjects;
 extern crate quorate_txn_mutants as quorate_txn;
 
+#[path = "../../tests/cancel.rs"]
+mod cancel;
 #[path = "../../tests/doubt.rs"]
 mod doubt;
+#[path = "../../tests/driver.rs"]
+mod driver;
+#[path = "../../tests/generated.rs"]
+mod generated;
 #[path = "../../tests/late.rs"]
 mod late;
 #[path = "../../tests/lost_participant.rs"]
 mod lost_participant;
+#[path = "../../tests/outcomes.rs"]
+mod outcomes;
 #[path = "../../tests/scripts.rs"]
 mod scripts;
 #[path = "../../tests/stuck.rs"]
@@ -23,7 +31,7 @@ mod types;
 use std::panic;
 
 use quorate_sim::hunt::{Generator, Hunt, Row, Seeded};
-use quorate_subjects::txn::{three_phase, transfers, trips};
+use quorate_subjects::txn::{three_phase, transfers, trips, vms};
 use quorate_txn::mutants::{self, plant};
 
 /// The tests that `mutants.toml` names.
@@ -52,6 +60,7 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
     match by {
         "transfers" => Seeded::in_plans(mutant, transfers::Transfers).only_with(by),
         "trips" => Seeded::in_plans(mutant, trips::Trips).only_with(by),
+        "vms" => Seeded::in_plans(mutant, vms::Vms).only_with("trips"),
         "crashes" => Seeded::in_plans(mutant, three_phase::Sites).only_with(by),
         // A test that panics has caught the mutant.
         _ => Seeded::by_story(mutant, by, move || panic::catch_unwind(test(by)).is_err()),

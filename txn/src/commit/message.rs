@@ -1,10 +1,20 @@
 use alloc::vec::Vec;
-use core::fmt;
+use core::{fmt, str::FromStr};
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
 
-/// The name of a transaction. It is never used again, also not after a crash.
+use crate::id::{self, ParseIdError};
+
+/// The id of a transaction. It is never reused, not even after a crash.
+///
+/// ```
+/// use quorate_txn::{NodeId, commit::Txn};
+///
+/// let txn = Txn { node: NodeId(1), number: 7 };
+/// assert_eq!(txn.to_string(), "n1-7");
+/// assert_eq!("n1-7".parse(), Ok(txn));
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Txn {
@@ -17,6 +27,15 @@ pub struct Txn {
 impl fmt::Display for Txn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-{}", self.node, self.number)
+    }
+}
+
+impl FromStr for Txn {
+    type Err = ParseIdError;
+
+    fn from_str(text: &str) -> Result<Self, ParseIdError> {
+        let (node, number) = id::split(text).ok_or(ParseIdError::TXN)?;
+        Ok(Self { node: node.parse().map_err(|_| ParseIdError::TXN)?, number })
     }
 }
 

@@ -21,6 +21,30 @@ use super::{
 const FORGET_AT: usize = 64;
 
 /// One node of two-phase commit, as a [`Machine`](quorate_machine::Machine). It coordinates the transactions that it begins, and takes part in those of others.
+///
+/// The [guide](crate::guide::two_phase_commit) has a complete driver loop.
+///
+/// ```
+/// # use std::time::Duration;
+/// use quorate_txn::{Lab, NodeId, commit::{Command, Commit, Config, Event, Outcome, Vote}};
+///
+/// let (mut lab, mut decided) = (Lab::<Commit>::new(), None);
+/// for id in [1, 2, 3].map(NodeId) {
+///     lab.start(id, Config::new(id))?;
+/// }
+/// lab.submit(NodeId(1), Command::Begin { shares: vec![(NodeId(2), "debit".into()), (NodeId(3), "credit".into())] });
+/// while let Some((id, event)) = lab.next_event(Duration::from_secs(1)) {
+///     match event {
+///         Event::Prepare { txn, .. } => _ = lab.submit(id, Command::Vote { txn, vote: Vote::Yes }),
+///         Event::Finish { txn, .. } => _ = lab.submit(id, Command::Done { txn }),
+///         Event::Decided { outcome, .. } => decided = Some(outcome),
+///         _ => {}
+///     }
+/// }
+/// assert_eq!(decided, Some(Outcome::Commit));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[doc(alias = "2PC")]
 #[derive(Clone, Debug)]
 pub struct Commit {
     pub(super) config: Config,

@@ -7,26 +7,46 @@ use thiserror::Error;
 use super::plan::{Plan, PlanError};
 
 /// The settings of one node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+///
+/// With the feature `serde`, all fields but `id` are optional. Plans are code, and are not serialized: set them after loading.
+///
+/// ```
+/// use quorate_txn::saga::{Config, Plan, Step};
+///
+/// let plans = vec![Plan::new("trip").stage([Step::undoable("hotel")])];
+/// let config = Config { plans, ..serde_json::from_str(r#"{ "id": 1, "attempts_max": 3 }"#)? };
+/// config.validate()?;
+/// assert_eq!((config.attempts_max, config.running_max), (3, 1_024));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
 pub struct Config {
     /// This node's id. It is part of every key, so no two nodes may share it. A node that has lost its disk needs a new one: its sagas begin
     /// again with number 1, and the services would take their calls for old ones.
     pub id: NodeId,
     /// The plans, with different names.
+    #[cfg_attr(feature = "serde", serde(skip))]
     pub plans: Vec<Plan>,
     /// How long a call may take. After that it is repeated.
+    #[cfg_attr(feature = "serde", serde(default = "default::call_timeout"))]
     pub call_timeout: Duration,
     /// How long to wait before the first repetition. Doubles with each further one, up to 64 times.
+    #[cfg_attr(feature = "serde", serde(default = "default::retry_after"))]
     pub retry_after: Duration,
     /// After so many attempts whose outcome is unknown, an undoable step is given up, and the saga is undone. After so many failures, a
     /// call that must succeed is reported as stuck.
+    #[cfg_attr(feature = "serde", serde(default = "default::attempts_max"))]
     pub attempts_max: u32,
     /// How many calls may run at once. The next place goes to a step, by name, of which the fewest calls run. So if a service hangs, the others
     /// wait for [`call_timeout`](Self::call_timeout), not for all its calls.
+    #[cfg_attr(feature = "serde", serde(default = "default::running_max"))]
     pub running_max: usize,
     /// How many sagas may be open.
+    #[cfg_attr(feature = "serde", serde(default = "default::sagas_max"))]
     pub sagas_max: usize,
     /// The largest input or result, in bytes.
+    #[cfg_attr(feature = "serde", serde(default = "default::data_bytes_max"))]
     pub data_bytes_max: usize,
 }
 
@@ -70,6 +90,36 @@ impl Config {
     }
 }
 
+/// The values of missing fields.
+#[cfg(feature = "serde")]
+mod default {
+    use super::{Config, Duration, NodeId, Vec};
+
+    pub(super) fn call_timeout() -> Duration {
+        Config::new(NodeId(0), Vec::new()).call_timeout
+    }
+
+    pub(super) fn retry_after() -> Duration {
+        Config::new(NodeId(0), Vec::new()).retry_after
+    }
+
+    pub(super) fn attempts_max() -> u32 {
+        Config::new(NodeId(0), Vec::new()).attempts_max
+    }
+
+    pub(super) fn running_max() -> usize {
+        Config::new(NodeId(0), Vec::new()).running_max
+    }
+
+    pub(super) fn sagas_max() -> usize {
+        Config::new(NodeId(0), Vec::new()).sagas_max
+    }
+
+    pub(super) fn data_bytes_max() -> usize {
+        Config::new(NodeId(0), Vec::new()).data_bytes_max
+    }
+}
+
 /// Why a configuration is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
@@ -88,5 +138,11 @@ pub enum ConfigError {
     Zero {
         /// The name of the field.
         field: &'static str,
+    },
+    /// [`Sagas`](super::Sagas) was given a plan that only [`Executor`](super::executor::Executor) can run.
+    #[error("plan {plan} has indexed or generated steps, which need `Executor` instead of `Sagas`")]
+    NeedsExecutor {
+        /// The plan.
+        plan: &'static str,
     },
 }

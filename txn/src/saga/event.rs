@@ -1,11 +1,20 @@
 use alloc::vec::Vec;
-use core::fmt;
+use core::{fmt, str::FromStr};
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag};
 use thiserror::Error;
 
-/// The name of a saga.
+use super::plan::PlanError;
+use crate::id::{self, ParseIdError};
+
+/// The id of a saga.
+///
+/// ```
+/// use quorate_txn::{NodeId, saga::Saga};
+///
+/// assert_eq!("n1-7".parse(), Ok(Saga { node: NodeId(1), number: 7 }));
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Saga {
@@ -15,15 +24,24 @@ pub struct Saga {
     pub number: u64,
 }
 
-/// Names one call. It is the same for every attempt, so that the called service can act once and answer the same again.
+/// The idempotency key of a call. It is the same for every attempt, so that the called service can act once and repeat its answer.
+///
+/// ```
+/// use quorate_txn::saga::Key;
+///
+/// let key: Key = "n1-7-2-undo".parse()?;
+/// assert_eq!((key.saga.number, key.step, key.undo), (7, 2, true));
+/// assert_eq!(Key { undo: false, ..key }.to_string(), "n1-7-2");
+/// # Ok::<(), quorate_txn::ParseIdError>(())
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Key {
     /// The saga.
     pub saga: Saga,
-    /// The number of the step in its plan, from 0.
+    /// The position of the step in its plan, from 0. Indexed steps have one each.
     pub step: u32,
-    /// Whether the step is to be undone.
+    /// Whether this is the call of the compensation.
     pub undo: bool,
 }
 
@@ -39,6 +57,25 @@ impl fmt::Display for Key {
     }
 }
 
+impl FromStr for Saga {
+    type Err = ParseIdError;
+
+    fn from_str(text: &str) -> Result<Self, ParseIdError> {
+        let (node, number) = id::split(text).ok_or(ParseIdError::SAGA)?;
+        Ok(Self { node: node.parse().map_err(|_| ParseIdError::SAGA)?, number })
+    }
+}
+
+impl FromStr for Key {
+    type Err = ParseIdError;
+
+    fn from_str(text: &str) -> Result<Self, ParseIdError> {
+        let action = text.strip_suffix("-undo");
+        let (saga, step) = id::split(action.unwrap_or(text)).ok_or(ParseIdError::KEY)?;
+        Ok(Self { saga: saga.parse().map_err(|_| ParseIdError::KEY)?, step, undo: action.is_some() })
+    }
+}
+
 /// How a call ended.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Report {
@@ -51,7 +88,9 @@ pub enum Report {
     Unknown,
 }
 
-/// A command from the local caller. Each ends in exactly one event with its tag.
+/// A command for [`Sagas`](super::Sagas). Superseded by [`executor::Command`](super::executor::Command).
+///
+/// Each ends in exactly one event with its tag.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Command {
     /// Begins a saga. Ends in [`Event::Started`].
@@ -75,7 +114,7 @@ pub enum Command {
     },
 }
 
-/// A call to make.
+/// A call that [`Sagas`](super::Sagas) asks for. Superseded by [`executor::Run`](super::executor::Run).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Run {
     /// Names the call.
@@ -91,7 +130,7 @@ pub struct Run {
     pub attempt: u32,
 }
 
-/// An event for the local caller.
+/// An event of [`Sagas`](super::Sagas). Superseded by [`executor::Event`](super::executor::Event).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// The saga is on disk, and runs.
@@ -133,8 +172,8 @@ pub enum Event {
     },
 }
 
-/// Why a command was refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+/// Why a command was rejected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum Refusal {
     /// The configuration has no plan of this name.
@@ -157,4 +196,13 @@ pub enum Refusal {
     /// The call can still succeed by itself, has ended, or was never made.
     #[error("this call is not stuck")]
     NotStuck,
+    /// The plan that was built from the input is invalid.
+    #[error(transparent)]
+    InvalidPlan(PlanError),
+    /// The saga has ended, has not started yet, or belongs to another node.
+    #[error("no open saga has this id")]
+    UnknownSaga,
+    /// The saga cannot be cancelled: its pivot may have been called, or its last step is done.
+    #[error("it is too late to cancel the saga")]
+    TooLate,
 }

@@ -1,15 +1,19 @@
-//! Sagas: steps in several services, of which all take effect, or those that did are undone (H. Garcia-Molina, K. Salem, *Sagas*, 1987).
+//! Sagas: steps in several services, of which all take effect, or those that did are compensated (H. Garcia-Molina, K. Salem, *Sagas*, 1987).
 //!
-//! A [`Plan`] has stages, and each stage has steps that run side by side. Up to the pivot every step can be undone. Once the pivot has
-//! succeeded there is no way back, and the steps after it are repeated until they succeed.
+//! A [`Plan`] has stages, and each stage has steps that run concurrently. Every step before the pivot has a compensation. Once the pivot has
+//! succeeded there is no way back, and the steps after it are retried until they succeed. A `Script` (feature `serde`) is a plan whose steps
+//! are typed `async` functions.
 //!
-//! [`Sagas`] runs any number of sagas. It calls nobody: it says [what to run](Event::Run), and hears [how it ended](Report). A call
-//! may be repeated, so every one has a [`Key`] by which the called service recognises it and acts once.
+//! An [`Executor`](executor::Executor) runs any number of sagas. It does no I/O: it emits [the calls to make](executor::Event::Run), and you
+//! [report](Report) how they ended. A call may be retried, so each has an idempotency [`Key`]. Start with the [guide](crate::guide::sagas).
 //!
-//! Try–confirm–cancel is a saga, too: a stage of undoable steps that reserve, a pivot that decides, and a stage of steps that confirm.
+//! Try–confirm–cancel (TCC) is a saga, too: a stage of undoable steps that reserve, a pivot that decides, and a stage of steps that confirm.
 
+mod cancel;
 mod config;
+mod error;
 mod event;
+pub mod executor;
 #[cfg(feature = "serde")]
 mod layout;
 mod open;
@@ -20,16 +24,18 @@ mod run;
 mod sagas;
 #[cfg(feature = "serde")]
 mod script;
+mod shape;
 #[cfg(feature = "serde")]
 mod types;
 mod undo;
 
 #[cfg(feature = "serde")]
-pub use self::script::{Act, DataError, Job, NotDone, Script};
+pub use self::script::{Act, DataError, Job, NotDone, ResultError, Script};
 pub use self::{
     config::{Config, ConfigError},
+    error::RecoverError,
     event::{Command, Event, Key, Refusal, Report, Run, Saga},
     plan::{Plan, PlanError, Step},
     record::{End, Image, Kept, Record, RecordError},
-    sagas::{RecoverError, Sagas},
+    sagas::Sagas,
 };

@@ -1,13 +1,22 @@
-use alloc::{collections::BTreeMap, format, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    sync::Arc,
+    vec::Vec,
+};
 use core::{
+    fmt,
     hash::{Hash, Hasher},
     ops::Range,
+    panic::AssertUnwindSafe,
 };
 
 use siphasher::sip::SipHasher13;
 use thiserror::Error;
 
-/// The steps of a saga, in stages. The steps of one stage run side by side.
+use super::record::STEPS_MAX;
+
+/// The steps of a saga, in stages. The steps of one stage run concurrently.
 ///
 /// ```
 /// use quorate_txn::saga::{Plan, Step};
@@ -26,12 +35,36 @@ pub struct Plan {
     ends: Vec<usize>,
     /// The first mismatch among the types of the script that has made this plan. Not part of the fingerprint.
     pub(super) type_error: Option<PlanError>,
+    origin: Origin,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Origin {
+    Fixed,
+    /// Stands for the plans that this function makes.
+    Generator(Generator),
+    /// One of those plans.
+    Generated,
+}
+
+/// Equal only to its clones. The function is pure, so a panic cannot leave it inconsistent.
+struct Generator(AssertUnwindSafe<Arc<Generate>>);
+
+type Generate = dyn Fn(Plan, &[u8]) -> Option<Plan> + Send + Sync;
+
 /// One step of a [`Plan`].
+///
+/// ```
+/// use quorate_txn::saga::{Plan, PlanError, Step};
+///
+/// // A step that may need compensation cannot follow the pivot.
+/// let plan = Plan::new("trip").stage([Step::pivot("pay")]).stage([Step::undoable("hotel")]);
+/// assert_eq!(plan.validate(), Err(PlanError::Order { plan: "trip", step: "hotel" }));
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Step {
     pub(super) name: &'static str,
+    pub(super) index: u32,
     pub(super) kind: Kind,
     pub(super) takes: Vec<&'static str>,
 }
@@ -45,25 +78,37 @@ pub(super) enum Kind {
 
 impl Step {
     const fn new(name: &'static str, kind: Kind) -> Self {
-        Self { name, kind, takes: Vec::new() }
+        Self { name, index: 0, kind, takes: Vec::new() }
     }
 
-    /// A step that can be undone.
+    /// A step with a compensation.
+    #[doc(alias = "compensable")]
     pub const fn undoable(name: &'static str) -> Self {
         Self::new(name, Kind::Undoable)
     }
 
-    /// The step that decides: if it fails, all before it is undone; if it succeeds, all after it is done.
+    /// The step that decides: if it fails, all steps before it are compensated; if it succeeds, all steps after it are run.
     pub const fn pivot(name: &'static str) -> Self {
         Self::new(name, Kind::Pivot)
     }
 
-    /// A step after the pivot. It is repeated until it succeeds.
+    /// A step after the pivot. It is retried until it succeeds.
+    #[doc(alias = "retriable")]
     pub const fn surely(name: &'static str) -> Self {
         Self::new(name, Kind::Surely)
     }
 
-    /// Gives this step the result of one in an earlier stage. The other one is then undone only after this one.
+    /// Makes this one of several steps with the same name, such as one per disk. Without it, the index is 0.
+    ///
+    /// Each has its own [`Key`](super::Key), and finds its index in [`Run::index`](super::executor::Run::index).
+    /// [`Plan::from_input`] has an example.
+    #[must_use]
+    pub const fn indexed(mut self, index: u32) -> Self {
+        self.index = index;
+        self
+    }
+
+    /// Gives this step the results of all steps with that name, which must be in earlier stages. They are compensated only after this one.
     #[must_use]
     pub fn takes(mut self, step: &'static str) -> Self {
         self.takes.push(step);
@@ -72,16 +117,63 @@ impl Step {
 }
 
 impl Plan {
+    /// The most steps that a plan [built from an input](Self::from_input) may have.
+    pub const GENERATED_STEPS_MAX: usize = 1_024;
+
     /// A plan without steps. While sagas run, its steps must not change: give a changed plan a new name, and keep the old one.
     pub const fn new(name: &'static str) -> Self {
-        Self { name, steps: Vec::new(), ends: Vec::new(), type_error: None }
+        Self { name, steps: Vec::new(), ends: Vec::new(), type_error: None, origin: Origin::Fixed }
+    }
+
+    /// A plan whose steps depend on the saga's input. `generate` adds stages to the empty plan that it is given, or returns `None` for
+    /// an invalid input. Stages that you add to the result of `from_input` follow the generated ones.
+    ///
+    /// `generate` must be a pure function that does not panic. Recovery calls it again, and fails with
+    /// [`PlanChanged`](super::RecoverError::PlanChanged) if it returns other steps.
+    ///
+    /// In a generated plan, empty stages are skipped, and [taking](Step::takes) a name that no step has gives no results. A start is rejected with
+    /// [`InvalidPlan`](super::Refusal::InvalidPlan) if the plan is invalid, has no steps at all, or has more than [`GENERATED_STEPS_MAX`](Self::GENERATED_STEPS_MAX).
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// use quorate_txn::saga::executor::{Command, Event, Executor};
+    /// use quorate_txn::{Lab, NodeId, saga::{Config, Plan, Report, Step}};
+    ///
+    /// let vm = Plan::from_input("vm", |plan, input| {
+    ///     let disks: u32 = std::str::from_utf8(input).ok()?.parse().ok()?;
+    ///     let plan = plan.stage((0..disks).map(|n| Step::undoable("disk").indexed(n)));
+    ///     Some(plan.stage([Step::pivot("boot").takes("disk")]))
+    /// });
+    /// let (node, mut lab) = (NodeId(1), Lab::<Executor>::new());
+    /// lab.start(node, Config::new(node, vec![vm]))?;
+    /// lab.submit(node, Command::Start { plan: "vm", input: "2".into() });
+    ///
+    /// let mut calls = Vec::new();
+    /// while let Some((_, event)) = lab.next_event(Duration::from_secs(1)) {
+    ///     if let Event::Run(run) = event {
+    ///         calls.push((run.step, run.index, run.takes.all("disk").count()));
+    ///         lab.submit(node, Command::Report { key: run.key, report: Report::Done("ok".into()) });
+    ///     }
+    /// }
+    /// assert_eq!(calls, [("disk", 0, 0), ("disk", 1, 0), ("boot", 0, 2)]);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn from_input(
+        name: &'static str,
+        generate: impl Fn(Self, &[u8]) -> Option<Self> + Send + Sync + 'static,
+    ) -> Self {
+        Self { origin: Origin::Generator(Generator(AssertUnwindSafe(Arc::new(generate)))), ..Self::new(name) }
     }
 
     /// Adds a stage, which begins when the one before is done.
     #[must_use]
     pub fn stage(mut self, steps: impl IntoIterator<Item = Step>) -> Self {
-        self.steps.extend(steps);
-        self.ends.push(self.steps.len());
+        let before = self.steps.len();
+        // One step beyond the limit makes the plan invalid, so an input that asks for billions costs no more than that.
+        self.steps.extend(steps.into_iter().take((self.steps_max() + 1).saturating_sub(before)));
+        if self.steps.len() > before || self.origin != Origin::Generated {
+            self.ends.push(self.steps.len());
+        }
         self
     }
 
@@ -90,19 +182,35 @@ impl Plan {
         self.name
     }
 
-    /// The name of a step, by the number in a [`Key`](super::Key).
+    /// The name of a step, by the number in a [`Key`](super::Key). A plan built from the input has none.
     pub fn step_name(&self, step: u32) -> Option<&'static str> {
-        self.steps.get(step as usize).map(|step| step.name)
+        self.steps.get(step as usize).filter(|_| self.generator().is_none()).map(|step| step.name)
     }
 
-    /// Checks that the steps fit together. For the plan of a script, that includes the types of their results.
+    /// Checks that the steps fit together. For the plan of a script, that includes the types of their results. Generated steps are
+    /// checked when a saga starts.
     ///
     /// # Errors
     /// The first step that doesn't fit.
     pub fn validate(&self) -> Result<(), PlanError> {
-        let (plan, mut earlier) = (self.name, BTreeMap::new());
-        let mut has_pivot = false;
+        if self.generator().is_none() {
+            self.check_steps()?;
+        }
+        self.type_error.map_or(Ok(()), Err)
+    }
+
+    fn check_steps(&self) -> Result<(), PlanError> {
+        let plan = self.name;
+        if self.steps.len() > self.steps_max() {
+            return Err(PlanError::TooManySteps { plan, max: self.steps_max() });
+        }
+        let last: BTreeMap<_, _> = self.steps.iter().enumerate().map(|(at, step)| (step.name, at)).collect();
+        let (mut seen, mut has_pivot) = (BTreeSet::new(), false);
         for stage in 0..self.stages() {
+            let is_earlier = |name: &str| match last.get(name) {
+                Some(at) => *at < self.stage_of(stage).start,
+                None => self.origin == Origin::Generated,
+            };
             let steps = &self.steps[self.stage_of(stage)];
             if steps.is_empty() {
                 return Err(PlanError::EmptyStage { plan, stage });
@@ -117,12 +225,10 @@ impl Plan {
                 if !is_legal {
                     return Err(PlanError::Order { plan, step: name });
                 }
-                if let Some(takes) =
-                    step.takes.iter().find(|takes| earlier.get(*takes).is_none_or(|at| *at == stage))
-                {
+                if let Some(takes) = step.takes.iter().find(|takes| !is_earlier(takes)) {
                     return Err(PlanError::UnknownStep { plan, step: name, takes });
                 }
-                if earlier.insert(name, stage).is_some() {
+                if !seen.insert((name, step.index)) {
                     return Err(PlanError::Twice { plan, step: name });
                 }
             }
@@ -131,7 +237,36 @@ impl Plan {
         if self.steps.is_empty() {
             return Err(PlanError::EmptyStage { plan, stage: 0 });
         }
-        self.type_error.clone().map_or(Ok(()), Err)
+        Ok(())
+    }
+
+    const fn steps_max(&self) -> usize {
+        if matches!(self.origin, Origin::Generated) { Self::GENERATED_STEPS_MAX } else { STEPS_MAX }
+    }
+
+    fn generator(&self) -> Option<&Generate> {
+        if let Origin::Generator(generator) = &self.origin { Some(&**generator.0) } else { None }
+    }
+
+    pub(super) fn needs_executor(&self) -> bool {
+        self.generator().is_some() || self.steps.iter().any(|step| step.index > 0)
+    }
+
+    /// The valid plan for this input, or `None` if this plan is the same for all inputs.
+    pub(super) fn generate(&self, input: &[u8]) -> Result<Option<Self>, PlanError> {
+        let Some(generate) = self.generator() else { return Ok(None) };
+        let empty = Self { origin: Origin::Generated, ..Self::new(self.name) };
+        let made = generate(empty.clone(), input).filter(|made| made.generator().is_none());
+        let made = made.ok_or(PlanError::InvalidInput { plan: self.name })?;
+        // The function may have ignored the plan that it was given. Name and limit apply all the same.
+        let plan = Self { type_error: made.type_error, ..empty }.append(&made).append(self);
+        plan.validate()?;
+        Ok(Some(plan))
+    }
+
+    fn append(self, other: &Self) -> Self {
+        (0..other.stages())
+            .fold(self, |plan, stage| plan.stage(other.steps[other.stage_of(stage)].iter().cloned()))
     }
 
     pub(super) fn stages(&self) -> usize {
@@ -165,34 +300,42 @@ impl Plan {
                 hasher.write(&(text.len() as u64).to_le_bytes());
                 hasher.write(text.as_bytes());
             }
+            // Index 0 adds nothing, so plans without indexes keep their fingerprints. No length or stage is `u64::MAX`.
+            if step.index > 0 {
+                hasher.write(&u64::MAX.to_le_bytes());
+                hasher.write(&step.index.to_le_bytes());
+            }
         }
         hasher.finish()
     }
 }
 
-/// A valid plan with what is looked up often.
-#[derive(Clone, Debug)]
-pub(super) struct Shape {
-    pub(super) plan: Plan,
-    pub(super) fingerprint: u64,
-    /// For each step those whose results it takes.
-    pub(super) takes: Vec<Vec<usize>>,
+impl Clone for Generator {
+    fn clone(&self) -> Self {
+        Self(AssertUnwindSafe(Arc::clone(&self.0)))
+    }
 }
 
-impl Shape {
-    pub(super) fn new(plan: &Plan) -> Self {
-        let places: BTreeMap<_, _> =
-            plan.steps.iter().enumerate().map(|(place, step)| (step.name, place)).collect();
-        let takes = plan
-            .steps
-            .iter()
-            .map(|step| step.takes.iter().filter_map(|name| places.get(name).copied()).collect());
-        Self { fingerprint: plan.fingerprint(), takes: takes.collect(), plan: plan.clone() }
+impl PartialEq for Generator {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for Generator {}
+
+impl Hash for Generator {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+impl fmt::Debug for Generator {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
     }
 }
 
 /// Why a plan is invalid.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum PlanError {
     /// A stage has no steps, or the plan has no stages.
@@ -203,7 +346,7 @@ pub enum PlanError {
         /// The stage, from 0.
         stage: usize,
     },
-    /// A name stands for two steps.
+    /// Two steps have the same name and index.
     #[error("plan {plan}: there are two steps {step}")]
     Twice {
         /// The plan.
@@ -263,5 +406,19 @@ pub enum PlanError {
         expects: &'static str,
         /// An earlier step whose result would match.
         candidate: Option<&'static str>,
+    },
+    /// The plan has too many steps.
+    #[error("plan {plan}: there are more than {max} steps")]
+    TooManySteps {
+        /// The plan.
+        plan: &'static str,
+        /// The limit.
+        max: usize,
+    },
+    /// The function of [`Plan::from_input`] has returned `None`, or another plan made by `from_input`.
+    #[error("plan {plan}: the input is invalid")]
+    InvalidInput {
+        /// The plan.
+        plan: &'static str,
     },
 }

@@ -47,7 +47,7 @@ pub enum End {
     Failed,
     /// Nobody knows, and it is not tried any more.
     Unknown,
-    /// It has no effect any more.
+    /// It has no effect: it was compensated, or the saga gave it up without needing to.
     Undone,
 }
 
@@ -108,7 +108,7 @@ pub enum RecordError {
 }
 
 /// More steps than any plan has.
-const STEPS_MAX: usize = 1 << 20;
+pub(super) const STEPS_MAX: usize = 1 << 20;
 
 impl Image {
     pub(super) fn absorb(&mut self, record: Record) -> Result<(), RecordError> {

@@ -5,18 +5,18 @@
 
 use core::{
     hash::{Hash, Hasher},
-    mem, slice,
+    iter, mem,
 };
 
 use bytes::Bytes;
 use quorate_machine::{OutboxOf, Tag, Time};
 
 use super::{
-    event::{Event, Key, Report, Run},
+    event::{Key, Report},
+    executor::{Event, Executor, Run},
     open::{Open, Shared, Then, number},
     plan::Kind,
     record::End,
-    sagas::Sagas,
 };
 
 /// A call that was not answered.
@@ -70,32 +70,38 @@ impl Open {
     }
 
     /// Makes a call as soon as fewer others run.
-    pub(super) fn call(&mut self, step: usize, undo: bool, shared: &mut Shared, out: &mut OutboxOf<Sagas>) {
+    pub(super) fn call(
+        &mut self,
+        step: usize,
+        undo: bool,
+        shared: &mut Shared,
+        out: &mut OutboxOf<Executor>,
+    ) {
         self.steps[step].call = Some(Call { undo, is_stuck: false, attempt: 0, state: State::Queued });
         if shared.places.taken() < shared.config.running_max {
             self.run(step, shared, out);
         } else {
-            shared.places.wait(shared.name_of(self.shape, step), self.name.number, step);
+            shared.places.wait(self.name_of(step), self.name.number, step);
         }
     }
 
     /// Makes a call that was queued.
-    pub(super) fn run(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Sagas>) {
+    pub(super) fn run(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         let call = self.steps[step].call.as_mut();
         let Some(call) = call.filter(|call| call.state == State::Queued) else { return };
         let until = shared.clock.latest() + shared.config.call_timeout;
         (call.attempt, call.state) = (call.attempt.saturating_add(1), State::Running(until));
         let (undo, attempt) = (call.undo, call.attempt);
-        let name = shared.name_of(self.shape, step);
+        let name = self.name_of(step);
         shared.places.take(name);
         self.look_at(until, shared);
-        let shape = &shared.shapes[self.shape];
-        let takes = if undo { slice::from_ref(&step) } else { &*shape.takes[step] };
         out.emit(Event::Run(Run {
             key: self.key(step, undo),
+            plan: self.shape.plan.name(),
             step: name,
+            index: self.shape.plan.steps()[step].index,
             input: self.input.clone(),
-            takes: takes.iter().filter_map(|taken| self.steps[*taken].end.result()).cloned().collect(),
+            takes: if undo { self.results(iter::once(step)) } else { self.results(self.shape.takes(step)) },
             attempt,
         }));
     }
@@ -116,7 +122,7 @@ impl Open {
     }
 
     /// Gives up calls that were not answered in time, and repeats those that have paused.
-    pub(super) fn on_time(&mut self, shared: &mut Shared, out: &mut OutboxOf<Sagas>) {
+    pub(super) fn on_time(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         *self.due = None;
         for step in 0..self.steps.len() {
             let Some(call) = &mut self.steps[step].call else { continue };
@@ -126,7 +132,7 @@ impl Open {
                 }
                 State::Paused(until) if until <= shared.clock.latest() => {
                     call.state = State::Queued;
-                    shared.places.wait(shared.name_of(self.shape, step), self.name.number, step);
+                    shared.places.wait(self.name_of(step), self.name.number, step);
                 }
                 State::Running(until) | State::Paused(until) => self.look_at(until, shared),
                 State::Queued => {}
@@ -137,7 +143,7 @@ impl Open {
     /// An attempt is over, if one has run.
     fn leave_place(&self, step: usize, shared: &mut Shared) {
         if self.steps[step].call.as_ref().is_some_and(Call::is_running) {
-            shared.places.leave(shared.name_of(self.shape, step));
+            shared.places.leave(self.name_of(step));
         }
     }
 
@@ -147,11 +153,14 @@ impl Open {
         step: usize,
         report: &Report,
         shared: &mut Shared,
-        out: &mut OutboxOf<Sagas>,
+        out: &mut OutboxOf<Executor>,
     ) {
         self.leave_place(step, shared);
         let Some(call) = &self.steps[step].call else { return };
-        let kind = shared.shapes[self.shape].plan.steps()[step].kind;
+        if !call.undo && self.written_off == Some(step) {
+            return self.end_written_off(step, report, shared, out);
+        }
+        let kind = self.shape.plan.steps()[step].kind;
         let is_last_attempt = self.is_undoing || call.attempt >= shared.config.attempts_max;
         let end = match (call.undo, kind, report) {
             (true, _, Report::Done(_)) => End::Undone,
@@ -160,11 +169,14 @@ impl Open {
             (false, Kind::Undoable, Report::Unknown) if is_last_attempt => End::Unknown,
             _ => return self.repeat(step, shared, out),
         };
+        if self.failure.is_none() && end.result().is_none() {
+            self.failure = Some(self.failure_of(step));
+        }
         self.end_step(step, end, shared, out);
     }
 
     /// Repeats a call after a while. One that must succeed and does not is reported once.
-    fn repeat(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Sagas>) {
+    fn repeat(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         let Some(call) = &mut self.steps[step].call else { return };
         let doublings = (call.attempt - 1).min(6);
         let at = shared.clock.latest() + shared.config.retry_after.saturating_mul(1 << doublings);
@@ -181,21 +193,29 @@ impl Open {
     }
 
     /// An operator has seen to a call that is stuck. That is noted once it is on disk, since a crash before would repeat the call.
-    pub(super) fn settle(&mut self, tag: Tag, key: Key, shared: &mut Shared, out: &mut OutboxOf<Sagas>) {
+    pub(super) fn settle(&mut self, tag: Tag, key: Key, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         let step = key.step as usize;
         self.leave_place(step, shared);
         let end = if key.undo { End::Undone } else { End::Done(Bytes::new()) };
-        self.end_step_then(Then::Settle(tag, step), step, end, shared, out);
+        self.end_step_then(Then::Settle(tag), step, end, shared, out);
     }
 
-    /// A step has failed, so calls of the same stage that wait to be made again are undone instead. Those that were never made have no effect.
-    pub(super) fn give_up_waiting(&mut self, shared: &mut Shared, out: &mut OutboxOf<Sagas>) {
-        for step in shared.shapes[self.shape].plan.stage_of(self.stage) {
-            let Some(call) = self.steps[step].call.as_ref().filter(|call| !call.is_running()) else {
-                continue;
-            };
-            let was_called = call.attempt > 0 || self.is_resumed;
-            self.end_step(step, if was_called { End::Unknown } else { End::Failed }, shared, out);
+    /// Whether this step of the current stage was called, or may have been before a restart.
+    pub(super) fn may_have_run(&self, step: usize) -> bool {
+        self.steps[step].call.as_ref().is_none_or(|call| call.attempt > 0 || self.is_resumed)
+    }
+
+    /// Ends the steps of this stage that wait for a slot or a retry, and returns their number. Those that were never called need no
+    /// compensation. They are recorded as undone, so that [`End::Failed`] always identifies a step that has failed.
+    pub(super) fn give_up_waiting(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> usize {
+        let mut ended = 0;
+        for step in self.shape.plan.stage_of(self.stage) {
+            if self.steps[step].call.as_ref().is_some_and(|call| !call.is_running()) {
+                let end = if self.may_have_run(step) { End::Unknown } else { End::Undone };
+                self.end_step(step, end, shared, out);
+                ended += 1;
+            }
         }
+        ended
     }
 }

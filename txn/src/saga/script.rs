@@ -14,18 +14,44 @@ use thiserror::Error;
 
 use super::{
     event::{Command, Key, Report, Run},
+    executor::{self, Results},
     plan::{Plan, Step},
     types::{Argument, Source, Type},
 };
 
-/// A [`Plan`] whose steps are functions. It begins sagas with an input of type `I`, and answers each [`Event::Run`](super::Event::Run) by the
-/// function of that step. `C` is what the functions need besides, such as the clients of services.
+/// A [`Plan`] whose steps are typed `async` functions. It [begins](Self::begin) sagas with an input of type `I`, and [executes](Self::execute) each
+/// [`Event::Run`](executor::Event::Run) with the function of that step. `C` is what else the functions need, such as the clients of services.
 ///
 /// Inputs and results are stored with postcard until the saga has ended. So their types are part of the plan: if you change one, give the plan a new
 /// name, and keep the old one until its sagas have ended.
 ///
 /// A step never runs with another value than the one that it [takes](Act::takes): see there for how types are checked.
+///
+/// ```
+/// # use std::time::Duration;
+/// use quorate_txn::saga::executor::{Event, Executor};
+/// use quorate_txn::{Lab, NodeId, saga::{Act, Config, Job, Script}};
+///
+/// let price = Act::undoable("price", |(), job: Job<u32>| async move { Ok(120 * job.input) }, |(), _| async { Ok(()) });
+/// let pay = Act::pivot("pay", |(), job: Job<u32, u32>| async move { Ok(format!("paid {}", job.takes)) });
+/// let stay = Script::new("stay").stage([price]).stage([pay.takes("price")]);
+///
+/// let (node, mut lab) = (NodeId(1), Lab::<Executor>::new());
+/// lab.start(node, Config::new(node, vec![stay.plan()]))?;
+/// lab.submit(node, stay.begin(&3)?);
+/// let mut receipt = String::new();
+/// while let Some((_, event)) = lab.next_event(Duration::from_secs(1)) {
+///     match event {
+///         Event::Run(run) => _ = lab.submit(node, stay.execute_now((), &run)),
+///         Event::Ended { outcome, .. } => receipt = stay.result(&outcome?, "pay")?,
+///         _ => {}
+///     }
+/// }
+/// assert_eq!(receipt, "paid 360");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 pub struct Script<C, I> {
+    /// Has each act once, also an indexed one.
     plan: Plan,
     functions: Vec<(Functions<C, I>, Argument)>,
     /// Inputs begin with it, so that no function is given the input of another script.
@@ -34,6 +60,22 @@ pub struct Script<C, I> {
 }
 
 /// A step of a [`Script`]. Its functions are `async`, but need no particular runtime.
+///
+/// ```
+/// use quorate_txn::saga::{Act, Job, NotDone, Script};
+///
+/// async fn reserve(_client: (), job: Job<String>) -> Result<u64, NotDone> {
+///     if job.input.is_empty() { Err(NotDone::Refused) } else { Ok(17) }
+/// }
+///
+/// async fn release(_client: (), job: Job<String, Option<u64>>) -> Result<(), NotDone> {
+///     println!("release {}, reservation {:?}", job.key, job.takes);
+///     Ok(())
+/// }
+///
+/// let order = Script::new("order").stage([Act::undoable("stock", reserve, release)]);
+/// assert_eq!(order.plan().validate(), Ok(()));
+/// ```
 pub struct Act<C, I> {
     step: Step,
     functions: Functions<C, I>,
@@ -49,6 +91,8 @@ pub struct Job<I, T = ()> {
     /// Names the step. Every attempt has the same key, and so has the undo. Give it to the service, so that it acts once, finds what to undo, and refuses
     /// a step whose undo came first.
     pub key: Key,
+    /// Which of an [indexed](Act::indexed) act's steps this is, from 0. For other acts it is 0.
+    pub index: u32,
     /// What the saga was started with.
     pub input: I,
     /// The results.
@@ -74,6 +118,41 @@ type AnyError = Box<dyn Error + Send + Sync>;
 #[error("postcard cannot write and read this value")]
 pub struct DataError(#[source] Option<postcard::Error>);
 
+/// Why [`Script::result`] has no value.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum ResultError {
+    /// The script has no such step, or the results belong to another plan or lack the step.
+    #[error("there is no result of step {step} of plan {plan}")]
+    #[non_exhaustive]
+    Missing {
+        /// The script's plan.
+        plan: &'static str,
+        /// The step.
+        step: &'static str,
+    },
+    /// An operator has settled the step, so its function has returned nothing.
+    #[error("step {step} was settled by an operator, and has no result")]
+    #[non_exhaustive]
+    Settled {
+        /// The step.
+        step: &'static str,
+    },
+    /// The result would be read as a different value.
+    #[error("step {step} returns {returns}, which does not match {expects}")]
+    #[non_exhaustive]
+    TypeMismatch {
+        /// The step.
+        step: &'static str,
+        /// The name of the type of its result.
+        returns: &'static str,
+        /// The name of the type that was asked for.
+        expects: &'static str,
+    },
+}
+
+/// How many steps an indexed act has for this input, or `None` if that cannot be decoded.
+type Count = Arc<dyn Fn(&[u8]) -> Option<usize> + Send + Sync>;
 type OnError = dyn Fn(Key, AnyError) + Send + Sync;
 type Function<C, I> = Box<dyn Fn(C, Job<I, Vec<u8>>) -> Result<Later, NotDone> + Send + Sync>;
 type Later = Pin<Box<dyn Future<Output = Result<Bytes, NotDone>> + Send>>;
@@ -82,7 +161,11 @@ struct Functions<C, I> {
     act: Function<C, I>,
     undo: Option<Function<C, I>>,
     expects: Type,
+    /// What other steps take: for an indexed act, `returns_all`.
     returns: Type,
+    /// A `Vec` of the function's results.
+    returns_all: Type,
+    count: Option<Count>,
 }
 
 impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
@@ -92,7 +175,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         Self { plan: Plan::new(name), functions: Vec::new(), label, on_error: Arc::new(|_, _| {}) }
     }
 
-    /// Adds a stage, which begins when the one before is done. Its steps run side by side.
+    /// Adds a stage, which begins when the one before is done. Its steps run concurrently.
     #[must_use]
     pub fn stage(mut self, acts: impl IntoIterator<Item = Act<C, I>>) -> Self {
         let earlier: Vec<Source> =
@@ -123,10 +206,86 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
 
     /// The plan, for [`Config::plans`](super::Config::plans). It is [invalid](Plan::validate) if the types of the steps do not match.
     pub fn plan(&self) -> Plan {
-        self.plan.clone()
+        let counts: Vec<_> = self.functions.iter().map(|(functions, _)| functions.count.clone()).collect();
+        if counts.iter().all(Option::is_none) {
+            return self.plan.clone();
+        }
+        let (acts, label) = (self.plan.clone(), self.label.clone());
+        let mut plan = Plan::from_input(acts.name(), move |plan, input| {
+            expand(plan, &acts, &counts, input.strip_prefix(&*label)?)
+        });
+        plan.type_error = self.plan.validate().err();
+        plan
     }
 
-    /// The command that begins a saga.
+    /// The command that starts a saga with this input.
+    ///
+    /// # Errors
+    /// If the input cannot be stored.
+    pub fn begin(&self, input: &I) -> Result<executor::Command, DataError> {
+        self.start(input).map(Into::into)
+    }
+
+    /// Calls the function of a step, and returns the command with its report. The future can run in a task of its own.
+    ///
+    /// If a node runs several scripts, choose by [`Run::plan`](executor::Run::plan).
+    pub fn execute(
+        &self,
+        context: C,
+        run: &executor::Run,
+    ) -> impl Future<Output = executor::Command> + Send + use<C, I> {
+        let place = self.place_of(run.step);
+        let takes = place.and_then(|place| {
+            if run.key.undo {
+                return Some(own_result(run.takes.get(run.step)));
+            }
+            let taken = self.plan.steps()[place].takes.iter();
+            taken
+                .map(|step| self.value(&run.takes, self.place_of(step)?))
+                .collect::<Option<Vec<_>>>()
+                .map(|all| all.concat())
+        });
+        let job = Job { key: run.key, index: run.index, input: &*run.input, takes, attempt: run.attempt };
+        let (key, report) = (run.key, self.report(run.key, self.call(context, place, job)));
+        async move { executor::Command::Report { key, report: report.await } }
+    }
+
+    /// Like [`execute`](Self::execute), for tests and for functions that block. If the function awaits something that is not ready, it is
+    /// dropped, and the outcome of the call is unknown.
+    pub fn execute_now(&self, context: C, run: &executor::Run) -> executor::Command {
+        self.now(run.key, self.execute(context, run), |key, report| executor::Command::Report { key, report })
+    }
+
+    /// Decodes the result of a step from the [outcome](executor::Event::Ended) of a saga. For an [indexed](Act::indexed) act, `T` is a `Vec`.
+    ///
+    /// # Errors
+    /// If there is no such result, or `T` does not match its type by the rules of [`Act::takes`].
+    pub fn result<T: DeserializeOwned>(
+        &self,
+        results: &Results,
+        step: &'static str,
+    ) -> Result<T, ResultError> {
+        let plan = self.plan.name();
+        let has_result =
+            |place: &usize| self.functions[*place].0.count.is_some() || results.get(step).is_some();
+        let place = self.place_of(step).filter(|_| results.plan == plan).filter(has_result);
+        let place = place.ok_or(ResultError::Missing { plan, step })?;
+        let value = self.value(results, place).ok_or(ResultError::Settled { step })?;
+        let (expects, returns) = (Type::of::<T>(), self.functions[place].0.returns);
+        let checked = Argument { plan, step, expects, sources: vec![(step, returns)] }.check_values(&value);
+        let mismatch = ResultError::TypeMismatch { step, returns: returns.name, expects: expects.name };
+        checked.ok().and_then(|()| decode(&value).ok()).ok_or(mismatch)
+    }
+
+    /// Decodes the input of a saga, as [`Event::Ended`](executor::Event::Ended) and [`Status`](executor::Status) have it.
+    ///
+    /// # Errors
+    /// If the saga was not begun by this script.
+    pub fn input(&self, input: &[u8]) -> Result<I, DataError> {
+        decode(input.strip_prefix(self.label.as_slice()).ok_or(DataError(None))?)
+    }
+
+    /// The command that starts a saga on [`Sagas`](super::Sagas). Superseded by [`begin`](Self::begin).
     ///
     /// # Errors
     /// If the input cannot be stored.
@@ -135,54 +294,102 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         Ok(Command::Start { plan: self.plan.name(), input })
     }
 
-    /// Whether this call belongs to a saga of this script. Ask before you answer, if a node runs several.
+    /// Whether this call of [`Sagas`](super::Sagas) belongs to a saga of this script. Superseded by [`Run::plan`](executor::Run::plan).
     pub fn has(&self, run: &Run) -> bool {
         run.input.starts_with(&self.label)
     }
 
-    /// Calls the function of a step, and returns the command with its report. The future can run in a task of its own.
+    /// Answers a call of [`Sagas`](super::Sagas). Superseded by [`execute`](Self::execute).
     pub fn answer(&self, context: C, run: &Run) -> impl Future<Output = Command> + Send + use<C, I> {
-        let (key, on_error) = (run.key, Arc::clone(&self.on_error));
-        let called = self.call(context, run);
+        let takes = if run.key.undo { Some(own_result(run.takes.first())) } else { join(run.takes.iter()) };
+        let job = Job { key: run.key, index: 0, input: &*run.input, takes, attempt: run.attempt };
+        let (key, report) =
+            (run.key, self.report(run.key, self.call(context, Some(run.key.step as usize), job)));
+        async move { Command::Report { key, report: report.await } }
+    }
+
+    /// Like [`answer`](Self::answer), without waiting. Superseded by [`execute_now`](Self::execute_now).
+    pub fn answer_now(&self, context: C, run: &Run) -> Command {
+        self.now(run.key, self.answer(context, run), |key, report| Command::Report { key, report })
+    }
+
+    fn place_of(&self, step: &str) -> Option<usize> {
+        self.plan.steps().iter().position(|known| known.name == step)
+    }
+
+    /// What the act at `place` has returned, as postcard encodes it. `None` if an operator has settled one of its steps.
+    fn value(&self, results: &Results, place: usize) -> Option<Vec<u8>> {
+        let all = || results.all(self.plan.steps()[place].name).map(|(_, result)| result);
+        if self.functions[place].0.count.is_none() {
+            return join(all());
+        }
+        // A `Vec` is its length and its elements.
+        Some([postcard::to_allocvec(&all().count()).ok()?, join(all())?].concat())
+    }
+
+    /// Calls the act at `place`. The job has the key of the call, the stored input, and no results if one is settled.
+    fn call(
+        &self,
+        context: C,
+        place: Option<usize>,
+        job: Job<&[u8], Option<Vec<u8>>>,
+    ) -> Result<Later, NotDone> {
+        let Job { key, index, input, takes, attempt } = job;
+        let input = input.strip_prefix(&*self.label);
+        let (Some(input), Some((functions, argument))) = (input, place.and_then(|at| self.functions.get(at)))
+        else {
+            return Err("the call belongs to another script".into());
+        };
+        let function = if key.undo { functions.undo.as_ref() } else { Some(&functions.act) };
+        let takes = takes.ok_or("an operator has settled the step whose result is taken")?;
+        let job = Job { key: Key { undo: false, ..key }, index, input: decode(input)?, takes, attempt };
+        if !key.undo {
+            argument.check_values(&job.takes)?;
+        }
+        function.ok_or("the step cannot be undone")?(context, job)
+    }
+
+    fn report(
+        &self,
+        key: Key,
+        called: Result<Later, NotDone>,
+    ) -> impl Future<Output = Report> + Send + use<C, I> {
+        let on_error = Arc::clone(&self.on_error);
         async move {
             let result = match called {
                 Ok(later) => later.await,
                 Err(error) => Err(error),
             };
-            Command::Report { key, report: report(key, result, &*on_error) }
+            report(key, result, &*on_error)
         }
     }
 
-    /// Like [`answer`](Self::answer), for tests and for functions that block. If the function waits for something, it is given up, and the outcome
-    /// of the call is unknown.
-    pub fn answer_now(&self, context: C, run: &Run) -> Command {
-        match pin!(self.answer(context, run)).poll(&mut Context::from_waker(Waker::noop())) {
+    /// Polls once.
+    fn now<T>(&self, key: Key, answer: impl Future<Output = T>, command: fn(Key, Report) -> T) -> T {
+        match pin!(answer).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(command) => command,
             Poll::Pending => {
                 let error = Err("the function waits for something, and was given up".into());
-                Command::Report { key: run.key, report: report(run.key, error, &*self.on_error) }
+                command(key, report(key, error, &*self.on_error))
             }
         }
     }
+}
 
-    fn call(&self, context: C, run: &Run) -> Result<Later, NotDone> {
-        let input = run.input.strip_prefix(&*self.label);
-        let functions = self.functions.get(run.key.step as usize);
-        let (Some(input), Some((functions, argument))) = (input, functions) else {
-            return Err("the call belongs to another script".into());
-        };
-        let function = if run.key.undo { functions.undo.as_ref() } else { Some(&functions.act) };
-        let key = Key { undo: false, ..run.key };
-        let job = Job { key, input: decode(input)?, takes: taken(run)?, attempt: run.attempt };
-        if !run.key.undo {
-            argument.check_values(&job.takes)?;
-        }
-        function.ok_or("the step cannot be undone")?(context, job)
+/// Adds the stages of `acts` to `plan`, with as many steps for each act as its count says for this input.
+fn expand(mut plan: Plan, acts: &Plan, counts: &[Option<Count>], input: &[u8]) -> Option<Plan> {
+    let counts = counts.iter().map(|count| count.as_ref().map_or(Some(1), |count| count(input)));
+    let counts: Vec<_> = counts.collect::<Option<_>>()?;
+    let steps =
+        |act: usize| (0..).take(counts[act]).map(move |index| acts.steps()[act].clone().indexed(index));
+    for stage in 0..acts.stages() {
+        plan = plan.stage(acts.stage_of(stage).flat_map(steps));
     }
+    Some(plan)
 }
 
 impl<C: 'static, I: 'static> Act<C, I> {
-    /// A step that can be undone.
+    /// A step with a compensation, `undo`.
     pub fn undoable<T, R, F, G>(
         name: &'static str,
         act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static,
@@ -198,21 +405,28 @@ impl<C: 'static, I: 'static> Act<C, I> {
         Self { step: Step::undoable(name), functions }
     }
 
-    /// The step that decides: if it is refused, all before it is undone; if it succeeds, all after it is done.
+    /// The step that decides: if it is refused, all steps before it are compensated; if it succeeds, all steps after it are run.
     pub fn pivot<T, R, F>(name: &'static str, act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static) -> Self
     where
         T: DeserializeOwned,
         R: Serialize + DeserializeOwned,
         F: Future<Output = Result<R, NotDone>> + Send + 'static,
     {
-        let (expects, returns) = (Type::of::<T>(), Type::of::<R>());
+        let (expects, returns, returns_all) = (Type::of::<T>(), Type::of::<R>(), Type::of::<Vec<R>>());
         Self {
             step: Step::pivot(name),
-            functions: Functions { act: function(act), undo: None, expects, returns },
+            functions: Functions {
+                act: function(act),
+                undo: None,
+                expects,
+                returns,
+                returns_all,
+                count: None,
+            },
         }
     }
 
-    /// A step after the pivot. It is repeated until it succeeds.
+    /// A step after the pivot. It is retried until it succeeds.
     pub fn surely<T, R, F>(
         name: &'static str,
         act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static,
@@ -225,8 +439,43 @@ impl<C: 'static, I: 'static> Act<C, I> {
         Self { step: Step::surely(name), ..Self::pivot(name, act) }
     }
 
-    /// Gives this step the result of one in an earlier stage, as [`Job::takes`]. The other one is then undone only after this one.
-    /// If an operator [settles](Command::Settle) the other one, there is no result, and this one has to be settled, too.
+    /// Runs this act `count(input)` times concurrently, such as once per disk. A count of 0 leaves it out. `count` must be a pure function,
+    /// and the rules of [`Plan::from_input`] apply.
+    ///
+    /// Each of these steps has its own [`Job::index`] and [`Job::key`], and its own compensation. A step that [takes](Self::takes) the act gets
+    /// a `Vec` of all results, in the order of the indexes.
+    ///
+    /// ```
+    /// use quorate_txn::saga::{Act, Job, NotDone, Script};
+    ///
+    /// type Sizes = Vec<u64>;
+    ///
+    /// async fn create((): (), job: Job<Sizes>) -> Result<String, NotDone> {
+    ///     Ok(format!("a disk of {} GB", job.input[job.index as usize]))
+    /// }
+    ///
+    /// async fn boot((): (), job: Job<Sizes, Vec<String>>) -> Result<usize, NotDone> {
+    ///     Ok(job.takes.len())
+    /// }
+    ///
+    /// let vm = Script::new("vm")
+    ///     .stage([Act::undoable("disk", create, |(), _| async { Ok(()) }).indexed(Sizes::len)])
+    ///     .stage([Act::pivot("boot", boot).takes("disk")]);
+    /// assert_eq!(vm.plan().validate(), Ok(()));
+    /// ```
+    #[must_use]
+    #[doc(alias = "for_each")]
+    pub fn indexed(mut self, count: impl Fn(&I) -> usize + Send + Sync + 'static) -> Self
+    where
+        I: DeserializeOwned,
+    {
+        self.functions.count = Some(Arc::new(move |input| Some(count(&decode(input).ok()?))));
+        self.functions.returns = self.functions.returns_all;
+        self
+    }
+
+    /// Gives this step the result of one in an earlier stage, as [`Job::takes`]. The other one is then compensated only after this one.
+    /// If an operator [settles](executor::Command::Settle) the other one, there is no result, and this one has to be settled, too.
     ///
     /// # Types
     /// The two functions may use different types for the same value: `String` and `Box<str>`, `u32` and `u64`, a newtype and its content, a struct
@@ -265,20 +514,22 @@ where
     R: Serialize + DeserializeOwned,
     F: Future<Output = Result<R, NotDone>> + Send + 'static,
 {
-    Box::new(move |context, Job { key, input, takes, attempt }| {
-        let result = call(context, Job { key, input, takes: decode(&takes)?, attempt });
+    Box::new(move |context, Job { key, index, input, takes, attempt }| {
+        let result = call(context, Job { key, index, input, takes: decode(&takes)?, attempt });
         Ok(Box::pin(async move { Ok(encode(&Some(result.await?))?) }))
     })
 }
 
-/// The results that a call takes, as one value. Each is stored as an [`Option`], since a step that an operator has settled has no result.
-fn taken(run: &Run) -> Result<Vec<u8>, NotDone> {
-    // postcard writes `None` as 0, `Some` as 1 and the value, and a tuple as its fields.
-    if run.key.undo {
-        return Ok(run.takes.first().map_or_else(|| vec![0], |result| result.to_vec()));
-    }
-    let results: Option<Vec<_>> = run.takes.iter().map(|result| result.strip_prefix(&[1])).collect();
-    Ok(results.ok_or("an operator has settled the step whose result is taken")?.concat())
+/// Results as one tuple, which postcard writes as its fields. `None` if an operator has settled one of the steps.
+///
+/// Each result is stored as an [`Option`], so that it differs from the empty one of a settled step. postcard writes `Some` as 1 and the value.
+fn join<'a>(results: impl Iterator<Item = &'a Bytes>) -> Option<Vec<u8>> {
+    Some(results.map(|result| result.strip_prefix(&[1])).collect::<Option<Vec<_>>>()?.concat())
+}
+
+/// What a compensation takes. postcard writes `None` as 0.
+fn own_result(result: Option<&Bytes>) -> Vec<u8> {
+    result.map_or_else(|| vec![0], |result| result.to_vec())
 }
 
 /// What is known of a call. Only a service that has refused has surely not acted.

@@ -16,7 +16,7 @@ const SAMPLES: [&[u8]; 2] = [&[0; 256], &[1; 256]];
 /// The type of a step's argument or result.
 #[derive(Clone, Copy)]
 pub(super) struct Type {
-    name: &'static str,
+    pub(super) name: &'static str,
     read: fn(&mut Layout<'_>),
 }
 

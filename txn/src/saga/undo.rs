@@ -7,16 +7,16 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use quorate_machine::OutboxOf;
 
 use super::{
+    executor::Executor,
     open::{Open, Progress, Shared},
     record::End,
-    sagas::Sagas,
 };
 
 impl Open {
     /// Calls the undos that are next. An undo that is stuck does not hold up the others, except those of steps whose results its step has
-    /// taken. Once all is undone, this returns that the saga has ended without being done.
-    pub(super) fn undo_more(&mut self, shared: &mut Shared, out: &mut OutboxOf<Sagas>) -> Option<bool> {
-        let shape = &shared.shapes[self.shape];
+    /// taken. Returns whether all is undone.
+    pub(super) fn undo_more(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
+        let shape = &self.shape;
         let (mut held, mut next, mut is_over) = (BTreeSet::new(), Vec::new(), true);
         let (mut stage, mut highest) = (self.stage, 0);
         loop {
@@ -27,7 +27,7 @@ impl Open {
                     highest = stage;
                 }
                 if held.contains(&step) || call.as_ref().is_some_and(|call| call.is_stuck) {
-                    held.extend(shape.takes[step].iter().copied());
+                    held.extend(shape.takes(step));
                 } else {
                     waits = true;
                     next.extend(Some(step).filter(|_| call.is_none()));
@@ -39,12 +39,12 @@ impl Open {
             stage -= 1;
         }
         if is_over {
-            return Some(false);
+            return true;
         }
         self.stage = highest;
         for step in next {
             self.call(step, true, shared, out);
         }
-        None
+        false
     }
 }

@@ -15,7 +15,8 @@ use super::message::{Command, Event, Message, State};
 use crate::commit::Outcome;
 
 /// The settings of one node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
 pub struct Config {
     /// This node's id.
     pub id: NodeId,

@@ -5,3 +5,4 @@ mod samples;
 pub mod three_phase;
 pub mod transfers;
 pub mod trips;
+pub mod vms;

@@ -11,11 +11,14 @@ use quorate_sim::{
 };
 use quorate_txn::{
     commit::{self, Body, Commit, Outcome, Txn, Vote},
-    saga::{self, End, Key, Report, Saga, Sagas},
+    saga::{
+        self, End, Key, Report, Saga, Sagas,
+        executor::{self, Executor},
+    },
     three_phase::{self, Site, State},
 };
 
-use super::{three_phase::Sites, transfers::Transfers, trips::Trips};
+use super::{three_phase::Sites, transfers::Transfers, trips::Trips, vms::Vms};
 
 fn encode(value: &impl serde::Serialize) -> Vec<u8> {
     postcard::to_allocvec(value).expect("an encoding has no limit")
@@ -166,8 +169,8 @@ impl Scripted for Transfers {
 }
 
 /// One of the few calls that the laws use.
-fn some_key(g: &mut Gen, node: &Sagas) -> Key {
-    let number = 1 + below(g, node.open() as u64 + 2);
+fn some_key(g: &mut Gen, open: usize) -> Key {
+    let number = 1 + below(g, open as u64 + 2);
     let saga = Saga { node: if below(g, 16) == 0 { some_node(g, 5) } else { NodeId(1) }, number };
     Key { saga, step: u32::try_from(below(g, 6)).unwrap_or(0), undo: below(g, 4) == 0 }
 }
@@ -176,7 +179,8 @@ impl Scripted for Trips {
     fn message(&self, _: &mut Gen, _: &Sagas) {}
 
     fn plausible_command(&self, g: &mut Gen, near: &Sagas) -> saga::Command {
-        let key = near.stuck().next().filter(|_| bool::arbitrary(g)).unwrap_or_else(|| some_key(g, near));
+        let key =
+            near.stuck().next().filter(|_| bool::arbitrary(g)).unwrap_or_else(|| some_key(g, near.open()));
         match below(g, 12) {
             0 => saga::Command::Start { plan: "nowhere", input: Bytes::new() },
             1..4 => self.command(u64::arbitrary(g), &mut Rng::new(0)),
@@ -270,6 +274,55 @@ impl Scripted for Trips {
             },
             Effect::Send { .. } | Effect::Persist { .. } => None,
         }
+    }
+
+    fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
+        if let Encoded::Record(record) = what { Some(survives(record)) } else { None }
+    }
+}
+
+impl Scripted for Vms {
+    fn message(&self, _: &mut Gen, _: &Executor) {}
+
+    fn plausible_command(&self, g: &mut Gen, near: &Executor) -> executor::Command {
+        let mut key = some_key(g, near.open());
+        if let Some(open) = near.list().nth(usize::from(u8::arbitrary(g) % 4)) {
+            key.saga = open.saga;
+        }
+        match below(g, 16) {
+            0..3 => self.command(u64::arbitrary(g), &mut Rng::new(u64::arbitrary(g))),
+            3 | 4 => executor::Command::Cancel { saga: key.saga },
+            5 => executor::Command::Settle { key: near.stuck().next().unwrap_or(key) },
+            6 => executor::Command::Report { key, report: Report::Failed },
+            7 => executor::Command::Report { key, report: Report::Unknown },
+            _ => executor::Command::Report { key, report: Report::Done(Bytes::from_static(b"done")) },
+        }
+    }
+
+    fn effects_max(&self) -> usize {
+        500
+    }
+
+    fn bad_configs(&self, id: NodeId) -> Vec<saga::Config> {
+        Trips.bad_configs(id)
+    }
+
+    fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<saga::Config> {
+        Some(saga::Config { plans: super::vms::plans(), ..Trips.some_config(g, id, plan)? })
+    }
+
+    fn state_bytes_max(&self, config: &saga::Config) -> Option<usize> {
+        Trips.state_bytes_max(config)
+    }
+
+    fn golden(&self) -> Option<Golden> {
+        Trips.golden()
+    }
+
+    fn depends_on_disk(&self, effect: &EffectOf<Self>) -> Option<bool> {
+        use executor::Event::{CancelAccepted, Ended, Run, Started};
+        matches!(effect, Effect::Emit(Started { .. } | Run(_) | CancelAccepted { .. } | Ended { .. }))
+            .then_some(true)
     }
 
     fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {

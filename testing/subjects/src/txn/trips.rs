@@ -86,9 +86,9 @@ impl Subject for Trips {
         if step.kind == StepKind::Started && machine.is_some_and(has_undone_all) {
             marks.hit(RESUMED_AT_THE_END);
         }
-        // A step whose service has refused it fails in the step of its report.
+        // The end of a compensation is recorded in the step of its report.
         let is_waiver = |effect: &_| {
-            matches!(effect, Effect::Persist { record: Record::Step { end: End::Failed, .. }, .. })
+            matches!(effect, Effect::Persist { record: Record::Step { end: End::Undone, .. }, .. })
         };
         if matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(is_waiver) {
             marks.hit(NEVER_CALLED);

@@ -1,0 +1,279 @@
+//! Sagas that create virtual machines, with a step for each disk that the input asks for. Clients cancel them at any moment.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use quorate_machine::{Effect, NodeId, Rng, Tag};
+use quorate_sim::{Answers, App, Invariant, Marks, NodeSet, Plan, Step, StepKind, Subject, View};
+use quorate_txn::saga::{
+    self, Config, End, Record, Refusal, Report, Saga, Step as Call,
+    executor::{Command, Event, Executor, Failure, Outcome, Results, Run},
+};
+
+/// Nodes that run sagas on an [`Executor`]. Use the fault schedules of [`trips::plan`](super::trips::plan).
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Vms;
+
+/// The input is the number of disks.
+fn disks(input: &[u8]) -> Option<u32> {
+    std::str::from_utf8(input).ok()?.parse().ok()
+}
+
+pub(super) fn plans() -> Vec<saga::Plan> {
+    let vm = saga::Plan::from_input("vm", |plan, input| {
+        let disks = (0..disks(input)?).map(|n| Call::undoable("disk").indexed(n));
+        Some(plan.stage([Call::undoable("ip")]).stage(disks))
+    });
+    // It has no pivot, and its indexes descend.
+    let backup = saga::Plan::from_input("backup", |plan, input| {
+        let disks = (0..disks(input)?).rev().map(|n| Call::undoable("disk").indexed(n));
+        Some(plan.stage(disks).stage([Call::undoable("catalog").takes("disk")]))
+    });
+    vec![vm.stage([Call::pivot("boot").takes("disk")]).stage([Call::surely("dns")]), backup]
+}
+
+impl Subject for Vms {
+    type Machine = Executor;
+    type App = Cloud;
+
+    fn config(&self, id: NodeId, _: &Plan, _: &Cloud) -> Config {
+        Config {
+            call_timeout: Duration::from_millis(150),
+            retry_after: Duration::from_millis(20),
+            attempts_max: 3,
+            running_max: 4,
+            sagas_max: 20,
+            data_bytes_max: 16,
+            ..Config::new(id, plans())
+        }
+    }
+
+    fn app(&self, _: NodeId, _: &Plan) -> Cloud {
+        Cloud::default()
+    }
+
+    fn command(&self, k: u64, rng: &mut Rng) -> Command {
+        let input = match rng.below(64) {
+            0 => "many".to_owned(),
+            1 => u32::MAX.to_string(),
+            other => (other % 4).to_string(),
+        };
+        Command::Start { plan: if k % 3 == 0 { "backup" } else { "vm" }, input: input.into() }
+    }
+
+    fn tag_of(&self, event: &Event) -> Option<Tag> {
+        match event {
+            Event::Started { tag, .. }
+            | Event::CancelAccepted { tag, .. }
+            | Event::Noted { tag }
+            | Event::Rejected { tag, .. } => Some(*tag),
+            Event::Run(_) | Event::Stuck { .. } | Event::Ended { .. } | _ => None,
+        }
+    }
+
+    fn encode(&self, record: &Record) -> Option<Vec<u8>> {
+        postcard::to_allocvec(record).ok()
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
+        vec![Box::new(CancellationsHold::default()), Box::new(TrueOutcomes)]
+    }
+
+    fn marks(&self) -> &'static [&'static str] {
+        MARKS
+    }
+
+    fn mark(&self, _: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
+        // A report is noted in the step that submits it, and a start ends no step.
+        let is_report = events(step).any(|event| matches!(event, Event::Noted { .. }));
+        let is_cancel = matches!(step.kind, StepKind::Submit(_)) && !is_report;
+        for effect in step.effects {
+            match effect {
+                Effect::Persist { record: Record::Step { end, .. }, .. } if is_cancel => {
+                    marks.hit(if *end == End::Unknown { CALLED } else { NOT_CALLED });
+                }
+                Effect::Emit(Event::CancelAccepted { .. }) if is_cancel => marks.hit(COMPENSATING),
+                Effect::Emit(Event::Ended { outcome, .. }) => marks.hit(match outcome {
+                    Ok(results) if results.get("disk").is_none() => NO_DISKS,
+                    Ok(_) => COMPLETED,
+                    Err(Failure::Cancelled) => CANCELLED,
+                    Err(Failure::Unrecorded) => RESTARTED,
+                    Err(_) => FAILED,
+                }),
+                Effect::Emit(Event::Rejected { error, .. }) if error.reason == Refusal::TooLate => {
+                    marks.hit(TOO_LATE);
+                }
+                Effect::Emit(Event::Rejected { error, .. })
+                    if matches!(error.reason, Refusal::InvalidPlan(_)) =>
+                {
+                    marks.hit(INVALID);
+                }
+                Effect::Emit(_) | Effect::Persist { .. } | Effect::Send { .. } => {}
+            }
+        }
+    }
+
+    fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
+        healthy
+    }
+
+    fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
+        let mut open = view.nodes().iter().filter_map(|node| node.machine()?.list().next());
+        open.next().map_or(Ok(()), |saga| Err(format!("{saga:?} is still open")))
+    }
+}
+
+const COMPLETED: &str = "a saga with disks completed";
+const NO_DISKS: &str = "a saga with an empty stage completed";
+const FAILED: &str = "a saga ended with a failed step";
+const CANCELLED: &str = "a saga ended as cancelled";
+const RESTARTED: &str = "a restart lost the reason for a compensation";
+const CALLED: &str = "a cancellation ended a step that may have been called";
+const NOT_CALLED: &str = "a cancellation ended a step that was not called";
+const COMPENSATING: &str = "a saga was cancelled during its compensation";
+const TOO_LATE: &str = "a cancellation came too late";
+const INVALID: &str = "an input gave no valid plan";
+const MARKS: &[&str] =
+    &[COMPLETED, NO_DISKS, FAILED, CANCELLED, RESTARTED, CALLED, NOT_CALLED, COMPENSATING, TOO_LATE, INVALID];
+
+/// The services that one node calls, and its clients. They survive its crashes.
+#[derive(Clone, Debug, Default)]
+pub struct Cloud {
+    /// For each key, what exists. `None` if the call was rejected or compensated, and must never take effect.
+    resources: BTreeMap<(Saga, u32), Option<Bytes>>,
+    called: BTreeSet<(Saga, &'static str, u32)>,
+    cancelled: BTreeSet<Saga>,
+}
+
+fn resource(step: &str, index: u32) -> Bytes {
+    format!("{step} {index}").into()
+}
+
+/// Whether these are the results of exactly the disks that the input asks for, in order.
+fn has_all_disks(results: &Results, input: &[u8]) -> bool {
+    let wanted = (0..disks(input).unwrap_or(0)).map(|n| (n, resource("disk", n)));
+    results.all("disk").map(|(n, result)| (n, result.clone())).eq(wanted)
+}
+
+impl Cloud {
+    /// Acts at most once for each key, and never after its compensation.
+    fn act(&mut self, run: &Run, rng: &mut Rng) -> Report {
+        let key = (run.key.saga, run.key.step);
+        if !run.key.undo {
+            self.called.insert((run.key.saga, run.step, run.index));
+        }
+        if rng.below(8) == 0 {
+            return Report::Unknown; // the request is lost
+        }
+        if run.key.undo {
+            self.resources.insert(key, None);
+            return Report::Done(Bytes::new());
+        }
+        let is_granted = run.step == "dns" || rng.below(10) > 0;
+        match self.resources.entry(key).or_insert_with(|| is_granted.then(|| resource(run.step, run.index))) {
+            _ if rng.below(8) == 0 => Report::Unknown, // the response is lost
+            Some(resource) => Report::Done(resource.clone()),
+            None => Report::Failed,
+        }
+    }
+
+    fn existing(&self, saga: Saga) -> Vec<&Bytes> {
+        self.resources.range((saga, 0)..=(saga, u32::MAX)).filter_map(|(_, it)| it.as_ref()).collect()
+    }
+
+    fn explains(&self, saga: Saga, plan: &str, input: &[u8], outcome: &Outcome) -> bool {
+        let existing = self.existing(saga).len();
+        match outcome {
+            Ok(results) => {
+                let others = if plan == "vm" { 3 } else { 1 };
+                has_all_disks(results, input) && existing == others + results.all("disk").count()
+            }
+            Err(_) if existing > 0 => false,
+            Err(Failure::Step { step, index, .. }) => self.called.contains(&(saga, *step, *index)),
+            Err(Failure::Cancelled) => self.cancelled.contains(&saga),
+            Err(_) => true,
+        }
+    }
+}
+
+impl App<Executor> for Cloud {
+    type Op = ();
+
+    fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, ()>) {
+        let Event::Run(run) = event else { return };
+        let (saga, report) = (run.key.saga, self.act(run, answers.rng()));
+        let soon = Duration::from_millis(answers.rng().below(170));
+        answers.submit_after(soon, Command::Report { key: run.key, report });
+        if answers.rng().below(8) == 0 {
+            self.cancelled.insert(saga);
+            // Often right behind the report, before that is durable, and sometimes twice.
+            let later = Duration::from_millis(answers.rng().below(170));
+            let at = if answers.rng().below(2) == 0 { soon } else { later };
+            for _ in 0..=answers.rng().below(2) {
+                answers.submit_after(at, Command::Cancel { saga });
+            }
+        }
+    }
+}
+
+fn events<'a>(step: &'a Step<'_, Vms>) -> impl Iterator<Item = &'a Event> {
+    step.effects.iter().filter_map(|effect| if let Effect::Emit(event) = effect { Some(event) } else { None })
+}
+
+/// After a cancellation is accepted, no action is called and the saga does not complete, whatever crashes follow. Neither the pivot nor a
+/// step after it is ever compensated.
+#[derive(Debug, Default)]
+struct CancellationsHold(BTreeSet<Saga>);
+
+impl Invariant<Vms> for CancellationsHold {
+    fn name(&self) -> &'static str {
+        "cancellations hold"
+    }
+
+    fn after(&mut self, _: &View<'_, Vms>, step: &Step<'_, Vms>) -> Result<(), String> {
+        for event in events(step) {
+            if let Event::CancelAccepted { saga, .. } = event {
+                self.0.insert(*saga);
+            }
+            let is_action =
+                matches!(event, Event::Run(run) if !run.key.undo && self.0.contains(&run.key.saga));
+            if is_action
+                || matches!(event, Event::Ended { saga, outcome: Ok(_), .. } if self.0.contains(saga))
+            {
+                return Err(format!("{event:?} follows an accepted cancellation"));
+            }
+            if matches!(event, Event::Run(Run { step: "boot" | "dns", key, .. }) if key.undo) {
+                return Err(format!("{event:?} compensates a step that has no compensation"));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A saga ends with all its effects and their results, or with no effect and a true reason. A step gets the results of all disks.
+#[derive(Debug)]
+struct TrueOutcomes;
+
+impl Invariant<Vms> for TrueOutcomes {
+    fn name(&self) -> &'static str {
+        "outcomes are true"
+    }
+
+    fn after(&mut self, view: &View<'_, Vms>, step: &Step<'_, Vms>) -> Result<(), String> {
+        let Some(cloud) = view.node(step.node).map(quorate_sim::Node::app) else { return Ok(()) };
+        for event in events(step) {
+            if let Event::Ended { saga, plan, input, outcome, .. } = event {
+                if !cloud.explains(*saga, plan, input, outcome) {
+                    return Err(format!("{event:?}, but these exist: {:?}", cloud.existing(*saga)));
+                }
+            }
+            if let Event::Run(Run { step: "boot" | "catalog", key, takes, input, .. }) = event {
+                if !key.undo && !has_all_disks(takes, input) {
+                    return Err(format!("{event:?} has the wrong disks"));
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,133 @@
+//! A cancellable saga with its own write-ahead log (WAL). You play the services: answer each call with `done KEY` or `fail KEY`.
+//! Kill the process at any time and start it again, and it continues.
+//!
+//! ```text
+//! $ cargo run -p quorate-txn --example durable_saga -- trips.wal
+//! commands: start NAME, cancel SAGA, done KEY, fail KEY, list
+//! start ann
+//! n1-1 started
+//! n1-1-0: run hotel for ann
+//! done n1-1-0
+//! n1-1-1: run flight for ann
+//! cancel n1-1
+//! n1-1 will be compensated
+//! ^C
+//! $ cargo run -p quorate-txn --example durable_saga -- trips.wal
+//! commands: start NAME, cancel SAGA, done KEY, fail KEY, list
+//! n1-1-1-undo: compensate flight for ann
+//! ```
+#![allow(clippy::print_stdout, reason = "it answers on the terminal")]
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "this is a driver")]
+
+use std::{
+    env,
+    error::Error,
+    fs::File,
+    io::{BufRead, Read, Seek, Write, stdin},
+    path::{self, Path},
+    sync::mpsc::{self, RecvTimeoutError},
+    thread,
+    time::{Duration, Instant},
+};
+
+use quorate_txn::{
+    Durable, Effect, NodeId, Stepper, Time,
+    saga::{
+        Config, Image, Plan, Report, Step,
+        executor::{Command, Event, Executor},
+    },
+};
+
+const HELP: &str = "commands: start NAME, cancel SAGA, done KEY, fail KEY, list";
+
+pub(crate) fn main() -> Result<(), Box<dyn Error>> {
+    let path = env::args_os().nth(1).ok_or("usage: durable_saga WAL_FILE")?;
+    let (mut wal, image) = open_wal(&path::absolute(path)?)?;
+    let plan = Plan::new("trip")
+        .stage([Step::undoable("hotel")])
+        .stage([Step::undoable("flight")])
+        .stage([Step::pivot("payment")]);
+    let config = Config { call_timeout: Duration::from_secs(600), ..Config::new(NodeId(1), vec![plan]) };
+    let started = Instant::now();
+    let now = || Time::ZERO + started.elapsed();
+    let mut node = Stepper::new(Executor::recover(config, image, 0, now())?);
+
+    let (sender, lines) = mpsc::sync_channel(0);
+    thread::spawn(move || {
+        stdin().lock().split(b'\n').map_while(Result::ok).try_for_each(|it| sender.send(it))
+    });
+    println!("{HELP}");
+    loop {
+        while let Some(effect) = node.poll(now()) {
+            match effect {
+                Effect::Persist { ticket, record } => {
+                    wal.write_all((serde_json::to_string(&record)? + "\n").as_bytes())?;
+                    if let Some(ticket) = ticket {
+                        wal.sync_data()?;
+                        node.persisted(now(), ticket);
+                    }
+                }
+                Effect::Emit(event) => print(event),
+                Effect::Send { .. } => {} // an executor has no peers
+            }
+        }
+        match lines.recv_timeout(node.timeout(now())) {
+            Ok(line) if line.trim_ascii() == b"list" => {
+                node.machine().list().for_each(|status| println!("{status:?}"));
+            }
+            Ok(line) => match parse(&line) {
+                Ok(command) => _ = node.submit(now(), command),
+                Err(error) => println!("error: {error}"),
+            },
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => return Ok(()),
+        }
+    }
+}
+
+/// Replays the WAL, which has one record per line. A last line without its newline was torn by a crash, and never confirmed.
+fn open_wal(path: &Path) -> Result<(File, Image), Box<dyn Error>> {
+    let mut file = File::options().read(true).write(true).create(true).truncate(false).open(path)?;
+    fs4::FileExt::try_lock(&file).map_err(|error| format!("cannot lock the WAL: {error}"))?;
+    let (mut bytes, mut image) = (Vec::new(), Image::default());
+    file.read_to_end(&mut bytes)?;
+    let complete = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+    for (number, line) in (1..).zip(bytes[..complete].split_inclusive(|byte| *byte == b'\n')) {
+        let record =
+            serde_json::from_slice(line).map_err(|_| format!("line {number} of the WAL is corrupt"))?;
+        Executor::absorb(&mut image, record)?;
+    }
+    file.set_len(complete as u64)?;
+    file.seek(std::io::SeekFrom::End(0))?;
+    file.sync_all()?;
+    if let Some(directory) = path.parent().filter(|_| cfg!(unix)) {
+        File::open(directory)?.sync_all()?; // makes a new file durable
+    }
+    Ok((file, image))
+}
+
+fn parse(line: &[u8]) -> Result<Command, Box<dyn Error>> {
+    Ok(match std::str::from_utf8(line)?.trim().split_once(' ').ok_or(HELP)? {
+        ("start", name) => Command::Start { plan: "trip", input: name.to_owned().into() },
+        ("cancel", saga) => Command::Cancel { saga: saga.parse()? },
+        ("done", key) => Command::Report { key: key.parse()?, report: Report::Done("ok".into()) },
+        ("fail", key) => Command::Report { key: key.parse()?, report: Report::Failed },
+        _ => return Err(HELP.into()),
+    })
+}
+
+fn print(event: Event) {
+    match event {
+        Event::Started { saga, .. } => println!("{saga} started"),
+        Event::Run(run) => {
+            let verb = if run.key.undo { "compensate" } else { "run" };
+            println!("{}: {verb} {} for {}", run.key, run.step, String::from_utf8_lossy(&run.input));
+        }
+        Event::CancelAccepted { saga, .. } => println!("{saga} will be compensated"),
+        Event::Ended { saga, outcome: Ok(_), .. } => println!("{saga} is booked"),
+        Event::Ended { saga, outcome: Err(why), .. } => println!("{saga} is compensated: {why}"),
+        Event::Stuck { key } => println!("{key} keeps failing"),
+        Event::Rejected { error, .. } => println!("error: {error}"),
+        Event::Noted { .. } | _ => {}
+    }
+}

@@ -1,0 +1,92 @@
+//! Cancellation. It has no record of its own: a saga is compensated as soon as one of its steps has ended without a result, so
+//! cancelling ends one that way.
+
+use quorate_machine::{OutboxOf, Tag};
+
+use super::{
+    event::{Refusal, Report},
+    executor::{Event, Executor, Failure},
+    open::{Open, Progress, Shared, Then, number},
+    plan::Kind,
+    record::{End, Record},
+};
+
+impl Open {
+    /// Confirms the cancellation once the record that makes the saga compensate is durable.
+    pub(super) fn cancel(
+        &mut self,
+        tag: Tag,
+        shared: &mut Shared,
+        out: &mut OutboxOf<Executor>,
+    ) -> Result<(), Refusal> {
+        if self.failure.is_none() {
+            if self.is_too_late() {
+                return Err(Refusal::TooLate);
+            }
+            self.failure = Some(Failure::Cancelled);
+            self.stop(shared, out);
+        }
+        match shared.waits.back().filter(|_| !self.is_undoing) {
+            Some(&(ticket, ..)) => {
+                self.left += 1;
+                shared.waits.push_back((ticket, self.name.number, Then::Cancel(tag)));
+            }
+            None => out.emit(Event::CancelAccepted { tag, saga: self.name }),
+        }
+        Ok(())
+    }
+
+    fn is_too_late(&self) -> bool {
+        let plan = &self.shape.plan;
+        let first = plan.stage_of(self.stage).start;
+        match plan.steps()[first].kind {
+            Kind::Undoable => self.first_open().is_none() && self.stage + 1 == plan.stages(),
+            Kind::Pivot => self.may_have_run(first),
+            Kind::Surely => true,
+        }
+    }
+
+    fn first_open(&self) -> Option<usize> {
+        self.shape.plan.stage_of(self.stage).find(|step| self.steps[*step].end == End::Open)
+    }
+
+    /// Ends at least one step without a result.
+    fn stop(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
+        let Some(running) = self.first_open() else {
+            // The stage is done, and the next one only waits for the disk.
+            for step in self.enter_stage(self.stage + 1) {
+                self.end_step(step, End::Undone, shared, out);
+            }
+            return;
+        };
+        if self.give_up_waiting(shared, out) == 0 {
+            self.write_off(running, shared, out);
+        }
+    }
+
+    /// Records a running step as unknown. Its call continues, so that the compensation neither overtakes it nor lacks its result.
+    fn write_off(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
+        let record = Record::Step { number: self.name.number, step: number(step), end: End::Unknown };
+        shared.waits.push_back((out.persist(record), self.name.number, Then::GoOn { has_failed: true }));
+        self.written_off = Some(step);
+        self.left += 1;
+    }
+
+    /// The call of the step that was written off has ended. The WAL already has an end for it, so its result stays in memory.
+    pub(super) fn end_written_off(
+        &mut self,
+        step: usize,
+        report: &Report,
+        shared: &mut Shared,
+        out: &mut OutboxOf<Executor>,
+    ) {
+        let end = match report {
+            Report::Failed => return self.end_step(step, End::Undone, shared, out),
+            Report::Done(result) => End::Done(result.clone()),
+            Report::Unknown => End::Unknown,
+        };
+        self.steps[step] = Progress { end, call: None };
+        // The saga cannot end here, since this step has yet to be compensated.
+        self.go_on(false, shared, out);
+    }
+}

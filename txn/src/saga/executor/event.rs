@@ -1,0 +1,163 @@
+use bytes::Bytes;
+use quorate_machine::{Rejected, Tag};
+
+use super::outcome::{Outcome, Results};
+use crate::saga::{Key, Refusal, Report, Saga};
+
+/// A command from the local caller. Exactly one event carries its tag: the one named here, or [`Event::Rejected`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Command {
+    /// Starts a saga. Answered by [`Event::Started`].
+    Start {
+        /// The name of its plan.
+        plan: &'static str,
+        /// What every step is given.
+        input: Bytes,
+    },
+    /// Reports how the call of an [`Event::Run`] ended. Answered by [`Event::Noted`].
+    Report {
+        /// The call.
+        key: Key,
+        /// How it ended.
+        report: Report,
+    },
+    /// Marks a [stuck](Event::Stuck) call as done, after an operator has done its work by hand. Answered by [`Event::Noted`].
+    Settle {
+        /// The call.
+        key: Key,
+    },
+    /// Cancels a saga: no further step is called, and those that may have taken effect are compensated. Answered by
+    /// [`Event::CancelAccepted`], also if the saga is already being compensated.
+    ///
+    /// Running calls are not interrupted. Compensation begins when they have reported or timed out, or after a restart.
+    ///
+    /// It is rejected with [`Refusal::TooLate`] once the pivot may have been called or the last step is done, and with
+    /// [`Refusal::UnknownSaga`] before [`Event::Started`] and after [`Event::Ended`].
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// use quorate_txn::saga::executor::{Command, Event, Executor, Failure};
+    /// use quorate_txn::{Lab, NodeId, saga::{Config, Plan, Report, Step}};
+    ///
+    /// let plan = Plan::new("trip").stage([Step::undoable("hotel")]).stage([Step::pivot("pay")]);
+    /// let (node, mut lab) = (NodeId(1), Lab::<Executor>::new());
+    /// lab.start(node, Config::new(node, vec![plan]))?;
+    /// lab.submit(node, Command::Start { plan: "trip", input: "ann".into() });
+    ///
+    /// let (mut calls, mut ended) = (Vec::new(), None);
+    /// while let Some((_, event)) = lab.next_event(Duration::from_secs(1)) {
+    ///     match event {
+    ///         Event::Started { saga, .. } => _ = lab.submit(node, Command::Cancel { saga }),
+    ///         Event::Run(run) => {
+    ///             calls.push((run.step, run.key.undo));
+    ///             lab.submit(node, Command::Report { key: run.key, report: Report::Done("ok".into()) });
+    ///         }
+    ///         Event::Ended { outcome, .. } => ended = Some(outcome),
+    ///         _ => {}
+    ///     }
+    /// }
+    /// assert_eq!(calls, [("hotel", false), ("hotel", true)]);
+    /// assert_eq!(ended, Some(Err(Failure::Cancelled)));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[doc(alias = "abort")]
+    Cancel {
+        /// The saga.
+        saga: Saga,
+    },
+}
+
+/// A call to make: the action of a step, or its compensation if [`Key::undo`] is set.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Run {
+    /// The idempotency key. It is the same for every attempt, and differs between steps and between indexes.
+    pub key: Key,
+    /// The name of the plan.
+    pub plan: &'static str,
+    /// The name of the step.
+    pub step: &'static str,
+    /// The [index](crate::saga::Step::indexed) of the step, or 0.
+    pub index: u32,
+    /// What the saga was started with.
+    pub input: Bytes,
+    /// The results that the step [takes](crate::saga::Step::takes). A compensation gets the result of its own step, or none if
+    /// it is unknown whether the step has taken effect.
+    pub takes: Results,
+    /// The number of this attempt, from 1. It starts again after a restart.
+    pub attempt: u32,
+}
+
+/// An event for the local caller.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Event {
+    /// The saga is durable, and runs.
+    Started {
+        /// The tag of [`Command::Start`].
+        tag: Tag,
+        /// Its id.
+        saga: Saga,
+    },
+    /// Make this call, and answer with [`Command::Report`].
+    Run(Run),
+    /// A call that must succeed keeps failing: a compensation, a step after the pivot, or a pivot whose outcome stays unknown.
+    /// It is retried until it succeeds or is [settled](Command::Settle). The saga's other calls continue, except for the
+    /// compensation of steps whose results this one has taken.
+    Stuck {
+        /// The call.
+        key: Key,
+    },
+    /// The cancellation is durable. The saga will end compensated, even if the node crashes.
+    CancelAccepted {
+        /// The tag of [`Command::Cancel`].
+        tag: Tag,
+        /// The saga.
+        saga: Saga,
+    },
+    /// A saga has ended, and the executor forgets it.
+    ///
+    /// This event precedes the record that closes the saga. A driver that handles each event before it writes later records
+    /// or a checkpoint therefore sees it at least once, and possibly again after a crash. With a driver that writes in the background,
+    /// such as `quorate-host`, a crash can also lose it: there, store the results in a last step.
+    #[non_exhaustive]
+    Ended {
+        /// Its id.
+        saga: Saga,
+        /// The name of its plan.
+        plan: &'static str,
+        /// What it was started with.
+        input: Bytes,
+        /// The results of all steps, or why the saga was compensated.
+        outcome: Outcome,
+    },
+    /// A report is accepted, though a crash can repeat its call. Or a call is durably [settled](Command::Settle).
+    Noted {
+        /// The tag of the command.
+        tag: Tag,
+    },
+    /// The command had no effect.
+    Rejected {
+        /// The tag of the command.
+        tag: Tag,
+        /// The command and the reason.
+        error: Rejected<Command, Refusal>,
+    },
+}
+
+/// An open saga, as [`Executor::list`](super::Executor::list) shows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Status {
+    /// Its id.
+    pub saga: Saga,
+    /// The name of its plan.
+    pub plan: &'static str,
+    /// What it was started with.
+    pub input: Bytes,
+    /// The stage that is being run or compensated, from 0.
+    pub stage: usize,
+    /// Whether a step has failed or the saga was cancelled, and that is durable.
+    pub is_compensating: bool,
+}

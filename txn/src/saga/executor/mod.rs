@@ -1,0 +1,337 @@
+//! The saga [`Executor`], with its commands and events. The [guide](crate::guide::sagas) shows how to drive it.
+
+mod event;
+mod outcome;
+
+use alloc::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    vec::Vec,
+};
+use core::hash::{Hash, Hasher};
+
+use bytes::Bytes;
+use foldhash::fast::FixedState;
+use indexmap::IndexMap;
+use quorate_machine::{Agenda, Clock, Durable, Input, InputOf, Machine, OutboxOf, Tag, Ticket, Time};
+
+pub(super) use self::outcome::Entry;
+pub use self::{
+    event::{Command, Event, Run, Status},
+    outcome::{Failure, Outcome, Results},
+};
+use super::{
+    config::Config,
+    error::RecoverError,
+    event::{Key, Refusal, Report, Saga},
+    open::{Open, Shared, Then},
+    places::Places,
+    record::{Image, Record},
+    shape::Shape,
+};
+
+/// Runs sagas, as a sans-IO state machine: it emits the calls to make and the records for a write-ahead log (WAL), and you report
+/// how each call ended.
+///
+/// It sends no messages. Another node can take over its whole WAL, but not single sagas.
+///
+/// ```
+/// use quorate_txn::saga::executor::{Command, Event, Executor};
+/// use quorate_txn::saga::{Config, Image, Plan, Report, Step};
+/// use quorate_txn::{Durable, Effect, NodeId, Stepper, Time};
+///
+/// let plan = Plan::new("trip").stage([Step::undoable("hotel")]).stage([Step::pivot("pay")]);
+/// let (config, now) = (Config::new(NodeId(1), vec![plan]), Time::ZERO);
+/// let mut node = Stepper::new(Executor::recover(config, Image::default(), 0, now)?);
+/// node.submit(now, Command::Start { plan: "trip", input: "ann".into() });
+///
+/// let mut receipt = None;
+/// while let Some(effect) = node.poll(now) {
+///     match effect {
+///         // A real driver appends every record to its WAL, and syncs before it confirms a ticket.
+///         Effect::Persist { ticket: Some(ticket), .. } => node.persisted(now, ticket),
+///         Effect::Emit(Event::Run(run)) => {
+///             let report = Report::Done(format!("{} ok", run.step).into());
+///             node.submit(now, Command::Report { key: run.key, report });
+///         }
+///         Effect::Emit(Event::Ended { outcome, .. }) => receipt = outcome?.get("pay").cloned(),
+///         _ => {}
+///     }
+/// }
+/// assert_eq!(receipt, Some("pay ok".into()));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug)]
+#[doc(alias = "orchestrator", alias = "coordinator", alias = "SEC")]
+pub struct Executor {
+    /// When to start, until the node has started.
+    starts_at: Option<Time>,
+    /// How many sagas have begun.
+    begun: u64,
+    /// The configured plans, by name.
+    plans: BTreeMap<&'static str, Arc<Shape>>,
+    /// The open sagas, in any order.
+    open: IndexMap<u64, Open, FixedState>,
+    shared: Shared,
+}
+
+impl Durable for Executor {
+    type Config = Config;
+    type Image = Image;
+    type Error = RecoverError;
+
+    fn absorb(image: &mut Image, record: Record) -> Result<(), RecoverError> {
+        Ok(image.absorb(record)?)
+    }
+
+    fn recover(config: Config, image: Image, _: u64, now: Time) -> Result<Self, RecoverError> {
+        config.validate()?;
+        let plans =
+            config.plans.iter().map(|plan| (plan.name(), Arc::new(Shape::new(plan.clone())))).collect();
+        let shared = Shared {
+            config,
+            clock: Clock::starting(now),
+            waits: VecDeque::new(),
+            places: Places::default(),
+            agenda: Agenda::new(),
+        };
+        let mut node =
+            Self { starts_at: Some(now), begun: image.begun, plans, open: IndexMap::default(), shared };
+        for (number, kept) in image.sagas {
+            let name = Saga { node: node.shared.config.id, number };
+            let is_same = |shape: &Arc<Shape>| {
+                shape.fingerprint == kept.fingerprint && kept.steps.len() <= shape.plan.steps().len()
+            };
+            let Some(shape) = node.shape(&kept.plan, &kept.input).ok().filter(is_same) else {
+                return Err(RecoverError::PlanChanged { saga: name, plan: kept.plan.into_owned() });
+            };
+            node.open.insert(number, Open::recovered(name, shape, kept));
+        }
+        Ok(node)
+    }
+
+    fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
+        for saga in self.in_order() {
+            saga.describe(record);
+        }
+        if self.begun > 0 && !self.open.contains_key(&self.begun) {
+            // The numbers of sagas that have ended are not used again.
+            record(Record::Begun {
+                number: self.begun,
+                plan: "".into(),
+                fingerprint: 0,
+                input: Bytes::new(),
+            });
+            record(Record::Ended { number: self.begun });
+        }
+    }
+}
+
+impl Machine for Executor {
+    /// There are none.
+    type Message = ();
+    type Command = Command;
+    type Record = Record;
+    type Event = Event;
+
+    fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        self.shared.clock.advance(now);
+        if self.starts_at.take().is_some() {
+            self.resume(out);
+        }
+        match input {
+            Input::Receive { .. } => {}
+            Input::Submit { tag, command } => self.on_command(tag, command, out),
+            Input::Persisted(ticket) => self.on_persisted(ticket, out),
+            Input::Wake => self.on_wake(out),
+        }
+        self.run_queued(out);
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.starts_at.or_else(|| self.shared.agenda.deadline())
+    }
+
+    fn digest(&self, mut hasher: &mut dyn Hasher) {
+        (self.starts_at.is_some(), self.begun, self.open.len()).hash(&mut hasher);
+        self.in_order().for_each(|saga| saga.hash(&mut hasher));
+        (&self.shared.waits, &self.shared.places).hash(&mut hasher);
+    }
+}
+
+impl Executor {
+    /// The open sagas, oldest first: those that have [started](Event::Started), here or before a restart, and have not ended.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// use quorate_txn::saga::executor::{Command, Executor};
+    /// use quorate_txn::{Lab, NodeId, saga::{Config, Plan, Step}};
+    ///
+    /// let (node, mut lab) = (NodeId(1), Lab::<Executor>::new());
+    /// lab.start(node, Config::new(node, vec![Plan::new("trip").stage([Step::undoable("hotel")])]))?;
+    /// lab.submit(node, Command::Start { plan: "trip", input: "ann".into() });
+    /// lab.run(Duration::from_secs(1));
+    ///
+    /// let open = lab.node(node).unwrap().list().map(|it| format!("{} {} at stage {}", it.plan, it.saga, it.stage));
+    /// assert_eq!(open.collect::<Vec<_>>(), ["trip n1-1 at stage 0"]);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn list(&self) -> impl Iterator<Item = Status> {
+        self.in_order().filter(|saga| saga.has_started()).map(Open::status)
+    }
+
+    /// The calls that keep failing although they must succeed.
+    pub fn stuck(&self) -> impl Iterator<Item = Key> {
+        self.in_order().flat_map(Open::stuck)
+    }
+
+    /// How many sagas are open, including those whose start is not yet durable.
+    pub fn open(&self) -> usize {
+        self.open.len()
+    }
+
+    fn in_order(&self) -> impl Iterator<Item = &Open> {
+        let mut sagas: Vec<_> = self.open.values().collect();
+        sagas.sort_unstable_by_key(|saga| saga.name.number);
+        sagas.into_iter()
+    }
+
+    /// The plan of a saga with this input.
+    fn shape(&self, plan: &str, input: &[u8]) -> Result<Arc<Shape>, Refusal> {
+        let shape = self.plans.get(plan).ok_or(Refusal::UnknownPlan)?;
+        let generated = shape.plan.generate(input).map_err(Refusal::InvalidPlan)?;
+        Ok(generated.map_or_else(|| Arc::clone(shape), |plan| Arc::new(Shape::new(plan))))
+    }
+
+    fn on_command(&mut self, tag: Tag, command: Command, out: &mut OutboxOf<Self>) {
+        let result = match &command {
+            Command::Start { plan, input } => self.start(tag, plan, input, out),
+            Command::Report { key, report } => self.on_report(tag, *key, report, out),
+            Command::Settle { key } => self.settle(tag, *key, out),
+            Command::Cancel { saga } => self.cancel(tag, *saga, out),
+        };
+        if let Err(refusal) = result {
+            out.emit(Event::Rejected { tag, error: (command, refusal).into() });
+        }
+    }
+
+    fn start(
+        &mut self,
+        tag: Tag,
+        plan: &str,
+        input: &Bytes,
+        out: &mut OutboxOf<Self>,
+    ) -> Result<(), Refusal> {
+        if !self.plans.contains_key(plan) {
+            return Err(Refusal::UnknownPlan);
+        }
+        self.shared.check_size(input)?;
+        if self.open.len() >= self.shared.config.sagas_max {
+            return Err(Refusal::Busy);
+        }
+        let shape = self.shape(plan, input)?;
+        self.begun += 1;
+        let saga = Open::new(Saga { node: self.shared.config.id, number: self.begun }, shape, input.clone());
+        let ticket = out.persist(saga.begun());
+        self.shared.waits.push_back((ticket, self.begun, Then::Start(tag)));
+        self.open.insert(self.begun, saga);
+        Ok(())
+    }
+
+    fn on_report(
+        &mut self,
+        tag: Tag,
+        key: Key,
+        report: &Report,
+        out: &mut OutboxOf<Self>,
+    ) -> Result<(), Refusal> {
+        let saga = self.open.get_mut(&key.saga.number).ok_or(Refusal::NotRunning)?;
+        saga.call_of(key).filter(|call| call.attempt > 0).ok_or(Refusal::NotRunning)?;
+        if let Report::Done(result) = report {
+            self.shared.check_size(result)?;
+        }
+        saga.judge(key.step as usize, report, &mut self.shared, out);
+        out.emit(Event::Noted { tag });
+        Ok(())
+    }
+
+    fn settle(&mut self, tag: Tag, key: Key, out: &mut OutboxOf<Self>) -> Result<(), Refusal> {
+        let saga = self.open.get_mut(&key.saga.number).ok_or(Refusal::NotStuck)?;
+        saga.call_of(key).filter(|call| call.is_stuck).ok_or(Refusal::NotStuck)?;
+        saga.settle(tag, key, &mut self.shared, out);
+        Ok(())
+    }
+
+    fn cancel(&mut self, tag: Tag, name: Saga, out: &mut OutboxOf<Self>) -> Result<(), Refusal> {
+        let saga = self.open.get_mut(&name.number).filter(|saga| saga.name == name && saga.has_started());
+        saga.ok_or(Refusal::UnknownSaga)?.cancel(tag, &mut self.shared, out)
+    }
+
+    fn resume(&mut self, out: &mut OutboxOf<Self>) {
+        for number in self.open.keys().copied().collect::<Vec<_>>() {
+            if self.open.get_mut(&number).is_some_and(|saga| saga.resume(&mut self.shared, out)) {
+                self.finish(number, out);
+            }
+        }
+    }
+
+    fn on_persisted(&mut self, ticket: Ticket, out: &mut OutboxOf<Self>) {
+        if !out.has_issued(ticket) {
+            return;
+        }
+        while self.shared.waits.front().is_some_and(|(waiting, ..)| *waiting <= ticket) {
+            let Some((_, number, then)) = self.shared.waits.pop_front() else { return };
+            if let Then::Settle(tag) = then {
+                out.emit(Event::Noted { tag });
+            }
+            let Some(saga) = self.open.get_mut(&number) else { continue };
+            let has_ended = match then {
+                Then::Start(tag) => {
+                    out.emit(Event::Started { tag, saga: saga.name });
+                    saga.begin_stage(0, &mut self.shared, out);
+                    false
+                }
+                Then::GoOn { has_failed } => saga.go_on(has_failed, &mut self.shared, out),
+                Then::Settle(_) => saga.go_on(false, &mut self.shared, out),
+                Then::Cancel(tag) => {
+                    out.emit(Event::CancelAccepted { tag, saga: saga.name });
+                    saga.go_on(false, &mut self.shared, out)
+                }
+            };
+            if has_ended {
+                self.finish(number, out);
+            }
+        }
+    }
+
+    /// Forgets a saga that has ended. The event precedes the record, so that a crash between them repeats the outcome instead of losing it.
+    fn finish(&mut self, number: u64, out: &mut OutboxOf<Self>) {
+        let Some(mut saga) = self.open.swap_remove(&number) else { return };
+        saga.leave_agenda(&mut self.shared);
+        let (plan, outcome) = (saga.shape.plan.name(), saga.outcome());
+        out.emit(Event::Ended { saga: saga.name, plan, input: saga.input, outcome });
+        out.note(Record::Ended { number });
+    }
+
+    fn on_wake(&mut self, out: &mut OutboxOf<Self>) {
+        let now = self.shared.clock.latest();
+        // At the end of time nothing could be due later.
+        if now == Time::MAX {
+            return;
+        }
+        while let Some(number) = self.shared.agenda.pop_due(now) {
+            if let Some(saga) = self.open.get_mut(&number) {
+                saga.on_time(&mut self.shared, out);
+            }
+        }
+    }
+
+    fn run_queued(&mut self, out: &mut OutboxOf<Self>) {
+        while self.shared.places.taken() < self.shared.config.running_max {
+            let Some((number, step)) = self.shared.places.next() else { return };
+            if let Some(saga) = self.open.get_mut(&number) {
+                saga.run(step, &mut self.shared, out);
+            }
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! A valid plan, prepared for its sagas.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+use core::hash::{Hash, Hasher};
+
+use super::plan::Plan;
+
+/// The sagas of a fixed plan share one. A saga with a generated plan has its own, which is freed when it ends.
+#[derive(Debug)]
+pub(super) struct Shape {
+    pub(super) plan: Plan,
+    pub(super) fingerprint: u64,
+    /// The steps of each name, by index.
+    named: BTreeMap<&'static str, Vec<usize>>,
+}
+
+impl Shape {
+    pub(super) fn new(plan: Plan) -> Self {
+        let mut named = BTreeMap::<_, Vec<_>>::new();
+        for (place, step) in plan.steps().iter().enumerate() {
+            named.entry(step.name).or_default().push(place);
+        }
+        for places in named.values_mut() {
+            places.sort_unstable_by_key(|place| plan.steps()[*place].index);
+        }
+        Self { fingerprint: plan.fingerprint(), named, plan }
+    }
+
+    /// The steps whose results this one takes.
+    pub(super) fn takes(&self, step: usize) -> impl Iterator<Item = usize> {
+        self.plan.steps()[step].takes.iter().filter_map(|name| self.named.get(name)).flatten().copied()
+    }
+
+    /// All steps, by name and index.
+    pub(super) fn all(&self) -> impl Iterator<Item = usize> {
+        self.named.values().flatten().copied()
+    }
+}
+
+impl Hash for Shape {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.plan.name(), self.fingerprint).hash(hasher);
+    }
+}

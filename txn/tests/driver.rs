@@ -1,0 +1,146 @@
+//! An executor whose disk and clock the test controls.
+
+use core::time::Duration;
+
+use quorate_machine::{Durable, Effect, NodeId, Stepper, Ticket, Time};
+use quorate_txn::saga::{
+    Config, Image, Key, Plan, Record, RecoverError, Refusal, Report, Saga,
+    executor::{Command, Event, Executor, Outcome, Run},
+};
+
+pub(crate) const FIRST: Saga = Saga { node: NodeId(1), number: 1 };
+
+pub(crate) fn config(plan: Plan) -> Config {
+    Config::new(FIRST.node, vec![plan])
+}
+
+pub(crate) struct Driver {
+    pub(crate) config: Config,
+    pub(crate) node: Stepper<Executor>,
+    pub(crate) wal: Vec<Record>,
+    /// How many records are durable.
+    synced: usize,
+    ticket: Ticket,
+    now: Time,
+    /// Since the latest restart.
+    pub(crate) events: Vec<Event>,
+}
+
+impl Driver {
+    pub(crate) fn new(config: Config) -> Self {
+        Self::recover(config, Vec::new()).expect("a valid configuration")
+    }
+
+    /// With one saga that has started.
+    pub(crate) fn started(config: Config, input: &'static str) -> Self {
+        let mut driver = Self::new(config);
+        driver.submit(Command::Start { plan: driver.config.plans[0].name(), input: input.into() });
+        driver.sync();
+        driver
+    }
+
+    pub(crate) fn recover(config: Config, wal: Vec<Record>) -> Result<Self, RecoverError> {
+        let mut image = Image::default();
+        wal.iter().try_for_each(|record| Executor::absorb(&mut image, record.clone()))?;
+        let (now, synced) = (Time::ZERO, wal.len());
+        let node = Stepper::new(Executor::recover(config.clone(), image, 0, now)?);
+        let mut driver = Self { config, node, wal, synced, ticket: Ticket::NONE, now, events: Vec::new() };
+        driver.poll();
+        Ok(driver)
+    }
+
+    /// Loses the records that are not synced.
+    pub(crate) fn restart(&mut self) {
+        *self = Self::recover(self.config.clone(), self.wal[..self.synced].to_vec()).expect("a valid WAL");
+    }
+
+    fn poll(&mut self) {
+        while let Some(effect) = self.node.poll(self.now) {
+            match effect {
+                Effect::Persist { ticket, record } => {
+                    self.wal.push(record);
+                    self.ticket = ticket.unwrap_or(self.ticket);
+                }
+                Effect::Emit(event) => self.events.push(event),
+                Effect::Send { .. } => unreachable!("an executor sends nothing"),
+            }
+        }
+    }
+
+    /// Until no record is left to sync.
+    pub(crate) fn sync(&mut self) {
+        while self.synced < self.wal.len() {
+            self.synced = self.wal.len();
+            self.node.persisted(self.now, self.ticket);
+            self.poll();
+        }
+    }
+
+    pub(crate) fn wait(&mut self, duration: Duration) {
+        self.now = self.now + duration;
+        self.poll();
+    }
+
+    /// Returns the reason if the command is rejected.
+    pub(crate) fn submit(&mut self, command: Command) -> Option<Refusal> {
+        self.node.submit(self.now, command);
+        let before = self.events.len();
+        self.poll();
+        let reason =
+            |event: &Event| if let Event::Rejected { error, .. } = event { Some(error.reason) } else { None };
+        self.events[before..].iter().find_map(reason)
+    }
+
+    pub(crate) fn cancel(&mut self) -> Option<Refusal> {
+        self.submit(Command::Cancel { saga: FIRST })
+    }
+
+    /// Reports the latest call of this step.
+    pub(crate) fn report(&mut self, step: &str, report: Report) {
+        let key = self.runs().filter(|run| run.step == step).last().expect("the step was called").key;
+        assert_eq!(self.submit(Command::Report { key, report }), None);
+    }
+
+    /// Reports success with the step's name as its result, and syncs.
+    pub(crate) fn complete(&mut self, step: &'static str) {
+        self.report(step, Report::Done(step.into()));
+        self.sync();
+    }
+
+    /// Answers the calls so far and all that follow.
+    pub(crate) fn finish(&mut self, answer: impl Fn(&Run) -> Command) -> Outcome {
+        for nth in 0.. {
+            self.sync();
+            let Some(command) = self.runs().nth(nth).map(&answer) else { break };
+            self.submit(command);
+        }
+        self.outcome().expect("the saga has ended")
+    }
+
+    pub(crate) fn runs(&self) -> impl Iterator<Item = &Run> {
+        self.events.iter().filter_map(|event| if let Event::Run(run) = event { Some(run) } else { None })
+    }
+
+    /// The steps that were called. A compensation has a minus sign.
+    pub(crate) fn calls(&self) -> String {
+        let name =
+            |Run { key: Key { undo, .. }, step, .. }: &Run| format!("{}{step}", if *undo { "-" } else { "" });
+        self.runs().map(name).collect::<Vec<_>>().join(" ")
+    }
+
+    pub(crate) fn accepted(&self) -> usize {
+        self.events.iter().filter(|event| matches!(event, Event::CancelAccepted { .. })).count()
+    }
+
+    pub(crate) fn outcome(&self) -> Option<Outcome> {
+        let outcome = |event: &Event| {
+            if let Event::Ended { outcome, .. } = event { Some(outcome.clone()) } else { None }
+        };
+        self.events.iter().find_map(outcome)
+    }
+}
+
+/// Succeeds, with the step's name and index as the result.
+pub(crate) fn succeed(run: &Run) -> Command {
+    Command::Report { key: run.key, report: Report::Done(format!("{}{}", run.step, run.index).into()) }
+}

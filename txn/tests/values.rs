@@ -1,0 +1,70 @@
+//! Ids as text, and configurations in files.
+
+use core::{
+    panic::{RefUnwindSafe, UnwindSafe},
+    time::Duration,
+};
+
+use quorate_txn::{
+    NodeId,
+    commit::{self, Txn},
+    saga::{self, Key, Saga, Sagas, executor::Executor},
+    three_phase,
+};
+
+#[test]
+fn ids_are_parsed_as_they_are_displayed() {
+    for (node, number, step) in [(0, 0, 0), (1, 7, 2), (u64::MAX, u64::MAX, u32::MAX)] {
+        let (saga, txn) = (Saga { node: NodeId(node), number }, Txn { node: NodeId(node), number });
+        assert_eq!((saga.to_string().parse(), txn.to_string().parse()), (Ok(saga), Ok(txn)));
+        for key in [false, true].map(|undo| Key { saga, step, undo }) {
+            assert_eq!(key.to_string().parse(), Ok(key));
+        }
+    }
+}
+
+#[test]
+fn other_text_is_no_id() {
+    for text in [
+        "",
+        "-",
+        "n1",
+        "n1-",
+        "-7",
+        "x1-7",
+        "n1-+7",
+        "n1--7",
+        "n1-7 ",
+        "n1-7-0",
+        "n1-18446744073709551616",
+        "é-é",
+    ] {
+        assert!(text.parse::<Saga>().is_err() && text.parse::<Txn>().is_err(), "{text}");
+    }
+    for text in ["", "-undo", "n1-7", "n1-7-undo", "n1-7-0-undo-undo", "n1-7-0-0", "n1-7-4294967296"] {
+        assert!(text.parse::<Key>().is_err(), "{text}");
+    }
+    let error = "trip".parse::<Saga>().unwrap_err();
+    assert_eq!(error.to_string(), "invalid saga id: expected a node and a number, such as n1-7");
+}
+
+#[test]
+fn a_configuration_needs_its_id_has_defaults_and_rejects_unknown_fields() {
+    let id = NodeId(3);
+    assert_eq!(serde_json::from_str(r#"{"id":3}"#).ok(), Some(commit::Config::new(id)));
+    assert_eq!(serde_json::from_str(r#"{"id":3}"#).ok(), Some(saga::Config::new(id, vec![])));
+    for text in ["{}", r#"{"id":3,"timeuot":1}"#] {
+        assert!(serde_json::from_str::<commit::Config>(text).is_err());
+        assert!(serde_json::from_str::<saga::Config>(text).is_err());
+    }
+    let config = saga::Config { attempts_max: 2, ..saga::Config::new(id, vec![]) };
+    assert_eq!(postcard::from_bytes(&postcard::to_allocvec(&config).unwrap()), Ok(config));
+    let config = three_phase::Config { id, nodes: vec![id], timeout: Duration::from_secs(1) };
+    assert_eq!(postcard::from_bytes(&postcard::to_allocvec(&config).unwrap()), Ok(config));
+}
+
+/// A plan can hold a function, which must not cost these types their auto traits.
+const _: () = {
+    const fn has_auto_traits<T: Send + Sync + Unpin + UnwindSafe + RefUnwindSafe>() {}
+    has_auto_traits::<(saga::Config, Sagas, Executor)>();
+};
