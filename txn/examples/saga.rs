@@ -9,6 +9,7 @@
 //! After 5 crashes there is 320 from ann, 320 from bob, a room for ann, a room for bob, a seat for ann, a seat for bob.
 //! ```
 #![allow(clippy::print_stdout, reason = "it prints what is booked")]
+#![allow(clippy::wildcard_enum_match_arm, reason = "the other events need no answer")]
 #![allow(clippy::disallowed_types, reason = "the functions share the services")]
 
 use std::{

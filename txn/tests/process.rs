@@ -21,11 +21,14 @@ mod example;
 
 const RUN_EXAMPLE: &str = "QUORATE_RUN_EXAMPLE";
 
+/// Gets the path of a WAL that does not exist yet.
+type Test = fn(&Path);
+
 fn main() -> Result<(), Box<dyn Error>> {
     if env::var_os(RUN_EXAMPLE).is_some() {
         return example::main();
     }
-    let tests: [(&str, fn(&Path)); 3] = [
+    let tests: [(&str, Test); 3] = [
         ("a_cancellation_survives_a_kill", a_cancellation_survives_a_kill),
         (
             "a_saga_completes_despite_torn_writes_and_bad_input",
