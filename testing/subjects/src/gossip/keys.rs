@@ -59,7 +59,7 @@ impl Keys {
                 return Err(format!("{observer} sees {key:?} of {id} again"));
             }
             Event::Set { key, value: Some(value), .. } => {
-                _ = mirror.values.insert(key.clone(), value.clone())
+                mirror.values.insert(key.clone(), value.clone());
             }
             Event::Set { key, value: None, .. } => {
                 mirror.values.remove(key);
