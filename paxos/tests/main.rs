@@ -6,7 +6,6 @@ mod log;
 mod registers;
 mod registers_laws;
 mod registers_scenarios;
-#[path = "scenarios/main.rs"]
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod scenarios;
 mod star;

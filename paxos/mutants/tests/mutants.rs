@@ -5,7 +5,7 @@
 extern crate quorate_paxos_mutants as quorate_paxos;
 extern crate quorate_subjects_mutants as quorate_subjects;
 
-#[path = "../../tests/scenarios/main.rs"]
+#[path = "../../tests/scenarios/mod.rs"]
 mod log_scenarios;
 
 #[path = "../../tests/registers_scenarios.rs"]

@@ -14,7 +14,7 @@
 // Replaces the crate by a build of the same source that contains the mutants.
 extern crate quorate_host_mutants as quorate_host;
 
-#[path = "../../tests/common/mod.rs"]
+#[path = "../../tests/common.rs"]
 mod common;
 #[path = "../../tests/dialer.rs"]
 mod dialer;

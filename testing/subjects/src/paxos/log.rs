@@ -2,7 +2,7 @@
 
 mod acceptors;
 mod changes;
-#[path = "../../cluster/mod.rs"]
+#[path = "../cluster/mod.rs"]
 mod cluster;
 #[cfg(feature = "paxos")]
 mod draw;

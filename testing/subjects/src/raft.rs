@@ -1,6 +1,6 @@
 //! A Raft cluster with a register service on each node, and its invariants.
 
-#[path = "../cluster/mod.rs"]
+#[path = "cluster/mod.rs"]
 mod cluster;
 #[cfg(feature = "raft")]
 pub mod draw;

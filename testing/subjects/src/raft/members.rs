@@ -1,10 +1,10 @@
 //! A Raft cluster whose members change while clients write and read.
 
-#[path = "../../cluster/mod.rs"]
+#[path = "../cluster/mod.rs"]
 mod cluster;
-#[path = "../elections.rs"]
+#[path = "elections.rs"]
 mod elections;
-#[path = "../invariants.rs"]
+#[path = "invariants.rs"]
 mod invariants;
 mod joint;
 mod learners;
@@ -12,7 +12,7 @@ mod leases;
 mod machine;
 mod marks;
 mod node;
-#[path = "../reads.rs"]
+#[path = "reads.rs"]
 mod reads;
 
 use quorate_machine::{NodeId, Rng};
