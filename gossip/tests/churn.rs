@@ -3,6 +3,7 @@
 use quorate_gossip::{
     Body, Claim, Command, Config, Effect, Input, Machine, Message, NodeId, Outbox, Refusal, Status, Tag,
 };
+use quorate_sim::depth;
 
 use super::fleet::{Fleet, Process, SECOND};
 
@@ -100,7 +101,7 @@ pub(crate) fn a_partition_heals_quickly_after_many_have_left_or_died() {
         let mut fleet = Fleet::new(1, 6, |_| {});
         // The address that all have joined does not help.
         fleet.crash(fleet.members[0]);
-        fleet.churn(60, leave);
+        fleet.churn(if depth::is_full() { 60 } else { 12 }, leave);
         for count in [1, 2, 2] {
             partition_heals(&mut fleet, count);
         }
@@ -109,7 +110,7 @@ pub(crate) fn a_partition_heals_quickly_after_many_have_left_or_died() {
 
 #[test]
 pub(crate) fn a_partition_heals_quickly_after_both_sides_and_many_others_were_forgotten() {
-    for seed in 0..10 {
+    for seed in 0..depth::scaled(10) {
         let mut fleet = Fleet::new(seed, 5, |config| config.forget_after = 60 * SECOND);
         fleet.crash(fleet.members[0]);
         fleet.churn(10, false);

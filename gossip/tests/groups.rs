@@ -1,11 +1,11 @@
 //! Simulated groups, with all faults of the fault model.
 
-use quorate_sim::sweep;
+use quorate_sim::{depth, sweep};
 use quorate_subjects::gossip::{Group, plan};
 
 #[test]
 fn groups_agree_on_who_is_alive() {
-    let tally = sweep(&Group, 0..2_000, plan).unwrap_or_else(|failure| panic!("{failure}"));
+    let tally = sweep(&Group, 0..depth::scaled(2_000), plan).unwrap_or_else(|failure| panic!("{failure}"));
     println!("{tally}");
-    assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "every listed situation must occur in some run");
+    depth::assert_marks(&tally);
 }

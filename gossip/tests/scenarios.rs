@@ -6,7 +6,7 @@ use std::{cell::Cell, collections::BTreeSet, rc::Rc};
 use bytes::Bytes;
 use quorate_gossip::{Command, Config, Event, Gossip, Message, Refusal, Why};
 use quorate_machine::{Chance, Durable, NodeId, Rng, Tag, Time};
-use quorate_sim::{Around, Crowd};
+use quorate_sim::{Around, Crowd, depth};
 use quorate_subjects::gossip::Driven;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -42,12 +42,16 @@ struct Lab(Crowd<Driven, Town>);
 impl Lab {
     /// Nodes 0, 1, …, which know each other.
     fn of(nodes: usize) -> Self {
+        Self::with(nodes, |_| {})
+    }
+
+    fn with(nodes: usize, adjust: impl Fn(&mut Config)) -> Self {
         let town =
             Town { loses: Box::new(|_, _| false), events: Vec::new(), tells: 0, claims: 0, largest: 0 };
         let latency = Duration::from_millis(1)..Duration::from_millis(10);
         let mut lab = Self(Crowd::new(1, latency, Chance::NEVER, town));
         for node in 0..nodes {
-            let process = lab.start(node as u64, |_| {});
+            let process = lab.start(node as u64, &adjust);
             lab.submit(process, Command::Join(vec!["0".into()]));
         }
         lab.0.run_for(20 * SECOND);
@@ -275,7 +279,7 @@ pub(crate) fn a_frozen_process_gives_way_to_its_replacement() {
 #[test]
 pub(crate) fn one_of_two_processes_with_one_id_stays() {
     let mut rng = Rng::new(1);
-    for _ in 0..40 {
+    for _ in 0..depth::scaled(40) {
         let (before, after) = (rng.span(Duration::ZERO..40 * SECOND), rng.span(Duration::ZERO..40 * SECOND));
         let mut lab = Lab::of(5);
         lab.0.pause(3, before + after);
@@ -354,18 +358,21 @@ pub(crate) fn a_healed_split_alarms_nobody() {
 
 #[test]
 pub(crate) fn a_newcomer_soon_knows_everybody() {
-    let mut lab = Lab::of(100);
+    let members = if depth::is_full() { 100 } else { 30 };
+    let mut lab = Lab::of(members);
     let new = lab.start(100, |_| {});
     lab.submit(new, Command::Join(vec!["0".into()]));
     lab.0.run_for(SECOND);
-    assert_eq!(lab.up(new).len(), 100);
+    assert_eq!(lab.up(new).len(), members);
 }
 
 #[test]
 pub(crate) fn halves_that_have_forgotten_each_other_meet_again() {
-    let mut lab = Lab::of(8);
+    // The full tier keeps the default, 24 hours.
+    let hour = if depth::is_full() { 3_600 * SECOND } else { 15 * SECOND };
+    let mut lab = Lab::with(8, |config| config.forget_after = 24 * hour);
     lab.lose(|from, to| from % 2 != to % 2);
-    lab.0.run_for(30 * 3_600 * SECOND);
+    lab.0.run_for(30 * hour);
     assert_eq!(lab.up(0), [2, 4, 6].map(NodeId).into());
     assert_eq!(lab.gossip(0).summary().gone, 0, "forgotten");
     lab.lose(|_, _| false);
@@ -398,13 +405,14 @@ pub(crate) fn more_state_than_a_datagram_holds_arrives() {
 
 #[test]
 pub(crate) fn everybody_is_told_once_without_flooding() {
-    let mut lab = Lab::of(100);
+    let others = if depth::is_full() { 99 } else { 29 };
+    let mut lab = Lab::of(others + 1);
     lab.0.around.tells = 0;
     let tag = lab.submit(7, Command::Tell("hello".into()));
     lab.0.run_for(5 * SECOND);
     assert_eq!(lab.heard(&Event::Done { tag }), 1);
-    assert_eq!(lab.heard(&Event::Told { from: NodeId(7), message: "hello".into() }), 99);
-    assert_eq!(lab.0.around.tells, 99, "one message for each member");
+    assert_eq!(lab.heard(&Event::Told { from: NodeId(7), message: "hello".into() }), others);
+    assert_eq!(lab.0.around.tells, others, "one message for each member");
 }
 
 /// Node 0 tells ten messages. Returns how often others have heard one when all commands are done.
@@ -440,7 +448,7 @@ pub(crate) fn the_largest_message_to_all_fits_into_a_datagram() {
 /// The newcomers do not know the others yet.
 #[test]
 pub(crate) fn old_members_are_told_while_others_join() {
-    for (old, new) in [(3, 1), (3, 3), (100, 20)] {
+    for (old, new) in [(3, 1), (3, 3), if depth::is_full() { (100, 20) } else { (20, 4) }] {
         let mut lab = Lab::of(old);
         for id in 0..new {
             let process = lab.start(200 + id, |_| {});
@@ -472,7 +480,7 @@ pub(crate) fn a_newcomer_is_told_whom_another_member_does_not_know() {
 pub(crate) fn a_member_that_only_one_other_can_reach_is_told() {
     let mut lab = Lab::of(6);
     lab.lose(|from, to| to == 1 && from != 2);
-    for round in 0..30 {
+    for round in 0..depth::scaled(30) {
         let tag = Tag(1_000_000 + round);
         lab.0.submit(0, tag, Command::Tell(round.to_string().into()));
         lab.0.run_for(40 * SECOND);

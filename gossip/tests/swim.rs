@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_machine::{Chance, Lab, NodeId, Rng, Time};
+use quorate_sim::depth;
 
 #[path = "../examples/swim.rs"]
 #[allow(dead_code, unreachable_pub, reason = "it is a program")]
@@ -14,7 +15,7 @@ const CHAOS: Duration = Duration::from_secs(60);
 
 #[test]
 fn swim_ends_up_with_exactly_the_live_ones() {
-    for seed in 0..300 {
+    for seed in 0..depth::scaled(300) {
         let mut rng = Rng::new(seed);
         let all: Vec<_> = (1..=2 + rng.below(6)).map(NodeId).collect();
         let mut lab: Lab<Member> = Lab::with_seed(seed);

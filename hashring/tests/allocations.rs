@@ -1,13 +1,15 @@
-//! Memory: lookups allocate nothing, and tables are as large as they report. This is a program of its own without a
-//! test harness, because the allocator counts all threads.
+//! Memory: lookups allocate nothing, and tables are as large as they report. The allocator counts
+//! all threads, so this is a program of its own that runs its tests one by one on the main thread.
 #![allow(clippy::print_stdout, reason = "a test says what it reached")]
 
-use std::{alloc::System, hint::black_box, num::NonZeroU32, process::Command};
+use std::{alloc::System, hint::black_box, num::NonZeroU32, process::ExitCode};
 
+use libtest_mimic::{Arguments, Trial};
 use quorate_hashring::{
     Anchor, Elastic as _, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes,
     Place, PlaceExt as _, Ring, RingDialect, SlotSpec, Slots, Weight,
 };
+use quorate_sim::depth;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]
@@ -21,24 +23,36 @@ fn reserved(run: impl FnOnce()) -> usize {
     change.allocations + change.reallocations
 }
 
-fn main() {
+fn main() -> ExitCode {
     if std::env::args().any(|argument| argument == LIMITED) {
-        return tokens_beyond_the_memory_are_rejected();
+        tokens_beyond_the_memory_are_rejected();
+        return ExitCode::SUCCESS;
     }
-    lookups_reserve_nothing();
-    rings_are_as_large_as_they_say();
-    if cfg!(target_os = "linux") {
-        run_with_little_memory();
-    }
+    let tests = vec![
+        trial("lookups_reserve_nothing", lookups_reserve_nothing),
+        trial("rings_are_as_large_as_they_say", rings_are_as_large_as_they_say),
+        #[cfg(target_os = "linux")]
+        trial("tokens_beyond_the_memory_are_rejected", run_with_little_memory),
+    ];
+    libtest_mimic::run(&Arguments { test_threads: Some(1), ..Arguments::from_args() }, tests).exit_code()
+}
+
+fn trial(name: &str, test: fn()) -> Trial {
+    Trial::test(name, move || {
+        test();
+        Ok(())
+    })
 }
 
 const LIMITED: &str = "--with-little-memory";
 
 /// Runs this program again, with an address space of 500 MB.
+#[cfg(target_os = "linux")]
 fn run_with_little_memory() {
     let program = std::env::current_exe().expect("a path");
     let script = format!("ulimit -c 0 && ulimit -v 500000 && exec \"$0\" {LIMITED}");
-    let status = Command::new("sh").args(["-c", &script]).arg(program).status().expect("a shell");
+    let status =
+        std::process::Command::new("sh").args(["-c", &script]).arg(program).status().expect("a shell");
     assert!(status.success(), "{status}");
 }
 
@@ -105,7 +119,7 @@ fn lookups_reserve_nothing() {
         ("weighted rendezvous", Box::new(Hrw::new(hashing).with_nodes(heavy.clone()).expect("few"))),
         ("weighted Maglev", Box::new(Maglev::new(hashing, size).with_nodes(heavy).expect("few"))),
     ];
-    let keys: Vec<_> = (0..1_000).map(|number| format!("user:{number}")).collect();
+    let keys: Vec<_> = (0..depth::scaled(1_000)).map(|number| format!("user:{number}")).collect();
     for (name, table) in &tables {
         let owners = reserved(|| {
             for key in &keys {
@@ -129,7 +143,9 @@ fn lookups_reserve_nothing() {
 
 /// A ring has eight bytes per token and one per bucket. Another library needs 787 MB for 1,000 nodes.
 fn rings_are_as_large_as_they_say() {
-    for (tokens, count) in [(1, 1), (1, 1_000), (160, 10), (160, 1_000), (7, 70_000)] {
+    for (tokens, count) in
+        [(1, 1), (1, 1_000), (160, 10), (160, depth::scaled(1_000)), (7, depth::scaled(70_000))]
+    {
         let ring = ring(tokens, count);
         let count = u64::from(tokens) * u64::from(count);
         let buckets = count.next_power_of_two().max(8);

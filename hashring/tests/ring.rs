@@ -8,8 +8,9 @@ mod shares;
 mod tokens;
 
 macro_rules! tests {
-    ($($module:ident::$check:ident,)*) => {$(
+    ($($(#[$mark:meta])* $module:ident::$check:ident,)*) => {$(
         #[test]
+        $(#[$mark])*
         fn $check() {
             println!("{}", $module::$check().unwrap());
         }
@@ -34,6 +35,11 @@ tests! {
     dialects::libmemcached_weighted_places_keys_so,
     dialects::spymemcached_places_keys_so,
     dialects::libmemcached_has_a_hundred_points_until_weights_come,
+    #[ignore = "needs QUORATE_TEST_DATA"]
+    dialects::libmemcached_weighted_agrees_with_its_published_table,
+    #[ignore = "needs QUORATE_TEST_DATA"]
+    dialects::spymemcached_agrees_with_its_published_table,
+    #[ignore = "needs libmemcached and a C compiler"]
     libmemcached::dialects_are_the_settings_of_clients,
     dialects::twemproxy_has_libmemcacheds_points_and_its_own_hash,
     dialects::points_are_rounded_as_in_c,

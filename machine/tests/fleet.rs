@@ -7,6 +7,7 @@ use quorate_machine::{
     Durable, Effect, Fleet, FleetError, FleetEvent, FleetImage, Input, InputOf, Keyed, Machine, NodeId,
     Outbox, OutboxOf, Tag, Ticket, Time,
 };
+use quorate_sim::depth;
 
 /// Adds up the numbers it receives, asks to be woken `command` nanoseconds after a command, and reports durable
 /// records.
@@ -193,7 +194,7 @@ fn naive(
 fn a_fleet_acts_like_its_members() {
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(120, 11))
-        .tests(3_000)
+        .tests(depth::scaled(3_000))
         .quickcheck(acts_like_its_members as fn(Vec<Step>) -> bool);
 }
 

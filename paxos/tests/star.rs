@@ -2,16 +2,12 @@
 //! up to date can lead, so Raft stalls.
 
 use core::time::Duration;
-use std::fs;
 
 use quorate_consistency::spec::RegisterOp;
 use quorate_machine::{NodeId, Time};
 use quorate_paxos::log::{Log, Role};
-use quorate_sim::{Kind, Node, Observer, Plan, Run, Step, Verdict, View};
-use quorate_subjects::{
-    paxos::log::{Cluster, ELECTION_TIMEOUT},
-    recorded,
-};
+use quorate_sim::{Kind, Node, Observer, Plan, Run, Step, Verdict, View, depth};
+use quorate_subjects::paxos::log::{Cluster, ELECTION_TIMEOUT};
 
 /// When the leader, n5, is cut off from all.
 const BROKEN_AT: Time = Time::from_nanos(2_500_000_000);
@@ -47,11 +43,9 @@ impl Observer<Cluster> for Watch {
 
 #[test]
 fn the_only_node_that_reaches_a_quorum_leads_soon() {
-    let Some(file) = recorded("plans/star.plan") else { return };
-    let text = fs::read_to_string(file).expect("a file");
-    let plan: Plan = text.parse().expect("a plan");
+    let plan: Plan = include_str!("star.plan").parse().expect("a plan");
     let mut led_by_the_lost_node = 0;
-    for seed in 0..100 {
+    for seed in 0..depth::scaled(100) {
         let (plan, mut watch) = (Plan { seed, ..plan.clone() }, Watch::default());
         let report = Run::new(&Cluster::default(), &plan).observed(&mut watch).go();
         assert!(report.verdict.is_passed(), "seed {seed}: {:?}", report.verdict);
@@ -59,5 +53,5 @@ fn the_only_node_that_reaches_a_quorum_leads_soon() {
         led_by_the_lost_node += u32::from(watch.leader == Some(NodeId(5)));
         assert!(watch.pause <= 4 * ELECTION_TIMEOUT, "seed {seed}: no write for {:?}", watch.pause);
     }
-    assert!(led_by_the_lost_node >= 10);
+    assert!(!depth::is_full() || led_by_the_lost_node >= 10);
 }

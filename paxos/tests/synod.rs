@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashSet, VecDeque};
 use quorate_machine::NodeId;
 use quorate_paxos::synod::{Acceptor, Ballot, Proposer, Vote};
 use quorate_quorum::Voters;
+use quorate_sim::depth;
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -97,7 +98,9 @@ pub(crate) fn at_most_one_value_is_chosen() {
     let mut seen = HashSet::from([World::new()]);
     let mut open = VecDeque::from([World::new()]);
     let mut outcomes = BTreeSet::new();
-    while let Some(world) = open.pop_front() {
+    // The quick tier stops after the states that are nearest to the start.
+    let states_max = if depth::is_full() { usize::MAX } else { 2_000 };
+    while let Some(world) = open.pop_front().filter(|_| seen.len() < states_max) {
         let chosen = world.chosen(&voters);
         assert!(chosen.len() <= 1, "{chosen:?} are chosen: {world:?}");
         outcomes.extend(chosen);
@@ -108,5 +111,5 @@ pub(crate) fn at_most_one_value_is_chosen() {
         }
     }
     println!("{} states", seen.len());
-    assert_eq!(outcomes, ["blue", "red"].into(), "each value must be chosen in some state");
+    assert!(!depth::is_full() || outcomes == ["blue", "red"].into(), "only {outcomes:?} are ever chosen");
 }

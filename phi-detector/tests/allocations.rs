@@ -1,9 +1,10 @@
-//! Memory: nothing is allocated once a peer is watched. This is a program of its own without a test harness, because
-//! the allocator counts all threads.
+//! Memory: nothing is allocated once a peer is watched. The allocator counts
+//! all threads, so this is a program of its own that runs its tests one by one on the main thread.
 #![allow(clippy::print_stdout, reason = "a test says what it reached")]
 
-use std::{alloc::System, time::Duration};
+use std::{alloc::System, process::ExitCode, time::Duration};
 
+use libtest_mimic::{Arguments, Trial};
 use quorate_machine::{Effect, Input, Machine, NodeId, OutboxOf, Rng, Tag, Time};
 use quorate_phi_detector::{
     Detector, Stamp, Threshold,
@@ -11,6 +12,7 @@ use quorate_phi_detector::{
     model::Normal,
     monitor::{Command, Config, Duty, Message, Monitor},
 };
+use quorate_sim::depth;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]
@@ -36,11 +38,22 @@ fn thresholds() -> Vec<Threshold> {
     [1.0, 3.0, 8.0].into_iter().map(|phi| Threshold::new(phi).expect("usable")).collect()
 }
 
-fn main() {
-    a_detector_reserves_nothing();
-    let heartbeats = a_monitor_reserves_nothing(0);
-    let reserved = a_monitor_reserves_nothing(usize::try_from(PEERS).unwrap_or(0));
-    println!("{heartbeats} and {reserved} heartbeats");
+fn main() -> ExitCode {
+    let tests = vec![
+        trial("a_detector_reserves_nothing", a_detector_reserves_nothing),
+        trial("a_monitor_reserves_once", || println!("{} heartbeats", a_monitor_reserves_nothing(0))),
+        trial("a_monitor_with_reserved_memory_reserves_nothing", || {
+            println!("{} heartbeats", a_monitor_reserves_nothing(usize::try_from(PEERS).unwrap_or(0)));
+        }),
+    ];
+    libtest_mimic::run(&Arguments { test_threads: Some(1), ..Arguments::from_args() }, tests).exit_code()
+}
+
+fn trial(name: &str, test: fn()) -> Trial {
+    Trial::test(name, move || {
+        test();
+        Ok(())
+    })
 }
 
 fn a_detector_reserves_nothing() {
@@ -74,8 +87,9 @@ fn a_monitor_reserves_nothing(reserved: usize) -> u64 {
     let mut rng = Rng::new(1);
     let mut now = Time::ZERO;
     let mut stamps = vec![Stamp { generation: 1, sequence: 0 }; usize::try_from(PEERS).unwrap_or(0)];
+    let steps = if depth::is_full() { 200_000 } else { 20_000 };
     let bytes = moved(|| {
-        for _ in 0..200_000 {
+        for _ in 0..steps {
             now = now + rng.span(Duration::ZERO..SECOND / 500);
             while monitor.deadline().is_some_and(|due| due <= now) {
                 monitor.step(now, Input::Wake, &mut out);

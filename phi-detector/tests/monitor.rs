@@ -10,7 +10,7 @@ mod rules;
 mod script;
 
 use cluster::Cluster;
-use quorate_sim::{replay_corpus, sweep};
+use quorate_sim::{depth, replay_corpus, sweep};
 
 quorate_sim::machine_laws!(@scaled monitor, Cluster::default());
 
@@ -25,16 +25,17 @@ fn the_corpus_passes() {
 
 #[test]
 fn clusters_watch_each_other() {
-    let tally =
-        sweep(&Cluster::default(), 0..400, cluster::plan).unwrap_or_else(|failure| panic!("{failure}"));
+    let tally = sweep(&Cluster::default(), 0..depth::scaled(400), cluster::plan)
+        .unwrap_or_else(|failure| panic!("{failure}"));
     println!("{tally}");
-    assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "what never happened is not proven");
+    depth::assert_marks(&tally);
 }
 
 #[test]
 fn nobody_is_suspected_in_clusters_that_are_well() {
     let cluster = Cluster::well();
-    let tally = sweep(&cluster, 0..60, cluster::well).unwrap_or_else(|failure| panic!("{failure}"));
+    let tally =
+        sweep(&cluster, 0..depth::scaled(60), cluster::well).unwrap_or_else(|failure| panic!("{failure}"));
     println!("{tally}");
 }
 

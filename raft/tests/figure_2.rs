@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::{NodeId, Rng, Tag};
-use quorate_sim::{Bounds, Effect, Invariant, Node, Plan, Subject, View, generate, invariant, sweep};
+use quorate_sim::{Bounds, Effect, Invariant, Node, Plan, Subject, View, depth, generate, invariant, sweep};
 
 #[path = "../examples/figure_2.rs"]
 #[allow(dead_code, unreachable_pub, reason = "it is a program")]
@@ -87,6 +87,6 @@ fn match_each_other(one: &State, other: &State) -> bool {
 #[test]
 fn figure_2_keeps_the_properties_of_figure_3() {
     let bounds = Bounds { nodes: 2..=5, ..Bounds::default() };
-    let tally = sweep(&Cluster, 0..1_000, |seed| generate::mix(seed, &bounds));
+    let tally = sweep(&Cluster, 0..depth::scaled(1_000), |seed| generate::mix(seed, &bounds));
     println!("{}", tally.unwrap_or_else(|failure| panic!("{failure}")));
 }

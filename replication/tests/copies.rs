@@ -7,6 +7,7 @@ use quorate_replication::{
     Seen,
     store::{Command, Copies},
 };
+use quorate_sim::depth;
 
 use crate::lab::{Envelope, Lab};
 
@@ -90,5 +91,5 @@ fn run(seed: u64) {
 
 #[test]
 fn deleted_values_stay_deleted_and_no_write_is_lost() {
-    (0..1_000).for_each(run);
+    (0..depth::scaled(1_000)).for_each(run);
 }

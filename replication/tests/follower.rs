@@ -4,6 +4,7 @@ use quorate_machine::Rng;
 use quorate_replication::follower::{
     Answer, Base, Change, Epochs, Fenced, Follower, Leader, Place, Question,
 };
+use quorate_sim::depth;
 
 type Entry = (u64, u64);
 
@@ -208,8 +209,8 @@ fn settle(processes: &mut [Process; 3], leads: usize) {
 
 #[test]
 pub(crate) fn copies_become_equal_whoever_leads() {
-    let epochs: u64 = (0..2_000).map(run).sum();
-    assert!(epochs > 4_000, "leaders must change: {epochs}");
+    let epochs: u64 = (0..depth::scaled(2_000)).map(run).sum();
+    assert!(!depth::is_full() || epochs > 4_000, "leaders must change: {epochs}");
 }
 
 /// The epochs of a log, each with its last index.

@@ -14,6 +14,7 @@ use quorate_replication::{
     Seen,
     store::{Command, Copies, Event},
 };
+use quorate_sim::depth;
 
 use crate::lab::Lab;
 
@@ -240,20 +241,28 @@ const SEEDS: u64 = 1_000;
 fn each_level_keeps_its_models_and_breaks_the_others() {
     let names: Vec<_> = MODELS.iter().map(|(name, _)| *name).collect();
     let mut table = format!("| commands | {} |\n|---|{}\n", names.join(" | "), "---|".repeat(names.len()));
+    let mut rows = include_str!("../docs/levels.md")
+        .lines()
+        .skip_while(|line| !line.starts_with("| commands |"))
+        .skip(2);
     for level in LEVELS {
         let mut kept = MODELS.map(|_| true);
-        for seed in 0..SEEDS {
+        for seed in 0..depth::scaled(SEEDS) {
             let run = run(level, seed);
             for (kept, (_, holds)) in kept.iter_mut().zip(MODELS) {
                 *kept = *kept && holds(&run);
             }
         }
+        let promised =
+            rows.next().expect("each level has a row").split('|').skip(2).map(|cell| cell.trim() == "yes");
+        // A sample may break fewer models than the table says, but never more.
+        assert!(promised.zip(kept).all(|(promised, kept)| kept || !promised), "{}: {kept:?}", level.name);
         let cells = kept.map(|kept| if kept { "yes" } else { "–" });
         let _ = writeln!(table, "| {} | {} |", level.name, cells.join(" | "));
     }
     println!("{table}");
     assert!(
-        include_str!("../docs/levels.md").contains(&table),
+        !depth::is_full() || include_str!("../docs/levels.md").contains(&table),
         "docs/levels.md has another table than\n{table}"
     );
 }

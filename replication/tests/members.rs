@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use quorate_machine::{Durable, Rng};
 use quorate_replication::store::{Copies, Event, Image, Refusal, Store};
+use quorate_sim::depth;
 
 use crate::lab::{Lab, get, got, nobody, put, refusal, stored};
 
@@ -126,7 +127,7 @@ fn change_any(
 #[test]
 pub(crate) fn reads_of_majorities_find_all_writes_while_members_change() {
     let mut changes = 0;
-    for seed in 0..200 {
+    for seed in 0..depth::scaled(200) {
         let mut rng = Rng::new(seed);
         let mut lab = Lab::with(5, |config| {
             (config.give_up_after, config.siblings_max) = (Duration::from_millis(300), 1_000);
@@ -144,5 +145,5 @@ pub(crate) fn reads_of_majorities_find_all_writes_while_members_change() {
             }
         }
     }
-    assert!(changes > 200, "only {changes} changes");
+    assert!(!depth::is_full() || changes > 200, "only {changes} changes");
 }

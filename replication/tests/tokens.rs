@@ -2,6 +2,7 @@
 
 use quorate_machine::Rng;
 use quorate_replication::Seen;
+use quorate_sim::depth;
 
 use crate::lab::Lab;
 
@@ -42,7 +43,7 @@ fn damaged_tokens_are_refused_or_are_other_tokens() {
     }
     assert!(Seen::from_bytes(&[&whole[..], &[0]].concat()).is_err());
     let mut rng = Rng::new(1);
-    for _ in 0..100_000 {
+    for _ in 0..depth::scaled(100_000) {
         let mut bytes = whole.clone();
         for _ in 0..=rng.below(3) {
             let at = usize::try_from(rng.below(bytes.len() as u64)).expect("an index");

@@ -7,6 +7,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use quorate_machine::Tag;
 use quorate_replication::store::{Copies, Event, Image, Message, Record, Refusal};
+use quorate_sim::depth;
 
 use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, nobody, put, refusal};
 
@@ -131,7 +132,8 @@ pub(crate) fn parts_from_before_and_after_a_lost_disk_are_not_mixed() {
 
 #[test]
 pub(crate) fn a_repair_costs_what_differs_and_not_what_is_stored() {
-    let bytes = [1_000, 10_000].map(|keys| {
+    let sizes = if depth::is_full() { [1_000, 10_000] } else { [200, 1_000] };
+    let bytes = sizes.map(|keys| {
         let mut lab = Lab::new(2);
         for key in 0..keys {
             let key = Bytes::from(format!("key {key:05}"));

@@ -9,6 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use quorate_machine::{Lab, NodeId, Rng};
+use quorate_sim::depth;
 use quorate_txn::saga::{
     Act, Command, Config, Event, Job, Key, NotDone, Plan, Report, Run, Sagas, Script, Step,
 };
@@ -179,7 +180,7 @@ pub(crate) fn a_script_does_what_its_plan_does_by_hand() {
     assert_eq!(script().plan(), plan());
     let trip = Trip { guest: "anna".into() };
     let (mut done, mut undone) = (0, 0);
-    for seed in 0..60 {
+    for seed in 0..depth::scaled(60) {
         let by_script = |crash| {
             let script = script();
             let start = script.start(&trip).expect("it can be stored");
@@ -201,7 +202,7 @@ pub(crate) fn a_script_does_what_its_plan_does_by_hand() {
         }
     }
     println!("{done} trips are booked, {undone} undone");
-    assert!(done > 500 && undone > 500);
+    assert!(!depth::is_full() || done > 500 && undone > 500);
 }
 
 /// The first call of a saga that begins with this command.

@@ -1,11 +1,11 @@
 //! Three-phase commit does what it promises, and what it must not.
 
-use quorate_sim::{Verdict, run, sweep};
+use quorate_sim::{Verdict, depth, run, sweep};
 use quorate_subjects::txn::three_phase::{Sites, crashes, split};
 
 #[test]
 fn survivors_of_crashes_decide_alike_and_do_not_wait() {
-    let tally = sweep(&Sites, 0..5_000, crashes).unwrap_or_else(|failure| panic!("{failure}"));
+    let tally = sweep(&Sites, 0..depth::scaled(5_000), crashes).unwrap_or_else(|failure| panic!("{failure}"));
     println!("{tally}");
 }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_machine::{Chance, Lab, NodeId, Rng};
+use quorate_sim::depth;
 
 #[path = "../examples/two_phase.rs"]
 #[allow(dead_code, unreachable_pub, reason = "it is a program")]
@@ -13,7 +14,7 @@ use example::{Log, Node};
 #[test]
 fn two_phase_commit_ends_alike_for_all() {
     let mut committed = 0;
-    for seed in 0..20_000 {
+    for seed in 0..depth::scaled(20_000) {
         let mut rng = Rng::new(seed);
         let coordinator = NodeId(1);
         let subordinates: Vec<_> = (2..=2 + rng.below(3)).map(NodeId).collect();
@@ -56,5 +57,5 @@ fn two_phase_commit_ends_alike_for_all() {
         }
         committed += u32::from(commits);
     }
-    assert!((2_000..18_000).contains(&committed), "{committed} transactions committed");
+    assert!(!depth::is_full() || (2_000..18_000).contains(&committed), "{committed} transactions committed");
 }

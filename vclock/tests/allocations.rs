@@ -1,9 +1,10 @@
-//! Memory: operations on known actors allocate nothing, and decoding allocates in proportion to the input. This is a
-//! program of its own without a test harness, because the allocator counts all threads.
+//! Memory: operations on known actors allocate nothing, and decoding allocates in proportion to the input. The allocator counts
+//! all threads, so this is a program of its own that runs its tests one by one on the main thread.
 #![allow(clippy::print_stdout, reason = "a test says what it reached")]
 
-use std::{alloc::System, hint::black_box};
+use std::{alloc::System, hint::black_box, process::ExitCode};
 
+use libtest_mimic::{Arguments, Trial};
 use quorate_machine::Rng;
 use quorate_vclock::{
     CausalContext, CausalMessage, Dot, Siblings, VClock,
@@ -23,9 +24,19 @@ fn reserved<T>(run: impl FnOnce() -> T) -> usize {
     region.change().bytes_allocated
 }
 
-fn main() {
-    clocks_of_known_actors_reserve_nothing();
-    bytes_reserve_in_proportion();
+fn main() -> ExitCode {
+    let tests = vec![
+        trial("clocks_of_known_actors_reserve_nothing", clocks_of_known_actors_reserve_nothing),
+        trial("bytes_reserve_in_proportion", bytes_reserve_in_proportion),
+    ];
+    libtest_mimic::run(&Arguments { test_threads: Some(1), ..Arguments::from_args() }, tests).exit_code()
+}
+
+fn trial(name: &str, test: fn()) -> Trial {
+    Trial::test(name, move || {
+        test();
+        Ok(())
+    })
 }
 
 fn clocks_of_known_actors_reserve_nothing() {

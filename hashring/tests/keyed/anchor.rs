@@ -4,6 +4,7 @@ use quorate_hashring::{
     AddReason, Anchor, Elastic, Hashing, KeyHash, Node, NodeIx, Nodes, Place, Weight, jump_back,
 };
 use quorate_machine::Rng;
+use quorate_sim::depth;
 
 use super::compared::equal;
 
@@ -68,7 +69,7 @@ impl Defined {
 /// After random histories, some of them mostly removals, every lookup agrees with the definition.
 pub(crate) fn anchor_is_what_the_paper_defines() -> Result<String, String> {
     let (mut lookups, mut deepest) = (0, 0);
-    for seed in 0..60 {
+    for seed in 0..depth::scaled(60) {
         let mut rng = Rng::new(seed);
         let capacity = (seed % 2 == 1).then_some(130);
         let mut anchor = match capacity {
@@ -133,9 +134,10 @@ fn steps(anchor: &Anchor, max: usize) -> Result<String, String> {
 pub(crate) fn an_adversary_cannot_make_lookups_slow() -> Result<String, String> {
     const NODES: u32 = 100_000;
     const LOG: usize = 17;
+    let nodes = depth::scaled(NODES);
     let mut report = Vec::new();
     let mut gone = |name: &str, anchor: Anchor, max: usize, order: &mut dyn Iterator<Item = u32>| {
-        let mut anchor = grown(anchor, NODES)?;
+        let mut anchor = grown(anchor, nodes)?;
         for number in order {
             anchor.remove(&number.to_string()).map_err(|error| error.to_string())?;
         }
@@ -144,17 +146,17 @@ pub(crate) fn an_adversary_cannot_make_lookups_slow() -> Result<String, String> 
         Ok::<_, String>(())
     };
     let uncapped = || Anchor::new(Hashing::default());
-    gone("0, then from the last", uncapped(), 2 * LOG, &mut [0].into_iter().chain((2..NODES).rev()))?;
-    let full = Anchor::reserving(Hashing::default(), NODES);
-    gone("the same, full", full, 2 * LOG, &mut [0].into_iter().chain((2..NODES).rev()))?;
-    gone("100 chains", uncapped(), 2 * LOG, &mut (0..100).chain((200..NODES).rev()))?;
-    gone("from the first", uncapped(), 2 * LOG, &mut (0..NODES - 1))?;
-    let mut shuffled: Vec<_> = (0..NODES).collect();
+    gone("0, then from the last", uncapped(), 2 * LOG, &mut [0].into_iter().chain((2..nodes).rev()))?;
+    let full = Anchor::reserving(Hashing::default(), nodes);
+    gone("the same, full", full, 2 * LOG, &mut [0].into_iter().chain((2..nodes).rev()))?;
+    gone("100 chains", uncapped(), 2 * LOG, &mut (0..100).chain((200..nodes).rev()))?;
+    gone("from the first", uncapped(), 2 * LOG, &mut (0..nodes - 1))?;
+    let mut shuffled: Vec<_> = (0..nodes).collect();
     let mut rng = Rng::new(3);
-    for end in (1..NODES).rev() {
+    for end in (1..nodes).rev() {
         shuffled.swap(end as usize, usize::try_from(rng.below(u64::from(end) + 1)).expect("small"));
     }
-    gone("at random", uncapped(), 12 * 12 / 2, &mut shuffled.into_iter().take(99_999))?;
+    gone("at random", uncapped(), 12 * 12 / 2, &mut shuffled.into_iter().take(nodes as usize - 1))?;
     Ok(report.join("; "))
 }
 

@@ -1,12 +1,9 @@
 //! `jump`, `jump_back` and their tables.
 
-use std::fs;
-
 use quorate_hashring::{
     AddReason, Hashing, Jump, JumpBack, KeyHash, Node, NodeIx, Place, Weight, jump, jump_back,
 };
 use quorate_machine::Rng;
-use quorate_subjects::recorded;
 
 use super::compared::equal;
 
@@ -17,10 +14,7 @@ const FUNCTIONS: [(&str, Function); 2] = [("jump", jump), ("jump back", jump_bac
 
 /// The results of the reference implementations: 9 keys with 15 numbers of buckets, for both functions.
 pub(crate) fn jump_and_jump_back_agree_with_the_reference_implementations() -> Result<String, String> {
-    let Some(file) = recorded("hashring/jump_jumpback_fliphash.txt") else {
-        return Ok("no values are compared".to_owned());
-    };
-    let text = fs::read_to_string(file).map_err(|error| error.to_string())?;
+    let text = include_str!("jump.txt");
     let (mut counts, mut function): (Vec<u32>, _) = (Vec::new(), None);
     let mut compared = 0;
     for line in text.lines() {

@@ -5,6 +5,7 @@ use quorate_hashring::{
     Place, PlaceExt as _, Weight, WeightReason,
 };
 use quorate_machine::Rng;
+use quorate_sim::depth;
 
 use super::{
     compared::equal,
@@ -13,7 +14,7 @@ use super::{
 
 /// The preferences of a key start with its owner, list every node once, and end.
 pub(crate) fn preferences_are_all_nodes_once() -> Result<String, String> {
-    let hashes = hashes(6, 100);
+    let hashes = hashes(6, depth::scaled(100));
     let mut walked = 0;
     for count in (0..=10).chain([40, 100]) {
         for (kind, table) in tables(count) {
@@ -88,10 +89,10 @@ fn history(kind: &Kind, seed: u64, steps: u64, most: usize) -> Vec<Change> {
 
 /// Only keys of the node that is added, removed or changed move. There are no exceptions.
 pub(crate) fn only_keys_of_who_comes_or_goes_move() -> Result<String, String> {
-    let hashes = hashes(7, 300);
+    let hashes = hashes(7, depth::scaled(300));
     let mut moves = 0;
     for kind in KINDS.iter().filter(|kind| kind.moves_least) {
-        for seed in 0..10 {
+        for seed in 0..depth::scaled(10) {
             let mut table = (kind.make)();
             let mut before = owners(&table, &hashes);
             for change in history(kind, seed, 80, 30) {
@@ -121,7 +122,7 @@ pub(crate) fn a_table_is_what_its_nodes_are() -> Result<String, String> {
     let hashes = hashes(8, 60);
     let mut compared = 0;
     for kind in KINDS.iter().filter(|kind| kind.forgets) {
-        for seed in 0..12 {
+        for seed in 0..depth::scaled(12) {
             let mut table = (kind.make)();
             for change in history(kind, seed, 40 + seed, 12) {
                 apply(&mut *table, &change)?;

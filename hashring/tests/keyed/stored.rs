@@ -6,6 +6,7 @@ use quorate_hashring::{
     Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Place, Weight,
 };
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::compared::equal;
@@ -28,9 +29,10 @@ pub(crate) fn tables_come_back_with_their_history() -> Result<String, String> {
     ) -> Result<usize, String> {
         let mut rng = Rng::new(13);
         comes_back(&table)?;
-        for step in 0..250_u64 {
+        let steps = depth::scaled(250).max(25);
+        for step in 0..steps {
             // The number of nodes grows, shrinks, and finally falls to zero.
-            let name = rng.below(if step < 120 { 60 } else { 15 }).to_string();
+            let name = rng.below(if step < steps * 12 / 25 { 60 } else { 15 }).to_string();
             if table.remove(&name).is_err() {
                 let weight = u32::try_from(1 + rng.below(weights)).expect("small");
                 let weight = Weight::new(weight).map_err(|error| error.to_string())?;
@@ -43,7 +45,7 @@ pub(crate) fn tables_come_back_with_their_history() -> Result<String, String> {
             table.remove(&name).map_err(|error| error.to_string())?;
             comes_back(&table)?;
         }
-        Ok(250)
+        Ok(steps)
     }
     let hashing = Hashing::keyed([1, 2]);
     let size = MaglevSize::new(101).map_err(|error| error.to_string())?;
@@ -142,7 +144,8 @@ pub(crate) fn nonsense_is_not_read() -> Result<String, String> {
         }
     }
     let mut orders: Vec<Vec<u32>> = vec![vec![]];
-    for length in 0..3 {
+    let removed_max = if depth::is_full() { 3 } else { 1 };
+    for length in 0..removed_max {
         for order in orders.clone().into_iter().filter(|order| order.len() == length) {
             orders.extend((0..5).map(|bucket| order.iter().copied().chain([bucket]).collect()));
         }

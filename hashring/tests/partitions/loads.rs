@@ -7,6 +7,7 @@ use quorate_hashring::{
     RangeMap, SlotSpec, Slots, Touched,
 };
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use std::collections::BTreeMap;
 
 use super::tables::{ensure, nodes, sound, table};
@@ -27,7 +28,7 @@ fn twelve_seconds(load: &mut LoadSplit<u64>, rate: u32, mut key: impl FnMut() ->
 pub(crate) fn a_hot_range_is_cut_where_the_load_is() -> Result<String, String> {
     let mut worst = 0.5_f64;
     let limits = LoadLimits { imbalance_max: 150, samples: 40, ..LoadLimits::default() };
-    for seed in 0..32 {
+    for seed in 0..depth::scaled(32).max(4) {
         let mut rng = Rng::new(seed);
         // The density of keys rises, falls, or has two clusters.
         let shape = seed % 4;
@@ -50,13 +51,13 @@ pub(crate) fn a_hot_range_is_cut_where_the_load_is() -> Result<String, String> {
             worst = left;
         }
     }
-    Ok(format!("32 cuts; the worst leaves {worst} on its left"))
+    Ok(format!("the worst cut leaves {worst} on its left"))
 }
 
 /// A key with more than half of the load is reported as hot, and the range is not split.
 pub(crate) fn a_hot_key_is_not_cut_off() -> Result<String, String> {
     let (mut hot, mut undecided) = (0, 0);
-    for seed in 0..40 {
+    for seed in 0..depth::scaled(40) {
         let mut rng = Rng::new(seed);
         let percent = 51 + seed;
         let draw = || {
@@ -76,7 +77,7 @@ pub(crate) fn a_hot_key_is_not_cut_off() -> Result<String, String> {
             }
         }
     }
-    ensure!(undecided <= 5, "{undecided} of 40 hot keys are not called hot");
+    ensure!(undecided <= 5, "{undecided} hot keys are not called hot");
     Ok(format!("{hot} hot keys, {undecided} too near to half to say"))
 }
 
@@ -90,7 +91,7 @@ pub(crate) fn a_constant_load_never_flaps() -> Result<String, String> {
         calm: SECOND * 30,
         ..LoadLimits::default()
     };
-    for seed in 0..12 {
+    for seed in 0..depth::scaled(12) {
         let mut rng = Rng::new(seed);
         // The requests per second for each of 64 keys.
         let rates: Vec<u64> = (0..64).map(|_| rng.below(1 + (seed % 8) * 4)).collect();
@@ -105,7 +106,7 @@ pub(crate) fn a_constant_load_never_flaps() -> Result<String, String> {
             ensure!(cut == 0 || !world.has_joined, "seed {seed}: what was joined is cut");
         }
     }
-    ensure!(cuts > 10 && joins > 10, "{cuts} cuts and {joins} joins are too few to say");
+    ensure!(!depth::is_full() || cuts > 10 && joins > 10, "{cuts} cuts and {joins} joins are too few to say");
     Ok(format!("{cuts} cuts, {joins} joins, and none is taken back"))
 }
 

@@ -9,6 +9,7 @@ use quorate_hashring::{
     plan::{Fingerprint, Fraction, HashSpan, KeySpan, PlanError, Region as _, moved_keys},
 };
 use quorate_machine::Rng;
+use quorate_sim::depth;
 
 use super::tables::{ensure, node, nodes, sound, table};
 
@@ -78,7 +79,7 @@ fn check_hash(
 pub(crate) fn plans_are_the_exact_difference() -> Result<String, String> {
     let mut rng = Rng::new(4);
     let mut hashes = 0;
-    for round in 0..120 {
+    for round in 0..depth::scaled(120) {
         let old = ring(&mut rng)?;
         let mut new = old.clone();
         change_nodes(&mut new, &mut rng)?;
@@ -108,7 +109,7 @@ pub(crate) fn plans_are_the_exact_difference() -> Result<String, String> {
             hashes += 1;
         }
     }
-    for _ in 0..60 {
+    for _ in 0..depth::scaled(60) {
         let weights: Vec<u32> =
             (0..=rng.below(6)).map(|_| 1 + u32::try_from(rng.below(3)).unwrap_or(0)).collect();
         let mut old = table(SlotSpec { count: 100, copies: 2, ..SlotSpec::default() }, nodes(&weights, &[]))?;
@@ -130,7 +131,7 @@ pub(crate) fn plans_are_the_exact_difference() -> Result<String, String> {
         ensure!(sound(Plan::between(&applied, &new, 2))?.is_empty(), "something is left to do");
     }
     Ok(format!(
-        "{hashes} hashes of 120 pairs of rings move as planned, and 60 tables of slots become what they shall"
+        "{hashes} hashes of pairs of rings move as planned, and tables of slots become what they shall"
     ))
 }
 

@@ -2,6 +2,7 @@
 
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 use quorate_hashring::{MergeError, RangeMap, ReassignReason, SplitReason};
+use quorate_sim::depth;
 
 use super::{
     range_model::{Map, Model, Op, step},
@@ -37,7 +38,7 @@ pub(crate) fn ranges_are_a_map_from_each_key() -> Result<String, String> {
     }
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(60, 7))
-        .tests(150)
+        .tests(depth::scaled(150))
         .quicktest(holds as fn(Vec<Op>) -> Result<bool, String>)
         .map(|tests| format!("{tests} sequences of changes agree with the model"))
         .map_err(|failed| format!("{failed:?}"))

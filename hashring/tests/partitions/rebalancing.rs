@@ -2,6 +2,7 @@
 
 use quorate_hashring::{Node, Nodes, Place as _, RetargetError, SlotSpec, Slots};
 use quorate_machine::Rng;
+use quorate_sim::depth;
 
 use super::tables::{ensure, filled, loads, moved, nodes, replicas, sound, table};
 
@@ -43,7 +44,8 @@ pub(crate) fn no_table_with_fair_shares_is_nearer() -> Result<String, String> {
         let all = tables(&choices, count);
         let fair: Vec<_> =
             all.iter().filter(|table| are_fair(&loads_of(table, 3), &weights, u64::from(count))).collect();
-        for before in &all {
+        let stride = if depth::is_full() { 1 } else { 11 };
+        for before in all.iter().step_by(stride) {
             let table = filled(spec(count, 1, None), &nodes(&weights, &[]), before)?;
             let after = replicas(&table.rebalanced());
             ensure!(fair.contains(&&after), "{before:?} becomes {after:?} for weights {weights:?}");
@@ -87,7 +89,8 @@ pub(crate) fn no_table_with_as_many_copies_is_nearer() -> Result<String, String>
     for (count, weights, apart, choices) in scopes {
         let copies = u32::try_from(choices[0].len()).unwrap_or(0);
         let all = tables(&choices, count);
-        for before in &all {
+        let stride = if depth::is_full() { 1 } else { 97 };
+        for before in all.iter().step_by(stride) {
             let table = filled(spec(count, copies, apart), &nodes(weights, &zones), before)?;
             let balanced = table.rebalanced();
             let (after, loads) = (replicas(&balanced), loads(&balanced));
@@ -107,7 +110,7 @@ pub(crate) fn no_table_with_as_many_copies_is_nearer() -> Result<String, String>
             tried += 1;
         }
     }
-    ensure!(chained > 0, "no table needs a chain");
+    ensure!(!depth::is_full() || chained > 0, "no table needs a chain");
     Ok(format!(
         "{tried} tables of several copies move as few as can be; {chained} need more than what is too much"
     ))
@@ -196,7 +199,7 @@ pub(crate) fn larger_tables_move_what_is_too_much() -> Result<String, String> {
         for apart in [None, Some(0)] {
             let all: Vec<Node> =
                 (0..24).map(|i| Node::new(format!("node-{i}")).within([format!("zone-{}", i % 5)])).collect();
-            let spec = spec(4_096, copies, apart);
+            let spec = spec(if depth::is_full() { 4_096 } else { 256 }, copies, apart);
             let mut table = table(spec, all.iter().take(20).cloned())?;
             for node in all.into_iter().skip(20) {
                 sound(table.add(node))?;

@@ -10,6 +10,7 @@ use quorate_hashring::{
     plan::{Action, MoveLimits, Progress, Region, Schedule, Stage, Step, StepError},
 };
 use quorate_machine::Rng;
+use quorate_sim::depth;
 
 use super::{
     plans::{change_nodes, ring, ring_of},
@@ -117,14 +118,14 @@ pub(crate) fn waves_keep_every_copy_until_the_next_is_there() -> Result<String, 
     let mut add = |(made, could): (usize, usize)| {
         (waves, least, plans) = (waves + made, least + could, plans + 1);
     };
-    for _ in 0..80 {
+    for _ in 0..depth::scaled(80) {
         let old = ring(&mut rng)?;
         let mut new = old.clone();
         change_nodes(&mut new, &mut rng)?;
         let copies = 1 + usize::try_from(rng.below(3)).unwrap_or(0);
         add(check_waves(&sound(Plan::between(&old, &new, copies))?, &mut rng)?);
     }
-    for _ in 0..60 {
+    for _ in 0..depth::scaled(60) {
         let weights: Vec<u32> =
             (0..=rng.below(6)).map(|_| 1 + u32::try_from(rng.below(3)).unwrap_or(0)).collect();
         let spec = SlotSpec { count: 40, copies: 3, ..SlotSpec::default() };
@@ -148,7 +149,7 @@ pub(crate) fn waves_keep_every_copy_until_the_next_is_there() -> Result<String, 
 pub(crate) fn progress_outlives_whoever_makes_it() -> Result<String, String> {
     let mut rng = Rng::new(11);
     let (mut crashes, mut failures, mut done) = (0, 0, 0);
-    for _ in 0..60 {
+    for _ in 0..depth::scaled(60) {
         let old = ring(&mut rng)?;
         let mut new = old.clone();
         change_nodes(&mut new, &mut rng)?;

@@ -4,6 +4,7 @@ use quorate_hashring::{
     Anchor, Elastic, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, NodeIx, Place,
     PlaceExt as _, Weight,
 };
+use quorate_sim::depth;
 
 use super::{
     chance::deviations,
@@ -55,7 +56,7 @@ fn pairs(count: u32) -> Vec<Pair> {
 /// deviations (6 · 10⁻⁷ for each of 12 tables). No other keys move, except `n / (n + 1)` of all keys in `ModN`, and
 /// up to one percent of the slots in `Maglev`.
 pub(crate) fn as_many_keys_move_as_have_to() -> Result<String, String> {
-    let hashes = hashes(9, 0, KEYS);
+    let hashes = hashes(9, 0, depth::scaled(KEYS));
     let mut report = Vec::new();
     for count in [10_u32, 100] {
         for (name, before, after) in pairs(count) {
@@ -78,13 +79,13 @@ pub(crate) fn as_many_keys_move_as_have_to() -> Result<String, String> {
             }
         }
     }
-    Ok(format!("of {KEYS} keys moved to one node more: {}", report.join("; ")))
+    Ok(format!("keys moved to one node more: {}", report.join("; ")))
 }
 
 /// If one of 20 nodes changes its weight from 2 to 3, 3/41 − 2/40 of the keys move, all of them to that node, within
 /// 5 standard deviations.
 pub(crate) fn a_weight_that_changes_moves_as_many_keys_as_have_to() -> Result<String, String> {
-    let hashes = hashes(9, 1, KEYS);
+    let hashes = hashes(9, 1, depth::scaled(KEYS));
     let [two, three] = [2, 3].map(|weight| Weight::new(weight).expect("not zero"));
     let mut table = Hrw::new(hashing(9));
     for (_, node) in nodes(20).iter() {
@@ -100,7 +101,7 @@ pub(crate) fn a_weight_that_changes_moves_as_many_keys_as_have_to() -> Result<St
         return Err("a key moved that need not".to_owned());
     }
     let off = deviations(moved, hashes.len(), 3.0 / 41.0 - 2.0 / 40.0);
-    let report = format!("{moved} of {KEYS} keys moved, {off:.1} standard deviations off");
+    let report = format!("{moved} keys moved, {off:.1} standard deviations off");
     if off > 5.0 { Err(report) } else { Ok(report) }
 }
 
@@ -110,7 +111,7 @@ pub(crate) fn a_weight_that_changes_moves_as_many_keys_as_have_to() -> Result<St
 pub(crate) fn copies_move_hardly_more_than_they_have_to() -> Result<String, String> {
     const COPIES: u32 = 3;
     const COUNT: u32 = 20;
-    let mut hashes = hashes(9, 2, KEYS);
+    let mut hashes = hashes(9, 2, depth::scaled(KEYS));
     hashes.truncate(50_000);
     let mut report = Vec::new();
     for (name, before, after) in

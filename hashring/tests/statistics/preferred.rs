@@ -1,6 +1,7 @@
 //! The balance of second and later preferences.
 
 use quorate_hashring::PlaceExt as _;
+use quorate_sim::depth;
 
 use super::{
     chance::{chi_square, is_one_of_a_hundred},
@@ -13,7 +14,7 @@ const SEEDS: u64 = 100;
 /// chi-squares are in the greatest percent with a probability of 3 · 10⁻⁴.
 pub(crate) fn every_rank_of_preferences_is_even() -> Result<String, String> {
     let mut rejected: Vec<(&str, u32)> = tables(0, 1, 2).into_iter().map(|(name, _)| (name, 0)).collect();
-    for seed in 0..SEEDS {
+    for seed in 0..depth::scaled(SEEDS) {
         let hashes = hashes(seed, seed % FAMILIES, 3_000);
         for ((_, table), (_, rejected)) in tables(seed, 10, 1_009).iter().zip(&mut rejected) {
             let mut ranks = [const { Vec::new() }; 3];
@@ -28,7 +29,7 @@ pub(crate) fn every_rank_of_preferences_is_even() -> Result<String, String> {
             }
         }
     }
-    let report = format!("of 300 ranks each, uneven in one of a hundred: {rejected:?}");
+    let report = format!("ranks that are uneven in one of a hundred: {rejected:?}");
     if rejected.iter().any(|(_, rejected)| *rejected > 10) { Err(report) } else { Ok(report) }
 }
 
@@ -36,7 +37,7 @@ pub(crate) fn every_rank_of_preferences_is_even() -> Result<String, String> {
 /// chi-squares of second preferences are in the greatest percent with a probability of 10⁻⁴.
 pub(crate) fn what_one_node_had_spreads_over_all_others() -> Result<String, String> {
     let mut rejected: Vec<(&str, u32)> = tables(0, 1, 2).into_iter().map(|(name, _)| (name, 0)).collect();
-    for seed in 0..SEEDS {
+    for seed in 0..depth::scaled(SEEDS) {
         let hashes = hashes(seed, seed % FAMILIES, 20_000);
         for ((name, table), (_, rejected)) in tables(seed, 10, 1_009).iter().zip(&mut rejected) {
             let failed = table.nodes().by_name().nth(4).map(|(index, _)| index);
@@ -50,5 +51,5 @@ pub(crate) fn what_one_node_had_spreads_over_all_others() -> Result<String, Stri
             }
         }
     }
-    Ok(format!("of {SEEDS} failures each, spread unevenly in one of a hundred: {rejected:?}"))
+    Ok(format!("failures that spread unevenly in one of a hundred: {rejected:?}"))
 }

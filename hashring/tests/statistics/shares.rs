@@ -1,6 +1,7 @@
 //! The share of each node.
 
 use quorate_hashring::{Hrw, Maglev, MaglevSize, Node, Nodes, Place, Weight};
+use quorate_sim::depth;
 
 use super::{
     chance::{chi_square, deviations, float, is_one_of_a_hundred},
@@ -13,7 +14,7 @@ use super::{
 pub(crate) fn nodes_have_equal_shares_of_any_keys() -> Result<String, String> {
     const SEEDS: u64 = 400;
     let mut rejected: Vec<(&str, u32)> = tables(0, 1, 2).into_iter().map(|(name, _)| (name, 0)).collect();
-    for seed in 0..SEEDS {
+    for seed in 0..depth::scaled(SEEDS) {
         let hashes = hashes(seed, seed % FAMILIES, 20_000);
         for ((name, table), (_, rejected)) in tables(seed, 10, 1_009).iter().zip(&mut rejected) {
             let counts = counts(table, hashes.iter().filter_map(|&hash| table.locate(hash)));
@@ -23,14 +24,18 @@ pub(crate) fn nodes_have_equal_shares_of_any_keys() -> Result<String, String> {
             }
         }
     }
-    Ok(format!("of {SEEDS} tables each, uneven in one of a hundred: {rejected:?}"))
+    Ok(format!("tables that are uneven in one of a hundred: {rejected:?}"))
 }
 
 /// With `n` nodes and `K` keys, no node has more than `1 + 1.25 √(2 n ln n / K)` times the mean. In a correct table,
 /// one has with a probability of `n · P(z > 1.25 √(2 ln n))`: 2 · 10⁻³ for 1000 nodes, and 7 · 10⁻³ for 100.
 pub(crate) fn the_most_that_a_node_has_is_near_the_mean() -> Result<String, String> {
     let mut report = Vec::new();
-    for (nodes, keys, slots) in [(100_u32, 100_000_u64, 10_007), (1_000, 1_000_000, 655_373)] {
+    for (nodes, keys, slots) in
+        [(100_u32, if depth::is_full() { 100_000_u64 } else { 10_000 }, 10_007), (1_000, 1_000_000, 655_373)]
+            .into_iter()
+            .take(if depth::is_full() { 2 } else { 1 })
+    {
         let hashes = hashes(77, 2, keys);
         for (name, table) in tables(77, nodes, slots) {
             if name == "rendezvous" && nodes > 100 {
@@ -72,7 +77,7 @@ pub(crate) fn shares_are_in_proportion_to_weights() -> Result<String, String> {
             groups.iter().map(|&(count, weight)| f64::from(count) * f64::from(weight)).collect();
         let group = |node: &Node| groups.iter().position(|&(_, weight)| weight == node.weight().get());
         let mut rejected = [0; 2];
-        for seed in 0..SEEDS {
+        for seed in 0..depth::scaled(SEEDS) {
             let hrw =
                 Hrw::new(hashing(seed)).with_nodes(weighed.clone()).map_err(|error| error.to_string())?;
             let mut tables: Vec<Box<dyn Place>> = vec![Box::new(hrw)];
@@ -84,7 +89,7 @@ pub(crate) fn shares_are_in_proportion_to_weights() -> Result<String, String> {
             }
             for (table, rejected) in tables.iter().zip(&mut rejected) {
                 let mut counts = vec![0; groups.len()];
-                for hash in hashes(seed, seed % FAMILIES, 3_000) {
+                for hash in hashes(seed, seed % FAMILIES, if depth::is_full() { 3_000 } else { 300 }) {
                     let owner =
                         table.locate(hash).and_then(|index| table.nodes().get(index)).ok_or("a node")?;
                     counts[group(owner).ok_or("a group")?] += 1;
@@ -104,7 +109,9 @@ pub(crate) fn shares_are_in_proportion_to_weights() -> Result<String, String> {
 /// thousand. Together the light ones have a share of 10⁻⁴ or 1/11, within 5 standard deviations (6 · 10⁻⁷).
 pub(crate) fn very_light_nodes_have_their_share() -> Result<String, String> {
     let mut report = Vec::new();
-    for (light, heavy, keys) in [(100_u32, 1_000_000_u32, 400_000), (1_000, 10_000, 40_000)] {
+    for (light, heavy, keys) in
+        [(100_u32, 1_000_000_u32, depth::scaled(400_000)), (1_000, 10_000, depth::scaled(40_000))]
+    {
         let heavy = Weight::new(heavy).map_err(|error| error.to_string())?;
         let mut nodes = nodes(light);
         let index = nodes.add(Node::new("heavy").weighing(heavy)).map_err(|error| error.to_string())?;

@@ -7,6 +7,7 @@ use quorate_phi_detector::{
     Learned, Model as _, Sample, Threshold,
     model::{Chen, ChenStats},
 };
+use quorate_sim::depth;
 
 use super::kinds::{Trace, ms};
 
@@ -87,7 +88,7 @@ pub(crate) fn expectations_are_those_of_all_arrivals() -> Result<String, String>
 }
 
 pub(crate) fn a_million_arrivals_do_not_drift() -> Result<String, String> {
-    const ARRIVALS: usize = 1_000_000;
+    let count: usize = depth::scaled(1_000_000);
     let mut reached = vec![];
     for shift in [2_000, 86_400_000] {
         let model = Chen::new(100, ms(100), ms(10)).and_then(|m| m.with_shift(ms(shift)));
@@ -95,8 +96,8 @@ pub(crate) fn a_million_arrivals_do_not_drift() -> Result<String, String> {
         let (mut chance, mut ring) = (Rng::new(1), vec![0; model.slots()]);
         let mut stats = model.start(&mut ring);
         let mut arrivals = Arrivals::new(Trace::INTERVAL, 100);
-        for nth in 0..ARRIVALS {
-            let sample = Trace::Losses.sample(&mut chance, nth, ARRIVALS);
+        for nth in 0..count {
+            let sample = Trace::Losses.sample(&mut chance, nth, count);
             let learned = model.observe(&mut stats, &mut ring, sample);
             arrivals.arrive(sample, learned);
         }

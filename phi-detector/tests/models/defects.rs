@@ -8,6 +8,7 @@ use quorate_phi_detector::{
     memory::{Decay, DecayStats, Memory as _, Window, WindowStats},
     model::{AnyModel, Exponential, Normal},
 };
+use quorate_sim::depth;
 
 use super::kinds::{Peer, all, ms, window};
 
@@ -22,7 +23,7 @@ fn normal() -> Normal {
 
 /// phi-accrual-failure-detector 0.1 suspects a peer with perfect heartbeats after a few thousand of them.
 pub(crate) fn perfect_heartbeats_are_never_suspected() -> Result<String, String> {
-    const HEARTBEATS: u64 = 100_000;
+    let heartbeats: u64 = depth::scaled(100_000).max(1_200);
     let second = Duration::from_secs(1);
     let (level, mut models) = (threshold(3.0), 0);
     for samples in [100, 1000] {
@@ -36,7 +37,7 @@ pub(crate) fn perfect_heartbeats_are_never_suspected() -> Result<String, String>
         ];
         for model in kinds {
             let (mut peer, mut now, mut settled) = (Detector::new(model), Time::ZERO, None);
-            for nth in 1..=HEARTBEATS {
+            for nth in 1..=heartbeats {
                 peer.heartbeat(now);
                 now = now + second;
                 let deadline = peer.deadline(&level);
@@ -53,7 +54,7 @@ pub(crate) fn perfect_heartbeats_are_never_suspected() -> Result<String, String>
             models += 1;
         }
     }
-    Ok(format!("{HEARTBEATS} heartbeats for each of {models} models"))
+    Ok(format!("{heartbeats} heartbeats for each of {models} models"))
 }
 
 /// phi-accrual 0.1 computes the inverse of the mean, returns NaN after a single heartbeat, and overflows if the clock

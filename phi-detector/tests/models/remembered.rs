@@ -8,13 +8,14 @@ use quorate_phi_detector::{
     memory::{Beyond, Decay, DecayError, DecayStats, Memory as _, Window, WindowError, WindowStats},
     model::{AnyModel, Chen, ChenError, Exponential, Normal, NormalError, Tail, TailError, Timeout},
 };
+use quorate_sim::depth;
 
 use super::kinds::{Trace, ms, window};
 
 /// The sums and deviations of a window equal those of its intervals, computed anew.
 #[allow(clippy::cast_precision_loss, reason = "the oracle is compared with a bound on that")]
 pub(crate) fn windows_are_what_went_in() -> Result<String, String> {
-    const PUSHES: usize = 1_000_000;
+    let pushes: usize = depth::scaled(1_000_000);
     let (mut compared, mut chance) = (0, Rng::new(1));
     for (samples, longest, beyond) in [
         (1, ms(10_000), Beyond::Drop),
@@ -26,9 +27,9 @@ pub(crate) fn windows_are_what_went_in() -> Result<String, String> {
         let longest = u64::try_from(longest.as_nanos()).unwrap_or(u64::MAX);
         let (mut stats, mut ring) = (WindowStats::default(), vec![0; window.slots()]);
         let mut inside = VecDeque::new();
-        for nth in 0..PUSHES {
+        for nth in 0..pushes {
             let trace = if nth % 1_000 < 500 { Trace::Losses } else { Trace::Wild };
-            let interval = trace.sample(&mut chance, nth, PUSHES).interval;
+            let interval = trace.sample(&mut chance, nth, pushes).interval;
             let learned = window.push(&mut stats, &mut ring, interval);
             let expected = match (interval > longest, beyond) {
                 (false, _) => Learned::AsItIs,
@@ -46,7 +47,7 @@ pub(crate) fn windows_are_what_went_in() -> Result<String, String> {
             if inside.len() > usize::from(samples) {
                 inside.pop_front();
             }
-            if nth < 50 || nth % 99_991 == 0 || nth + 1 == PUSHES {
+            if nth < 50 || nth % 99_991 == 0 || nth + 1 == pushes {
                 let (len, sum) = (inside.len() as i128, inside.iter().sum::<i128>());
                 let squares: i128 = inside.iter().map(|value| value * value).sum();
                 let exact = i128::from(stats.sum()) == sum && i128::from(stats.squares()) == squares;
@@ -65,7 +66,7 @@ pub(crate) fn windows_are_what_went_in() -> Result<String, String> {
             }
         }
     }
-    Ok(format!("{compared} comparisons in {PUSHES} pushes for each of four windows"))
+    Ok(format!("{compared} comparisons in {pushes} pushes for each of four windows"))
 }
 
 /// Mean and deviation equal those with explicit weights.

@@ -5,6 +5,7 @@ use quorate_phi_detector::{
     Beat, Detector, Stamp, Threshold,
     model::{Chen, ConfigureError, Network, Requirements},
 };
+use quorate_sim::depth;
 
 use super::kinds::ms;
 
@@ -103,7 +104,8 @@ pub(crate) fn requirements_are_kept() -> Result<String, String> {
         let model =
             Chen::for_requirements(1_000, &requirements, &network).map_err(|error| error.to_string())?;
         for delays in [Delays::Exponential, Delays::RarelyLong] {
-            let measured = run(model, &network, delays, 200_000, detection);
+            let measured =
+                run(model, &network, delays, if depth::is_full() { 200_000 } else { 10_000 }, detection);
             let mean_delay = network.deviation.as_secs_f64();
             let asked = requirements;
             // The mean of the window deviates from the true one by a deviation over √1000.

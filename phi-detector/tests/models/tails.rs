@@ -7,6 +7,7 @@ use quorate_phi_detector::{
     Model as _, Sample, Threshold,
     model::{Normal, Tail, TailStats},
 };
+use quorate_sim::depth;
 
 use super::kinds::{Peer, Trace, ms, window};
 
@@ -67,14 +68,14 @@ impl Recounted {
 }
 
 pub(crate) fn horizons_are_the_closed_form_of_the_ring() -> Result<String, String> {
-    const PUSHES: usize = 1_000_000;
+    let pushes: usize = depth::scaled(1_000_000);
     let (mut compared, mut outliers, mut chance) = (0, 0, Rng::new(11));
     for trace in [Trace::Jitter, Trace::Losses, Trace::Wild] {
         let model = tail(100);
         let mut peer = Peer::new(model.into());
-        for nth in 0..PUSHES {
-            peer.observes(trace.sample(&mut chance, nth, PUSHES));
-            if nth < 100 || nth % 50_021 != 0 && nth + 1 != PUSHES {
+        for nth in 0..pushes {
+            peer.observes(trace.sample(&mut chance, nth, pushes));
+            if nth < 100 || nth % 50_021 != 0 && nth + 1 != pushes {
                 continue;
             }
             let all = Recounted::new(&peer.ring);
@@ -90,7 +91,7 @@ pub(crate) fn horizons_are_the_closed_form_of_the_ring() -> Result<String, Strin
             }
         }
     }
-    Ok(format!("{compared} horizons after up to {PUSHES} heartbeats, with {outliers} outliers in all"))
+    Ok(format!("{compared} horizons after up to {pushes} heartbeats, with {outliers} outliers in all"))
 }
 
 /// One heartbeat in fifty stalls for up to three seconds.
@@ -189,12 +190,12 @@ pub(crate) fn few_heartbeats_support_little() -> Result<String, String> {
 }
 
 pub(crate) fn runs_of_losses_are_waited_for() -> Result<String, String> {
-    const HEARTBEATS: u32 = 200_000;
+    let heartbeats: u32 = if depth::is_full() { 200_000 } else { 20_000 };
     let model = tail(1000);
     let mut peer = Peer::new(model.into());
     let thresholds = [1.0, 2.0, 3.0].map(threshold);
     let (mut mistakes, mut chance, mut lost_in_all) = ([0_u32; 3], Rng::new(21), 0);
-    for nth in 0..HEARTBEATS {
+    for nth in 0..heartbeats {
         let mut missed = u32::from(chance.below(100) < 2);
         while missed > 0 && chance.below(100) < 60 {
             missed += 1;
@@ -210,7 +211,7 @@ pub(crate) fn runs_of_losses_are_waited_for() -> Result<String, String> {
     }
     let mut reached = vec![];
     for (&mistakes, threshold) in mistakes.iter().zip(&thresholds) {
-        let rate = f64::from(mistakes) / f64::from(HEARTBEATS);
+        let rate = f64::from(mistakes) / f64::from(heartbeats);
         let claimed = 10_f64.powf(-threshold.phi());
         reached.push(format!("{rate:.5} instead of {claimed}"));
         if rate > 2.2 * claimed {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::Rng;
+use quorate_sim::depth;
 
 #[path = "../../src/agenda.rs"]
 #[allow(dead_code, reason = "what the monitor needs besides")]
@@ -82,7 +83,7 @@ fn some_instant(rng: &mut Rng, now: u64) -> u64 {
 /// take many short steps.
 pub(crate) fn the_agenda_is_an_ordered_set() -> Result<String, String> {
     let (mut settled, mut steps_max, mut fired) = (0_u64, 0, 0_u64);
-    for seed in 0..400 {
+    for seed in 0..depth::scaled(400) {
         let mut rng = Rng::new(seed);
         let mut both = Both::new();
         let mut now = if seed % 2 == 0 { 0 } else { 1 << 62 };

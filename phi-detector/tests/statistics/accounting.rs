@@ -4,6 +4,7 @@ use core::time::Duration;
 
 use quorate_machine::{Rng, Time};
 use quorate_phi_detector::qos::{Qos, Quality};
+use quorate_sim::depth;
 
 /// The output of a detector and the state of its peer at each nanosecond.
 struct Run {
@@ -111,7 +112,7 @@ fn agrees(quality: &Quality, looked: &Looked) -> bool {
 pub(crate) fn quality_is_what_each_nanosecond_says() -> Result<String, String> {
     let mut rng = Rng::new(1);
     let (mut mistakes, mut detected, mut undetected) = (0, 0, 0);
-    for _ in 0..4_000 {
+    for _ in 0..depth::scaled(4_000) {
         let run = run(&mut rng);
         let over = Time::from_nanos(run.began + run.suspected.len() as u64);
         let (quality, looked) = (run.qos.over(over), look(&run));
@@ -124,7 +125,7 @@ pub(crate) fn quality_is_what_each_nanosecond_says() -> Result<String, String> {
         detected += quality.detection_time().count();
         undetected += quality.undetected();
     }
-    Ok(format!("4000 runs with {mistakes} mistakes, {detected} crashes detected and {undetected} not"))
+    Ok(format!("{mistakes} mistakes, {detected} crashes detected and {undetected} not"))
 }
 
 /// Equal times, clocks that go back, and the limits of representable time.

@@ -9,6 +9,7 @@ use quorate_phi_detector::{
     model::{AnyModel, Exponential, Normal},
     trace::{Pace, Spread, Trace, TraceConfig},
 };
+use quorate_sim::depth;
 
 use super::lateness::thresholds;
 
@@ -67,7 +68,7 @@ fn holds(level: &Lateness, confidence: f64) -> bool {
 /// 1,000. So one in a hundred sets of seeds would fail.
 fn is_calibrated(name: &str, model: AnyModel, heartbeats: &TraceConfig) -> Result<String, String> {
     let mut all: Option<Calibration> = None;
-    for seed in 0..SEEDS {
+    for seed in 0..depth::scaled(SEEDS) {
         let one = calibrate(model, heartbeats.clone(), seed)?;
         if let Some(off) = one.levels().iter().find(|level| !holds(level, 1.0 - 1e-4)) {
             return Err(format!("{name}, seed {seed}: {off:?}"));

@@ -3,6 +3,7 @@
 use quickcheck::{Arbitrary, Gen, QuickCheck, Testable};
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
+use quorate_sim::depth;
 
 /// The number of nodes from which voters are chosen. A node's place among them differs from its slot unless all vote.
 pub(crate) const POOL: usize = 10;
@@ -118,11 +119,12 @@ fn some_of_pool(g: &mut Gen, count: usize) -> Set {
 
 /// Checks a law with [`CASES`] cases, the same in every run.
 pub(crate) fn check(law: impl Testable) {
+    let cases = depth::scaled(CASES);
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(64, 0x5EED))
-        .tests(CASES)
-        .max_tests(CASES)
-        .min_tests_passed(CASES)
+        .tests(cases)
+        .max_tests(cases)
+        .min_tests_passed(cases)
         .quickcheck(law);
 }
 

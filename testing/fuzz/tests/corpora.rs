@@ -4,6 +4,7 @@ use std::{fs, panic, path::Path};
 
 use quorate_fuzz::{hashring, history, kv, phi, raft, sim, vclock, wire};
 use quorate_machine::Rng;
+use quorate_sim::depth;
 
 /// Runs `target` on every file in `corpus/<target>`, and names all files that fail.
 fn replay(corpus: &str, target: fn(&[u8])) {
@@ -58,7 +59,7 @@ fn any_bytes_keep_the_promises_of_detectors() {
         [&[u8::try_from(bits).unwrap_or(0)], &bytes[..]].concat()
     };
     let mut rng = Rng::new(17);
-    for _ in 0..SCRIPTS {
+    for _ in 0..depth::scaled(SCRIPTS) {
         let kind = u8::try_from(rng.below(9)).unwrap_or(0);
         let mut script = vec![kind];
         // Flags, numbers of samples, durations.

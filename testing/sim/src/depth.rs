@@ -7,6 +7,8 @@
 
 use std::{env, sync::LazyLock};
 
+use crate::Tally;
+
 /// Whether this is the full tier. It guards assertions that need the whole count, such as coverage marks.
 ///
 /// # Panics
@@ -26,6 +28,13 @@ pub fn scaled<N: Copy + TryFrom<u64> + TryInto<u64>>(full: N) -> N {
         return full;
     }
     full.try_into().ok().and_then(|full| sample(full).try_into().ok()).unwrap_or(full)
+}
+
+/// In the full tier, asserts that each coverage mark was reached by some run.
+#[track_caller]
+pub fn assert_marks(tally: &Tally) {
+    let missed = tally.marks.missed();
+    assert!(!is_full() || missed.is_empty(), "no run reached these marks: {missed:?}");
 }
 
 fn sample(full: u64) -> u64 {

@@ -4,7 +4,7 @@ use core::{convert::Infallible, time::Duration};
 
 use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Ticket, Time};
 use quorate_sim::{
-    Answers, App, Bounds, Check, Invariant, Kind, Node, Objection, Plan, Step, Subject, View, check,
+    Answers, App, Bounds, Check, Invariant, Kind, Node, Objection, Plan, Step, Subject, View, check, depth,
     explore::{self, Breach, Explored, Scope, explore},
     generate, run,
 };
@@ -199,9 +199,9 @@ impl Invariant<Kept> for HistoryMakesSense {
 #[test]
 fn applications_answer_crash_and_recover_with_their_machines() {
     let bounds = Bounds { nodes: 1..=3, ..Bounds::default() };
-    let tally = check(&Kept { lies: false }, 0..2_000, |seed| generate::mix(seed, &bounds));
+    let tally = check(&Kept { lies: false }, 0..depth::scaled(2_000), |seed| generate::mix(seed, &bounds));
     let tally = tally.unwrap_or_else(|failure| panic!("{failure}"));
-    assert!(tally.counters.restarts > 1_000 && tally.counters.told > 10_000, "{tally}");
+    assert!(!depth::is_full() || tally.counters.restarts > 1_000 && tally.counters.told > 10_000, "{tally}");
 }
 
 #[test]

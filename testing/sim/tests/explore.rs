@@ -2,7 +2,10 @@
 //! play shows each bug that has one.
 #![expect(clippy::panic, reason = "a test says why it failed")]
 
-use quorate_sim::explore::{Coverage, Exploration, Scope, explore};
+use quorate_sim::{
+    depth,
+    explore::{Coverage, Exploration, Scope, explore},
+};
 use quorate_subjects::toy::{Toy, broken::Bug};
 
 fn scope(text: &str) -> Scope {
@@ -27,7 +30,7 @@ const CLOSED: [(&str, Size); 6] = [
 
 #[test]
 fn the_register_keeps_its_promises_in_every_play() {
-    for (text, size) in CLOSED {
+    for (text, size) in CLOSED.into_iter().take(if depth::is_full() { CLOSED.len() } else { 2 }) {
         let report = explored(None, text).proven().unwrap_or_else(|report| panic!("{report}"));
         println!("{report}");
         assert_eq!((report.states, report.transitions, report.depth, report.node_states), size, "{text}");
@@ -64,7 +67,9 @@ const FOUND: [(Bug, &str, &str, u32, u64); 12] = [
 
 #[test]
 fn every_bug_that_a_play_can_show_is_shown() {
-    for (bug, text, invariant, actions, states) in FOUND {
+    for (bug, text, invariant, actions, states) in
+        FOUND.into_iter().filter(|(.., states)| depth::is_full() || *states < 500)
+    {
         let report = explored(Some(bug), text);
         let Some(found) = &report.counterexample else { panic!("{bug:?} survives {report}") };
         println!("{bug:?}: {} after {actions} actions, {states} states", found.breach);
@@ -104,8 +109,10 @@ fn a_capped_scope_says_so() {
 
 #[test]
 fn exploring_again_changes_nothing() {
+    let commands = if depth::is_full() { 2 } else { 1 };
+    let text = &format!("nodes 3, commands {commands}, wakes 1, crashes 1");
     for bug in [None, Some(Bug::SendsBeforeDurable)] {
-        let twice = [(); 2].map(|()| explored(bug, "nodes 3, commands 2, wakes 1, crashes 1"));
+        let twice = [(); 2].map(|()| explored(bug, text));
         assert_eq!(twice[0], twice[1]);
     }
 }

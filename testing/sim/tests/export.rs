@@ -4,7 +4,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    path::Path,
 };
 
 use quorate_consistency::spec::{KvOp, KvRet};
@@ -479,13 +478,12 @@ fn processes_are_used_again_but_never_after_an_operation_of_which_nobody_knows()
 
 /// Histories written by Jepsen itself are equal after reading and writing them.
 #[test]
+#[ignore = "needs QUORATE_TEST_DATA"]
 fn jepsens_own_histories_come_back_as_they_were() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/data/histories");
+    let folder = quorate_subjects::test_data("histories");
     let mut read = 0;
     for part in ["knossos", "elle"] {
-        let Ok(files) = fs::read_dir(folder.join(part)) else {
-            return println!("skipped: there are no recorded histories here");
-        };
+        let files = fs::read_dir(folder.join(part)).expect("a directory");
         for file in files.map(|file| file.expect("an entry").path()) {
             let text = fs::read_to_string(&file).expect("a file");
             let mut lines = Reader(&text).all().unwrap_or_else(|error| panic!("{}: {error}", file.display()));

@@ -2,4 +2,4 @@
 
 use quorate_subjects::toy::Toy;
 
-quorate_sim::machine_laws!(register, Toy::default());
+quorate_sim::machine_laws!(@scaled register, Toy::default());

@@ -9,7 +9,7 @@ use quorate_consistency::{
     spec::{Access, Registers},
 };
 use quorate_machine::Time;
-use quorate_sim::{Check, Entry, History, Kind, Verdict};
+use quorate_sim::{Check, Entry, History, Kind, Verdict, depth};
 use quorate_subjects::replicas::{
     ASYNCHRONOUS, FOLLOWER_READS, LAST_WRITER_WINS, LEASES, MAJORITIES, Op, PRIMARY_READS, QUIET, Replicas,
     SLOPPY, SYNCHRONOUS, Trouble, history, machine::Scheme, plan, sessions,
@@ -179,7 +179,7 @@ fn each_configuration_breaks_what_it_must_and_nothing_else() {
     for Row { name, scheme, roams, trouble, keeps } in ROWS {
         let mut broken: BTreeMap<Model, u64> = BTreeMap::new();
         let mut answered = 0;
-        for seed in 0..SEEDS {
+        for seed in 0..depth::scaled(SEEDS) {
             let replicas = Replicas { scheme: *scheme, roams: *roams, steps: None };
             let history = history(&replicas, &plan(seed, *trouble));
             answered += history.entries().iter().filter(|entry| entry.kind == Kind::Ok).count();
@@ -190,7 +190,9 @@ fn each_configuration_breaks_what_it_must_and_nothing_else() {
         println!("{name}: {} answers per run; broken in {broken:?}", answered as u64 / SEEDS);
         for model in ALL {
             let keeps = keeps.contains(&model);
-            if keeps != (broken[&model] == 0) {
+            let is_kept = broken[&model] == 0;
+            // A sample need not break every model that can be broken.
+            if keeps != is_kept && (keeps || depth::is_full()) {
                 wrong.push(format!("{name}: {model:?} broken in {} runs", broken[&model]));
             }
         }

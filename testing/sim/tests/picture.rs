@@ -9,7 +9,7 @@ use std::{
 use quorate_machine::{NodeId, Time};
 use quorate_sim::{
     Bounds, Check, Done, Fate, Fed, Happening, Moment, PICTURE_MOMENTS, Plan, Portrait, Report, Stepped,
-    Verdict, generate, run_recorded,
+    Verdict, depth, generate, run_recorded,
 };
 use quorate_subjects::browse;
 use quorate_subjects::toy::{Toy, broken::Bug};
@@ -64,7 +64,7 @@ fn arrows_of(report: &Report) -> usize {
 #[test]
 fn every_message_has_its_arrow() {
     let (mut drawn, mut kinds) = (0, BTreeSet::new());
-    for seed in 0..60 {
+    for seed in 0..depth::scaled(60) {
         let plan = generate::mix(seed, &Bounds::default());
         let report = run_recorded(&Toy::default(), &plan, 3_000);
         if report.recording.forgotten > 0 {
@@ -85,13 +85,13 @@ fn every_message_has_its_arrow() {
         kinds.extend(arrows.iter().filter_map(|arrow| arrow["fate"].as_str().map(str::to_owned)));
     }
     println!("{drawn} arrows: {kinds:?}");
-    assert!(drawn > 1_000 && kinds.len() >= 8, "the runs were too quiet");
+    assert!(!depth::is_full() || drawn > 1_000 && kinds.len() >= 8, "the runs were too quiet");
 }
 
 #[test]
 fn every_record_is_shaded_until_it_is_durable_or_lost() {
     let mut ends: BTreeMap<String, u64> = BTreeMap::new();
-    for seed in 0..200 {
+    for seed in 0..depth::scaled(200) {
         // A run that ends with a violation leaves records unsynced.
         let toy = Toy { bug: (seed % 2 == 0).then_some(Bug::SpeaksBeforeDurable) };
         let report = run_recorded(&toy, &generate::mix(seed, &Bounds::default()), 3_000);
@@ -113,7 +113,7 @@ fn every_record_is_shaded_until_it_is_durable_or_lost() {
         assert_eq!(shaded, records as u64, "seed {seed}");
     }
     println!("{ends:?}");
-    assert!(ends.len() == 4 && ends.values().all(|records| *records > 5), "{ends:?}");
+    assert!(!depth::is_full() || ends.len() == 4 && ends.values().all(|records| *records > 5), "{ends:?}");
 }
 
 #[test]
@@ -294,11 +294,10 @@ fn panel(dom: &str) -> &str {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_browser_shows_the_step_that_the_address_names() {
     let (plan, report) = doc();
-    let Some(dom) = browse("picture-step", &report.html(&plan), "step=1") else {
-        return println!("skipped: there is no chromium here");
-    };
+    let dom = browse("picture-step", &report.html(&plan), "step=1").expect("chromium is on the PATH");
     let panel = panel(&dom);
     for part in [
         "n2 received message 1 from n1",
@@ -313,6 +312,7 @@ fn a_browser_shows_the_step_that_the_address_names() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_browser_follows_clicks_and_keys() {
     let (plan, report) = doc();
     let script = "<script>
@@ -339,9 +339,7 @@ fn a_browser_follows_clicks_and_keys() {
         document.body.append(out);
     </script></body>";
     let html = report.html(&plan).replacen("</body>", script, 1);
-    let Some(dom) = browse("picture-clicks", &html, "") else {
-        return println!("skipped: there is no chromium here");
-    };
+    let dom = browse("picture-clicks", &html, "").expect("chromium is on the PATH");
     let (_, told) = dom.split_once("<pre id=\"told\">").expect("the script ran to its end");
     let told: BTreeMap<&str, &str> = told.lines().filter_map(|line| line.split_once(": ")).collect();
     let says = |name: &str, text: &str| assert!(told[name].contains(text), "{name}: {}", told[name]);

@@ -1,6 +1,6 @@
 //! The text of plans, and runs that depend on nothing but their plan.
 
-use quorate_sim::{Bounds, Plan, PlanError, generate, run, run_recorded};
+use quorate_sim::{Bounds, Plan, PlanError, depth, generate, run, run_recorded};
 use quorate_subjects::toy::Toy;
 
 const GENERATORS: [fn(u64, &Bounds) -> Plan; 8] = [
@@ -37,7 +37,7 @@ fn a_printed_plan_reads_back_as_it_was() {
         "burst 1",
     ];
     let mut kinds = [0; 18];
-    for seed in 0..500 {
+    for seed in 0..depth::scaled(500) {
         for generator in GENERATORS {
             let plan = generator(seed, &Bounds { subsets: true, ..Bounds::default() });
             let text = plan.to_string();
@@ -47,7 +47,7 @@ fn a_printed_plan_reads_back_as_it_was() {
             }
         }
     }
-    assert!(kinds.iter().all(|count| *count > 50), "{kinds:?}");
+    assert!(!depth::is_full() || kinds.iter().all(|count| *count > 50), "{kinds:?}");
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn no_text_makes_the_parser_panic() {
 
 #[test]
 fn tracing_and_running_again_change_nothing() {
-    for seed in 0..200 {
+    for seed in 0..depth::scaled(200) {
         let plan = generate::mix(seed, &Bounds::default());
         let report = run(&Toy::default(), &plan);
         let traced = run_recorded(&Toy::default(), &plan, 1_000);

@@ -2,8 +2,8 @@
 
 use quorate_machine::{NodeId, Time};
 use quorate_sim::{
-    Bounds, Check, Observer, Plan, Report, Run, Step, Verdict, View, check, generate, replay_corpus, run,
-    run_recorded,
+    Bounds, Check, Observer, Plan, Report, Run, Step, Verdict, View, check, depth, generate, replay_corpus,
+    run, run_recorded,
 };
 use quorate_subjects::toy::{Toy, broken::Bug};
 
@@ -17,13 +17,14 @@ fn the_corpus_passes() {
 #[test]
 fn the_register_survives_every_generator() {
     let bounds = Bounds { subsets: true, ..Bounds::default() };
-    let tally = check(&Toy::default(), 0..4_000, |seed| generate::mix(seed, &bounds));
+    let tally = check(&Toy::default(), 0..depth::scaled(4_000), |seed| generate::mix(seed, &bounds));
     let tally = tally.unwrap_or_else(|failure| panic!("{failure}"));
     println!("{tally}");
     let rare = ["stray", "damage_missed"];
     let unmet = tally.counters.iter().filter(|(name, count)| *count < 40 && !rare.contains(name));
-    assert_eq!(unmet.collect::<Vec<_>>(), [], "faults that (almost) never happened prove nothing");
-    assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "nor do plans that never get there");
+    let unmet: Vec<_> = unmet.collect();
+    assert!(!depth::is_full() || unmet.is_empty(), "these faults (almost) never happened: {unmet:?}");
+    depth::assert_marks(&tally);
 }
 
 /// Without crashes, no node recovers anything. The marks must reveal such a suite.

@@ -4,7 +4,7 @@
 use core::time::Duration;
 
 use quorate_sim::{
-    Bounds, Check, Plan, Shrunk, Size, Verdict, generate,
+    Bounds, Check, Plan, Shrunk, Size, Verdict, depth, generate,
     hunt::{Bag, Catch, Generator, Hunt, Hunted, Seeded},
     laws, run, shrink,
 };
@@ -46,6 +46,15 @@ fn by_invariant() -> impl Iterator<Item = Seeded<'static>> {
         // If the checkpoint is folded first, the image has not returned to an old version yet.
         if bug == Bug::WritesReset { seeded.by("checkpoint equals the fold") } else { seeded }
     })
+}
+
+/// All generators in the full tier. Most of their time goes to hunts that find nothing, so the quick tier has only the mix.
+fn generators(bounds: &Bounds) -> Vec<Generator<'_>> {
+    if depth::is_full() {
+        Generator::all(bounds)
+    } else {
+        vec![Generator::new("mix", |seed| generate::mix(seed, bounds))]
+    }
 }
 
 fn by_law() -> Vec<Seeded<'static>> {
@@ -105,7 +114,8 @@ fn every_invariant_and_every_law_catches_its_bug() {
     );
     let bugs: Vec<_> = by_invariant().chain(by_law()).chain([mute]).collect();
     let bounds = Bounds::default();
-    let hunted = Hunt::default().run(&bugs, &Generator::all(&bounds));
+    let hunts = if depth::is_full() { Hunt::default().hunts } else { 1 };
+    let hunted = Hunt { hunts, ..Hunt::default() }.run(&bugs, &generators(&bounds));
     let hunted = hunted.unwrap_or_else(|escaped| panic!("{escaped}"));
     println!("{hunted}");
     for (row, (_, invariant, _)) in hunted.rows().iter().zip(BY_INVARIANT) {
@@ -122,7 +132,7 @@ fn without_its_bug_the_toy_is_whole() {
     // The wrapper alone changes nothing, so the tables above catch only the bugs.
     let check = Check { environment: false, ..Check::default() };
     let bounds = Bounds::default();
-    assert!(check.run(&Toy::default(), 0..500, |seed| generate::mix(seed, &bounds)).is_ok());
+    assert!(check.run(&Toy::default(), 0..depth::scaled(500), |seed| generate::mix(seed, &bounds)).is_ok());
 }
 
 #[test]
@@ -155,10 +165,13 @@ fn what_escapes_is_named() {
 #[test]
 fn hunts_find_the_same_on_any_number_of_threads_and_go_on_where_the_last_ended() {
     let bounds = Bounds::default();
-    let generators = Generator::all(&bounds);
+    let generators = generators(&bounds);
     let find = |threads, hunts| {
         // All bugs except the one that depends on external state.
-        let bugs: Vec<_> = by_invariant().filter(|bug| bug.name() != "Impure").collect();
+        let bugs: Vec<_> = by_invariant()
+            .filter(|bug| bug.name() != "Impure")
+            .take(if depth::is_full() { usize::MAX } else { 2 })
+            .collect();
         let hunted = Hunt { threads, hunts, ..Hunt::default() }.run(&bugs, &generators);
         what(&hunted.unwrap_or_else(|escaped| panic!("{escaped}")))
     };
@@ -186,7 +199,10 @@ fn what_fails_becomes_small_and_fails_alike() {
     println!("| bug | faults | commands | nodes | rates | ms | runs |\n|---|---|---|---|---|---|---|");
     let mut all = Vec::new();
     for (bug, ..) in BY_INVARIANT.into_iter().filter(|(bug, ..)| ![Bug::Impure, Bug::Crawls].contains(bug)) {
-        let shrunk: Vec<_> = failing(bug).map(|plan| shrunk(bug, &plan)).take(SHRUNK).collect();
+        let shrunk: Vec<_> = failing(bug)
+            .map(|plan| shrunk(bug, &plan))
+            .take(if depth::is_full() { SHRUNK } else { 1 })
+            .collect();
         println!("| `{bug:?}` | {} |", sizes(&shrunk));
         all.extend(shrunk);
     }

@@ -6,6 +6,7 @@ use std::{
 };
 
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use quorate_vclock::{Causality, Dot, VClock};
 
 /// All clocks of three actors with counters up to three.
@@ -86,8 +87,8 @@ pub(crate) fn small_clocks_are_a_distributive_lattice() -> Result<String, String
         meet
     };
     let mut triples = 0;
-    for a in &clocks {
-        for b in &clocks {
+    for a in clocks.iter().step_by(if depth::is_full() { 1 } else { 29 }) {
+        for b in clocks.iter().step_by(if depth::is_full() { 1 } else { 3 }) {
             let (a_or_b, a_and_b) = (join(a, b), meet(a, b));
             let alone = [
                 a_or_b == join(b, a),

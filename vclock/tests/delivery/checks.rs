@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use quorate_vclock::{CausalBuffer, CausalMessage, Dot, DotRange, MatrixClock, Received, VClock};
 
 type Message = CausalMessage<u8, u64>;
@@ -77,7 +78,7 @@ impl Group {
 /// Safety and liveness of causal delivery (Birman, Schiper and Stephenson 1991, §5.1), compared with sets of causes.
 pub(crate) fn delivery_is_a_linear_extension() -> Result<String, String> {
     let (mut messages, mut waited) = (0, 0);
-    for seed in 0..60 {
+    for seed in 0..depth::scaled(60) {
         let mut rng = Rng::new(seed);
         let nodes = 2 + u8::try_from(seed % 4).unwrap_or(0);
         let mut group = Group::new(nodes);

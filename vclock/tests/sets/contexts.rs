@@ -7,6 +7,7 @@ use std::{
 };
 
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use quorate_vclock::{CausalContext, Causality, Dot, DotRange, VClock};
 
 type Context = CausalContext<u8>;
@@ -107,7 +108,7 @@ pub(crate) fn small_contexts_are_sets_of_dots() -> Result<String, String> {
     let sets = small();
     let contexts: Vec<Context> = sets.iter().map(|set| dots(set).collect()).collect();
     let mut tried = 0;
-    for left in contexts.iter().zip(&sets) {
+    for left in contexts.iter().zip(&sets).step_by(if depth::is_full() { 1 } else { 97 }) {
         for right in contexts.iter().zip(&sets) {
             pair(left, right).map_err(|why| format!("{} and {}: {why}", left.0, right.0))?;
             tried += 1;
@@ -134,7 +135,7 @@ fn draw(draw: &mut impl FnMut(u64) -> u64) -> Dots {
 /// Random contexts and sets grow together, by dots and ranges.
 pub(crate) fn contexts_are_sets_of_dots() -> Result<String, String> {
     let mut steps = 0;
-    for seed in 0..40 {
+    for seed in 0..depth::scaled(40) {
         let mut rng = Rng::new(seed);
         // Sometimes use counters so far up that they are in another row.
         let mut below = |bound| rng.below(bound) + if bound == 200 && seed % 8 == 0 { 4_000 } else { 0 };

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use quorate_vclock::{Causality, Dot, Siblings, UpdateError, VClock};
 
 type Replica = u8;
@@ -144,11 +145,12 @@ impl Key {
 pub(crate) fn two_replicas_are_sets_of_dots() -> Result<String, String> {
     let mut reached = vec![(Key::new(2), 0)];
     let mut steps = 0;
-    while let Some((key, depth)) = reached.pop() {
+    let level_max = if depth::is_full() { 4 } else { 2 };
+    while let Some((key, level)) = reached.pop() {
         let mut step = |key: Key| {
             steps += 1;
-            if depth < 4 {
-                reached.push((key, depth + 1));
+            if level < level_max {
+                reached.push((key, level + 1));
             }
         };
         for at in 0..2 {

@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use quorate_vclock::{
     CausalContext, DenseClock, Dot, DotRange, HlcStamp, LamportStamp, Siblings, VClock,
     wire::{Actor, Limits, Wire},
@@ -66,7 +67,7 @@ fn strings(symbols: &[u8], len_max: u32) -> impl Iterator<Item = Vec<u8>> {
 pub(crate) fn only_canonical_bytes_decode() -> Result<String, String> {
     let (mut tried, mut values) = (0, 0);
     // 1 and 2 are counts, lengths, actors and counters; 0x80 starts longer numbers.
-    for bytes in strings(&[0, 1, 2, 0x80], 9) {
+    for bytes in strings(&[0, 1, 2, 0x80], if depth::is_full() { 9 } else { 6 }) {
         tried += 1;
         values += u32::from(is_canonical_clock::<u8>(&bytes)?);
         values += u32::from(is_canonical_clock::<String>(&bytes)?);
@@ -145,7 +146,7 @@ fn same_length<T: Wire + Debug>(value: &T) -> Result<(), String> {
 pub(crate) fn contexts_come_back() -> Result<String, String> {
     let mut rng = Rng::new(11);
     let (mut contexts, mut refused, mut flips) = (0, 0, 0);
-    for round in 0..300 {
+    for round in 0..depth::scaled(300).max(8) {
         // Counters around the ends of blocks and near the maximum.
         let base = [0, 1, 62, 63, 64, 1_000, u64::MAX - 200, u64::MAX - 129][round % 8];
         let mut context = CausalContext::from(VClock::from([(1_u8, base), (9, 5)]));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use quorate_vclock::{
     Causality, VClock,
     shiviz::{Event, Execution, Log, Message, write_event},
@@ -83,7 +84,7 @@ pub(crate) fn exactly_what_cannot_happen_is_broken() -> Result<String, String> {
 pub(crate) fn one_changed_entry_is_noticed() -> Result<String, String> {
     let (mut broken, mut changed) = (0, 0);
     let mut rng = Rng::new(7);
-    for round in 0..200 {
+    for round in 0..depth::scaled(200).max(12) {
         let mut execution = make(&mut rng, 2 + round % 4, 3 + round % 12).execution;
         shuffle(&mut rng, &mut execution);
         if !agrees(&execution)? {

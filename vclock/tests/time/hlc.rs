@@ -1,4 +1,5 @@
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use quorate_vclock::{Hlc, HlcError, HlcStamp, PackError};
 
 use crate::{checks, reached};
@@ -147,7 +148,7 @@ fn a_million_packed_stamps_compare_as_the_stamps_do() -> Result<(), PackError> {
         let logical = u32::try_from(rng.below(1 << 16)).unwrap_or(0);
         HlcStamp::new(EPOCH + rng.below(spread), logical)
     };
-    for number in 0..1_000_000_u64 {
+    for number in 0..depth::scaled(1_000_000_u64) {
         // Half of the stamps are close together, so that their ticks are often equal and the counters decide.
         let spread = if number % 2 == 0 { 3 } else { 1 << 48 };
         let (left, right) = (draw(spread), draw(spread));

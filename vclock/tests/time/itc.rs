@@ -1,9 +1,12 @@
 use std::error::Error;
 
 use quickcheck::Gen;
-use quorate_sim::laws::{
-    below,
-    values::{Coded, Growing, Lattice, Ordered, Values},
+use quorate_sim::{
+    depth,
+    laws::{
+        below,
+        values::{Coded, Growing, Lattice, Ordered, Values},
+    },
 };
 use quorate_vclock::{
     Causality,
@@ -217,8 +220,8 @@ fn what_would_pass_a_limit_is_refused_and_nothing_changes() -> Result<(), Box<dy
 
 #[test]
 fn a_hundred_thousand_levels_are_refused_and_within_limits_no_danger() -> Result<(), Box<dyn Error>> {
-    const DEPTH: usize = 100_000;
-    let deep = bytes(&format!("{} 001 1000", "01".repeat(DEPTH)));
+    let levels = if depth::is_full() { 100_000 } else { 20_000 };
+    let deep = bytes(&format!("{} 001 1000", "01".repeat(levels)));
     let max = Limits::default().depth_max;
     assert!(
         matches!(Stamp::decode(&deep, Limits::default()), Err(DecodeError::TooDeep { max: m, .. }) if m == max)
@@ -231,12 +234,12 @@ fn a_hundred_thousand_levels_are_refused_and_within_limits_no_danger() -> Result
     // With higher limits such trees are allowed, and no operation overflows the stack.
     let limits = Limits { nodes_max: 1 << 20, depth_max: 1 << 20 };
     let mut stamp = Stamp::decode(&deep, limits)?;
-    assert_eq!(stamp.depth(), DEPTH);
+    assert_eq!(stamp.depth(), levels);
     let before = stamp.peek();
     stamp.event_within(limits)?;
     assert_eq!(stamp.compare(&before), Causality::After);
     assert_eq!(Stamp::decode(&stamp.encode(), limits), Ok(stamp.clone()));
-    assert!(stamp.to_string().ends_with(&")".repeat(DEPTH)));
+    assert!(stamp.to_string().ends_with(&")".repeat(levels)));
     let (mut left, right) = stamp.clone().fork_within(limits)?;
     left.event_within(limits)?;
     assert_eq!(left.compare(&right), Causality::After);

@@ -10,6 +10,7 @@ use quorate_consistency::{
     },
     txn::{Level, ListOp, Model, Options, RegisterOp, WeakOptions, check_list_append, check_weak},
 };
+use quorate_sim::depth;
 
 fn holds(kind: ObjectKind, entries: &[Entry]) -> bool {
     let object = Object::new(kind, None).unwrap();
@@ -21,7 +22,7 @@ fn holds(kind: ObjectKind, entries: &[Entry]) -> bool {
 fn objects_are_right_and_what_is_planted_is_wrong() {
     let (mut operations, mut planted) = (0, 0);
     for kind in ObjectKind::ALL {
-        for seed in 0..60 {
+        for seed in 0..depth::scaled(60) {
             let mut rng = Rng(seed);
             let what = Objects { kind, keys: 1 + rng.below(3), values: *rng.pick(&[0, 2, 5]) };
             let pending_percent = *rng.pick(&[0, 10]);
@@ -40,7 +41,7 @@ fn objects_are_right_and_what_is_planted_is_wrong() {
         }
     }
     println!("{operations} operations, {planted} mistakes");
-    assert!(planted > 600);
+    assert!(!depth::is_full() || planted > 600);
 }
 
 #[test]
@@ -72,7 +73,7 @@ fn databases_keep_what_they_say_and_no_more() {
     ];
     for (nth, (isolation, model)) in models.into_iter().enumerate() {
         let (mut broken, mut aborted) = (0, 0);
-        for seed in 0..40 {
+        for seed in 0..depth::scaled(40) {
             let shape = Shape { processes: 5, operations: 120, pending_percent: 2, failed_percent: 5 };
             let what = Transactions { kind: TransactionKind::ListAppend, isolation, keys: 3, length: 4 };
             let recording = transactions(what, &mut Rng(seed), shape);
@@ -84,7 +85,7 @@ fn databases_keep_what_they_say_and_no_more() {
             aborted += recording.entries.iter().filter(|entry| entry.kind == Kind::Fail).count();
         }
         println!("{isolation:?}: the next stronger model is broken in {broken} of 40, {aborted} aborted");
-        assert!(nth == 0 || broken > 20, "{isolation:?}");
+        assert!(!depth::is_full() || nth == 0 || broken > 20, "{isolation:?}");
     }
 }
 

@@ -2,6 +2,7 @@
 //! only in part.
 
 use quorate_consistency::format::{Format, Mistake, Recording, Value, read, text};
+use quorate_sim::depth;
 
 /// A history of a few operations in each format.
 fn samples() -> Vec<(Format, String)> {
@@ -57,7 +58,8 @@ fn texts_with_a_byte_changed_crash_nothing() {
         ["\0", "\u{feff}", "(", "[", "{", "\"", "#", "\\", "-", ";", "\r", "𝄞", "9999999999999999999999"];
     let (mut held, mut refused) = (0, 0);
     for (format, text) in samples() {
-        for at in (0..=text.len()).filter(|at| text.is_char_boundary(*at)) {
+        let stride = if depth::is_full() { 1 } else { 23 };
+        for at in (0..=text.len()).step_by(stride).filter(|at| text.is_char_boundary(*at)) {
             for strange in strange {
                 let changed = format!("{}{strange}{}", &text[..at], &text[at..]);
                 for format in [format, Format::guess(&changed)] {
@@ -94,12 +96,12 @@ fn millions_of_brackets_and_of_bytes_are_survived() {
     for format in Format::ALL {
         for part in ["[", "{", "(", "#{", "#x", "[[", "{\"a\":", "#_", "^", "'", "\"\\", "r(", "w ", ";"] {
             for beginning in ["", "{:process 0, :type :invoke, :f :write, :value ", "{\"p\": 0, \"v\": "] {
-                let text = format!("{beginning}{}", part.repeat(MANY / part.len()));
+                let text = format!("{beginning}{}", part.repeat(depth::scaled(MANY) / part.len()));
                 assert!(Recording::read(&text, format).is_err(), "{format:?}: {beginning}{part}");
             }
         }
     }
-    let long = "x".repeat(10 << 20);
+    let long = "x".repeat(depth::scaled(10 << 20));
     for (format, text) in [
         (Format::Edn, format!("{{:process 0, :type :invoke, :f :write, :value \"{long}\"}}")),
         (

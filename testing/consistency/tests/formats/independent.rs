@@ -9,6 +9,7 @@ use quorate_consistency::{
     },
     spec::{CasOp, CasRet},
 };
+use quorate_sim::depth;
 
 use super::common::{Domain, Rng, Shape, changed, domains::CasRegisters, oracle, right};
 
@@ -19,7 +20,7 @@ fn line(process: usize, kind: &str, f: &str, value: &str) -> String {
 #[test]
 fn each_key_is_an_object_of_its_own() {
     let (mut good, mut bad) = (0, 0);
-    for seed in 0..400 {
+    for seed in 0..depth::scaled(400) {
         let mut rng = Rng(seed);
         let shape = Shape { operations: 6, processes: 2, pending_percent: 10, failed_percent: 0 };
         let mut histories = Vec::new();
@@ -67,7 +68,7 @@ fn each_key_is_an_object_of_its_own() {
         assert_eq!(by_key.values().copied().collect::<Vec<_>>(), [6, 6, 6]);
     }
     println!("{good} linearizable, {bad} not");
-    assert!(good > 50 && bad > 50);
+    assert!(!depth::is_full() || good > 50 && bad > 50);
 }
 
 #[test]

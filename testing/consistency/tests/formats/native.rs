@@ -3,6 +3,7 @@
 use quorate_consistency::format::{
     Entry, FailedCas, Format, Header, Kind, Mistake, Order, Recording, Value, read, write,
 };
+use quorate_sim::depth;
 
 use super::common::Rng;
 
@@ -43,7 +44,7 @@ fn entry(rng: &mut Rng, line: usize) -> Entry {
 #[test]
 fn it_holds_every_recording() {
     let (mut entries, mut others) = (0, [0; 4]);
-    for seed in 0..3_000 {
+    for seed in 0..depth::scaled(3_000) {
         let mut rng = Rng(seed);
         let model = rng.chance(50).then(|| (*rng.pick(&WORDS)).to_owned());
         let init = rng.chance(50).then(|| value(&mut rng, 3));
@@ -74,7 +75,7 @@ fn it_holds_every_recording() {
         }
     }
     println!("{entries} entries; held by EDN, JSON, logs and dbcop: {others:?}");
-    assert!(others[..3].iter().all(|held| *held > 20));
+    assert!(!depth::is_full() || others[..3].iter().all(|held| *held > 20));
     assert_eq!(others[3], 0);
 }
 

@@ -4,6 +4,7 @@ use quorate_consistency::{
     format::{Entry, Format, Kind, Mistake, Order, Recording, Transactions, Value, read_sessions},
     txn::{Level, RegisterOp, Status, WeakOptions, check_weak},
 };
+use quorate_sim::depth;
 
 use super::common::Rng;
 
@@ -68,7 +69,7 @@ fn verdicts<K: Clone + Eq + std::hash::Hash, V: Eq + std::hash::Hash>(
 #[test]
 fn all_of_them_hold_the_same_and_are_judged_the_same() {
     let mut seen = std::collections::BTreeMap::new();
-    for seed in 0..500 {
+    for seed in 0..depth::scaled(500) {
         let has_aborted = seed % 2 == 0;
         let recording = recording(&mut Rng(seed), has_aborted);
         let expected = verdicts(&recording.transactions::<RegisterOp<Value, Value>>().unwrap());
@@ -97,7 +98,7 @@ fn all_of_them_hold_the_same_and_are_judged_the_same() {
         }
     }
     println!("read committed, read atomic, causal: {seen:?}");
-    assert!(seen.len() >= 3);
+    assert!(!depth::is_full() || seen.len() >= 3);
 }
 
 type Done = (u64, Status, Vec<RegisterOp<u64, u64>>);

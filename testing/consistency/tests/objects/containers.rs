@@ -10,6 +10,7 @@ use quorate_consistency::{
     History, HistoryBuilder, Linearizer, Nondeterministic, Options, Verdict,
     spec::{FifoQueue, QueueOp, QueueRet, Stack, StackOp, StackRet, UnorderedQueue},
 };
+use quorate_sim::depth;
 
 fn without_shortcuts() -> Options {
     let mut options = Options::default();
@@ -63,7 +64,7 @@ fn swapped(
 fn beside_the_search(name: &str, domain: &Erased<'_>, is_take: &dyn Fn(&Told) -> bool) {
     const HISTORIES: u64 = 50_000;
     let (spec, mut reached) = (domain.spec(), Reached::default());
-    for seed in 0..HISTORIES {
+    for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let shape = Shape {
             operations: 3 + rng.below(10),
@@ -81,8 +82,11 @@ fn beside_the_search(name: &str, domain: &Erased<'_>, is_take: &dyn Fn(&Told) ->
         }
         agree(&spec, &history, &mut reached);
     }
-    println!("{name}: {reached:?} of {HISTORIES}");
-    assert!(reached.at_once > 45_000 && (5_000..45_000).contains(&reached.bad), "{name}: {reached:?}");
+    println!("{name}: {reached:?}");
+    assert!(
+        !depth::is_full() || reached.at_once > 45_000 && (5_000..45_000).contains(&reached.bad),
+        "{name}: {reached:?}"
+    );
 }
 
 #[test]
@@ -174,7 +178,8 @@ fn every_small(
     take: &dyn Fn(Option<u8>) -> (Told, Told),
 ) {
     let (mut reached, mut count) = (Reached::default(), 0);
-    for operations in 1..=4 {
+    let operations_max = if depth::is_full() { 4 } else { 3 };
+    for operations in 1..=operations_max {
         let choices = choices(operations);
         for shape in shapes(operations) {
             for choice in &choices {
@@ -197,7 +202,7 @@ fn every_small(
         }
     }
     println!("{name}: {reached:?} of {count}");
-    assert!(count > 10_000 && reached.at_once * 2 > count, "{name}: {reached:?}");
+    assert!((count > 10_000 || !depth::is_full()) && reached.at_once * 2 > count, "{name}: {reached:?}");
 }
 
 #[test]
@@ -219,8 +224,9 @@ fn long<S: Nondeterministic<Key = ()>>(
 ) -> History<S::Op, S::Ret> {
     let (mut builder, mut rng) = (HistoryBuilder::new(), Rng(7));
     let (mut state, mut next, mut open) = (spec.init(&()), Vec::new(), Vec::new());
-    for nth in 0..30_020 {
-        if nth < 30_000 {
+    let operations = depth::scaled(30_000);
+    for nth in 0..operations + 20 {
+        if nth < operations {
             let is_put = rng.chance(50);
             builder.invoke(nth, if is_put { put(nth as u32).0 } else { take(&state).0 }).unwrap();
             open.push((nth, is_put));
@@ -259,7 +265,9 @@ fn long_histories_are_judged_at_once() {
                 Verdict::Ok(witness) => {
                     assert!(!is_wrong && witness.verify(spec, &history).is_ok(), "{name}");
                 }
-                Verdict::Violation(found) => assert!(is_wrong && found.op.index() == 30_000, "{name}"),
+                Verdict::Violation(found) => {
+                    assert!(is_wrong && found.op.index() == depth::scaled(30_000), "{name}")
+                }
                 Verdict::Unknown(why) => panic!("{name}: {why:?}"),
             }
             assert_eq!(judge.steps(), 0, "{name} is judged at once");

@@ -5,6 +5,7 @@ use quorate_consistency::{
     History, HistoryBuilder, Linearizer, Options, Reductions, Verdict, check,
     spec::{CasOp, CasRegister, CasRet, Register, RegisterOp, RegisterRet},
 };
+use quorate_sim::depth;
 
 /// The beginning or the end of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,7 +147,8 @@ fn cas_history(shape: &[End], chosen: &[&Variant]) -> History<CasOp<u8>, CasRet<
 fn every_small_history_is_what_the_oracle_says() {
     let spec = CasRegister { initial: 0 };
     let mut counts = [0_u64; 2];
-    for operations in 1..=4 {
+    let operations_max = if depth::is_full() { 4 } else { 2 };
+    for operations in 1..=operations_max {
         every_history(operations, |shape, chosen, expected| {
             let history = cas_history(shape, chosen);
             counts[usize::from(expected)] += 1;
@@ -160,7 +162,7 @@ fn every_small_history_is_what_the_oracle_says() {
         });
     }
     println!("{} histories, {} of them linearizable", counts[0] + counts[1], counts[1]);
-    assert!(counts[0] + counts[1] > 2_000_000, "{counts:?}");
+    assert!(!depth::is_full() || counts[0] + counts[1] > 2_000_000, "{counts:?}");
 }
 
 #[test]
@@ -169,7 +171,8 @@ fn every_small_history_is_judged_the_same_without_reductions() {
     let mut plain = Options::default();
     plain.reductions = Reductions::NONE;
     plain.exact = true;
-    for operations in 1..=3 {
+    let operations_max = if depth::is_full() { 3 } else { 2 };
+    for operations in 1..=operations_max {
         every_history(operations, |shape, chosen, expected| {
             let history = cas_history(shape, chosen);
             let verdict = Linearizer::new(&spec, &history, plain).run(u64::MAX);
@@ -184,7 +187,8 @@ fn every_small_history_of_a_register_is_judged_the_same_by_zones() {
     let mut general = Options::default();
     general.shortcuts = false;
     let mut count = 0_u64;
-    for operations in 1..=4 {
+    let operations_max = if depth::is_full() { 4 } else { 3 };
+    for operations in 1..=operations_max {
         for shape in shapes(operations) {
             // Each operation writes its own value, or reads one of these values or the initial one.
             let choices = operations + 2;

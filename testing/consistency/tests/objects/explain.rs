@@ -15,6 +15,7 @@ use quorate_consistency::{
     format::{self, Case, Entry, FailedCas, Format, Object, ObjectKind, Value},
     spec::{CasOp, CasRegister, CasRet, Register, RegisterOp, RegisterRet},
 };
+use quorate_sim::depth;
 
 const HISTORIES: u64 = 1_500;
 
@@ -64,8 +65,9 @@ fn the_order_leads_to_the_first_situation_and_explains_all_that_had_returned() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let spec = domain.spec();
         let (mut violations, mut longest) = (0, 0);
-        for (history, found) in
-            ways().iter().flat_map(|way| (0..HISTORIES).filter_map(|seed| broken(domain, seed, *way)))
+        for (history, found) in ways()
+            .iter()
+            .flat_map(|way| (0..depth::scaled(HISTORIES)).filter_map(|seed| broken(domain, seed, *way)))
         {
             let first = &found.configurations[0];
             let states = replay(&spec, &history, &found.key, &found.order);
@@ -98,7 +100,9 @@ fn the_order_leads_to_the_first_situation_and_explains_all_that_had_returned() {
 fn the_culprit_is_refused_everywhere_and_nothing_is_forgotten() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let (mut refused, mut leads, mut idle) = (0, 0, 0);
-        for (history, found) in (0..HISTORIES).filter_map(|seed| broken(domain, seed, ways()[0])) {
+        for (history, found) in
+            (0..depth::scaled(HISTORIES)).filter_map(|seed| broken(domain, seed, ways()[0]))
+        {
             let spec = domain.spec();
             let told = Explanation::new(&spec, &history, &found, &Debugged, 8).unwrap();
             assert_eq!(told.operations[told.culprit].id, found.op);

@@ -8,6 +8,7 @@ use quorate_consistency::{
     Event, History, Interval, Linearizer, Operation, Options, Outcome, Reduction, Reductions, Verdict, check,
     spec::Joint,
 };
+use quorate_sim::depth;
 
 const HISTORIES: u64 = 1_500;
 
@@ -57,7 +58,7 @@ fn all_agree<D: Domain>(domain: &D, history: &HistoryOf<D>, expected: bool) {
 fn what_a_correct_object_does_is_linearizable() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let mut operations = 0;
-        for seed in 0..HISTORIES {
+        for seed in 0..depth::scaled(HISTORIES) {
             let mut rng = Rng(seed);
             let shape =
                 crate::common::Shape { operations: 1 + rng.below(14), processes: 1 + rng.below(5), ..SMALL };
@@ -74,7 +75,7 @@ fn what_a_correct_object_does_is_linearizable() {
 fn changed_histories_are_what_the_oracle_says() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let (mut good, mut bad) = (0, 0);
-        for seed in 0..HISTORIES {
+        for seed in 0..depth::scaled(HISTORIES) {
             let mut rng = Rng(seed ^ 0xc0_ffee << 20);
             let mut history = right(domain, &mut rng, SMALL);
             for _ in 0..=rng.below(2) {
@@ -85,7 +86,7 @@ fn changed_histories_are_what_the_oracle_says() {
             all_agree(domain, &history, expected);
         }
         println!("{name}: {good} linearizable, {bad} not");
-        assert!(good > 0 && (bad > 0 || name == "mutex"), "{name}: {good} {bad}");
+        assert!(!depth::is_full() || good > 0 && (bad > 0 || name == "mutex"), "{name}: {good} {bad}");
     }
     for_every_domain!(one);
 }
@@ -94,7 +95,7 @@ fn changed_histories_are_what_the_oracle_says() {
 fn keys_judged_together_and_one_by_one_agree() {
     fn one(domain: &Erased<'_>) {
         let mut bad = 0;
-        for seed in 0..HISTORIES {
+        for seed in 0..depth::scaled(HISTORIES) {
             let mut rng = Rng(seed ^ 0x1ce << 30);
             let history = right(domain, &mut rng, crate::common::Shape { operations: 10, ..SMALL });
             let history = changed(domain, &mut rng, &history);
@@ -108,7 +109,7 @@ fn keys_judged_together_and_one_by_one_agree() {
             }
             bad += u64::from(!alone);
         }
-        assert!((HISTORIES / 50..HISTORIES).contains(&bad), "{bad}");
+        assert!(!depth::is_full() || (HISTORIES / 50..HISTORIES).contains(&bad), "{bad}");
     }
     use crate::common::domains::{Bags, Kvs, Lists, Logs};
     one(&Erased(&Kvs));
@@ -133,7 +134,7 @@ fn intervals<D: Domain>(history: &HistoryOf<D>, instant: impl Fn(usize) -> u64) 
 fn a_coarser_clock_explains_what_a_finer_one_does() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let (spec, mut more) = (domain.spec(), 0);
-        for seed in 0..1_000 {
+        for seed in 0..depth::scaled(1_000) {
             let mut rng = Rng(seed ^ 0x7e_a5e << 24);
             let history = right(domain, &mut rng, SMALL);
             let history = changed(domain, &mut rng, &history);
@@ -152,7 +153,7 @@ fn a_coarser_clock_explains_what_a_finer_one_does() {
 fn the_order_of_neighbouring_calls_and_of_neighbouring_returns_decides_nothing() {
     fn one<D: Domain>(_: &str, domain: &D) {
         let spec = domain.spec();
-        for seed in 0..500 {
+        for seed in 0..depth::scaled(500) {
             let mut rng = Rng(seed ^ 0x5a_17e << 24);
             let history = right(domain, &mut rng, SMALL);
             let history = changed(domain, &mut rng, &history);

@@ -5,11 +5,12 @@ use crate::common::{
     intervals::{drawn, explained},
 };
 use quorate_consistency::{History, check, spec::Register};
+use quorate_sim::depth;
 
 #[test]
 fn intervals_that_touch_are_concurrent() {
     let (mut good, mut touching) = (0, 0);
-    for seed in 0..100_000 {
+    for seed in 0..depth::scaled(100_000) {
         let mut rng = Rng(seed);
         let shortest = rng.below(2) as u64;
         let intervals = drawn(&mut rng, shortest);
@@ -26,5 +27,5 @@ fn intervals_that_touch_are_concurrent() {
         );
     }
     println!("{good} of 100000 are linearizable, in {touching} some intervals touch");
-    assert!((10_000..90_000).contains(&good) && touching > 50_000, "{good} {touching}");
+    assert!(!depth::is_full() || (10_000..90_000).contains(&good) && touching > 50_000, "{good} {touching}");
 }

@@ -11,6 +11,7 @@ use quorate_consistency::{
     Verdict, check,
     spec::{CasOp, CasRegister, CasRet, Kv, KvOp, KvRet},
 };
+use quorate_sim::depth;
 
 const HISTORIES: u64 = 600;
 
@@ -63,7 +64,7 @@ fn small<D: Domain>(
 fn without_any_one_operation_it_is_linearizable() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let (mut before, mut after, mut violations) = (0, 0, 0);
-        for history in (0..HISTORIES).filter_map(|seed| broken(domain, seed)) {
+        for history in (0..depth::scaled(HISTORIES)).filter_map(|seed| broken(domain, seed)) {
             let minimizer = Minimizer { keep: Keep::Violation, ..Minimizer::default() };
             let small = small(domain, &history, minimizer);
             assert!(small.is_minimal);
@@ -78,7 +79,7 @@ fn without_any_one_operation_it_is_linearizable() {
             violations += 1;
         }
         println!("{name}: {violations} violations, {before} operations to {after}");
-        assert!(violations > 0 || name == "mutex", "{name}");
+        assert!(!depth::is_full() || violations > 0 || name == "mutex", "{name}");
     }
     for_every_domain!(one);
 }
@@ -110,7 +111,7 @@ impl<S: Nondeterministic> Nondeterministic for Doubtful<S> {
 fn the_evidence_is_enough_and_all_of_it_is_needed() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let (mut before, mut after) = (0, 0);
-        for history in (0..HISTORIES).filter_map(|seed| broken(domain, seed)) {
+        for history in (0..depth::scaled(HISTORIES)).filter_map(|seed| broken(domain, seed)) {
             let small = small(domain, &history, Minimizer::default());
             assert!(small.is_minimal);
             assert!(!oracle(&domain.spec(), &small.history), "{history:?}");
@@ -146,7 +147,7 @@ fn the_evidence_is_enough_and_all_of_it_is_needed() {
 fn too_few_steps_are_said_and_what_is_left_is_a_violation_still() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let mut said = 0;
-        for history in (0..HISTORIES).filter_map(|seed| broken(domain, seed)).take(20) {
+        for history in (0..HISTORIES).filter_map(|seed| broken(domain, seed)).take(depth::scaled(20)) {
             let whole = small(domain, &history, Minimizer::default());
             let mut is_minimal = false;
             for steps_max in [0, 1, 7, 20, 60, 200, 600, 20_000 + whole.steps * 64] {

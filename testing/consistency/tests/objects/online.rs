@@ -6,6 +6,7 @@ use quorate_consistency::{
     check,
     spec::{Register, RegisterOp, RegisterRet},
 };
+use quorate_sim::depth;
 
 /// Feeds the events of a history to both. Operations that never return are given up early, late or never, and some
 /// that return are reported as failed.
@@ -67,12 +68,12 @@ impl<O, R> IsUnknown for quorate_consistency::Operation<O, R> {
 fn online_is_batch_at_every_prefix() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let mut violated = 0;
-        for seed in 0..500 {
+        for seed in 0..depth::scaled(500) {
             let shape = Shape { operations: 12, processes: 4, failed_percent: 0, ..SMALL };
             violated += u32::from(agrees(domain, seed, shape, Options::default()).is_some());
         }
         println!("{name}: {violated} of 500 become a violation");
-        assert!((5..495).contains(&violated), "{name}: {violated}");
+        assert!(!depth::is_full() || (5..495).contains(&violated), "{name}: {violated}");
     }
     for_every_domain!(one);
 }
@@ -80,7 +81,7 @@ fn online_is_batch_at_every_prefix() {
 #[test]
 fn online_is_batch_without_reductions() {
     fn one<D: Domain>(_: &str, domain: &D) {
-        for seed in 0..200 {
+        for seed in 0..depth::scaled(200).max(4) {
             let mut options = Options::default();
             options.reductions = Reductions::NONE.with(Reduction::ALL[usize::try_from(seed % 4).unwrap()]);
             agrees(domain, seed, SMALL, options);
@@ -93,7 +94,7 @@ fn online_is_batch_without_reductions() {
 fn a_long_run_keeps_a_short_window() {
     let spec = Register { initial: 0 };
     let mut online = Online::new(&spec, Options::default());
-    for nth in 0..50_000_u32 {
+    for nth in 0..depth::scaled(50_000_u32) {
         online.invoke(1, RegisterOp::Write(nth)).unwrap();
         online.invoke(2, RegisterOp::Read).unwrap();
         online.ok(1, RegisterRet::Written).unwrap();
@@ -111,16 +112,17 @@ fn a_client_that_never_answers_does_not_slow_the_others_down() {
     let mut online = Online::new(&spec, Options::default());
     let stuck = online.invoke(9, RegisterOp::Read).unwrap();
     // With quadratic time, this would be six thousand million steps.
-    for nth in 0..40_000_u32 {
+    let writes = depth::scaled(40_000_u32);
+    for nth in 0..writes {
         online.invoke(1, RegisterOp::Write(nth)).unwrap();
         online.invoke(2, RegisterOp::Read).unwrap();
         online.ok(1, RegisterRet::Written).unwrap();
         online.ok(2, RegisterRet::Value(nth)).unwrap();
     }
     let mut late = online.clone();
-    late.ok(9, RegisterRet::Value(39_000)).unwrap();
+    late.ok(9, RegisterRet::Value(writes / 40 * 39)).unwrap();
     assert_eq!(late.standing(), Standing::Linearizable);
-    online.ok(9, RegisterRet::Value(40_000)).unwrap();
+    online.ok(9, RegisterRet::Value(writes)).unwrap();
     assert_eq!(online.standing(), Standing::Violation { op: stuck });
 }
 

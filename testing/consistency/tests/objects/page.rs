@@ -117,6 +117,7 @@ fn a_long_history_is_shown_where_it_went_wrong_and_the_page_says_so() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_browser_follows_addresses_clicks_and_keys() {
     let script = "<script>
         const told = {};
@@ -139,9 +140,7 @@ fn a_browser_follows_addresses_clicks_and_keys() {
     </script></body>";
     let told = explained(30, 200);
     let html = told.page("stale").replacen("</body>", script, 1);
-    let Some(dom) = browse("explain-clicks", &html, "operation=2") else {
-        return println!("skipped: there is no chromium here");
-    };
+    let dom = browse("explain-clicks", &html, "operation=2").expect("chromium is on the PATH");
     let (_, told) = dom.split_once("<pre id=\"told\">").expect("the script ran to its end");
     let told: BTreeMap<&str, &str> = told.lines().filter_map(|line| line.split_once(": ")).collect();
     let says = |name: &str, text: &str| assert!(told[name].contains(text), "{name}: {}", told[name]);

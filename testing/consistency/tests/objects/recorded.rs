@@ -1,6 +1,5 @@
 //! Recorded histories of other projects, compared with the verdicts that these state, and histories of our own in the
-//! same formats. The former are not part of this repository. If they are missing, the tests print that they are
-//! skipped.
+//! same formats. The former are not part of this repository.
 
 use std::{
     collections::BTreeMap,
@@ -21,6 +20,7 @@ use quorate_consistency::{
     },
     spec::{CasOp, CasRegister, CasRet, Counter, Kv, List, MultiRegister, Mutex, Set},
 };
+use quorate_sim::depth;
 
 /// How often each kind of entry occurs in the text, counted without the parsers.
 fn counted(text: &str) -> BTreeMap<&'static str, usize> {
@@ -65,8 +65,9 @@ where
 }
 
 #[test]
+#[ignore = "needs QUORATE_TEST_DATA"]
 fn recorded_histories_have_the_verdicts_that_are_known() {
-    let Some(folder) = quorate_subjects::recorded("histories") else { return };
+    let folder = quorate_subjects::test_data("histories");
     let table = fs::read_to_string(folder.join("VERDICTS.tsv")).unwrap();
     let (mut files, mut operations) = (0, 0);
     for line in table.lines().filter(|line| !line.starts_with('#')) {
@@ -105,8 +106,9 @@ fn recorded_histories_have_the_verdicts_that_are_known() {
 }
 
 #[test]
+#[ignore = "needs QUORATE_TEST_DATA"]
 fn the_logs_of_etcd_have_as_many_operations_as_lines_say() {
-    let Some(folder) = quorate_subjects::recorded("histories") else { return };
+    let folder = quorate_subjects::test_data("histories");
     let (mut logs, mut invoked, mut unknown) = (0, 0, 0);
     for file in fs::read_dir(folder.join("etcd")).unwrap() {
         let text = fs::read_to_string(file.unwrap().path()).unwrap();
@@ -175,7 +177,7 @@ fn as_json(log: &str) -> String {
 fn generated_histories_survive_every_format() {
     let model = CasRegister { initial: Value::Int(0) };
     let (mut good, mut bad) = (0, 0);
-    for seed in 0..400 {
+    for seed in 0..depth::scaled(400) {
         let mut rng = Rng(seed);
         let shape = Shape { operations: 6, processes: 3, pending_percent: 10, failed_percent: 0 };
         let history = right(&CasRegisters, &mut rng, shape);
@@ -200,7 +202,7 @@ fn generated_histories_survive_every_format() {
             assert_eq!(found, (expected, history.operations().len()), "{text}");
         }
     }
-    assert!(good > 50 && bad > 50, "{good} {bad}");
+    assert!(!depth::is_full() || good > 50 && bad > 50, "{good} {bad}");
 }
 
 fn refused(text: &str, format: Format) -> FormatError {
@@ -282,7 +284,10 @@ fn deep_nesting_and_long_lines_are_errors_or_values_and_no_crash() {
     assert_eq!(refused(&deep("[", "]"), Format::Edn).mistake, Mistake::Deep);
     let json = deep("[", "]").replace(":process 0, :type :invoke, :f :write, :value", "\"value\":");
     assert!(matches!(refused(&json, Format::Json).mistake, Mistake::Syntax(_)));
-    let long = format!("{{:process 0, :type :invoke, :f :write, :value \"{}\"}}", "x".repeat(10 << 20));
+    let long = format!(
+        "{{:process 0, :type :invoke, :f :write, :value \"{}\"}}",
+        "x".repeat(depth::scaled(10 << 20))
+    );
     assert_eq!(read(&long, Format::Edn).unwrap().len(), 1);
 }
 

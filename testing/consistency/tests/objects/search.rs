@@ -13,6 +13,7 @@ use quorate_consistency::{
     Reduction, Reductions, Unknown, Verdict, check,
     spec::{CasRegister, List, ListOp, ListRet, Register, RegisterOp, RegisterRet, Set, SetOp, SetRet},
 };
+use quorate_sim::depth;
 
 fn without_shortcuts() -> Options {
     let mut options = Options::default();
@@ -23,7 +24,7 @@ fn without_shortcuts() -> Options {
 #[test]
 fn steps_one_by_one_and_all_at_once_agree() {
     let (kvs, spec) = (Erased(&Kvs), Erased(&Kvs).spec());
-    for seed in 0..500 {
+    for seed in 0..depth::scaled(500) {
         let mut rng = Rng(seed);
         let shape = Shape { operations: 40, processes: 6, ..SMALL };
         let history = right(&kvs, &mut rng, shape);
@@ -51,7 +52,7 @@ fn steps_one_by_one_and_all_at_once_agree() {
 #[test]
 fn too_few_steps_are_unknown_and_never_a_verdict() {
     let spec = CasRegisters.spec();
-    for seed in 0..300 {
+    for seed in 0..depth::scaled(300) {
         let mut rng = Rng(seed);
         let history = right(&CasRegisters, &mut rng, SMALL);
         let history = changed(&CasRegisters, &mut rng, &history);
@@ -132,12 +133,13 @@ fn a_hundred_thousand_operations_do_not_overflow_the_stack() {
         }
         println!("{} operations, {} steps", history.operations().len(), search.steps());
     }
-    let shape = Shape { processes: 10, operations: 100_000, pending_percent: 0, failed_percent: 1 };
+    let shape =
+        Shape { processes: 10, operations: depth::scaled(100_000), pending_percent: 0, failed_percent: 1 };
     let small_stack = std::thread::Builder::new().stack_size(256 << 10);
     let run = move || {
         one(&Erased(&CasRegisters), 1, shape);
         one(&Erased(&Registers { unique: false }), 2, shape);
-        one(&Erased(&Kvs), 3, Shape { operations: 3_000, ..shape });
+        one(&Erased(&Kvs), 3, Shape { operations: depth::scaled(3_000), ..shape });
         one(&Erased(&Bags), 4, shape);
     };
     small_stack.spawn(run).unwrap().join().unwrap();
@@ -168,9 +170,10 @@ impl Domain for OnceAppended {
 
 #[test]
 fn appends_of_many_are_judged_by_what_is_read_later() {
-    let shape = Shape { processes: 50, operations: 2_000, pending_percent: 0, failed_percent: 0 };
+    let operations = if depth::is_full() { 2_000 } else { 200 };
+    let shape = Shape { processes: 50, operations, pending_percent: 0, failed_percent: 0 };
     let domain = Erased(&OnceAppended);
-    for seed in 0..10 {
+    for seed in 0..depth::scaled(10) {
         let mut rng = Rng(seed);
         let history = right(&domain, &mut rng, shape);
         let wrong = loop {
@@ -197,7 +200,7 @@ fn appends_of_many_are_judged_by_what_is_read_later() {
 #[test]
 fn a_history_of_unique_writes_is_judged_at_once() {
     let mut builder = HistoryBuilder::new();
-    for nth in 0..100_000_u64 {
+    for nth in 0..depth::scaled(100_000_u64) {
         let (writer, reader) = (nth % 5, 10 + nth % 3);
         builder.invoke(writer, RegisterOp::Write(nth + 1)).unwrap();
         builder.invoke(reader, RegisterOp::Read).unwrap();
@@ -221,7 +224,7 @@ fn a_history_of_unique_writes_is_judged_at_once() {
 fn shortcuts_and_the_search_agree() {
     fn one(name: &str, domain: &Erased<'_>) {
         let (spec, mut bad) = (domain.spec(), 0);
-        for seed in 0..20_000 {
+        for seed in 0..depth::scaled(20_000) {
             let mut rng = Rng(seed);
             let shape = Shape { operations: 3 + rng.below(20), processes: 1 + rng.below(6), ..SMALL };
             let mut history = right(domain, &mut rng, shape);
@@ -241,7 +244,7 @@ fn shortcuts_and_the_search_agree() {
             assert_eq!(shortcut.steps(), 0, "it was decided at once");
         }
         println!("{name}: {bad} of 20000 are violations");
-        assert!((2_000..18_000).contains(&bad), "{name}: {bad}");
+        assert!(!depth::is_full() || (2_000..18_000).contains(&bad), "{name}: {bad}");
     }
     one("register", &Erased(&Registers { unique: true }));
     one("set", &Erased(&Sets { growing: true }));
@@ -308,7 +311,7 @@ fn closed<D: Domain>(history: &HistoryOf<D>, until: usize) -> HistoryOf<D> {
 fn beginnings_of_linearizable_histories_are_linearizable() {
     fn one<D: Domain>(_: &str, domain: &D) {
         let spec = domain.spec();
-        for seed in 0..150 {
+        for seed in 0..depth::scaled(150) {
             let mut rng = Rng(seed);
             let shape = Shape { operations: 12, processes: 4, failed_percent: 0, ..SMALL };
             let history = right(domain, &mut rng, shape);
@@ -326,7 +329,7 @@ fn beginnings_of_linearizable_histories_are_linearizable() {
 fn the_culprit_is_the_first_return_that_nothing_explains() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let (spec, mut bad) = (domain.spec(), 0);
-        for seed in 0..500 {
+        for seed in 0..depth::scaled(500) {
             let mut rng = Rng(seed);
             let shape = Shape { operations: 15, processes: 4, failed_percent: 0, ..SMALL };
             let history = right(domain, &mut rng, shape);
@@ -338,7 +341,7 @@ fn the_culprit_is_the_first_return_that_nothing_explains() {
                 bad += 1;
             }
         }
-        assert!(bad > 10 || name == "mutex", "{name}: {bad}");
+        assert!(!depth::is_full() || bad > 10 || name == "mutex", "{name}: {bad}");
     }
     for_every_domain!(one);
 }

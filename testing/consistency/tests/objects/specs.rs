@@ -16,6 +16,7 @@ use quorate_consistency::{
         StackOp, StackRet,
     },
 };
+use quorate_sim::depth;
 
 /// The reachable states of each key.
 type Reached<D> = BTreeMap<<<D as Domain>::Spec as Nondeterministic>::Key, Vec<StateOf<D>>>;
@@ -42,7 +43,7 @@ fn what_is_read_only_changes_no_state() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let (spec, mut rng, reached) = (domain.spec(), Rng(1), reached(domain, 1));
         let (mut claims, mut legal) = (0, 0);
-        for nth in 0..300 {
+        for nth in 0..depth::scaled(300).max(30) {
             let op = domain.op(&mut rng, nth);
             let Some(states) = reached.get(&spec.key(&op)) else { continue };
             let rets = domain.rets(&op, nth);
@@ -57,7 +58,7 @@ fn what_is_read_only_changes_no_state() {
             }
         }
         println!("{name}: {claims} claims, legal in {legal} states");
-        assert!(name == "mutex" || legal > 100, "{name}: {claims} {legal}");
+        assert!(!depth::is_full() || name == "mutex" || legal > 100, "{name}: {claims} {legal}");
     }
     for_every_domain!(one);
 }
@@ -66,7 +67,7 @@ fn what_is_read_only_changes_no_state() {
 fn what_is_the_same_does_the_same_and_is_an_equivalence() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let (spec, mut rng, reached) = (domain.spec(), Rng(2), reached(domain, 2));
-        let ops: Vec<_> = (0..40).map(|nth| domain.op(&mut rng, nth)).collect();
+        let ops: Vec<_> = (0..depth::scaled(40).max(12)).map(|nth| domain.op(&mut rng, nth)).collect();
         let mut pairs = 0;
         for one in &ops {
             assert!(spec.same(one, one), "{name}: {one:?}");
@@ -88,7 +89,7 @@ fn what_is_the_same_does_the_same_and_is_an_equivalence() {
                 }
             }
         }
-        assert!(pairs >= 40, "{name}");
+        assert!(pairs >= ops.len(), "{name}");
     }
     for_every_domain!(one);
 }
@@ -97,7 +98,7 @@ fn what_is_the_same_does_the_same_and_is_an_equivalence() {
 fn an_unknown_return_leads_where_some_return_leads() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let (spec, mut rng, reached) = (domain.spec(), Rng(3), reached(domain, 3));
-        for nth in 0..200 {
+        for nth in 0..depth::scaled(200).max(20) {
             let op = domain.op(&mut rng, nth);
             for state in reached.get(&spec.key(&op)).into_iter().flatten() {
                 let (mut any, mut some) = (Vec::new(), Vec::new());
@@ -237,7 +238,7 @@ fn a_domain_without_its_types_is_judged_step_by_step_as_with_them() {
     }
     fn one<D: Domain<Spec: Erasable>>(name: &str, domain: &D) {
         let mut at_once = 0;
-        for seed in 0..1_000 {
+        for seed in 0..depth::scaled(1_000) {
             for shortcuts in [false, true] {
                 let mut options = Options::default();
                 options.shortcuts = shortcuts;

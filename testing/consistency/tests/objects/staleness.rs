@@ -9,13 +9,14 @@ use quorate_consistency::{
     HistoryBuilder, Staleness, Unsuitable, check, measure_staleness,
     spec::{Access, RegisterRet, Registers},
 };
+use quorate_sim::depth;
 
 #[test]
 fn staleness_is_what_every_order_says() {
     let spec = Registers::new(0);
     let judge = ErasedSpec::new(spec.clone());
     let mut ks = [0; 8];
-    for seed in 0..20_000 {
+    for seed in 0..depth::scaled(20_000) {
         let mut rng = Rng(seed);
         let (operations, keys) = (3 + rng.below(7), 1 + rng.below(2));
         let history = drawn(&mut rng, operations, keys);
@@ -40,7 +41,10 @@ fn staleness_is_what_every_order_says() {
         assert_eq!(check(&judge, &erased(&history)).is_ok(), is_linearizable, "{history:?}");
     }
     println!("{} have no k; by k: {:?}", ks[0], &ks[1..]);
-    assert!(ks[0] > 50 && ks[1] > 1_000 && ks[2] > 1_000 && ks[3] > 500 && ks[4] > 10, "{ks:?}");
+    assert!(
+        !depth::is_full() || ks[0] > 50 && ks[1] > 1_000 && ks[2] > 1_000 && ks[3] > 500 && ks[4] > 10,
+        "{ks:?}"
+    );
 }
 
 /// Reads by overlapping clients that are each this many writes behind.
@@ -63,7 +67,7 @@ fn behind(writes: usize, back: usize) -> quorate_consistency::History<Access<u8,
 fn long_histories_have_bounds_and_few_steps_tell_something() {
     let spec = Registers::new(0);
     for (back, exact) in [(1, 1), (2, 1), (3, 2), (4, 3), (6, 5)] {
-        let history = behind(20_000, back);
+        let history = behind(depth::scaled(20_000), back);
         let found = measure_staleness(&spec, &history, 10_000_000).unwrap();
         println!("{back} behind: {found}");
         assert_eq!(found.exact(), Some(exact), "{back}");

@@ -11,6 +11,7 @@ use quorate_consistency::{
     HistoryBuilder, Linearizer, Operation, Options, Reduction, Reductions, Verdict, check,
     spec::{CasOp, CasRegister, CasRet},
 };
+use quorate_sim::depth;
 
 const HISTORIES: u64 = 40_000;
 const MANY_PENDING: Shape = Shape { processes: 5, operations: 8, pending_percent: 45, failed_percent: 0 };
@@ -24,7 +25,7 @@ fn what_nobody_sees_is_judged_as_the_oracle_does() {
         Reductions::NONE.with(Reduction::UnseenPending),
         Reductions::NONE.with(Reduction::UnseenPending).with(Reduction::Domination),
     ];
-    for seed in 0..HISTORIES {
+    for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let mut history = right(&ManyValues, &mut rng, MANY_PENDING);
         if rng.chance(60) {
@@ -54,9 +55,10 @@ fn what_nobody_sees_is_judged_as_the_oracle_does() {
     }
     println!("{bad} of {HISTORIES} are violations, {unseen} have unseen writes, {left_out} leave them out");
     assert!(
-        (HISTORIES / 10..HISTORIES / 10 * 9).contains(&bad)
-            && unseen > HISTORIES / 10
-            && left_out > HISTORIES / 20,
+        !depth::is_full()
+            || (HISTORIES / 10..HISTORIES / 10 * 9).contains(&bad)
+                && unseen > HISTORIES / 10
+                && left_out > HISTORIES / 20,
         "{bad} {unseen} {left_out}"
     );
 }

@@ -4,6 +4,7 @@ use quorate_consistency::{
     HistoryBuilder, check,
     spec::{Register, RegisterOp, RegisterRet},
 };
+use quorate_sim::depth;
 
 #[path = "../../examples/wing_gong.rs"]
 #[allow(dead_code, unreachable_pub, reason = "it is a program")]
@@ -16,7 +17,7 @@ use example::{Action, Operation, is_linearizable};
 #[test]
 fn wing_gong_gives_the_verdict_of_the_crate() {
     let mut verdicts = [0, 0];
-    for seed in 0..20_000 {
+    for seed in 0..depth::scaled(20_000) {
         let mut rng = Rng(seed);
         let mut builder = HistoryBuilder::new();
         let mut history: Vec<Operation> = Vec::new();
@@ -48,5 +49,8 @@ fn wing_gong_gives_the_verdict_of_the_crate() {
         assert_eq!(is_linearizable(&history), expected, "seed {seed}: {history:#?}");
         verdicts[usize::from(expected)] += 1;
     }
-    assert!(verdicts.iter().all(|count| *count > 1_000), "wrong and right histories: {verdicts:?}");
+    assert!(
+        !depth::is_full() || verdicts.iter().all(|count| *count > 1_000),
+        "wrong and right histories: {verdicts:?}"
+    );
 }

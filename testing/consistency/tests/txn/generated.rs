@@ -5,6 +5,7 @@ use crate::common::{
     txn::{Kind, Shape, as_registers, list_mistake, lists, weak_mistake},
 };
 use quorate_consistency::txn::{Level, Model, Options, WeakOptions, check_list_append, check_weak};
+use quorate_sim::depth;
 
 const HISTORIES: u64 = 6_000;
 const SMALL: Shape = Shape {
@@ -20,7 +21,7 @@ const SMALL: Shape = Shape {
 #[test]
 fn registers_are_what_the_oracle_says() {
     let mut held = [0; 3];
-    for seed in 0..HISTORIES * 3 {
+    for seed in 0..depth::scaled(HISTORIES * 3) {
         let mut rng = Rng(seed);
         let kind = [Kind::Changed, Kind::Loose, Kind::Loose][rng.below(3)];
         let (transactions, ops, keys) = (3 + rng.below(3), 2 + rng.below(3), 2 + u8::from(rng.chance(30)));
@@ -32,13 +33,16 @@ fn registers_are_what_the_oracle_says() {
         }
     }
     println!("of {} histories hold {held:?}", HISTORIES * 3);
-    assert!(held[0] > held[1] + 50 && held[1] > held[2] + 50 && held[2] > HISTORIES / 10, "{held:?}");
+    assert!(
+        !depth::is_full() || held[0] > held[1] + 50 && held[1] > held[2] + 50 && held[2] > HISTORIES / 10,
+        "{held:?}"
+    );
 }
 
 #[test]
 fn lists_are_what_the_oracles_say() {
     let mut seen = std::collections::BTreeMap::new();
-    for seed in 0..HISTORIES {
+    for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let kind = [Kind::Changed, Kind::Loose][rng.below(2)];
         let is_read_at_end = rng.chance(50);
@@ -52,12 +56,12 @@ fn lists_are_what_the_oracles_say() {
         }
     }
     println!("{seen:?}");
-    assert!(seen.len() > 15, "{seen:?}");
+    assert!(!depth::is_full() || seen.len() > 15, "{seen:?}");
 }
 
 #[test]
 fn what_a_serializable_store_does_is_clean() {
-    for seed in 0..HISTORIES {
+    for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let shape = Shape {
             transactions: 3 + rng.below(40),

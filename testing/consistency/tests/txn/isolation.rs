@@ -15,6 +15,7 @@ use quorate_consistency::{
         check_weak, solve,
     },
 };
+use quorate_sim::depth;
 
 type Op = RegisterOp<u8, u32>;
 
@@ -94,8 +95,9 @@ fn small_histories_tell_the_levels_apart() {
 }
 
 #[test]
+#[ignore = "needs QUORATE_TEST_DATA"]
 fn recorded_transactions_are_what_the_oracles_say() {
-    let Some(folder) = quorate_subjects::recorded("histories/awdit") else { return };
+    let folder = quorate_subjects::test_data("histories/awdit");
     let mut files: Vec<_> = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()).collect();
     files.sort();
     for file in &files {
@@ -165,7 +167,8 @@ fn what_a_serial_store_does_holds_at_every_level() {
     .into_iter()
     .enumerate()
     {
-        let history = long(&mut Rng(seed as u64), shape);
+        let history =
+            long(&mut Rng(seed as u64), Long { transactions: depth::scaled(shape.transactions), ..shape });
         for isolation in Isolation::ALL {
             assert!(judged(&history, isolation, true), "{isolation}: {shape:?}");
         }
@@ -174,9 +177,10 @@ fn what_a_serial_store_does_holds_at_every_level() {
 
 #[test]
 fn what_a_store_with_snapshots_does_holds_up_to_snapshot_isolation() {
+    let transactions = if depth::is_full() { 2_000 } else { 200 };
     for (seed, shape) in [
-        Long { keys: 10, has_snapshots: true, transactions: 2_000, ..LONG },
-        Long { keys: 10, has_snapshots: true, is_mini: true, transactions: 2_000, ..LONG },
+        Long { keys: 10, has_snapshots: true, transactions, ..LONG },
+        Long { keys: 10, has_snapshots: true, is_mini: true, transactions, ..LONG },
     ]
     .into_iter()
     .enumerate()
@@ -184,7 +188,10 @@ fn what_a_store_with_snapshots_does_holds_up_to_snapshot_isolation() {
         let history = long(&mut Rng(seed as u64), shape);
         for isolation in Isolation::ALL {
             let expected = Isolation::StrongSnapshotIsolation.implies(isolation);
-            assert_eq!(judged(&history, isolation, true), expected, "{isolation}: {shape:?}");
+            // A short history may happen to hold at a stronger level.
+            if expected || depth::is_full() {
+                assert_eq!(judged(&history, isolation, true), expected, "{isolation}: {shape:?}");
+            }
         }
     }
 }
@@ -192,7 +199,7 @@ fn what_a_store_with_snapshots_does_holds_up_to_snapshot_isolation() {
 #[test]
 fn stale_reads_are_found_in_long_histories() {
     let mut found = [0; 5];
-    for seed in 0..30 {
+    for seed in 0..depth::scaled(30) {
         let shape = Long { transactions: 400, keys: 5, stale_every: 60, is_mini: seed % 2 == 0, ..LONG };
         let history = long(&mut Rng(seed), shape);
         for (isolation, found) in Isolation::ALL.into_iter().zip(&mut found) {
@@ -202,13 +209,13 @@ fn stale_reads_are_found_in_long_histories() {
         }
     }
     println!("violated: {found:?} of 30");
-    assert!(found[4] > 20 && found[2] > 20, "{found:?}");
+    assert!(!depth::is_full() || found[4] > 20 && found[2] > 20, "{found:?}");
 }
 
 #[test]
 fn mini_transactions_are_judged_without_a_search() {
     let (mut without, mut held) = (0, 0);
-    for seed in 0..200 {
+    for seed in 0..depth::scaled(200) {
         let mut rng = Rng(seed);
         let shape = Long {
             transactions: 10 + rng.below(60),
@@ -231,15 +238,17 @@ fn mini_transactions_are_judged_without_a_search() {
         }
     }
     println!("{held} of {without} hold");
-    assert!(held > without / 4 && held < without * 3 / 4);
+    assert!(!depth::is_full() || held > without / 4 && held < without * 3 / 4);
 }
 
 #[test]
 fn long_histories_do_not_overflow_the_stack() {
     let run = || {
         for (seed, has_snapshots) in [(1, false), (2, true)] {
-            let history =
-                long(&mut Rng(seed), Long { transactions: 20_000, keys: 30, has_snapshots, ..LONG });
+            let history = long(
+                &mut Rng(seed),
+                Long { transactions: depth::scaled(20_000), keys: 30, has_snapshots, ..LONG },
+            );
             for isolation in [Isolation::SnapshotIsolation, Isolation::StrictSerializable] {
                 let holds = judged(&history, isolation, false);
                 println!("{isolation}: {holds}");

@@ -7,6 +7,7 @@ use crate::common::{
 use quorate_consistency::txn::{
     Level, Options, WeakOptions, check_list_append, check_rw_register, check_weak,
 };
+use quorate_sim::depth;
 
 const LONG: Shape = Shape {
     transactions: 50_000,
@@ -22,7 +23,8 @@ const LONG: Shape = Shape {
 fn long_histories_do_not_overflow_the_stack() {
     let run = || {
         for kind in [Kind::Right, Kind::Loose] {
-            let history = lists(&mut Rng(1), kind, LONG);
+            let history =
+                lists(&mut Rng(1), kind, Shape { transactions: depth::scaled(LONG.transactions), ..LONG });
             let report = check_list_append(&history, Options::default()).unwrap();
             println!("{kind:?}: {:?}", report.anomalies());
             assert_eq!(report.findings.is_empty(), kind == Kind::Right);

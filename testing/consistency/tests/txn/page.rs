@@ -75,6 +75,7 @@ fn nothing_found_is_said() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_browser_draws_the_cycle() {
     let (history, report) = skewed("x");
     let script = "<script>
@@ -92,8 +93,6 @@ fn a_browser_draws_the_cycle() {
     // The page itself runs no script.
     let page =
         page.replace("default-src 'none'; style-src 'unsafe-inline'", "").replacen("</body>", script, 1);
-    let Some(dom) = browse("anomalies", &page, "") else {
-        return println!("skipped: there is no chromium here");
-    };
+    let dom = browse("anomalies", &page, "").expect("chromium is on the PATH");
     assert!(dom.contains("<pre id=\"told\">2 true true true</pre>"), "{dom}");
 }

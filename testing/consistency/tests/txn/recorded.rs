@@ -12,8 +12,9 @@ use quorate_consistency::{
 };
 
 #[test]
+#[ignore = "needs QUORATE_TEST_DATA"]
 fn recorded_transactions_have_the_verdicts_that_are_known() {
-    let Some(folder) = quorate_subjects::recorded("histories") else { return };
+    let folder = quorate_subjects::test_data("histories");
     let table = fs::read_to_string(folder.join("VERDICTS.tsv")).unwrap();
     let mut files = 0;
     for line in table.lines().filter(|line| line.contains("weak isolation")) {

@@ -6,6 +6,7 @@ use quorate_consistency::txn::{
     Ambiguous, Anomaly, Evidence, HistoryBuilder, Isolation as Exact, Model, Options, RegisterOp, Solver,
     SolverOptions, check_rw_register,
 };
+use quorate_sim::depth;
 
 use crate::{
     common::{
@@ -38,7 +39,7 @@ fn options() -> [Options; 3] {
 #[test]
 fn registers_are_what_the_definitions_say() {
     let mut seen = BTreeMap::new();
-    for seed in 0..HISTORIES {
+    for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let kind = [Kind::Changed, Kind::Loose, Kind::Loose][rng.below(3)];
         let (transactions, ops) = (2 + rng.below(4), 2 + rng.below(3));
@@ -52,12 +53,12 @@ fn registers_are_what_the_definitions_say() {
         }
     }
     println!("{seen:?}");
-    assert!(seen.len() > 20, "{seen:?}");
+    assert!(!depth::is_full() || seen.len() > 20, "{seen:?}");
 }
 
 #[test]
 fn what_a_serializable_store_does_is_clean() {
-    for seed in 0..HISTORIES {
+    for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let (transactions, processes) = (3 + rng.below(40), 1 + rng.below(6));
         let history =
@@ -74,7 +75,7 @@ fn what_a_serializable_store_does_is_clean() {
 fn what_a_store_of_a_level_does_satisfies_it() {
     for isolation in Isolation::ALL {
         let mut seen = BTreeMap::new();
-        for seed in 0..HISTORIES / 4 {
+        for seed in 0..depth::scaled(HISTORIES / 4) {
             let mut rng = Rng(seed);
             let (transactions, keys) = (5 + rng.below(40), 2 + rng.below(3));
             let history = stores::run(&mut rng, isolation, transactions, keys);
@@ -104,7 +105,10 @@ fn what_a_store_of_a_level_does_satisfies_it() {
             Isolation::Snapshot => &["G2-item"],
             Isolation::Serializable => &[],
         };
-        assert!(shows.iter().all(|anomaly| seen.contains_key(anomaly)), "{isolation:?}: {seen:?}");
+        assert!(
+            !depth::is_full() || shows.iter().all(|anomaly| seen.contains_key(anomaly)),
+            "{isolation:?}: {seen:?}"
+        );
         assert!(!shows.is_empty() || seen.is_empty());
     }
 }
@@ -112,7 +116,7 @@ fn what_a_store_of_a_level_does_satisfies_it() {
 #[test]
 fn what_anomalies_rule_out_the_solver_rules_out() {
     let mut counts = BTreeMap::new();
-    for seed in 0..HISTORIES / 4 {
+    for seed in 0..depth::scaled(HISTORIES / 4) {
         let mut rng = Rng(seed);
         let isolation = Isolation::ALL[rng.below(4)];
         let (transactions, keys) = (5 + rng.below(20), 2 + rng.below(3));

@@ -7,6 +7,7 @@ use crate::{
     orders::{axiom_oracle, puzzle_mistake, solver_mistake, store_oracle, verify_mistake},
 };
 use quorate_consistency::txn::{Isolation, Refutation, Solution, Solver, SolverOptions, Unresolved, solve};
+use quorate_sim::depth;
 
 const HISTORIES: u64 = 10_000;
 
@@ -19,7 +20,7 @@ fn searching() -> SolverOptions {
 #[test]
 fn small_histories_are_what_the_oracle_says() {
     let mut held = [0; 5];
-    for seed in 0..HISTORIES {
+    for seed in 0..depth::scaled(HISTORIES) {
         let mut rng = Rng(seed);
         let shape = small(&mut rng);
         let history = drawn(&mut rng, shape);
@@ -31,12 +32,15 @@ fn small_histories_are_what_the_oracle_says() {
         }
     }
     println!("of {HISTORIES} histories hold {held:?}");
-    assert!(held.iter().all(|held| (HISTORIES / 10..HISTORIES * 9 / 10).contains(held)), "{held:?}");
+    assert!(
+        !depth::is_full() || held.iter().all(|held| (HISTORIES / 10..HISTORIES * 9 / 10).contains(held)),
+        "{held:?}"
+    );
 }
 
 #[test]
 fn the_axioms_say_what_a_store_does() {
-    for seed in 0..HISTORIES / 10 {
+    for seed in 0..depth::scaled(HISTORIES / 10) {
         let mut rng = Rng(seed + 1_000_000);
         let shape = Drawn { transactions: 2 + rng.below(3), ..small(&mut rng) };
         let history = drawn(&mut rng, shape);
@@ -53,7 +57,7 @@ fn the_axioms_say_what_a_store_does() {
 #[test]
 fn puzzles_are_solved() {
     let (mut solved, mut refuted) = (0, [0; 3]);
-    for seed in 0..HISTORIES / 20 {
+    for seed in 0..depth::scaled(HISTORIES / 20) {
         let mut rng = Rng(seed);
         let mut shape = || {
             let variables = 3 + rng.below(7);
@@ -72,7 +76,7 @@ fn puzzles_are_solved() {
         }
     }
     println!("{solved} are solved, {refuted:?} refuted at once, either way, by trying all orders");
-    assert!(solved > 100 && refuted[1] > 100 && refuted[2] > 0);
+    assert!(!depth::is_full() || solved > 100 && refuted[1] > 100 && refuted[2] > 0);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use quorate_consistency::{
         Bank, BankFault, BankOp, HistoryBuilder, NoLongFork, Options, Places, RegisterOp, check_long_fork,
     },
 };
+use quorate_sim::depth;
 
 use crate::{
     common::Rng,
@@ -26,7 +27,7 @@ fn judge() -> Bank<u8> {
 fn banks_are_what_the_definitions_say() {
     for banking in [Banking::Right, Banking::Torn, Banking::Overdrawn] {
         let mut found = 0;
-        for seed in 0..HISTORIES {
+        for seed in 0..depth::scaled(HISTORIES) {
             let history = bank(&mut Rng(seed), banking, 40);
             assert_eq!(bank_mistake(&history, &judge()), None, "seed {seed}: {history:?}");
             found += u64::from(!judge().check(&history).is_empty());
@@ -36,7 +37,7 @@ fn banks_are_what_the_definitions_say() {
             }
         }
         println!("{banking:?}: something is wrong with {found} of {HISTORIES}");
-        assert_eq!(found > HISTORIES / 2, banking != Banking::Right);
+        assert_eq!(found > depth::scaled(HISTORIES) / 2, banking != Banking::Right);
         assert!(banking != Banking::Right || found == 0);
     }
 }

@@ -16,6 +16,7 @@ use quorate_consistency::{
     check_sequential,
     spec::{Access, RegisterRet},
 };
+use quorate_sim::depth;
 
 const SEQUENTIAL: usize = 1;
 
@@ -102,7 +103,8 @@ fn assert_defined(processes: &[Vec<Step>], orders: &[Vec<u16>]) -> [bool; 6] {
 #[test]
 fn every_small_history_is_what_the_definitions_say() {
     let mut counts = [0_u64; 7];
-    for count in 1..=4 {
+    let count_max = if depth::is_full() { 4 } else { 3 };
+    for count in 1..=count_max {
         let orders = partial_orders(count);
         let shapes: &[&[usize]] = match count {
             1 => &[&[1]],
@@ -119,14 +121,14 @@ fn every_small_history_is_what_the_definitions_say() {
         }
     }
     println!("LIN SC CCv CM CC PRAM of all: {counts:?}");
-    assert!(counts[6] > 10_000, "{counts:?}");
+    assert!(!depth::is_full() || counts[6] > 10_000, "{counts:?}");
 }
 
 #[test]
 fn larger_histories_are_what_the_definitions_say() {
     let orders = partial_orders(5);
     let mut counts = [0_u64; 6];
-    for seed in 0..6_000 {
+    for seed in 0..depth::scaled(6_000) {
         let mut rng = Rng(seed);
         let shape = 2 + rng.below(2);
         let processes = any(&mut rng, shape, 5, 2);
@@ -135,12 +137,16 @@ fn larger_histories_are_what_the_definitions_say() {
     }
     println!("LIN SC CCv CM CC PRAM: {counts:?}");
     let [_, sequential, convergent, memory, causal, pram] = counts;
-    assert!(sequential < convergent && sequential < memory && memory < causal && memory < pram, "{counts:?}");
+    assert!(
+        !depth::is_full()
+            || sequential < convergent && sequential < memory && memory < causal && memory < pram,
+        "{counts:?}"
+    );
 }
 
 #[test]
 fn eight_operations_are_what_every_order_says() {
-    for seed in 0..4_000 {
+    for seed in 0..depth::scaled(4_000) {
         let mut rng = Rng(seed);
         let shape = 2 + rng.below(3);
         let processes = any(&mut rng, shape, 8, 3);
@@ -217,7 +223,7 @@ fn sequential_consistency_of_any_object_is_what_every_order_says() {
         let mut plain = Options::default();
         plain.reductions = quorate_consistency::Reductions::NONE;
         plain.exact = true;
-        for seed in 0..600 {
+        for seed in 0..depth::scaled(600) {
             let history = mixed(domain, &mut Rng(seed ^ 0x5e9 << 20), SMALL);
             let verdict = check_sequential(&spec, &history).unwrap();
             let held = verdict.is_sequential().unwrap();
@@ -231,7 +237,7 @@ fn sequential_consistency_of_any_object_is_what_every_order_says() {
             counts[usize::from(held)] += 1;
         }
         println!("{name}: {counts:?}");
-        assert!(counts[1] > 100, "{name}: {counts:?}");
+        assert!(!depth::is_full() || counts[1] > 100, "{name}: {counts:?}");
     }
     for_every_domain!(one);
 }
@@ -299,7 +305,7 @@ fn sequential_steps_can_be_divided_and_limited() {
 fn what_replicas_of_a_model_show_satisfies_it() {
     for (at, model) in CAUSAL {
         let mut weaker = 0;
-        for seed in 0..1_500 {
+        for seed in 0..depth::scaled(1_500) {
             let mut rng = Rng(seed);
             let (processes, operations) = (2 + rng.below(5), 10 + rng.below(80));
             let steps = simulated(&mut rng, model, processes, operations);
@@ -312,7 +318,7 @@ fn what_replicas_of_a_model_show_satisfies_it() {
             weaker += u64::from(held.contains(&false));
         }
         println!("{model:?}: {weaker} of 1500 are none of another model");
-        assert!(weaker > 0, "{model:?}");
+        assert!(!depth::is_full() || weaker > 0, "{model:?}");
     }
 }
 
@@ -397,7 +403,7 @@ fn long_histories_need_no_deep_stack() {
         let mut rng = Rng(1);
         let mut builder = HistoryBuilder::new();
         let mut held = [0_u64; 16];
-        for nth in 0..100_000_u64 {
+        for nth in 0..depth::scaled(100_000_u64) {
             let (process, key) = (nth % 10, rng.below(16));
             if rng.chance(50) {
                 held[key] = nth + 1;

@@ -9,6 +9,7 @@ use quorate_consistency::{
     CausalModel, Guarantee, Guarantees, RegisterHistory, SessionAction, SessionOp, VersionError,
     VersionedHistory,
 };
+use quorate_sim::depth;
 
 const PRAM: Guarantees = Guarantees::ALL.without(Guarantee::WritesFollowReads);
 
@@ -27,13 +28,13 @@ fn values_are_what_every_order_says() {
     for sizes in [&[3][..], &[2, 1], &[1, 1, 1]] {
         every(sizes, &mut judge);
     }
-    for seed in 0..1_500 {
+    for seed in 0..depth::scaled(1_500) {
         let mut rng = Rng(seed);
         let (processes, operations) = (2 + rng.below(2), 5 + rng.below(3));
         judge(&any(&mut rng, processes, operations, 2));
     }
     println!("broken and held: {counts:?}");
-    assert!(counts[0] > 5_000 && counts[1] > 5_000, "{counts:?}");
+    assert!(!depth::is_full() || counts[0] > 5_000 && counts[1] > 5_000, "{counts:?}");
 }
 
 #[test]
@@ -48,7 +49,7 @@ fn three_guarantees_are_pram_and_all_four_are_causal_memory() {
         assert_eq!(history.broken_guarantees().is_none(), memory.is_ok());
         counts[usize::from(pram.is_ok()) * 2 + usize::from(memory.is_ok())] += 1;
     };
-    for seed in 0..2_000 {
+    for seed in 0..depth::scaled(2_000) {
         let mut rng = Rng(seed);
         let (processes, operations) = (2 + rng.below(3), 6 + rng.below(12));
         judge(&any(&mut rng, processes, operations, 3));
@@ -57,7 +58,8 @@ fn three_guarantees_are_pram_and_all_four_are_causal_memory() {
         }
     }
     println!("neither, PRAM only, both: {counts:?}");
-    assert!(counts[0] > 500 && counts[1] == 0 && counts[2] > 10 && counts[3] > 500, "{counts:?}");
+    assert_eq!(counts[1], 0);
+    assert!(!depth::is_full() || counts[0] > 500 && counts[2] > 10 && counts[3] > 500, "{counts:?}");
 }
 
 #[test]
@@ -78,7 +80,7 @@ fn the_smallest_choice_that_is_broken_is_named() {
 #[test]
 fn versions_are_what_the_definitions_say() {
     let mut broken = [0_u64; 4];
-    for seed in 0..3_000 {
+    for seed in 0..depth::scaled(3_000) {
         let mut rng = Rng(seed);
         let is_right = rng.chance(20);
         let ops = versions(&mut rng, is_right);
@@ -96,7 +98,7 @@ fn versions_are_what_the_definitions_say() {
         }
     }
     println!("broken: {broken:?}");
-    assert!(broken.iter().all(|broken| *broken > 300), "{broken:?}");
+    assert!(!depth::is_full() || broken.iter().all(|broken| *broken > 300), "{broken:?}");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use quorate_subjects::browse;
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../target/play/quorate-play.html");
 
 /// Adds a script that says something in the page's title, and returns what the browser shows in the end.
-fn page_that_says(name: &str, answer: &str) -> Option<String> {
+fn page_that_says(name: &str, answer: &str) -> String {
     let page = fs::read_to_string(PAGE).expect("run .ci/play first");
     // The browser's clock jumps from timer to timer, and does not wait while another thread compiles the program. So the timers take long.
     let script = format!(
@@ -15,24 +15,25 @@ fn page_that_says(name: &str, answer: &str) -> Option<String> {
         {answer}.then(text => {{ document.title = text; clearInterval(busy); }});"
     );
     browse(name, &page.replace("</body>", &format!("<script>{script}</script></body>")), "")
+        .expect("chromium is on the PATH")
 }
 
 #[test]
-fn it_has_the_same_films_as_the_server() {
+#[ignore = "needs Chromium, and the page that .ci/play writes"]
+fn the_standalone_page_has_the_same_films_as_the_server() {
     let scene = "show=raft,store;nodes=5;until=3000;700:write=2;1000:cut=1.2-3.4.5;1300:write=1;1500:crash=4";
     let expected = quorate_play::film(&scene.parse().expect("a scene"));
     let answer = format!(
         "film('{scene}').then(films => JSON.stringify(films) === JSON.stringify({expected}) ? 'equal' : 'different')"
     );
-    if let Some(page) = page_that_says("play-film", &answer) {
-        assert!(page.contains("<title>equal</title>"), "the films differ");
-        assert!(page.contains("aria-label=\"n5"), "no lesson begins");
-    }
+    let page = page_that_says("play-film", &answer);
+    assert!(page.contains("<title>equal</title>"), "the films differ");
+    assert!(page.contains("aria-label=\"n5"), "no lesson begins");
 }
 
 #[test]
-fn it_says_what_is_wrong_with_a_scene() {
-    if let Some(page) = page_that_says("play-problem", "film('nodes=x').catch(error => error.message)") {
-        assert!(page.contains("<title>a scene cannot have the part \"nodes=x\"</title>"), "another problem");
-    }
+#[ignore = "needs Chromium, and the page that .ci/play writes"]
+fn the_standalone_page_says_what_is_wrong_with_a_scene() {
+    let page = page_that_says("play-problem", "film('nodes=x').catch(error => error.message)");
+    assert!(page.contains("<title>a scene cannot have the part \"nodes=x\"</title>"), "another problem");
 }

@@ -66,7 +66,10 @@ fn reached(scope: &str, leave_out: bool) -> (BTreeSet<(Vec<u128>, u8)>, usize) {
 
 #[test]
 fn what_is_left_out_leads_nowhere_new() {
-    for scope in ["nodes 3, commands 1, wakes 2, crashes 1", "nodes 3, commands 2, wakes 1, crashes 1"] {
+    let full = ["nodes 3, commands 1, wakes 2, crashes 1", "nodes 3, commands 2, wakes 1, crashes 1"];
+    for scope in
+        if crate::depth::is_full() { &full[..] } else { &["nodes 2, commands 1, wakes 1, crashes 1"] }
+    {
         let (all, states) = reached(&format!("{scope}, duplicates 1, drops 2"), false);
         let (most, fewer) = reached(&format!("{scope}, duplicates 1"), true);
         assert!(fewer < states, "something is left out: {fewer} of {states}");

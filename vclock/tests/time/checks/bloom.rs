@@ -1,3 +1,4 @@
+use quorate_sim::depth;
 use quorate_vclock::{BloomCausality, BloomClock, Causality, VClock};
 
 use super::execution::{Execution, Kind};
@@ -59,12 +60,13 @@ impl Hiding {
 
 /// Checks several sizes, and few and many events on the other side.
 pub(crate) fn false_positives_are_as_the_formula_says() -> Result<String, String> {
+    let trials = if depth::is_full() { 6000 } else { 300 };
     let results = [
-        Hiding { others: 1, trials: 6000 }.measure::<8, 2>()?,
-        Hiding { others: 5, trials: 6000 }.measure::<32, 1>()?,
-        Hiding { others: 8, trials: 6000 }.measure::<48, 3>()?,
-        Hiding { others: 16, trials: 6000 }.measure::<64, 4>()?,
-        Hiding { others: 40, trials: 3000 }.measure::<30, 3>()?,
+        Hiding { others: 1, trials }.measure::<8, 2>()?,
+        Hiding { others: 5, trials }.measure::<32, 1>()?,
+        Hiding { others: 8, trials }.measure::<48, 3>()?,
+        Hiding { others: 16, trials }.measure::<64, 4>()?,
+        Hiding { others: 40, trials: trials / 2 }.measure::<30, 3>()?,
     ];
     Ok(results.join("; "))
 }

@@ -1,4 +1,5 @@
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use quorate_vclock::{Hlc, HlcError, HlcStamp};
 
 use super::execution::{Execution, Kind};
@@ -74,7 +75,7 @@ pub(crate) fn stamps_stay_near_the_physical_clock() -> Result<String, String> {
 /// The events up to any stamp include all causes of each of them (§6.1).
 pub(crate) fn what_is_up_to_a_stamp_is_a_consistent_cut() -> Result<String, String> {
     let mut cuts = 0;
-    for seed in 0..20 {
+    for seed in 0..depth::scaled(20) {
         let Stamped { execution, stamps, .. } = Stamped::random(seed)?;
         for cut in &stamps {
             for (cause, effect) in execution.causes() {

@@ -1,6 +1,7 @@
 mod model;
 
 use quorate_machine::Rng;
+use quorate_sim::depth;
 use quorate_vclock::{
     Causality,
     itc::{Limits, Stamp},
@@ -173,7 +174,7 @@ impl Run {
 /// messages), and survives encoding. The ids of all live stamps partition the interval.
 pub(crate) fn stamps_are_the_causal_histories() -> Result<String, String> {
     let (mut steps, mut events, mut largest, mut longest) = (0, 0, 0, 0);
-    for seed in 0..24 {
+    for seed in 0..depth::scaled(24) {
         let mut run = Run::new(seed);
         for step in 0..500 {
             run.step()
@@ -193,7 +194,7 @@ pub(crate) fn stamps_are_the_causal_histories() -> Result<String, String> {
 /// The same for every run of six steps by up to three actors that fork, join, record events and send.
 pub(crate) fn every_short_run_is_the_causal_histories() -> Result<String, String> {
     let mut runs = 0;
-    explore(&[Actor::seed()], 6, &mut runs)?;
+    explore(&[Actor::seed()], if depth::is_full() { 6 } else { 4 }, &mut runs)?;
     Ok(format!("{runs} runs"))
 }
 
@@ -258,7 +259,7 @@ pub(crate) fn only_what_is_encoded_is_decoded() -> Result<String, String> {
     let mut rng = Rng::new(7);
     let short = (0..=u16::MAX).map(|bits| bits.to_be_bytes().to_vec());
     let shorter = (0..=u8::MAX).map(|bits| vec![bits]);
-    let longer = (0..100_000).map(|_| rng.draw().to_be_bytes()[..5].to_vec());
+    let longer = (0..depth::scaled(100_000)).map(|_| rng.draw().to_be_bytes()[..5].to_vec());
     let (mut tried, mut stamps) = (0, 0);
     for bytes in short.chain(shorter).chain(longer) {
         tried += 1;
@@ -283,7 +284,7 @@ pub(crate) fn every_small_stamp_obeys_the_rules() -> Result<String, String> {
         stamps.push((stamp, model));
     }
     let mut pairs = 0;
-    for left in stamps.iter().step_by(5) {
+    for left in stamps.iter().step_by(if depth::is_full() { 5 } else { 499 }) {
         for right in stamps.iter().step_by(7) {
             beside(left, right)?;
             pairs += 1;
