@@ -117,6 +117,28 @@ pub fn a_change_that_the_leader_rejects_is_returned_to_the_follower() -> bool {
     rejection(&mut lab, B, &Command::ChangeMembership(vec![Change::Remove { id: C }])) == Refusal::Busy
 }
 
+/// Two leaders have appended different memberships at one index. The deposed one must not build on its own.
+pub fn a_change_does_not_build_on_an_uncommitted_membership() -> bool {
+    let learn = |id| Command::ChangeMembership(vec![Change::AddLearner { id, address: "new".into() }]);
+    let mut lab = cluster(|builder| builder);
+    assert!(matches!(outcome(&mut lab, A, learn(D)), Event::Proposed { .. }));
+    lab.lose(|from, to, _| from == A || to == A);
+    lab.submit(A, Command::Propose("in the place of the next leader's no-op".into()));
+    lab.submit(A, learn(NodeId(5)));
+    lab.run(3 * SECOND / 2);
+    assert!(matches!(outcome(&mut lab, B, learn(NodeId(6))), Event::Proposed { .. }));
+    assert_eq!(node(&lab, A).members().at(), node(&lab, B).members().at());
+
+    let tag = lab.submit(A, learn(NodeId(7)));
+    lab.lose(|_, _, _| false);
+    if let Event::Rejected { error, .. } = wait_for(&mut lab, tag) {
+        lab.run(SECOND);
+        lab.submit(A, error.command);
+    }
+    lab.run(SECOND);
+    node(&lab, B).members().learners().iter().eq(&[4, 6, 7].map(NodeId))
+}
+
 #[test]
 fn a_transfer_is_rejected_unless_a_leader_names_a_voter() {
     let mut lab = cluster(|builder| builder);
@@ -280,6 +302,7 @@ fn an_invalid_list_of_initial_members_is_an_error() {
 #[test]
 fn the_scenarios_of_the_mutants_pass() {
     assert!(a_change_that_the_leader_rejects_is_returned_to_the_follower());
+    assert!(a_change_does_not_build_on_an_uncommitted_membership());
     assert!(a_transfer_to_a_node_that_dies_is_not_done());
     assert!(a_campaign_does_not_end_a_lease());
     assert!(a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepted());
