@@ -21,13 +21,14 @@ use quorate_raft::{Durable, Effect, Image, Message, NodeId, Record, Stepper, Tim
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 enum Input {
-    Peer(SocketAddr, (NodeId, Message)),
+    /// The source address, and the datagram: sender, receiver, message.
+    Peer(SocketAddr, (NodeId, NodeId, Message)),
     Typed(String),
 }
 
 pub(crate) fn main() -> Result<()> {
     let args: Vec<String> = std::env::args().collect();
-    let [_, id, address, initial] = &args[..] else { return Err("usage: udp ID ADDRESS INITIAL,…".into()) };
+    let [_, id, address, initial] = &args[..] else { return Err("usage: raft_udp ID ADDRESS LIST".into()) };
     let (id, socket): (NodeId, _) = (id.parse()?, UdpSocket::bind(address)?);
     let (path, started) = (format!("raft-{}.wal", id.0), Instant::now());
     let now = || Time::ZERO + started.elapsed();
@@ -57,7 +58,7 @@ pub(crate) fn main() -> Result<()> {
                     // A node that is behind may have to reply to a leader that is not in its log yet.
                     let listed = || String::from_utf8(node.machine().address(to)?.to_vec()).ok();
                     let Some(address) = sources.get(&to).cloned().or_else(listed) else { continue };
-                    let _ = socket.send_to(&to_allocvec(&(id, message))?, address); // Raft retransmits
+                    let _ = socket.send_to(&to_allocvec(&(id, to, message))?, address); // Raft retransmits
                 }
                 Effect::Persist { ticket, record } => {
                     append(&mut wal, &record)?;
@@ -85,7 +86,8 @@ pub(crate) fn main() -> Result<()> {
             }
         }
         match inputs.recv_timeout(node.timeout(now())) {
-            Ok(Input::Peer(source, (from, message))) => {
+            // Messages for a node that had this address before are dropped.
+            Ok(Input::Peer(source, (from, to, message))) if to == id => {
                 sources.insert(from, source.to_string());
                 node.receive(now(), from, message);
             }
@@ -93,7 +95,7 @@ pub(crate) fn main() -> Result<()> {
                 Ok(command) => _ = node.submit(now(), command),
                 Err(error) => println!("rejected: {error}; type NUMBER, read, add ID ADDRESS or remove ID"),
             },
-            Err(_) => {}
+            _ => {}
         }
     }
 }

@@ -16,6 +16,7 @@ use std::{
 };
 
 use libtest_mimic::{Arguments, Trial};
+use quorate_raft::{Body, LogId, Message, NodeId, Term};
 
 const AS_EXAMPLE: &str = "QUORATE_RUN_EXAMPLE";
 /// Only so that a failure does not hang.
@@ -25,9 +26,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     if env::var_os(AS_EXAMPLE).is_some() {
         return udp::main();
     }
-    let tests: [(&str, fn()); 2] = [
+    let tests: [(&str, fn()); 3] = [
         ("the_sum_survives_kills_snapshots_and_a_replaced_member", the_sum_survives),
         ("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", damaged_wals),
+        ("a_message_for_another_id_is_dropped", reused_address),
     ];
     let trials = tests.map(|(name, test)| {
         Trial::test(name, move || {
@@ -130,6 +132,23 @@ fn the_sum_survives() {
     assert!((sum..sum + 10).contains(&three.read()));
     assert!(four.ask("add x").starts_with("rejected"));
     assert!(four.count_to(sum + 20) >= sum + 20);
+}
+
+/// Node 3 has the address of node 2. The test plays node 1.
+fn reused_address() {
+    let (directory, [address]) = (tempfile::tempdir().unwrap(), free_addresses());
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let mut node = Node::start(directory.path(), &["3", &address, &socket.local_addr().unwrap().to_string()]);
+    assert!(node.ask("are you up?").starts_with("rejected"));
+    for (to, term) in [(2, 7), (3, 5)] {
+        let message = Message { term: Term(term), body: Body::PreVote { last: LogId::ZERO } };
+        socket.send_to(&postcard::to_allocvec(&(NodeId(1), NodeId(to), message)).unwrap(), &address).unwrap();
+    }
+    let mut buffer = [0; 100];
+    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    let length = socket.recv(&mut buffer).unwrap();
+    let (_, _, reply): (NodeId, NodeId, Message) = postcard::from_bytes(&buffer[..length]).unwrap();
+    assert_eq!(reply.term, Term(5));
 }
 
 fn damaged_wals() {
