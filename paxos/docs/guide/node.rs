@@ -9,6 +9,7 @@ pub struct Node {
     pub state: Vec<Bytes>,
     /// Outcomes of commands, and changes of role or membership.
     pub events: Vec<Event>,
+    chunk_bytes: usize,
 }
 
 impl Node {
@@ -18,8 +19,9 @@ impl Node {
         for record in &wal {
             Log::absorb(&mut image, record.clone())?;
         }
+        let chunk_bytes = config.snapshot_part_bytes_max;
         let log = Stepper::new(Log::recover(config, image, seed, now)?);
-        Ok(Self { log, wal, state: Vec::new(), events: Vec::new() })
+        Ok(Self { log, wal, state: Vec::new(), events: Vec::new(), chunk_bytes })
     }
 
     /// Performs all effects. Call it after each input, and when `self.log.timeout(now)` has passed.
@@ -48,7 +50,9 @@ impl Node {
             Event::Committed { entries, .. } => {
                 self.state.extend(entries.iter().filter_map(|entry| entry.payload.data().cloned()));
             }
-            Event::Restore { snapshot } => self.state = snapshot.parts()[1..].to_vec(),
+            Event::Restore { snapshot } => {
+                self.state = postcard::from_bytes(&snapshot.parts().concat()).expect("a node has encoded it");
+            }
             Event::Compacted { .. } => {
                 let Ok(ticket) = self.log.checkpoint(|records| {
                     self.wal = records; // write a new file, sync it, and rename it
@@ -60,8 +64,9 @@ impl Node {
         }
     }
 
-    /// A snapshot has at least one chunk. Here the first one names the format.
+    /// A snapshot needs at least one chunk. Postcard encodes even an empty list as one byte.
     fn snapshot(&self) -> Vec<Bytes> {
-        [Bytes::from("v1")].into_iter().chain(self.state.clone()).collect()
+        let encoded = postcard::to_allocvec(&self.state).expect("bytes can be encoded");
+        encoded.chunks(self.chunk_bytes).map(Bytes::copy_from_slice).collect()
     }
 }
