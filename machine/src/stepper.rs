@@ -57,7 +57,7 @@ impl<M: Machine> Stepper<M> {
         &self.machine
     }
 
-    /// Submits a command. Exactly one event will carry the returned tag.
+    /// Submits a command. Exactly one event will carry the returned tag. A new stepper uses the same tags again.
     pub fn submit(&mut self, now: Time, command: M::Command) -> Tag {
         self.last_tag.0 += 1;
         self.step(now, Input::Submit { tag: self.last_tag, command });
@@ -78,7 +78,8 @@ impl<M: Machine> Stepper<M> {
         Ok(self.last_tag)
     }
 
-    /// Passes on a message from a peer. The transport must guarantee that `from` is the real sender.
+    /// Passes on a message from a peer. The transport must guarantee that `from` is the real sender, and that the message was sent to
+    /// this node's id: another node may have had its address before.
     pub fn receive(&mut self, now: Time, from: NodeId, message: M::Message) {
         self.machine.receive(now, from, message, &mut self.out);
         self.effects.extend(self.out.drain());
@@ -118,9 +119,12 @@ impl<M: Durable> Stepper<M> {
     /// Shortens the write-ahead log (WAL): `replace_wal` must atomically replace all of it by the given records. Once they are
     /// durable, pass the returned ticket to [`persisted`](Self::persisted).
     ///
-    /// You can call it at any time, also while you handle an effect. The new records cover those that are still queued, so
-    /// [`poll`](Self::poll) no longer returns these. To copy the state without replacing the WAL, call [`Durable::checkpoint`] on
-    /// the [`machine`](Self::machine).
+    /// You can call it at any time. The new records cover all earlier ones, and [`poll`](Self::poll) no longer returns those that are
+    /// still queued. **Never append a record that you polled before the checkpoint to the new WAL**: a replay would apply it after newer
+    /// ones. So write the record in your hand first. If another thread writes the WAL, `replace_wal` can just put the records into that
+    /// thread's queue, which keeps the order and does not block your loop.
+    ///
+    /// To copy the state without replacing the WAL, call [`Durable::checkpoint`] on the [`machine`](Self::machine).
     ///
     /// ```
     /// # use quorate_machine::{Effect, NodeId, Stepper, Time};

@@ -94,7 +94,8 @@ impl Builder {
     /// default. Set it on **all** nodes, with the same election timeout.
     ///
     /// **Reads can then be stale if clocks are wrong**: if one node's clock runs a third faster than another's, or stands still while a
-    /// virtual machine is suspended. Without leases, clocks cannot make a read wrong.
+    /// virtual machine is suspended. Without leases, clocks cannot make a read wrong. The `now` of each call must be fresh, too: read the clock
+    /// after you have waited for an input.
     #[must_use]
     #[doc(alias("LeaseBased", "leader_lease"))]
     pub const fn lease_reads(mut self, enabled: bool) -> Self {
@@ -140,6 +141,7 @@ impl Builder {
 }
 
 /// For a configuration that was read from a file, or that a [`Raft`] has used so far. Its `voters` are the initial members, without addresses.
+/// If that `Raft` used leases, also set [`Builder::lease_reads`].
 impl From<Config> for Builder {
     fn from(config: Config) -> Self {
         Self { config, initial: BTreeMap::new(), lease_reads: false }

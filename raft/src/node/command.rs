@@ -48,23 +48,25 @@ pub enum Command {
     },
     /// Changes the membership by joint consensus, on any node. All changes in the list take effect together.
     ///
-    /// Ends in [`Event::Proposed`] once the change has begun. New voters then catch up with the log, and the change is complete when an
-    /// [`Event::Membership`] has members that no longer [change](crate::Members::are_changing). Until the new voters have caught up, another
-    /// command can amend or undo it.
+    /// Ends in [`Event::Proposed`] once the change has begun. New voters then catch up with the log. Until they have, another command can
+    /// amend or undo the change.
     ///
-    /// Retry after [`Refusal::Changing`], which a new leader answers at first, and after [`Refusal::Busy`], which a follower reports for any
-    /// rejection by the leader.
+    /// From `Proposed` on, the change is complete as soon as the latest [`Event::Membership`] has members that no longer
+    /// [change](crate::Members::are_changing). If no voter comes or goes, that event arrives **before** `Proposed`, and none follows.
+    ///
+    /// Retry after [`Refusal::Changing`], which means that the leader is new or the previous change is not committed. A follower reports
+    /// any rejection by the leader as [`Refusal::Busy`]; if that persists, submit the change to the leader to learn the reason.
     #[doc(alias("propose_conf_change", "ConfChange", "change_membership", "reconfigure"))]
     ChangeMembership(Vec<Change>),
     /// Transfers leadership to this voter, or with `None` to any that is up to date. Submit it to the leader, for example before you stop it.
     /// Proposals wait meanwhile.
     ///
     /// Ends in [`Event::Done`] when this node follows the new leader, or in [`Event::Unknown`] after three election timeouts. A leader that
-    /// finds no successor within the first of them goes on leading.
+    /// finds no successor within the first of them goes on leading. Until the outcome, another transfer is rejected with [`Refusal::Busy`].
     #[doc(alias("transfer_leader", "TimeoutNow"))]
     TransferLeadership(Option<NodeId>),
-    /// Starts an election without waiting for the election timeout, for example in a new cluster. It is rejected while this node has a
-    /// live leader, and pre-vote protects a leader that the others have.
+    /// Starts an election without waiting for the election timeout, for example in a new cluster. It is rejected while this node follows
+    /// a live leader, and pre-vote protects a leader that the others have. With leases, it is also rejected for an election timeout after a start.
     ///
     /// Ends in [`Event::Done`] immediately. [`Event::Role`] tells who wins.
     #[doc(alias = "elect")]

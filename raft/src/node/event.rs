@@ -28,7 +28,7 @@ pub enum Event {
     /// every entry exactly once, or a snapshot that includes it.
     #[doc(alias = "apply")]
     Committed {
-        /// The index of the first entry.
+        /// The index of the first entry. Entries without data have an index too, so the last one is `first + entries.len() - 1`.
         first: Index,
         /// The entries.
         entries: Entries,
