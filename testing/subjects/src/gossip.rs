@@ -4,20 +4,21 @@ pub mod curves;
 mod driver;
 mod invariants;
 mod keys;
+mod options;
 mod samples;
 
 use core::time::Duration;
 
 use bytes::Bytes;
 use litemap::LiteMap;
-use quorate_gossip::{Builder, Command, Event};
+use quorate_gossip::{Command, Config, Event};
 use quorate_machine::{Chance, NodeId, Rng, Tag, Time};
 use quorate_sim::{
     Answers, App, Bounds, Fault, Invariant, Marks, NetworkPlan, NodeSet, Plan, Portrait, Step, Subject,
     Trigger, View, generate,
 };
 
-pub use self::driver::{Driven, DrivenFrom, Tuned};
+pub use self::driver::Driven;
 use self::{
     invariants::{Agreement, Calm, Events, Fits, Told},
     keys::Keys,
@@ -28,22 +29,23 @@ use self::{
 pub struct Group;
 
 impl Subject for Group {
-    type Machine = Tuned;
+    type Machine = Driven;
     type App = Member;
 
-    fn config(&self, id: NodeId, plan: &Plan, _: &Member) -> Builder {
+    fn config(&self, id: NodeId, plan: &Plan, _: &Member) -> Config {
         let forget_after = Duration::from_millis(if forgets_soon(plan) { 600 } else { 60_000 });
-        let builder = Builder::lan(id, address(id, plan)).configure(|config| {
-            config.probe_every = Duration::from_millis(100);
-            config.probe_timeout = Duration::from_millis(40);
-            config.gossip_every = Duration::from_millis(20);
-            config.heal_every = Duration::from_millis(300);
-            config.forget_after = forget_after;
-            config.message_bytes_max = message_bytes_max(plan);
-            config.members_max = 20;
-            config.state_bytes_max = 1_500;
-        });
-        tune(builder, id, plan)
+        let config = Config {
+            probe_every: Duration::from_millis(100),
+            probe_timeout: Duration::from_millis(40),
+            gossip_every: Duration::from_millis(20),
+            heal_every: Duration::from_millis(300),
+            forget_after,
+            message_bytes_max: message_bytes_max(plan),
+            members_max: 20,
+            state_bytes_max: 1_500,
+            ..Config::new(id, address(id, plan))
+        };
+        tune(config, id, plan)
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Member {
@@ -88,7 +90,7 @@ impl Subject for Group {
         invariants::mark(view, step, marks);
     }
 
-    fn portrait(&self, member: &Tuned) -> Portrait {
+    fn portrait(&self, member: &Driven) -> Portrait {
         Portrait { role: String::new(), state: format!("{:#?}", member.gossip().summary()) }
     }
 
@@ -125,18 +127,16 @@ fn has_jobs(plan: &Plan) -> bool {
 }
 
 /// Draws the options. They differ between the nodes, as during a rolling restart with new settings.
-fn tune(mut builder: Builder, id: NodeId, plan: &Plan) -> Builder {
+fn tune(mut config: Config, id: NodeId, plan: &Plan) -> Config {
     let mut rng = Rng::new(plan.seed).fork(0x7475_6e65).fork(id.0);
-    let mut below = |count: u8| u8::try_from(rng.below(count.into())).unwrap_or(0);
     if choice(plan, 2, 2) == 0 {
-        builder = builder
-            .fanout(1 + usize::from(below(7)))
-            .indirect_probes(below(6).into())
-            .suspicion_multiplier(1 + u32::from(below(6)));
+        config = options::with(config, "fanout", 1 + rng.below(7));
+        config = options::with(config, "indirect_probes", rng.below(6));
+        config = options::with(config, "suspicion_multiplier", 1 + rng.below(6));
     }
-    match [1, 1, 50, 500].get(usize::from(below(5))) {
-        Some(ttl) if has_jobs(plan) => builder.tombstone_ttl(Duration::from_millis(*ttl)),
-        _ => builder,
+    match [1, 1, 50, 500].get(usize::try_from(rng.below(5)).unwrap_or(0)) {
+        Some(ttl) if has_jobs(plan) => options::with(config, "tombstone_ttl_ms", *ttl),
+        _ => config,
     }
 }
 
@@ -162,7 +162,7 @@ pub struct Member {
     has_jobs: bool,
 }
 
-impl<C: Into<Builder>> App<DrivenFrom<C>> for Member {
+impl App<Driven> for Member {
     type Op = ();
 
     fn on_start(&mut self, answers: &mut Answers<'_, Command, ()>) {

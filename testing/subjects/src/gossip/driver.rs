@@ -1,48 +1,41 @@
-use core::{hash::Hasher, marker::PhantomData};
+use core::hash::Hasher;
 
 use bytes::Bytes;
 use litemap::LiteMap;
-use quorate_gossip::{Builder, Command, Config, ConfigError, Event, Gossip, Message};
+use quorate_gossip::{Command, Config, ConfigError, Event, Gossip, Message};
 use quorate_machine::{Durable, Effect, InputOf, Machine, NodeId, Outbox, OutboxOf, Time};
 
 /// A member with its driver, which sends only to addresses that the machine has reported. An address is a number,
-/// which replaces the receiver's id. `C` is what it starts from: a [`Builder`] or a [`Config`].
+/// which replaces the receiver's id.
 #[derive(Clone, Debug)]
-pub struct DrivenFrom<C> {
+pub struct Driven {
     gossip: Gossip,
     own: NodeId,
     /// The latest result of [`Event::route`] for each id.
     routes: LiteMap<NodeId, Bytes>,
     /// The addresses of the members that are up, to check the routes.
     addresses: LiteMap<NodeId, Bytes>,
-    config: PhantomData<C>,
 }
-
-/// A member with its driver that starts from a [`Config`].
-pub type Driven = DrivenFrom<Config>;
-
-/// A member with its driver that starts from a [`Builder`].
-pub type Tuned = DrivenFrom<Builder>;
 
 fn number(address: &Bytes) -> NodeId {
     let number = std::str::from_utf8(address).ok().and_then(|text| text.parse().ok());
     NodeId(number.expect("an address is a number"))
 }
 
-impl<C> DrivenFrom<C> {
+impl Driven {
     pub const fn gossip(&self) -> &Gossip {
         &self.gossip
     }
 }
 
-impl<C> Machine for DrivenFrom<C> {
+impl Machine for Driven {
     type Message = Message;
     type Command = Command;
     type Record = ();
     type Event = Event;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
-        let Self { gossip, own, routes, addresses, .. } = self;
+        let Self { gossip, own, routes, addresses } = self;
         let mut contact = None;
         out.embed(
             &mut Outbox::new(),
@@ -89,8 +82,8 @@ impl<C> Machine for DrivenFrom<C> {
     }
 }
 
-impl<C: Into<Builder>> Durable for DrivenFrom<C> {
-    type Config = C;
+impl Durable for Driven {
+    type Config = Config;
     type Image = ();
     type Error = ConfigError;
 
@@ -98,12 +91,12 @@ impl<C: Into<Builder>> Durable for DrivenFrom<C> {
         Ok(())
     }
 
-    fn recover(config: C, (): (), seed: u64, now: Time) -> Result<Self, ConfigError> {
-        let builder: Builder = config.into();
+    fn recover(config: Config, (): (), seed: u64, now: Time) -> Result<Self, ConfigError> {
+        let builder = super::options::builder(config);
         let address = builder.config().address.clone();
         let gossip = builder.start(seed, now)?;
         let (routes, addresses) = (LiteMap::new(), LiteMap::new());
-        Ok(Self { gossip, own: number(&address), routes, addresses, config: PhantomData })
+        Ok(Self { gossip, own: number(&address), routes, addresses })
     }
 
     fn checkpoint(&self, each: &mut dyn FnMut(())) {

@@ -7,7 +7,7 @@ use quorate_gossip::{Body, Event, Gossip, Refusal, Why};
 use quorate_machine::{Effect, NodeId, Tag};
 use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, View};
 
-use super::{Group, Tuned, address, contacts, forgets_soon, message_bytes_max};
+use super::{Driven, Group, address, contacts, forgets_soon, message_bytes_max};
 
 /// What one process has heard about the others.
 #[derive(Clone, Debug, Default)]
@@ -75,7 +75,7 @@ impl Invariant<Group> for Told {
 
     fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
         let Some(node) = view.node(step.node) else { return Ok(()) };
-        let Some(gossip) = node.machine().map(Tuned::gossip) else { return Ok(()) };
+        let Some(gossip) = node.machine().map(Driven::gossip) else { return Ok(()) };
         if let StepKind::Submit(tag) = step.kind {
             self.due.insert((step.node, tag), gossip.members().map(|member| member.id).collect());
         }

@@ -4,19 +4,17 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use quickcheck::{Arbitrary, Gen};
-use quorate_gossip::{
-    Body, Builder, Claim, Command, Config, Entry, Errand, Gossip, Message, Status, Version,
-};
+use quorate_gossip::{Body, Claim, Command, Config, Entry, Errand, Gossip, Message, Status, Version};
 use quorate_machine::{NodeId, Rng};
 use quorate_sim::{
     Plan, Subject,
     laws::{Encoded, Golden, Scripted, below, near, some_node},
 };
 
-use super::{Group, Tuned};
+use super::{Driven, Group, options};
 
 impl Scripted for Group {
-    fn message(&self, g: &mut Gen, near: &Tuned) -> Message {
+    fn message(&self, g: &mut Gen, near: &Driven) -> Message {
         let gossip = near.gossip();
         let mut sender = some_claim(g, gossip);
         if below(g, 4) > 0 {
@@ -28,7 +26,7 @@ impl Scripted for Group {
     }
 
     /// A sender makes claims about itself.
-    fn plausible_command(&self, g: &mut Gen, _: &Tuned) -> Command {
+    fn plausible_command(&self, g: &mut Gen, _: &Driven) -> Command {
         match below(g, 32) {
             0 => Command::Leave,
             1..4 => Command::Join((0..below(g, 40)).map(|_| some_address(g)).collect()),
@@ -40,9 +38,13 @@ impl Scripted for Group {
         250
     }
 
-    fn bad_configs(&self, id: NodeId) -> Vec<Builder> {
-        let good = || Builder::lan(id, "1");
-        let with = |change: fn(&mut Config)| good().configure(change);
+    fn bad_configs(&self, id: NodeId) -> Vec<Config> {
+        let good = || Config::new(id, "1");
+        let with = |change: fn(&mut Config)| {
+            let mut bad = good();
+            change(&mut bad);
+            bad
+        };
         vec![
             with(|config| config.id = NodeId(u64::MAX)),
             with(|config| config.address = vec![0; 261].into()),
@@ -54,16 +56,16 @@ impl Scripted for Group {
             with(|config| config.forget_after = Duration::ZERO),
             with(|config| config.message_bytes_max = 1_099),
             with(|config| config.members_max = 0),
-            good().fanout(0),
-            good().fanout(65),
-            good().indirect_probes(65),
-            good().suspicion_multiplier(0),
-            good().suspicion_multiplier(65),
-            good().tombstone_ttl(Duration::ZERO),
+            options::with(good(), "fanout", 0),
+            options::with(good(), "fanout", 65),
+            options::with(good(), "indirect_probes", 65),
+            options::with(good(), "suspicion_multiplier", 0),
+            options::with(good(), "suspicion_multiplier", 65),
+            options::with(good(), "tombstone_ttl_ms", 0),
         ]
     }
 
-    fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<Builder> {
+    fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<Config> {
         let mut some = |sensible: u64| match below(g, 16) {
             0 => 0,
             1 => 1,
@@ -73,10 +75,9 @@ impl Scripted for Group {
         };
         let [probe_every, probe_timeout, gossip_every, heal_every, forget_after] =
             [100, 40, 20, 300, 1_000].map(|sensible| Duration::from_millis(some(sensible)));
-        let [message_bytes_max, members_max, state_bytes_max, fanout, indirect_probes] =
-            [1_300, 10, 1_000, 3, 3].map(|sensible| usize::try_from(some(sensible)).unwrap_or(usize::MAX));
-        let (multiplier, ttl) = (u32::try_from(some(4)).unwrap_or(u32::MAX), Duration::from_millis(some(50)));
-        let builder = Builder::from(Config {
+        let [message_bytes_max, members_max, state_bytes_max] =
+            [1_300, 10, 1_000].map(|sensible| usize::try_from(some(sensible)).unwrap_or(usize::MAX));
+        let config = Config {
             probe_every,
             probe_timeout,
             gossip_every,
@@ -86,15 +87,16 @@ impl Scripted for Group {
             members_max,
             state_bytes_max,
             ..Config::new(id, id.0.to_string())
-        });
-        let builder =
-            builder.fanout(fanout).indirect_probes(indirect_probes).suspicion_multiplier(multiplier);
-        Some(if bool::arbitrary(g) { builder.tombstone_ttl(ttl) } else { builder })
+        };
+        let mut drawn =
+            vec![("fanout", some(3)), ("indirect_probes", some(3)), ("suspicion_multiplier", some(4))];
+        drawn.push(("tombstone_ttl_ms", some(50)));
+        drawn.truncate(3 + usize::from(bool::arbitrary(g)));
+        Some(drawn.into_iter().fold(config, |config, (option, value)| options::with(config, option, value)))
     }
 
     /// The rows with their suspicions and keys, the contacts, and the messages that are being told.
-    fn state_bytes_max(&self, builder: &Builder) -> Option<usize> {
-        let config = builder.config();
+    fn state_bytes_max(&self, config: &Config) -> Option<usize> {
         let member = 600 + 3 * config.state_bytes_max;
         Some(20_000 + config.members_max * member + 4_200 * (config.message_bytes_max + 300))
     }

@@ -1,0 +1,33 @@
+//! The options of a [`Builder`] inside a [`Config`]. [`Driven`](super::Driven) is released and starts from the latter, so they follow its
+//! address: `7;fanout=2`.
+
+use core::time::Duration;
+
+use quorate_gossip::{Builder, Config};
+
+pub(super) fn with(mut config: Config, option: &str, value: u64) -> Config {
+    config.address = [&config.address, format!(";{option}={value}").as_bytes()].concat().into();
+    config
+}
+
+pub(super) fn builder(mut config: Config) -> Builder {
+    let end = config.address.iter().position(|byte| *byte == b';').unwrap_or(config.address.len());
+    let options = config.address.split_off(end);
+    let options = std::str::from_utf8(&options).expect("options are text");
+    options.split(';').filter_map(|it| it.split_once('=')).fold(
+        config.into(),
+        |builder: Builder, (option, value)| {
+            let value: u64 = value.parse().expect("a number");
+            let count = usize::try_from(value).unwrap_or(usize::MAX);
+            match option {
+                "fanout" => builder.fanout(count),
+                "indirect_probes" => builder.indirect_probes(count),
+                "suspicion_multiplier" => {
+                    builder.suspicion_multiplier(u32::try_from(value).unwrap_or(u32::MAX))
+                }
+                "tombstone_ttl_ms" => builder.tombstone_ttl(Duration::from_millis(value)),
+                _ => panic!("{option} is not an option"),
+            }
+        },
+    )
+}
