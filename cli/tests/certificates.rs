@@ -3,7 +3,6 @@
 
 use std::{
     fs,
-    os::unix::fs::PermissionsExt as _,
     time::{Duration, SystemTime},
 };
 
@@ -24,8 +23,9 @@ fn certificates_do_not_outlive_their_authority() {
     let file = |name: &str| folder.path().join(name);
     let read = |name: &str| fs::read_to_string(file(name)).unwrap();
     assert!(certify("30").0);
+    #[cfg(unix)]
     for key in ["ca.key", "node-1/tls.key"] {
-        assert_eq!(fs::metadata(file(key)).unwrap().permissions().mode() & 0o777, 0o600, "{key}");
+        assert_eq!(crate::common::mode(&file(key)), 0o600, "{key}");
     }
 
     let (key, now) = (read("ca.key"), SystemTime::now());

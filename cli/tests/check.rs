@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf, process::Output};
 
-use crate::common::{output, stderr, stdout};
+use crate::common::{NOT_FOUND, output, stderr, stdout};
 use tempfile::TempDir;
 
 const GOOD: &str = "\
@@ -136,7 +136,7 @@ fn a_file_that_is_not_understood_is_not_judged() {
     }
     let missing = check(&["--model", "cas-register", files.path("none").to_str().unwrap()]);
     assert_eq!(missing.status.code(), Some(3));
-    assert!(stderr(&missing).contains("No such file"), "{}", stderr(&missing));
+    assert!(stderr(&missing).contains(NOT_FOUND), "{}", stderr(&missing));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::{fmt::Write as _, fs};
 use quorate_subjects::browse;
 use tempfile::TempDir;
 
-use super::common::{output, stderr, stdout};
+use super::common::{NOT_FOUND, output, stderr, stdout};
 
 const PING: &str = "\
 asks
@@ -101,7 +101,7 @@ fn a_broken_log_and_one_that_is_none_are_told_apart() {
     for (file, what) in [
         (cut.as_str(), "cut.log: line 4: column 26: `}` is missing"),
         (bytes.to_str().unwrap(), "bytes.log: line 3: this is not UTF-8"),
-        ("nowhere.log", "nowhere.log: No such file"),
+        ("nowhere.log", &format!("nowhere.log: {NOT_FOUND}")),
     ] {
         for command in ["check", "draw"] {
             let told = output(&["clock", command, file]);
@@ -144,6 +144,7 @@ fn a_picture_holds_every_event_and_message() {
 
 /// The picture is a valid XML file, even if names and texts contain markup.
 #[test]
+#[ignore = "needs Chromium"]
 fn a_browser_shows_the_picture() {
     let folder = TempDir::new().unwrap();
     let log = "]]></title><script>\u{1}\u{202e}\n</svg>&\" {\"</svg>&\\\"\": 1}\n";
@@ -158,8 +159,6 @@ fn a_browser_shows_the_picture() {
         "<body><img src=\"data:image/svg+xml,{address}\" onerror=\"document.body.dataset.error = 1\" \
          onload=\"document.body.dataset.drawn = this.naturalWidth > 300\"></body>"
     );
-    let Some(dom) = browse("clock-picture", &page, "") else {
-        return println!("skipped: there is no chromium here");
-    };
+    let dom = browse("clock-picture", &page, "").expect("this test needs Chromium");
     assert!(dom.contains("data-drawn=\"true\""), "the picture is not drawn");
 }

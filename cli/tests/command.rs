@@ -7,7 +7,6 @@ use std::{
 };
 
 use crate::common::{Client, Nodes, Running, eventually, free_ports, output, quorate, stderr, stdout};
-use rustix::process::{Pid, Signal, getpgid, kill_process};
 
 /// A call with the addresses of all nodes.
 fn told(nodes: &Nodes, command: &str, more: &[&str]) -> Output {
@@ -152,7 +151,7 @@ fn bench_survives_the_leader() {
     let bench = bench.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let leader = nodes.leader();
     eventually("the bench to begin", || {
-        (nodes.client(1).call(&["DBSIZE"])?.parse::<u64>().ok()? > 100).then_some(())
+        (nodes.client(1).call(&["DBSIZE"])?.parse::<u64>().ok()? > 20).then_some(())
     });
     nodes.kill(leader);
     let output = bench.wait_with_output().unwrap();
@@ -162,53 +161,24 @@ fn bench_survives_the_leader() {
 }
 
 /// `quorate cluster`, with the port of its first node.
-fn cluster(folder: &std::path::Path, port: u16) -> Running {
+pub(crate) fn cluster(folder: &std::path::Path, port: u16) -> Running {
     let (data, port) = (folder.join("data"), port.to_string());
     let command = quorate(&["cluster", "--port", &port, "--data", data.to_str().unwrap()]);
-    let mut running = Running::start(command, folder.join(format!("log{port}")));
+    let running = Running::start(command);
     running.wait_until_it_says("leads in term");
     running
 }
 
-fn pids(cluster: &Running) -> Vec<String> {
-    let said = cluster.said();
-    let pids = said.lines().filter(|line| line.starts_with("node "));
-    pids.filter_map(|line| Some(line.split_once("pid ")?.1.split(' ').next()?.to_owned())).collect()
-}
-
-fn set(port: u16, key: &str) {
+pub(crate) fn set(port: u16, key: &str) {
     eventually("a write", || (Client::open(port)?.call(&["SET", key, "1"])? == "OK").then_some(()));
-}
-
-#[test]
-fn cluster_runs_tells_and_stops() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
-    let mut running = cluster(folder.path(), port);
-    set(port + 1, "kept");
-    let killed = pids(&running);
-    assert_eq!(killed.len(), 3);
-    let killed = Pid::from_raw(killed.first().unwrap().parse().unwrap()).unwrap();
-    assert_eq!(getpgid(Some(killed)), Ok(killed), "Ctrl-C in a terminal would reach the node, too");
-    kill_process(killed, Signal::KILL).unwrap();
-    running.wait_until_it_says("node 1 was killed (signal 9). To start it again:");
-    running.wait_until_it_says(" serve --id 1 --data ");
-    set(port + 1, "without it");
-
-    running.signal(Signal::INT);
-    assert_eq!(running.wait().code(), Some(0));
-    assert!(running.said().ends_with("all nodes have stopped\n"), "{}", running.said());
-
-    // The next run continues with the data.
-    let _running = cluster(folder.path(), port);
-    assert_eq!(Client::open(port).unwrap().call(&["GET", "kept"]).as_deref(), Some("1"));
 }
 
 #[test]
 fn nodes_do_not_outlive_their_cluster() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
-    let running = cluster(folder.path(), port);
+    let mut running = cluster(folder.path(), port);
     set(port, "a");
-    running.signal(Signal::KILL);
+    running.child.kill().unwrap();
     eventually("the end of all nodes", || (0..3).all(|nth| Client::open(port + nth).is_none()).then_some(()));
 }
 

@@ -8,22 +8,22 @@
     reason = "these tests wait for real processes, and fail loudly"
 )]
 
-use core::fmt::Write as _;
+mod platform;
+mod running;
+
+use core::{cell::Cell, fmt::Write as _};
 use std::{
-    fs::File,
     io::{BufRead as _, BufReader, Read as _, Write as _},
-    net::{TcpListener, TcpStream},
+    net::{TcpListener, TcpStream, UdpSocket},
     path::{Path, PathBuf},
-    process::{Child, Command, ExitStatus, Output, Stdio},
-    sync::{
-        atomic::{AtomicU16, Ordering},
-        mpsc::{RecvTimeoutError, channel},
-    },
+    process::{Command, Output, Stdio},
+    sync::atomic::{AtomicU32, Ordering},
     time::{Duration, Instant},
 };
 
-use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
+
+pub use self::{platform::*, running::Running};
 
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -40,21 +40,8 @@ pub fn output(arguments: &[&str]) -> Output {
 }
 
 /// The output of a command that ends by itself.
-pub fn output_of(mut command: Command) -> Output {
-    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let pid = Pid::from_child(&child);
-    let (ended, watched) = channel::<()>();
-    let watchdog = std::thread::spawn(move || {
-        if watched.recv_timeout(2 * PATIENCE) == Err(RecvTimeoutError::Timeout) {
-            kill_process(pid, Signal::TERM).unwrap();
-            return true;
-        }
-        false
-    });
-    let output = child.wait_with_output().unwrap();
-    drop(ended);
-    assert!(!watchdog.join().unwrap(), "it did not end by itself: {command:?}");
-    output
+pub fn output_of(command: Command) -> Output {
+    Running::start(command).wait_with_output()
 }
 
 pub fn stdout(output: &Output) -> String {
@@ -65,7 +52,7 @@ pub fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// Waits until `condition` returns a value.
+/// Polls until `condition` returns a value. That takes CPU time, so tests wait for a line of output where there is one.
 pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
@@ -77,67 +64,27 @@ pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T 
     }
 }
 
-/// The first of `count` free ports. The ports 100 and 200 above are free, too.
+/// The first of `count` free ports, at most ten. The ports 100 and 200 above are free, too.
+///
+/// Tests run in several threads or processes. Until its thread exits, a test reserves a block of TCP ports by binding the first as a UDP port.
+/// All blocks are below the ports that the system assigns to connections.
 pub fn free_ports(count: u16) -> u16 {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let first = 12_000 + u16::try_from(std::process::id() % 1_000).unwrap() * 13;
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    thread_local!(static RESERVED: Cell<Vec<UdpSocket>> = const { Cell::new(Vec::new()) });
+    assert!(count <= 10);
     let free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    eventually("free ports", || {
-        let port = first + NEXT.fetch_add(count, Ordering::Relaxed);
-        (0..count)
-            .all(|nth| free(port + nth) && free(port + 100 + nth) && free(port + 200 + nth))
-            .then_some(port)
-    })
-}
-
-/// A process that ends with its test.
-pub struct Running {
-    pub child: Child,
-    /// The lines of both outputs.
-    pub log: PathBuf,
-}
-
-impl Running {
-    pub fn start(mut command: Command, log: PathBuf) -> Self {
-        let file = File::create(&log).unwrap();
-        command.stdout(file.try_clone().unwrap()).stderr(file);
-        Self { child: command.spawn().unwrap(), log }
-    }
-
-    pub fn said(&self) -> String {
-        std::fs::read_to_string(&self.log).unwrap()
-    }
-
-    pub fn wait_until_it_says(&mut self, words: &str) {
-        eventually(&format!("{words:?} in {}", self.log.display()), || {
-            let said = self.said();
-            if said.contains(words) {
-                return Some(());
-            }
-            let ended = self.child.try_wait().unwrap();
-            assert!(ended.is_none(), "it ended ({ended:?}) without saying {words:?}: {said}");
-            None
-        });
-    }
-
-    pub fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(&self.child), signal).unwrap();
-    }
-
-    pub fn wait(&mut self) -> ExitStatus {
-        let log = self.log.clone();
-        eventually(&format!("the end of the process that wrote {}", log.display()), || {
-            self.child.try_wait().unwrap()
-        })
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // The process may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+    let (port, reservation) = eventually("free ports", || {
+        let block =
+            u16::try_from(std::process::id().wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % 600)
+                .unwrap();
+        let port = 12_000 + block / 10 * 300 + block % 10 * 10;
+        let reservation = UdpSocket::bind(("127.0.0.1", port)).ok()?;
+        (port..port + count)
+            .all(|port| free(port) && free(port + 100) && free(port + 200))
+            .then_some((port, reservation))
+    });
+    RESERVED.set(RESERVED.take().into_iter().chain([reservation]).collect());
+    port
 }
 
 /// Several nodes, each started with `quorate serve`.
@@ -188,8 +135,7 @@ impl Nodes {
         for other in self.ids() {
             command.args(["--peer".to_owned(), format!("{other}=127.0.0.1:{}", self.port + 100 + other - 1)]);
         }
-        let log = self.folder.path().join(format!("log{id}"));
-        let mut running = Running::start(command, log);
+        let running = Running::start(command);
         running.wait_until_it_says("ready node=");
         *self.slot(id) = Some(running);
     }
@@ -210,6 +156,9 @@ impl Nodes {
     /// The leader that a majority follows.
     pub fn leader(&mut self) -> u16 {
         let alive: Vec<u16> = self.ids().filter(|id| self.slot(*id).is_some()).collect();
+        for node in self.running.iter().flatten() {
+            node.wait_for_a_leader_among(&alive);
+        }
         eventually("a leader", || {
             let believed: Vec<u16> =
                 alive.iter().filter_map(|id| self.info(*id, "raft_leader")?.parse().ok()).collect();

@@ -2,6 +2,8 @@
 
 #![allow(clippy::disallowed_methods, reason = "clients of their own threads, against real processes")]
 
+use quorate_sim::depth::is_full;
+
 use crate::common::{Client, Nodes, eventually};
 
 /// Repeats a command until a node has executed it. This is safe here, because each test writes the same value again.
@@ -66,9 +68,9 @@ fn killing_all_nodes_loses_no_acknowledged_write() {
             })
         })
         .collect();
-    eventually("a few hundred writes", || {
+    eventually("enough writes", || {
         let keys: u32 = nodes.client(1).call(&["DBSIZE"])?.parse().ok()?;
-        (keys >= 600).then_some(())
+        (keys >= if is_full() { 600 } else { 90 }).then_some(())
     });
     nodes.ids().for_each(|id| nodes.kill(id));
     let acknowledged: Vec<u32> = writers.into_iter().map(|writer| writer.join().unwrap()).collect();

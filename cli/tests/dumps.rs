@@ -1,14 +1,8 @@
 //! `quorate dump`, `restore` and `rescue`.
 
-use std::{
-    collections::BTreeMap,
-    fs::{self, File, Permissions},
-    os::unix::fs::{FileTypeExt as _, PermissionsExt as _, symlink},
-    path::{Path, PathBuf},
-    process::{Command, Output},
-};
+use std::fs;
 
-use crate::common::{Nodes, free_ports, output, output_of, quorate, stderr, stdout};
+use crate::common::{Nodes, content, free_ports, output, stderr, stdout};
 
 #[test]
 fn a_dump_is_restored_into_an_empty_store_only() {
@@ -55,87 +49,6 @@ fn what_one_node_has_left_is_rescued_into_a_new_cluster() {
     assert!(stderr(&nobody).contains("not the data folder of a node"), "{}", stderr(&nobody));
 }
 
-fn mode(file: &Path) -> u32 {
-    fs::metadata(file).unwrap().permissions().mode() & 0o777
-}
-
-fn dump(nodes: &Nodes, file: &Path) -> Output {
-    output(&["dump", file.to_str().unwrap(), "--client", &nodes.address(1)])
-}
-
-#[test]
-fn a_dump_replaces_regular_files_only() {
-    let nodes = Nodes::start(1);
-    let more_than_a_pipe_holds = "x".repeat(200_000);
-    assert_eq!(nodes.client(1).call(&["SET", "a", &more_than_a_pipe_holds]).as_deref(), Some("OK"));
-    let [file, link, pipe, received] =
-        ["file", "link", "pipe", "received"].map(|name| nodes.folder.path().join(name));
-    assert!(dump(&nodes, &file).status.success());
-    let dumped = fs::read(&file).unwrap();
-
-    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let mut reader = Command::new("cat").arg(&pipe).stdout(File::create(&received).unwrap()).spawn().unwrap();
-    let piped = dump(&nodes, &pipe);
-    assert!(piped.status.success() && fs::metadata(&pipe).unwrap().file_type().is_fifo());
-    assert!(reader.wait().unwrap().success());
-    assert_eq!(fs::read(&received).unwrap(), dumped);
-    assert!(stdout(&piped).is_empty() && stderr(&piped).starts_with("1 keys"), "{}", stderr(&piped));
-
-    // This reader leaves at once.
-    let mut reader = Command::new("sh").args(["-c", ": <\"$0\""]).arg(&pipe).spawn().unwrap();
-    let broken = dump(&nodes, &pipe);
-    reader.wait().unwrap();
-    assert_eq!(broken.status.code(), Some(1));
-    assert!(stderr(&broken).contains("pipe: Broken pipe"), "{}", stderr(&broken));
-
-    // A link stays, whether or not there is a file behind it.
-    symlink("file", &link).unwrap();
-    for prepare in [|file: &Path| fs::write(file, "old"), |file: &Path| fs::remove_file(file)] {
-        prepare(&file).unwrap();
-        assert!(dump(&nodes, &link).status.success());
-        assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
-        assert_eq!(fs::read(&file).unwrap(), dumped);
-    }
-}
-
-#[cfg(target_os = "linux")]
-#[test]
-fn a_regular_file_below_dev_or_proc_is_replaced() {
-    let (nodes, memory) = (Nodes::start(1), tempfile::tempdir_in("/dev/shm").unwrap());
-    let through_proc = format!("/proc/self/root{}/dump", nodes.folder.path().display());
-    for file in [memory.path().join("dump"), through_proc.into()] {
-        assert!(dump(&nodes, &file).status.success());
-        let first = fs::read(&file).unwrap();
-        assert!(dump(&nodes, &file).status.success());
-        assert_eq!(fs::read(&file).unwrap(), first, "{}", file.display());
-    }
-}
-
-#[test]
-fn standard_output_gets_the_dump_alone_and_standard_input_restores_it() {
-    let nodes = Nodes::start(1);
-    assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
-    let [file, link, redirected] = ["file", "link", "redirected"].map(|name| nodes.folder.path().join(name));
-    assert!(dump(&nodes, &file).status.success());
-    let dumped = fs::read(&file).unwrap();
-    symlink("/dev/stdout", &link).unwrap();
-    let call = |arguments: [&str; 2]| {
-        let mut command = quorate(&arguments);
-        command.args(["--client", &nodes.address(1)]).current_dir(nodes.folder.path());
-        command
-    };
-    for name in ["/dev/stdout", "/dev/fd/1", "link", "-"] {
-        assert_eq!(output_of(call(["dump", name])).stdout, dumped, "{name}");
-        let said = call(["dump", name]).stdout(File::create(&redirected).unwrap()).output().unwrap();
-        assert_eq!(fs::read(&redirected).unwrap(), dumped, "{name}");
-        assert!(stderr(&said).starts_with("1 keys"), "{name}: {}", stderr(&said));
-    }
-    assert_eq!(nodes.client(1).call(&["FLUSHALL"]).as_deref(), Some("OK"));
-    let restored = call(["restore", "-"]).stdin(File::open(&redirected).unwrap()).output().unwrap();
-    assert!(restored.status.success(), "{}", stderr(&restored));
-    assert_eq!(nodes.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
-}
-
 #[test]
 fn a_file_of_another_format_is_named_and_not_called_corrupt() {
     let folder = tempfile::tempdir().unwrap();
@@ -154,33 +67,12 @@ fn a_file_of_another_format_is_named_and_not_called_corrupt() {
     }
 }
 
-#[test]
-fn only_the_owner_can_read_a_new_dump() {
-    let mut nodes = Nodes::start(1);
-    let [dumped, rescued] = ["dumped", "rescued"].map(|name| nodes.folder.path().join(name));
-    assert!(dump(&nodes, &dumped).status.success());
-    assert_eq!(mode(&dumped), 0o600);
-    fs::set_permissions(&dumped, Permissions::from_mode(0o640)).unwrap();
-    assert!(dump(&nodes, &dumped).status.success());
-    assert_eq!(mode(&dumped), 0o640);
-
-    nodes.kill(1);
-    let data = nodes.data(1);
-    assert!(output(&["rescue", data.to_str().unwrap(), rescued.to_str().unwrap()]).status.success());
-    assert_eq!(mode(&rescued), 0o600);
-}
-
 /// A node with one key that was killed.
-fn killed() -> Nodes {
+pub(crate) fn killed() -> Nodes {
     let mut nodes = Nodes::start(1);
     assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
     nodes.kill(1);
     nodes
-}
-
-fn files(data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let paths = fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path());
-    paths.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
 #[test]
@@ -193,33 +85,10 @@ fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
     let intact = fs::read(&wal).unwrap();
     fs::write(&wal, [&intact[..], b"torn"].concat()).unwrap();
 
-    let before = files(&data);
+    let before = content(&data);
     let rescued = rescue();
-    assert!(files(&data) == before, "the data directory has changed");
+    assert!(content(&data) == before, "the data directory has changed");
     assert!(rescued.status.success() && stdout(&rescued).starts_with("1 key"), "{}", stderr(&rescued));
     let warning = format!("journal-0: dropped 4 bytes from byte {} on", intact.len());
     assert!(stderr(&rescued).contains(&warning), "{}", stderr(&rescued));
-}
-
-#[test]
-fn a_rescue_never_writes_its_dump_into_the_data_directory() {
-    let nodes = killed();
-    let (data, outside) = (nodes.data(1), |name: &str| nodes.folder.path().join(name));
-    let wal = data.join("journal-0");
-    symlink(&wal, outside("to-wal")).unwrap();
-    symlink(data.join("journal-1"), outside("dangling")).unwrap();
-    symlink(&data, outside("to-data")).unwrap();
-    fs::rename(data.join("CURRENT"), outside("moved")).unwrap();
-    symlink(outside("moved"), data.join("CURRENT")).unwrap();
-
-    let before = files(&data);
-    let linked = ["to-wal", "dangling", "to-data/new", "moved"].map(outside);
-    for file in [wal.clone(), data.join("new"), "/dev/stdout".into(), "-".into()].into_iter().chain(linked) {
-        let mut rescue = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        rescue.arg("rescue").args([&data, &file]).stdout(File::options().append(true).open(&wal).unwrap());
-        let rejected = rescue.current_dir(nodes.folder.path()).output().unwrap();
-        assert!(files(&data) == before, "{} has changed the data directory", file.display());
-        assert_eq!(rejected.status.code(), Some(1));
-        assert!(stderr(&rejected).contains("belongs to the data directory"), "{}", stderr(&rejected));
-    }
 }

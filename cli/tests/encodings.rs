@@ -35,7 +35,7 @@ fn server_and_client_find_the_same_password_and_no_other() {
     let (client, peer, path) = (port.to_string(), format!("1={}", port + 100), file.to_str().unwrap());
     let mut command = quorate(&["serve", "--id", "1", "--client", &client, "--peer", &peer]);
     command.args(["--client-password-file", path, "--data"]).arg(folder.path().join("n1"));
-    let mut node = Running::start(command, folder.path().join("log"));
+    let node = Running::start(command);
     node.wait_until_it_says("role=leader");
 
     for bytes in [text.into()].into_iter().chain(encodings(text)) {

@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf, process::Output};
 
-use crate::common::{output, stderr, stdout};
+use crate::common::{NOT_FOUND, output, stderr, stdout};
 use tempfile::TempDir;
 
 /// A write, a pending write, and a read of the initial value.
@@ -151,7 +151,7 @@ fn nothing_is_written_where_there_is_nothing_to_tell_and_failures_are_said() {
 
     let nowhere = check(&["--html", &folder.name("none/why.html"), &bad]);
     assert_eq!((nowhere.status.code(), stdout(&nowhere)), (Some(3), format!("{bad}\tfalse\n")));
-    assert!(stderr(&nowhere).contains("No such file"), "{}", stderr(&nowhere));
+    assert!(stderr(&nowhere).contains(NOT_FOUND), "{}", stderr(&nowhere));
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::{fs, path::Path};
 use crate::common::{output, stderr, stdout};
 use quorate_consistency::spec::{CasOp, CasRet};
 use quorate_machine::{Tag, Time};
+use quorate_sim::depth::is_full;
 use quorate_sim::{Call, History, Kind, export::Exported};
 use quorate_subjects::replicas::{FOLLOWER_READS, PRIMARY_READS, Replicas, Trouble, history, plan};
 use tempfile::TempDir;
@@ -21,12 +22,13 @@ fn judged(model: &[&str], file: &Path) -> (String, Option<i32>) {
 #[test]
 fn what_machines_show_is_linearizable() {
     let folder = TempDir::new().unwrap();
+    let (seeds, files_min) = if is_full() { (8, 10) } else { (2, 2) };
     let mut files = 0;
     for (machine, models) in [
         ("raft", [&["register", "--init", "0"][..], &["cas-register", "--init", "0"]]),
         ("kv", [&["kv"], &["kv", "--failed-cas", "not-done"]]),
     ] {
-        for (seed, ending) in (0..8).zip(["edn", "json"].into_iter().cycle()) {
+        for (seed, ending) in (0..seeds).zip(["edn", "json"].into_iter().cycle()) {
             let (seed, file) = (seed.to_string(), folder.path().join(format!("{machine}-{seed}.{ending}")));
             let arguments = ["--seeds", "1", "--first", &seed, "--export", file.to_str().unwrap()];
             let sim = output(&[&["sim", machine][..], &arguments].concat());
@@ -44,8 +46,8 @@ fn what_machines_show_is_linearizable() {
             files += 1;
         }
     }
-    println!("{files} of 16 files had answers");
-    assert!(files >= 10);
+    println!("{files} of {} files had answers", 2 * seeds);
+    assert!(files >= files_min);
 }
 
 /// Replicas that reply from their own state are found by the export alone. With a primary there is no violation.

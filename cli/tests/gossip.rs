@@ -8,7 +8,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::common::{output, quorate, stderr};
+use crate::common::{NOT_FOUND, output, quorate, stderr};
 
 /// A member that prints JSON and reads commands from the test. It ends with its test.
 struct Member {
@@ -135,11 +135,11 @@ fn a_byte_order_mark_stays_in_the_secret_with_a_warning() {
 
 #[test]
 fn a_member_that_cannot_start_says_why() {
-    let first = Member::start(1, &[]);
+    let (first, empty) = (Member::start(1, &[]), tempfile::NamedTempFile::new().unwrap());
     for (arguments, what) in [
         (&["--listen", &first.address][..], "cannot listen on 127.0.0.1:"),
-        (&["--secret-file", "/nowhere/secret"], "/nowhere/secret: No such file"),
-        (&["--secret-file", "/dev/null"], "the group's secret is empty"),
+        (&["--secret-file", "/nowhere/secret"], &format!("/nowhere/secret: {NOT_FOUND}")),
+        (&["--secret-file", empty.path().to_str().unwrap()], "the group's secret is empty"),
         (&["--interval", "0ms"], "--interval needs a span above zero"),
     ] {
         let told = output(&[&["gossip", "--id", "2"], arguments].concat());

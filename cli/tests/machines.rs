@@ -1,7 +1,7 @@
 //! Nodes on several machines: network namespaces with addresses of their own, on one switch.
 
 use std::{
-    env, fs,
+    fs,
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
 };
@@ -19,21 +19,14 @@ struct Machines {
 }
 
 const IDS: [u8; 3] = [1, 2, 3];
-const SKIPPED: &str = "skipped: network namespaces need root, and the packages iproute2 and nftables";
 
-/// Creates machines, unless this needs rights or programs that are missing. With `QUORATE_TEST_NETWORK=required` that is a failure.
-fn machines(test: &str) -> Option<Machines> {
-    let required = env::var_os("QUORATE_TEST_NETWORK").is_some_and(|value| value == "required");
+fn machines(test: &str) -> Machines {
     let name = format!("quorate-{}-{test}", std::process::id());
-    let is_possible = ["ip", "nft"].iter().all(|program| run(program, "-V").is_ok())
-        && run("ip", &format!("netns add {name}-0")).is_ok();
-    if !is_possible {
-        assert!(!required, "{SKIPPED}");
-        return None;
-    }
+    run("nft", "-V").expect("this test needs nftables");
+    run("ip", &format!("netns add {name}-0")).expect("this test needs root and iproute2");
     let machines = Machines { name, folder: tempfile::tempdir().unwrap(), nodes: Vec::new() };
     machines.connect();
-    Some(machines)
+    machines
 }
 
 fn run(program: &str, arguments: &str) -> Result<(), String> {
@@ -129,10 +122,9 @@ impl Machines {
                     client(id)
                 ),
             );
-            let log = self.folder.path().join(format!("log-{id}"));
-            self.nodes.push(Running::start(command, log));
+            self.nodes.push(Running::start(command));
         }
-        for node in &mut self.nodes {
+        for node in &self.nodes {
             node.wait_until_it_says("ready node=");
         }
     }
@@ -175,8 +167,9 @@ fn address(id: u8) -> String {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn machines_serve_clients_over_tls_while_one_of_them_is_cut_off() {
-    let Some(mut machines) = machines("cut") else { return println!("{SKIPPED}") };
+    let mut machines = machines("cut");
     machines.serve(address, |id| format!("{}:7001", address(id)));
     machines.expect(1, &address(2), "SET greeting hello", "OK");
     machines.expect(2, &address(3), "GET greeting", "hello");
@@ -199,8 +192,9 @@ fn machines_serve_clients_over_tls_while_one_of_them_is_cut_off() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn a_machine_may_move_to_another_address() {
-    let Some(mut machines) = machines("move") else { return println!("{SKIPPED}") };
+    let mut machines = machines("move");
     machines.set_names(IDS.map(address));
     machines.serve(|id| format!("node-{id}"), |_| "0.0.0.0:7001".to_owned());
     machines.expect(1, "node-3", "SET greeting hello", "OK");
@@ -213,8 +207,9 @@ fn a_machine_may_move_to_another_address() {
 }
 
 #[test]
+#[ignore = "needs root, iproute2 and nftables"]
 fn names_may_stand_for_ipv6_addresses_alone() {
-    let Some(mut machines) = machines("six") else { return println!("{SKIPPED}") };
+    let mut machines = machines("six");
     for id in IDS {
         ip(&format!("-n {}-{id} address flush dev eth0", machines.name));
         ip(&format!("-n {}-{id} address add fd99::{id}/64 dev eth0 nodad", machines.name));

@@ -1,14 +1,11 @@
-//! Checks generated histories with `quorate check`, and interrupts long searches.
+//! Checks generated histories with `quorate check`.
 
-use std::{
-    fs,
-    io::{BufRead as _, BufReader},
-    process::Stdio,
-};
+use std::fs;
 
-use crate::common::{output, quorate, stderr, stdout};
-use rustix::process::{Pid, Signal, kill_process};
+use quorate_sim::depth::scaled;
 use tempfile::TempDir;
+
+use crate::common::{output, stderr, stdout};
 
 const MODELS: [&str; 13] = [
     "register",
@@ -26,7 +23,7 @@ const MODELS: [&str; 13] = [
     "log",
 ];
 
-fn make(arguments: &[&str]) -> String {
+pub(crate) fn make(arguments: &[&str]) -> String {
     let told = output(&[&["history", "gen"], arguments].concat());
     assert!(told.status.success(), "{arguments:?}: {}", stderr(&told));
     stdout(&told)
@@ -38,7 +35,8 @@ fn every_object_is_right_unless_it_shall_be_wrong() {
     let (mut right, mut wrong) = (Vec::new(), Vec::new());
     for model in MODELS {
         let sizes = ["--seed", "7", "--operations", "60", "--processes", "4"];
-        for (keys, bad) in [("1", false), ("3", false), ("1", true), ("3", true)] {
+        for (keys, bad) in [("1", false), ("3", true), ("3", false), ("1", true)].into_iter().take(scaled(4))
+        {
             let name = format!("{model}-{keys}-{bad}.jsonl");
             let out = folder.path().join(name).to_str().unwrap().to_owned();
             let mut more = vec!["--model", model, "--keys", keys];
@@ -121,34 +119,4 @@ fn other_formats_hold_what_is_made() {
         output(&["history", "gen", "--model", "list-append", "--level", "none"]).status.code(),
         Some(2)
     );
-}
-
-#[test]
-fn ctrl_c_ends_a_long_search_with_what_is_known() {
-    let folder = TempDir::new().unwrap();
-    let [hard, easy] = ["hard", "easy"].map(|name| folder.path().join(name).to_str().unwrap().to_owned());
-    make(&[
-        "--model",
-        "unordered-queue",
-        "--processes",
-        "60",
-        "--operations",
-        "600",
-        "--values",
-        "40",
-        "--bad",
-        &hard,
-    ]);
-    make(&["--model", "register", &easy]);
-    let mut check = quorate(&["check", "--steps", "1000000000000", &easy, &hard, &easy])
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut first = String::new();
-    BufReader::new(check.stderr.as_mut().unwrap()).read_line(&mut first).unwrap();
-    assert_eq!(first, "a long search: Ctrl-C ends it with what is known\n");
-    kill_process(Pid::from_child(&check), Signal::INT).unwrap();
-    let told = check.wait_with_output().unwrap();
-    assert_eq!((stdout(&told), told.status.code()), (format!("{easy}\ttrue\n{hard}\tunknown\n"), Some(2)));
 }

@@ -16,6 +16,7 @@ mod formats;
 mod gossip;
 mod history;
 mod levels;
+#[cfg(target_os = "linux")]
 mod machines;
 mod made;
 mod members;
@@ -24,3 +25,5 @@ mod play;
 mod ring;
 mod serve;
 mod sim;
+#[cfg(unix)]
+mod unix;

@@ -16,7 +16,7 @@ use std::{
     thread::{self, JoinHandle},
 };
 
-use rustix::process::Signal;
+use quorate_sim::depth::is_full;
 use tempfile::TempDir;
 
 use crate::common::{Client, Running, eventually, free_ports, output, quorate, stderr, stdout};
@@ -40,11 +40,11 @@ impl Cluster {
             cluster.run(*id, &ids, false);
         }
         cluster.use_clients(&ids);
+        cluster.running.values().for_each(|node| node.wait_for_a_leader_among(&ids));
         cluster
     }
 
     fn run(&mut self, id: u16, members: &[u16], joins: bool) {
-        let log = self.folder.path().join(format!("log{id}"));
         let data = self.folder.path().join(format!("n{id}"));
         let mut command = quorate(&["serve", "--log", "info", "--data", data.to_str().unwrap()]);
         command.args(["--id", &id.to_string(), "--client", &self.client(id).to_string()]);
@@ -52,7 +52,7 @@ impl Cluster {
         for peer in members.iter().filter(|peer| **peer != id).chain([&id]) {
             command.args(["--peer".to_owned(), format!("{peer}={}", self.peer(*peer))]);
         }
-        let mut running = Running::start(command, log);
+        let running = Running::start(command);
         running.wait_until_it_says("ready node=");
         self.running.insert(id, running);
     }
@@ -86,7 +86,7 @@ impl Cluster {
     fn begin_to_replace(&self, old: u16, new: u16) -> Running {
         let arguments = self.arguments(&format!("replace {old} {new} {}", self.peer(new)));
         let command = quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
-        let mut running = Running::start(command, self.folder.path().join(format!("replace{old}")));
+        let running = Running::start(command);
         running.wait_until_it_says(&format!("node {new} does not answer"));
         running
     }
@@ -98,15 +98,13 @@ impl Cluster {
         })
     }
 
-    fn said(&mut self, id: u16, words: &str) {
-        self.running.get_mut(&id).unwrap().wait_until_it_says(words);
+    fn said(&self, id: u16, words: &str) {
+        self.running[&id].wait_until_it_says(words);
     }
 
     /// Asks a node to stop, as an operator would.
     fn stop(&mut self, id: u16) {
-        let mut running = self.running.remove(&id).unwrap();
-        running.signal(Signal::TERM);
-        assert!(running.wait().success(), "{}", running.said());
+        self.running.remove(&id).unwrap().stop();
     }
 }
 
@@ -191,8 +189,8 @@ impl Written {
 #[test]
 fn all_members_are_replaced_under_load() {
     let mut cluster = Cluster::start(5, 10);
-    cluster.leader();
-    let writers = ["a", "b", "c"].map(|name| (name, Writer::start(&cluster, name)));
+    let names = ["a", "b", "c"].into_iter().take(if is_full() { 3 } else { 1 });
+    let writers: Vec<_> = names.map(|name| (name, Writer::start(&cluster, name))).collect();
     for old in 1..=5 {
         let (new, members) = (old + 5, (old..old + 5).collect::<Vec<_>>());
         match old {
@@ -232,7 +230,7 @@ fn all_members_are_replaced_under_load() {
     let members: Vec<_> = view["members"].as_array().unwrap().iter().map(|member| &member["id"]).collect();
     assert_eq!(members, [6, 7, 8, 9, 10]);
 
-    let written = writers.map(|(name, writer)| (name, writer.finish()));
+    let written: Vec<_> = writers.into_iter().map(|(name, writer)| (name, writer.finish())).collect();
     let mut client = Client::open(cluster.client(10)).unwrap();
     for (name, written) in written {
         assert!(written.keys.len() > 10, "{name} has written {} keys", written.keys.len());
@@ -294,18 +292,16 @@ fn a_member_is_added_and_removed() {
 }
 
 /// A change that waits for a node goes on after Ctrl-C, and can be undone.
+#[cfg(unix)]
 #[test]
 fn a_change_goes_on_after_ctrl_c() {
     let cluster = Cluster::start(1, 2);
-    let mut adding = Running::start(
-        {
-            let arguments = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
-            quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>())
-        },
-        cluster.folder.path().join("adding"),
-    );
+    let mut adding = Running::start({
+        let arguments = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
+        quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>())
+    });
     adding.wait_until_it_says("node 2 does not answer");
-    adding.signal(Signal::INT);
+    adding.signal(crate::common::Signal::INT);
     assert_eq!(adding.wait().code(), Some(130));
     assert!(adding.said().contains("`quorate member remove 2` undoes it"), "{}", adding.said());
     assert!(stdout(&cluster.member("list")).contains("joining"));
@@ -318,7 +314,6 @@ fn a_change_goes_on_after_ctrl_c() {
 #[test]
 fn the_last_node_begins_a_cluster_of_its_own() {
     let mut cluster = Cluster::start(3, 4);
-    cluster.leader();
     assert_eq!(Client::open(cluster.client(1)).unwrap().call(&["SET", "a", "kept"]).as_deref(), Some("OK"));
     cluster.run(4, &[1, 2, 3], true);
     let replaced = cluster.member(&format!("replace 3 4 {}", cluster.peer(4)));
@@ -342,8 +337,6 @@ fn the_last_node_begins_a_cluster_of_its_own() {
     cluster.use_clients(&[1]);
     let mixed = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
     let mixed = quorate(&mixed.iter().map(String::as_str).collect::<Vec<_>>());
-    let mut mixed = Running::start(mixed, cluster.folder.path().join("mixed"));
+    let _mixed = Running::start(mixed);
     cluster.said(2, "refusing all messages of a peer that belongs to another cluster");
-    mixed.signal(Signal::INT);
-    mixed.wait();
 }

@@ -10,7 +10,7 @@ use std::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::common::{output, quorate, stderr, stdout};
+use super::common::{NOT_FOUND, output, quorate, stderr, stdout};
 
 /// The output of a successful call.
 fn said(arguments: &[&str]) -> String {
@@ -207,7 +207,7 @@ fn mistakes_are_told_with_their_place() {
         (&["read", file, "--min-deviation", "0ms"], "the least deviation is above zero"),
         (&["read", file, "--interval", "0ms"], "the first interval is above zero"),
         (&["read", file, "--every", "0ms"], "--every needs a span above zero"),
-        (&["read", "/nowhere/beats"], "/nowhere/beats: No such file"),
+        (&["read", "/nowhere/beats"], &format!("/nowhere/beats: {NOT_FOUND}")),
         (&["ping", "udp:127.0.0.1:0", "--interval", "0ms"], "above zero"),
     ] {
         let told = output(&[&["phi"], arguments].concat());

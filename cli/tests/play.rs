@@ -4,7 +4,6 @@ use std::{
     fs,
     io::{Read as _, Write as _},
     net::TcpStream,
-    path::Path,
 };
 
 use quorate_subjects::visit;
@@ -12,8 +11,8 @@ use quorate_subjects::visit;
 use crate::common::{PATIENCE, Running, output, quorate, stderr, stdout};
 
 /// The server and its address, without `http://`.
-fn start(folder: &Path) -> (Running, String) {
-    let mut server = Running::start(quorate(&["play", "--port", "0"]), folder.join("log"));
+fn start() -> (Running, String) {
+    let server = Running::start(quorate(&["play", "--port", "0"]));
     server.wait_until_it_says("/\n");
     let address = server.said().trim().trim_start_matches("http://").trim_end_matches('/').to_owned();
     (server, address)
@@ -36,8 +35,7 @@ fn request(address: &str, first: &str, headers: &str, body: &str) -> String {
 
 #[test]
 fn films_are_for_the_own_page_alone() {
-    let folder = tempfile::tempdir().unwrap();
-    let (_server, address) = start(folder.path());
+    let (_server, address) = start();
     let own = format!("Host: {address}\r\n");
     let film = |headers: &str, scene: &str| request(&address, "POST /film", headers, scene);
     assert!(film(&own, "until=900").contains("has the votes of a majority"));
@@ -49,11 +47,11 @@ fn films_are_for_the_own_page_alone() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn the_page_shows_a_scene() {
-    let folder = tempfile::tempdir().unwrap();
-    let (_server, address) = start(folder.path());
+    let (_server, address) = start();
     let scene = "show=raft,store;seed=34;at=900;450:write=2;600:crash=1";
-    let Some(page) = visit("play", &format!("http://{address}/#{scene}")) else { return };
+    let page = visit("play", &format!("http://{address}/#{scene}")).expect("this test needs Chromium");
     assert!(page.contains("n1 crashes. Its memory is lost, its disk is not."), "{page}");
     assert!(page.contains("n2, x = A") && page.contains("n1, down, term 1"), "{page}");
 }

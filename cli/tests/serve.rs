@@ -1,24 +1,14 @@
-//! Tests that `quorate serve` stops when asked, and explains why it cannot start.
+//! Tests that `quorate serve` starts, or explains why it cannot start.
 
 use std::{
     fs,
     io::{Read as _, Write as _},
     net::{TcpListener, TcpStream},
-    os::{
-        fd::OwnedFd,
-        unix::{
-            fs::PermissionsExt as _,
-            net::{UnixDatagram, UnixStream},
-        },
-    },
     path::Path,
-    process::{Command, Output, Stdio},
+    process::Output,
 };
 
-use crate::common::{
-    Client, Nodes, PATIENCE, Running, content, eventually, free_ports, output, quorate, stderr,
-};
-use rustix::process::Signal;
+use crate::common::{Client, Nodes, Running, content, eventually, free_ports, output, quorate, stderr};
 use tempfile::TempDir;
 
 /// A cluster of one node, which fails at its start.
@@ -43,48 +33,17 @@ fn assert_explains(output: &Output, what: &str, hint: &str) {
 fn used_folder() -> (TempDir, String) {
     let mut nodes = Nodes::start(1);
     assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
-    nodes.running(1).signal(Signal::TERM);
-    assert!(nodes.running(1).wait().success());
+    nodes.running(1).stop();
     let data = nodes.data(1).to_str().unwrap().to_owned();
     (nodes.folder, data)
 }
 
-#[test]
-fn sigterm_ctrl_c_and_the_end_of_a_terminal_stop_it_cleanly() {
-    for signal in [Signal::TERM, Signal::INT, Signal::HUP] {
-        let mut nodes = Nodes::start(1);
-        assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
-        nodes.running(1).signal(signal);
-        assert_eq!(nodes.running(1).wait().code(), Some(0));
-        assert!(nodes.running(1).said().ends_with("stopped node=1\n"));
-        nodes.restart(1);
-        nodes.leader();
-        assert_eq!(nodes.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
-    }
-}
-
 /// The arguments of the first node of a cluster of three, whose other nodes are off.
-fn alone(data: &Path, port: u16) -> Vec<String> {
+pub(crate) fn alone(data: &Path, port: u16) -> Vec<String> {
     let mut arguments = vec!["serve".to_owned(), "--id=1".to_owned(), format!("--data={}", data.display())];
     arguments.extend([format!("--client={port}"), format!("--metrics={}", port + 200)]);
     arguments.extend((1..=3).map(|id| format!("--peer={id}={}", port + 99 + id)));
     arguments
-}
-
-/// `nohup` is this, with another file for the output.
-#[test]
-fn an_ignored_sighup_stays_ignored() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
-    let mut command = Command::new("sh");
-    command.args(["-c", "trap '' HUP; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_quorate")]);
-    command.args(alone(&folder.path().join("n1"), port));
-    let mut node = Running::start(command, folder.path().join("log"));
-    node.wait_until_it_says("ready node=1");
-    node.signal(Signal::HUP);
-    assert_eq!(Client::open(port).unwrap().call(&["PING"]).as_deref(), Some("PONG"));
-    // A second request to stop would end it with an error.
-    node.signal(Signal::TERM);
-    assert_eq!(node.wait().code(), Some(0), "{}", node.said());
 }
 
 #[test]
@@ -92,7 +51,7 @@ fn a_node_without_a_majority_says_once_what_is_missing() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
     let arguments = alone(&folder.path().join("n1"), port);
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let mut node = Running::start(quorate(&arguments), folder.path().join("log"));
+    let node = Running::start(quorate(&arguments));
     let missing = "this node has no leader, and cannot connect to node 2, node 3\n";
     node.wait_until_it_says(missing);
     let said = node.said();
@@ -104,50 +63,6 @@ fn a_node_without_a_majority_says_once_what_is_missing() {
     stream.write_all(b"GET /health HTTP/1.1\r\n\r\n").unwrap();
     stream.read_to_string(&mut page).unwrap();
     assert!(page.starts_with("HTTP/1.1 503 ") && page.ends_with(missing), "{page}");
-}
-
-/// A socket that takes no more bytes, as an output.
-fn full_output() -> (UnixStream, Stdio) {
-    let (reader, writer) = UnixStream::pair().unwrap();
-    writer.set_nonblocking(true).unwrap();
-    while (&writer).write(&[b'x'; 4096]).is_ok() {}
-    while (&writer).write(b"x").is_ok() {}
-    writer.set_nonblocking(false).unwrap();
-    (reader, OwnedFd::from(writer).into())
-}
-
-#[test]
-fn outputs_that_nobody_reads_hold_up_neither_the_node_nor_its_stop() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
-    let (data, client) = (folder.path().join("n1"), port.to_string());
-    let peer = format!("1={}", port + 100);
-    let arguments =
-        ["serve", "--id", "1", "--data", data.to_str().unwrap(), "--client", &client, "--peer", &peer];
-    let mut command = quorate(&arguments);
-    let ((_unread_output, output), (_unread_errors, errors)) = (full_output(), full_output());
-    command.args(["--log", "debug"]).stdout(output).stderr(errors);
-    let mut node = Running { child: command.spawn().unwrap(), log: folder.path().join("log") };
-    eventually("a write", || {
-        let answer = Client::open(port)?.call(&["SET", "a", "1"])?;
-        (answer == "OK").then_some(())
-    });
-    node.signal(Signal::TERM);
-    assert_eq!(node.wait().code(), Some(0));
-}
-
-#[test]
-fn a_cluster_whose_output_nobody_reads_can_be_stopped() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
-    let mut command = quorate(&["cluster", "--port", &port.to_string()]);
-    let ((_unread_output, output), (_unread_errors, errors)) = (full_output(), full_output());
-    command.args(["--data".as_ref(), folder.path().as_os_str()]).stdout(output).stderr(errors);
-    let mut cluster = Running { child: command.spawn().unwrap(), log: folder.path().join("log") };
-    eventually("a write", || {
-        let answer = Client::open(port)?.call(&["SET", "a", "1"])?;
-        (answer == "OK").then_some(())
-    });
-    cluster.signal(Signal::TERM);
-    assert_eq!(cluster.wait().code(), Some(0));
 }
 
 #[cfg(target_os = "linux")]
@@ -168,7 +83,7 @@ fn an_emptied_store_gives_its_memory_back_while_it_is_idle() {
         &peer,
     ]);
     command.args(["--snapshot-log-bytes-min", "8M", "--log-bytes-max", "16M"]);
-    let mut node = Running::start(command, folder.path().join("log"));
+    let node = Running::start(command);
     node.wait_until_it_says("role=leader");
     let statistics = format!("/proc/{}/statm", node.child.id());
     let pages =
@@ -192,7 +107,7 @@ fn a_store_that_outgrows_its_log_is_warned_of_once() {
     let (client, peer) = (port.to_string(), format!("1={}", port + 100));
     let mut command = quorate(&["serve", "--id", "1", "--client", &client, "--peer", &peer, "--data"]);
     command.arg(folder.path().join("n1")).args(["--snapshot-log-bytes-min", "1M", "--log-bytes-max", "4M"]);
-    let mut node = Running::start(command, folder.path().join("log"));
+    let node = Running::start(command);
     node.wait_until_it_says("role=leader");
     let (mut client, value) = (Client::open(port).unwrap(), "x".repeat(200_000));
     for (keys, warnings) in [(0..8, 0), (8..60, 1)] {
@@ -201,42 +116,10 @@ fn a_store_that_outgrows_its_log_is_warned_of_once() {
                 client.call(&["SET", &key.to_string(), &value]).filter(|reply| reply == "OK")
             });
         }
-        assert_eq!(node.said().matches("raise --log-bytes-max").count(), warnings);
+        node.wait_until("one warning, after the store has grown", |said| {
+            said.matches("raise --log-bytes-max").count() == warnings
+        });
     }
-}
-
-#[test]
-fn systemd_is_told_when_it_is_ready_and_when_it_stops() {
-    let folder = tempfile::tempdir().unwrap();
-    let socket = folder.path().join("notify");
-    assert_notifies(&UnixDatagram::bind(&socket).unwrap(), socket.to_str().unwrap());
-}
-
-#[cfg(target_os = "linux")]
-#[test]
-fn systemd_is_notified_at_an_abstract_socket() {
-    use std::os::{linux::net::SocketAddrExt as _, unix::net::SocketAddr};
-
-    let name = format!("quorate-test-{}", std::process::id());
-    let systemd = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
-    assert_notifies(&systemd, &format!("@{name}"));
-}
-
-fn assert_notifies(systemd: &UnixDatagram, socket: &str) {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
-    systemd.set_read_timeout(Some(PATIENCE)).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    command.args(alone(&folder.path().join("n1"), port)).env("NOTIFY_SOCKET", socket);
-    let mut node = Running::start(command, folder.path().join("log"));
-    let told = || {
-        let mut text = [0; 64];
-        let length = systemd.recv(&mut text).unwrap();
-        String::from_utf8_lossy(&text[..length]).into_owned()
-    };
-    assert_eq!(told(), "READY=1");
-    node.signal(Signal::TERM);
-    assert_eq!(told(), "STOPPING=1");
-    assert!(node.wait().success());
 }
 
 #[test]
@@ -275,7 +158,7 @@ fn metrics_are_served_beyond_loopback_only_on_request() {
     let (client, peer) = (port.to_string(), format!("1={}", port + 100));
     let mut command = quorate(&["serve", "--id", "1", "--data", data, "--client", &client, "--peer", &peer]);
     command.args(["--metrics", &everywhere, "--public-metrics"]);
-    let mut node = Running::start(command, folder.path().join("log"));
+    let node = Running::start(command);
     node.wait_until_it_says("role=leader");
     let mut page = String::new();
     let mut stream = TcpStream::connect(("127.0.0.1", port + 200)).unwrap();
@@ -303,7 +186,7 @@ fn a_node_that_is_not_a_member_is_told_so() {
         "--peer",
         &own,
     ]);
-    let mut stranger = Running::start(command, nodes.folder.path().join("log-of-a-stranger"));
+    let stranger = Running::start(command);
     stranger.wait_until_it_says("refused: the connecting node is no member: add it");
 }
 
@@ -320,12 +203,9 @@ fn certificates_are_renewed_and_keys_are_kept() {
     let (first, second) = (make(), make());
     assert_eq!(first[..3], second[..3]);
     assert_ne!(first[3], second[3]);
+    #[cfg(unix)]
     for key in ["ca.key", "node-1/tls.key"] {
-        assert_eq!(
-            fs::metadata(folder.path().join(key)).unwrap().permissions().mode() & 0o777,
-            0o600,
-            "{key}"
-        );
+        assert_eq!(crate::common::mode(&folder.path().join(key)), 0o600, "{key}");
     }
     fs::write(folder.path().join("ca.key"), "not a key").unwrap();
     let output = output(&["certificate", "1=node-a", "--folder", path]);
@@ -365,14 +245,14 @@ fn a_folder_of_another_cluster_is_refused_and_left_alone() {
 
 #[test]
 fn other_members_are_refused_and_the_data_is_kept() {
-    let (folder, data) = used_folder();
+    let (_folder, data) = used_folder();
     let output = refused(&data, free_ports(1), &["--peer", "2=7102"]);
     assert_explains(&output, "belongs to a cluster of the nodes 1, not 1, 2", "give --peer 1=ADDRESS;");
 
     let port = free_ports(1);
     let (client, peer) = (port.to_string(), format!("1={}", port + 100));
     let command = quorate(&["serve", "--id", "1", "--data", &data, "--client", &client, "--peer", &peer]);
-    let mut node = Running::start(command, folder.path().join("log"));
+    let node = Running::start(command);
     node.wait_until_it_says("role=leader");
     assert_eq!(Client::open(port).unwrap().call(&["GET", "a"]).as_deref(), Some("1"));
 }

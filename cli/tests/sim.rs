@@ -1,19 +1,16 @@
 //! Tests `quorate sim`.
 
-use std::{
-    io::{BufRead as _, BufReader},
-    process::Stdio,
-};
+use quorate_sim::depth::{is_full, scaled};
 
 use crate::common::{output, quorate, stderr, stdout};
-use rustix::process::{Pid, Signal, kill_process};
 
 #[test]
 fn it_tells_what_it_covered() {
+    let seeds = scaled(60).to_string();
     for machine in ["raft", "kv"] {
-        let sim = output(&["sim", machine, "--seeds", "60", "--nodes", "3"]);
+        let sim = output(&["sim", machine, "--seeds", &seeds, "--nodes", "3"]);
         assert!(sim.status.success(), "{}{}", stdout(&sim), stderr(&sim));
-        assert!(stdout(&sim).starts_with("60 plans"), "{}", stdout(&sim));
+        assert!(stdout(&sim).starts_with(&format!("{seeds} plans")), "{}", stdout(&sim));
         assert!(stdout(&sim).ends_with("no invariant was violated\n"), "{}", stdout(&sim));
     }
 }
@@ -21,11 +18,12 @@ fn it_tells_what_it_covered() {
 /// The plans depend on the mix. Their results depend neither on the number of threads nor on the format of the output.
 #[test]
 fn it_summarises_for_programs() {
+    let seeds: u64 = if is_full() { 20 } else { 3 };
     let fingerprint = |arguments: &[&str]| {
-        let sim = output(&[&["sim", "raft", "--seeds", "20", "--json"], arguments].concat());
+        let sim = output(&[&["sim", "raft", "--seeds", &seeds.to_string(), "--json"], arguments].concat());
         assert!(sim.status.success(), "{}", stderr(&sim));
         let summary: serde_json::Value = serde_json::from_str(&stdout(&sim)).unwrap();
-        assert_eq!((summary["outcome"].as_str(), summary["plans"].as_u64()), (Some("passed"), Some(20)));
+        assert_eq!((summary["outcome"].as_str(), summary["plans"].as_u64()), (Some("passed"), Some(seeds)));
         assert!(summary["counters"]["delivered"].as_u64().unwrap() > 100);
         summary["fingerprint"].as_str().unwrap().to_owned()
     };
@@ -97,22 +95,6 @@ fn it_explores_a_small_world() {
     let wrong = output(&["sim", "raft", "--explore", "nodes 2, wishes 1"]);
     assert_eq!(wrong.status.code(), Some(2));
     assert!(stderr(&wrong).contains("wishes"), "{}", stderr(&wrong));
-}
-
-#[test]
-fn it_tells_on_ctrl_c_what_it_has_covered() {
-    let mut sim = quorate(&["sim", "raft", "--seeds", "100000000"])
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut first = String::new();
-    BufReader::new(sim.stderr.as_mut().unwrap()).read_line(&mut first).unwrap();
-    assert!(first.contains("100,000,000 plans"), "{first}");
-    kill_process(Pid::from_child(&sim), Signal::INT).unwrap();
-    let told = sim.wait_with_output().unwrap();
-    assert_eq!(told.status.code(), Some(130));
-    assert!(stdout(&told).ends_with("interrupted: none was violated so far\n"), "{}", stdout(&told));
 }
 
 #[test]

@@ -3,25 +3,20 @@
 use std::{
     env, fs,
     net::TcpListener,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
 
 use tempfile::TempDir;
 
-/// The folder with the programs of PostgreSQL's server, as Debian installs them. Without it this says that the test is skipped, and fails
-/// if `QUORATE_TEST_DATA` is `required`.
-pub(crate) fn programs() -> Option<PathBuf> {
+/// The directory with the programs of PostgreSQL's server: where Debian installs them, or else in `PATH`.
+pub(crate) fn programs() -> PathBuf {
+    let has_server =
+        |directory: &PathBuf| directory.join(format!("initdb{}", env::consts::EXE_SUFFIX)).exists();
     let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten();
-    let folders = versions.map(|version| version.unwrap().path().join("bin"));
-    let found = folders.filter(|folder| folder.join("initdb").exists()).max();
-    let is_required = env::var_os("QUORATE_TEST_DATA").is_some_and(|value| value == "required");
-    assert!(found.is_some() || !is_required, "the Debian package postgresql is not installed");
-    if found.is_none() {
-        println!("skipped: the Debian package postgresql is not installed");
-    }
-    found
+    let debian = versions.map(|version| version.unwrap().path().join("bin")).filter(has_server).max();
+    let found = debian.or_else(|| env::split_paths(&env::var_os("PATH")?).find(has_server));
+    found.expect("this test needs PostgreSQL, but initdb was not found")
 }
 
 /// A server that is stopped when this value is dropped.
@@ -35,9 +30,8 @@ pub(crate) struct Database {
 impl Database {
     pub(crate) fn start(programs: &Path) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        if is_root() {
-            run(Command::new("chown").arg("postgres").arg(folder.path()));
-        }
+        #[cfg(target_os = "linux")]
+        linux::give_to_server(folder.path());
         let mut initdb = command(programs, "initdb", folder.path());
         run(initdb.args([
             "--username=postgres",
@@ -103,23 +97,44 @@ fn ask(programs: &Path, port: u16, sql: &str) -> Option<String> {
     output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
 }
 
-/// A program of the server for a data folder. It refuses to run as root.
+/// A program of the server for a data directory.
 fn command(programs: &Path, program: &str, data: &Path) -> Command {
-    let mut command = Command::new("setpriv");
-    // An immediate shutdown if the test ends without one.
-    command.args(["--pdeathsig", "QUIT"]);
-    if is_root() {
-        command.args(["--reuid=postgres", "--regid=postgres", "--clear-groups"]);
-    }
-    command.arg(programs.join(program)).arg("-D").arg(data).current_dir(data);
+    #[cfg(target_os = "linux")]
+    let mut command = linux::as_server(&programs.join(program));
+    #[cfg(not(target_os = "linux"))]
+    let mut command = Command::new(programs.join(program));
+    command.arg("-D").arg(data).current_dir(data);
     command
-}
-
-fn is_root() -> bool {
-    fs::metadata("/proc/self").unwrap().uid() == 0
 }
 
 fn run(command: &mut Command) {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// Containers run tests as root, which PostgreSQL rejects.
+#[cfg(target_os = "linux")]
+mod linux {
+    use std::{fs, os::unix::fs::MetadataExt as _, path::Path, process::Command};
+
+    pub(super) fn give_to_server(directory: &Path) {
+        if is_root() {
+            super::run(Command::new("chown").arg("postgres").arg(directory));
+        }
+    }
+
+    pub(super) fn as_server(program: &Path) -> Command {
+        let mut command = Command::new("setpriv");
+        // An immediate shutdown if the test ends without one.
+        command.args(["--pdeathsig", "QUIT"]);
+        if is_root() {
+            command.args(["--reuid=postgres", "--regid=postgres", "--clear-groups"]);
+        }
+        command.arg(program);
+        command
+    }
+
+    fn is_root() -> bool {
+        fs::metadata("/proc/self").unwrap().uid() == 0
+    }
 }

@@ -38,7 +38,7 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     // The leader is killed while a follower writes and retries.
     let mut count = 0;
     for _ in 0..kills.div_ceil(3) {
-        #[allow(clippy::maybe_infinite_iter, reason = "main has a time limit")]
+        #[allow(clippy::maybe_infinite_iter, reason = "the test has a time limit")]
         let leader = (0..3).cycle().find(|place| metric(&mut nodes[*place], "quorate_leads") == 1).unwrap();
         let writer = (leader + 1) % 3;
         type_increments(&mut nodes[writer]);

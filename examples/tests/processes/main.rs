@@ -1,7 +1,7 @@
-//! Runs the examples in processes that are killed with SIGKILL: no money is lost or locked between two PostgreSQL databases, and every trip
+//! Runs the examples in processes that are killed: no money is lost or locked between two PostgreSQL databases, and every trip
 //! ends booked or undone. `QUORATE_KILLS` is the number of kills.
 //!
-//! The processes run this same program, so it has its own `main` instead of the test harness.
+//! The processes run this same program, so it has its own `main`.
 #![allow(
     clippy::disallowed_methods,
     clippy::panic,
@@ -10,74 +10,73 @@
     reason = "a test with processes and threads, which fails by panicking"
 )]
 
-// They use Unix signals and users.
-#[cfg(unix)]
 mod database;
-#[cfg(unix)]
 mod key_values;
-#[cfg(unix)]
 #[path = "../../postgres.rs"]
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod postgres;
-#[cfg(unix)]
 mod process;
-#[cfg(unix)]
 #[path = "../../redb_kv/main.rs"]
 #[allow(dead_code, reason = "its main has the default settings")]
 mod redb_kv;
-#[cfg(unix)]
 #[path = "../../sqlite/main.rs"]
 #[allow(dead_code, reason = "its main keeps a long log")]
 mod sqlite;
-#[cfg(unix)]
 mod transfers;
-#[cfg(unix)]
 #[path = "../../trip.rs"]
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod trip;
-#[cfg(unix)]
 mod trips;
-#[cfg(unix)]
 mod warehouse;
 
-#[cfg(unix)]
-fn main() {
-    use std::{
-        env,
-        sync::mpsc::{self, RecvTimeoutError},
-        thread,
-        time::Duration,
-    };
+use std::{
+    env,
+    panic::resume_unwind,
+    process::ExitCode,
+    sync::mpsc::{self, RecvTimeoutError},
+    thread,
+    time::Duration,
+};
 
+use libtest_mimic::{Arguments, Trial};
+use quorate_sim::depth::is_full;
+
+fn main() -> ExitCode {
     if process::run_if_asked() {
-        return;
+        return ExitCode::SUCCESS;
     }
-    let kills = env::var("QUORATE_KILLS").map_or(5, |kills| kills.parse().expect("a number of kills"));
-    let limit = Duration::from_secs(300 + 20 * u64::from(kills));
-    let scenarios = [
-        key_values::every_write_is_applied_once,
-        transfers::no_money_is_lost,
-        trips::every_trip_is_booked_or_undone,
-        warehouse::survives_kills_and_rejects_bad_requests,
-    ]
-    .map(|scenario| {
+    let tests = vec![
+        test("key_values::every_write_is_applied_once", key_values::every_write_is_applied_once),
+        // Needs PostgreSQL.
+        test("transfers::no_money_is_lost_in_postgresql", transfers::no_money_is_lost)
+            .with_ignored_flag(true),
+        test("trips::every_trip_is_booked_or_undone", trips::every_trip_is_booked_or_undone),
+        test(
+            "warehouse::survives_kills_and_rejects_bad_requests",
+            warehouse::survives_kills_and_rejects_bad_requests,
+        ),
+    ];
+    libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
+}
+
+/// Runs a scenario with the number of kills. It fails if the scenario hangs.
+fn test(name: &str, scenario: fn(u32)) -> Trial {
+    Trial::test(name, move || {
+        let default = if is_full() { 5 } else { 2 };
+        let kills =
+            env::var("QUORATE_KILLS").map_or(default, |kills| kills.parse().expect("a number of kills"));
+        let limit = Duration::from_secs(300 + 20 * u64::from(kills));
         let (running, ended) = mpsc::channel::<()>();
         let thread = thread::spawn(move || {
             let _running = running; // dropped at the end, also after a panic
             scenario(kills);
         });
-        (thread, ended)
-    });
-    let ends = scenarios.map(|(thread, ended)| {
-        let is_over = ended.recv_timeout(limit) == Err(RecvTimeoutError::Disconnected);
-        assert!(
-            is_over,
-            "after {limit:?} the processes still wait, for example for an account that stays locked"
-        );
-        thread.join()
-    });
-    ends.into_iter().for_each(Result::unwrap);
+        if ended.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
+            return Err(format!(
+                "after {limit:?} the processes still wait, for example for an account that stays locked"
+            )
+            .into());
+        }
+        thread.join().map_err(|panic| resume_unwind(panic))
+    })
 }
-
-#[cfg(not(unix))]
-fn main() {}

@@ -2,10 +2,10 @@
 
 use std::{
     env,
-    io::{BufRead, BufReader, Write},
-    net::SocketAddr,
+    io::{BufRead, BufReader, Read, Write},
+    net::{self, SocketAddr, TcpStream},
     path::Path,
-    process::{Child, ChildStdin, Command, Stdio},
+    process::{self, Child, ChildStdin, Command, Stdio},
     sync::mpsc::{self, Receiver},
     thread,
 };
@@ -26,8 +26,18 @@ pub(crate) const SERVICE: &str = "run-service";
 /// The first argument of a node with SQLite. The others are those of the example.
 pub(crate) const SQLITE: &str = "run-sqlite";
 
-/// Runs one of the examples' processes if the arguments say so. Otherwise returns `false`.
+/// The environment variable that marks a process as started by a test. It holds the address of a socket that closes when the test exits.
+const PARENT: &str = "QUORATE_TEST_PARENT";
+
+/// Runs one of the examples' processes if a test has started this one. Otherwise returns `false`.
 pub(crate) fn run_if_asked() -> bool {
+    let Ok(parent) = env::var(PARENT) else { return false };
+    // Standard input cannot serve for this, because the examples read it.
+    let mut parent = TcpStream::connect(parent).unwrap();
+    thread::spawn(move || {
+        let _ = parent.read(&mut [0]);
+        process::exit(1);
+    });
     let args: Vec<String> = env::args().collect();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let addresses = |texts: [&str; 3]| texts.map(|text| text.parse::<SocketAddr>().unwrap());
@@ -50,7 +60,7 @@ pub(crate) fn run_if_asked() -> bool {
         }),
         // With so short a log, a node that joins needs a snapshot.
         [_, SQLITE, ref rest @ ..] => runtime.block_on(sqlite::run(rest, 1024)).map_err(|error| error as _),
-        _ => return false,
+        _ => panic!("unknown arguments: {args:?}"),
     };
     ended.unwrap();
     true
@@ -62,6 +72,8 @@ pub(crate) struct Process {
     input: Option<ChildStdin>,
     /// What it prints. Ends when the process does.
     pub lines: Receiver<String>,
+    /// The process exits when this socket closes, so it never outlives the test.
+    _parent: net::TcpListener,
 }
 
 impl Process {
@@ -69,9 +81,9 @@ impl Process {
     pub(crate) fn start(folder: &Path, args: &[&str]) -> (Self, String) {
         // While a process is down, its port is free, and another program may use it for a moment.
         let started = (0..20).find_map(|_| {
-            let mut command = Command::new("setpriv");
-            // Killed if the test ends, however it does.
-            command.args(["--pdeathsig", "KILL"]).arg(env::current_exe().unwrap());
+            let parent = net::TcpListener::bind("127.0.0.1:0").unwrap();
+            let mut command = Command::new(env::current_exe().unwrap());
+            command.env(PARENT, parent.local_addr().unwrap().to_string());
             command.args(args).current_dir(folder).stdin(Stdio::piped()).stdout(Stdio::piped());
             let mut child = command.spawn().unwrap();
             let (sender, lines) = mpsc::channel();
@@ -80,7 +92,7 @@ impl Process {
             thread::spawn(move || {
                 output.lines().map_while(Result::ok).for_each(|line| drop(sender.send(line)));
             });
-            let process = Self { input: child.stdin.take(), child, lines };
+            let process = Self { input: child.stdin.take(), child, lines, _parent: parent };
             let first = process.lines.recv().ok()?;
             Some((process, first))
         });
@@ -99,7 +111,7 @@ impl Process {
         lines
     }
 
-    /// Kills the process with SIGKILL, and returns what it has still printed.
+    /// Kills the process (with SIGKILL on Unix), and returns what it has still printed.
     pub(crate) fn kill(mut self) -> Vec<String> {
         self.child.kill().unwrap();
         self.lines.iter().collect()

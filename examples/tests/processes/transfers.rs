@@ -14,7 +14,7 @@ const BALANCE: i64 = 100_000;
 /// Moves money from the accounts of one database to those of another, while the coordinator is killed many times, and each participant a
 /// few times. Then somebody first starts it from a wrong folder.
 pub(crate) fn no_money_is_lost(kills: u32) {
-    let Some(programs) = database::programs() else { return };
+    let programs = database::programs();
     let databases = [Database::start(&programs), Database::start(&programs)];
     for database in &databases {
         database.ask(

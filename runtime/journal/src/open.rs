@@ -292,5 +292,5 @@ fn read(path: &Path) -> Result<Bytes, JournalFolderError> {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, unix))]
 mod tests;

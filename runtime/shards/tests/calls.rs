@@ -6,6 +6,7 @@ use quorate_shards::{
     Error, Layout,
     machine::{Command, NodeId},
 };
+use quorate_sim::depth::is_full;
 
 use crate::{
     bank::{Bank, POISON},
@@ -48,16 +49,20 @@ fn transactions_that_want_the_same_keys_all_succeed() {
     let mut cluster = two_parts(3);
     cluster.call(1, Command::transact::<Bank>([(1, 1_000), (200, 1_000)])).unwrap();
     let command = |nth| if nth % 2 == 0 { transfer(1, 200, 2) } else { transfer(200, 1, 1) };
-    let tags: Vec<_> = (0..200).map(|nth| cluster.submit(1 + nth % 3, command(nth))).collect();
+    let pairs: u32 = if is_full() { 100 } else { 20 };
+    let tags: Vec<_> =
+        (0..2 * u64::from(pairs)).map(|nth| cluster.submit(1 + nth % 3, command(nth))).collect();
     for tag in tags {
         assert_eq!(cluster.result(tag).unwrap().iter().sum::<i64>(), 2_000);
     }
-    assert_eq!(cluster.read(1, 1), Ok(900));
+    assert_eq!(cluster.read(1, 1), Ok(1_000 - i64::from(pairs)));
 }
 
 #[test]
 fn a_transaction_survives_the_loss_of_either_leader_at_any_moment() {
-    for (part, micros) in (0..60).map(|nth| (usize::from(nth % 2 == 0), nth * 400)) {
+    for (part, micros) in
+        (0..60).step_by(if is_full() { 1 } else { 7 }).map(|nth| (usize::from(nth % 2 == 0), nth * 400))
+    {
         let mut cluster = two_parts(3);
         cluster.write(1, 1, 10).unwrap();
         let leader = cluster.status(1).parts[part].leader.unwrap();
@@ -72,9 +77,10 @@ fn a_transaction_survives_the_loss_of_either_leader_at_any_moment() {
 #[test]
 fn hundreds_of_transactions_on_three_keys_take_turns() {
     let mut cluster = Cluster::new(3, Layout::Hash(64));
+    let count = if is_full() { 400 } else { 60 };
     let tags: Vec<_> =
-        (0..400).map(|nth| cluster.submit(1 + nth % 3, transfer(nth % 3, (nth + 1) % 3, 0))).collect();
-    assert_eq!(tags.into_iter().filter(|tag| cluster.result(*tag).is_ok()).count(), 400);
+        (0..count).map(|nth| cluster.submit(1 + nth % 3, transfer(nth % 3, (nth + 1) % 3, 0))).collect();
+    assert_eq!(tags.into_iter().filter(|tag| cluster.result(*tag).is_ok()).count() as u64, count);
 }
 
 #[test]

@@ -25,13 +25,16 @@ impl Cluster {
 
     /// Nodes 1 to `founders`, after their elections.
     pub(crate) fn with(founders: u64, edit: impl FnOnce(&mut Settings)) -> Self {
-        let mut settings = Settings::default();
-        edit(&mut settings);
-        let mut cluster =
-            Self { lab: Lab::new(), settings, founders, results: BTreeMap::new(), broken: Vec::new() };
+        let mut cluster = Self::unstarted(founders, edit);
         (1..=founders).for_each(|id| cluster.start(id));
         cluster.run(8_000);
         cluster
+    }
+
+    pub(crate) fn unstarted(founders: u64, edit: impl FnOnce(&mut Settings)) -> Self {
+        let mut settings = Settings::default();
+        edit(&mut settings);
+        Self { lab: Lab::new(), settings, founders, results: BTreeMap::new(), broken: Vec::new() }
     }
 
     pub(crate) fn start(&mut self, id: u64) {

@@ -7,6 +7,7 @@ mod lab;
 use std::alloc::System;
 
 use quorate_shards::{Layout, machine::NodeId};
+use quorate_sim::depth::is_full;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 use crate::lab::{Cluster, transfer};
@@ -16,7 +17,7 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 #[test]
 fn an_idle_group_takes_less_than_10_kb_also_after_a_burst() {
-    for (parts, calls) in [(1_000, 0), (20, 5_000)] {
+    for (parts, calls) in if is_full() { [(1_000, 0), (20, 5_000)] } else { [(100, 0), (20, 200)] } {
         let mut cluster = Cluster::new(3, Layout::Hash(parts));
         let submit = |nth: u64| cluster.submit(1 + nth % 3, transfer(nth % 500, (nth * 7 + 1) % 500, 0));
         for tag in (0..calls).map(submit).collect::<Vec<_>>() {

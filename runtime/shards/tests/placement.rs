@@ -4,6 +4,7 @@ use quorate_shards::{
     Error, Layout,
     machine::{Command, NodeId},
 };
+use quorate_sim::depth::is_full;
 
 use crate::{
     bank::Bank,
@@ -103,7 +104,7 @@ fn all_nodes_can_be_replaced_and_stopped_at_once() {
 
 #[test]
 fn a_node_that_is_lost_while_parts_move_to_it_can_be_removed() {
-    for millis in (0..2_000).step_by(50) {
+    for millis in (0..2_000).step_by(if is_full() { 50 } else { 450 }) {
         let mut cluster = Cluster::new(3, Layout::Hash(8));
         cluster.call(1, Command::transact::<Bank>((0..30).map(|account| (account, 1)))).unwrap();
         cluster.add(1, 4);
@@ -175,9 +176,10 @@ fn parts_without_a_majority_do_not_hold_up_the_repair_of_others() {
 #[test]
 fn many_splits_of_one_range_run_side_by_side() {
     let mut cluster = Cluster::new(3, Layout::Ranges);
-    for at in 1..200 {
+    let parts = if is_full() { 200 } else { 40 };
+    for at in 1..parts {
         cluster.submit(1, Command::split::<Bank>(&at));
     }
     cluster.run(20_000);
-    assert_eq!(cluster.status(1).parts.iter().filter(|part| part.first.is_some()).count(), 200);
+    assert_eq!(cluster.status(1).parts.iter().filter(|part| part.first.is_some()).count() as u64, parts);
 }

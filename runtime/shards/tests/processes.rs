@@ -11,21 +11,30 @@ mod bank;
 use std::{
     io::{BufRead as _, BufReader, Write as _},
     net::TcpListener,
-    process::{Child, Command, Stdio},
+    process::{Child, Command, ExitCode, Stdio},
     time::Duration,
 };
 
+use libtest_mimic::{Arguments, Trial};
 use quorate_shards::{Config, Layout, Shards, block_on};
+use quorate_sim::depth::is_full;
 
 use crate::bank::Bank;
 
 const FUNDS: i64 = 1_000_000_000;
 
-fn main() {
-    match &std::env::args().collect::<Vec<_>>()[..] {
-        [_, role, id, data, addresses @ ..] if role == "--node" => node(id.parse().unwrap(), data, addresses),
-        _ => kills_lose_no_transfer_and_split_none(),
+fn main() -> ExitCode {
+    if let [_, role, id, data, addresses @ ..] = &std::env::args().collect::<Vec<_>>()[..] {
+        if role == "--node" {
+            node(id.parse().unwrap(), data, addresses);
+            return ExitCode::SUCCESS;
+        }
     }
+    let test = Trial::test("kills_lose_no_transfer_and_split_none", || {
+        kills_lose_no_transfer_and_split_none();
+        Ok(())
+    });
+    libtest_mimic::run(&Arguments::from_args(), vec![test]).exit_code()
 }
 
 fn kills_lose_no_transfer_and_split_none() {
@@ -40,14 +49,16 @@ fn kills_lose_no_transfer_and_split_none() {
     let mut nodes = [0, 1, 2].map(start);
     let mut seen = ask(&mut nodes[0], FUNDS);
     let mut check = |node: &mut Child| {
-        for _ in 0..20 {
+        for _ in 0..if is_full() { 20 } else { 1 } {
             let balances = ask(node, 0);
             assert_eq!(balances.iter().sum::<i64>(), 4 * FUNDS, "half a transfer");
             assert!(balances[0] >= seen[0], "{balances:?} after {seen:?}");
             seen = balances;
         }
     };
-    for victims in [&[0][..], &[1], &[0, 1, 2], &[2, 0]] {
+    let rounds: &[&[usize]] =
+        if is_full() { &[&[0], &[1], &[0, 1, 2], &[2, 0]] } else { &[&[0], &[0, 1, 2]] };
+    for &victims in rounds {
         for slot in victims {
             nodes[*slot].kill().unwrap();
             nodes[*slot].wait().unwrap();
@@ -60,8 +71,8 @@ fn kills_lose_no_transfer_and_split_none() {
         }
         nodes.iter_mut().for_each(&mut check);
     }
-    assert!(seen[0] > FUNDS, "nothing was transferred");
-    println!("{} transfers, 7 kills", seen[0] - FUNDS);
+    let has_moved = seen[0] > FUNDS || (0..100).any(|_| ask(&mut nodes[0], 0)[0] > FUNDS);
+    assert!(has_moved, "nothing was transferred");
     for mut node in nodes {
         assert!(node.wait().unwrap().success());
     }

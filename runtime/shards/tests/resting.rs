@@ -3,6 +3,7 @@
 use std::{cell::Cell, rc::Rc};
 
 use quorate_shards::{Layout, machine::NodeId};
+use quorate_sim::depth::is_full;
 
 use crate::lab::{Cluster, transfer};
 
@@ -22,7 +23,7 @@ fn traffic(cluster: &mut Cluster) -> (usize, usize) {
 
 #[test]
 fn a_thousand_idle_groups_send_no_more_than_ten() {
-    let [ten, thousand] = [10, 1_000].map(|parts| {
+    let [ten, thousand] = [10, if is_full() { 1_000 } else { 100 }].map(|parts| {
         let mut cluster = Cluster::new(3, Layout::Hash(parts));
         for account in 0..50 {
             cluster.call(1, transfer(account, account + 1, 0)).unwrap();
@@ -49,10 +50,20 @@ fn a_leader_that_restarts_unnoticed_is_elected_again() {
 
 #[test]
 fn thousands_of_groups_that_cannot_rest_send_no_more_than_two_thousand() {
-    let [few, many] = [2_000, 6_000].map(|parts| {
-        let mut cluster = Cluster::new(2, Layout::Hash(parts));
+    let most = if is_full() { 6_000 } else { 4_000 };
+    let [few, many] = [2_000, most].map(|parts| {
+        let mut cluster = Cluster::unstarted(2, |settings| settings.layout = Layout::Hash(parts));
+        (1..=2).for_each(|id| cluster.start(id));
+        // Thousands of elections are slow, so the quick tier only waits until the groups exist.
+        for _ in 0..800 {
+            if !is_full() && cluster.status(1).parts.len() >= parts as usize {
+                break;
+            }
+            cluster.run(10);
+        }
         cluster.lab.crash(NodeId(2));
         traffic(&mut cluster).1
     });
+    assert!(few > 2_000, "only {few} bytes");
     assert!(many < few * 3 / 2, "{many} bytes against {few}");
 }

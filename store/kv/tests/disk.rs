@@ -1,7 +1,7 @@
 //! A node whose disk is full of its own files.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::{env, path::Path, process::Command, time::Duration};
+use std::{path::Path, process::Command, time::Duration};
 
 use quorate_kv::NodeConfig;
 use tokio::{
@@ -14,16 +14,19 @@ use crate::server::{any_port, connect, expect, page, start};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A disk of 64 MB in memory, unless this needs rights that are missing. With `QUORATE_TEST_NETWORK=required` that is a failure.
+/// A disk of 64 MB in memory.
 struct SmallDisk<'a>(&'a Path);
 
 impl<'a> SmallDisk<'a> {
-    fn mount(at: &'a Path) -> Option<Self> {
-        let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", "size=64M", "tmpfs"]).arg(at).output();
-        let is_mounted = mounted.is_ok_and(|mounted| mounted.status.success());
-        let required = env::var_os("QUORATE_TEST_NETWORK").is_some_and(|value| value == "required");
-        assert!(is_mounted || !required, "a disk in memory cannot be mounted");
-        is_mounted.then_some(Self(at))
+    fn mount(at: &'a Path) -> Self {
+        let mounted =
+            Command::new("mount").args(["-t", "tmpfs", "-o", "size=64M", "tmpfs"]).arg(at).output().unwrap();
+        assert!(
+            mounted.status.success(),
+            "this test needs root: {}",
+            String::from_utf8_lossy(&mounted.stderr)
+        );
+        Self(at)
     }
 }
 
@@ -52,9 +55,10 @@ async fn set(client: &mut TcpStream, key: usize) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs root, to mount a small file system"]
 pub(crate) async fn a_node_with_a_full_disk_reads_and_deletes_and_can_be_started() {
     let holder = tempfile::tempdir().unwrap();
-    let Some(_disk) = SmallDisk::mount(holder.path()) else { return };
+    let _disk = SmallDisk::mount(holder.path());
     let data = holder.path().join("data");
     let begin = || {
         start(|config| {

@@ -222,4 +222,4 @@ fn body(g: &mut Gen, status: &Status) -> Body {
     }
 }
 
-quorate_sim::machine_laws!(kv, Kv);
+quorate_sim::machine_laws!(@scaled kv, Kv);

@@ -2,10 +2,12 @@
 
 mod clock;
 mod command;
+#[cfg(target_os = "linux")]
 mod disk;
 mod laws;
 mod locks;
 mod operation;
+#[cfg(unix)]
 mod redis;
 mod rescue;
 mod roles;

@@ -15,13 +15,9 @@ use tokio::{
 use crate::server::{connect, start};
 
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn replies_are_those_of_redis() {
-    let Some(redis) = Redis::start() else {
-        let is_required = std::env::var_os("QUORATE_TEST_DATA").is_some_and(|value| value == "required");
-        assert!(!is_required, "redis-server is not installed");
-        println!("skipped: redis-server is not installed");
-        return;
-    };
+    let redis = Redis::start();
     let (node, _folder) = start(|_| {}).await;
     let mut different = Vec::new();
     for greeting in ["HELLO 2", "HELLO 3"] {
@@ -55,7 +51,7 @@ struct Redis {
 }
 
 impl Redis {
-    fn start() -> Option<Self> {
+    fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let process = Command::new("redis-server")
             .args(["--port", "0", "--save", "", "--unixsocket"])
@@ -63,8 +59,8 @@ impl Redis {
             .current_dir(folder.path())
             .stdout(Stdio::null())
             .spawn()
-            .ok()?;
-        Some(Self { process, folder })
+            .expect("this test needs redis-server");
+        Self { process, folder }
     }
 
     /// Connects as soon as the server listens.

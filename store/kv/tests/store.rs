@@ -16,6 +16,7 @@ use quorate_kv::{
     Batch, Condition, End, ExpireWhen, Expiry, Operation, Query, Reply, Scan, Set, SetAnswer, Store,
     Transaction, TtlShape,
 };
+use quorate_sim::depth::scaled;
 
 const PLENTY: u64 = u64::MAX;
 
@@ -231,7 +232,7 @@ pub(crate) fn the_store_does_what_the_model_does() {
     }
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(60, 7))
-        .tests(2_000)
+        .tests(scaled(2_000))
         .quickcheck(agrees as fn(Vec<Act>) -> bool);
 }
 
@@ -253,7 +254,7 @@ pub(crate) fn a_snapshot_holds_the_whole_store_whatever_its_parts() {
     }
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(60, 8))
-        .tests(1_000)
+        .tests(scaled(1_000))
         .quickcheck(comes_back as fn(Vec<Act>, u8, bool) -> bool);
 }
 
@@ -285,7 +286,7 @@ fn a_snapshot_written_piece_by_piece_is_of_the_moment_at_which_it_was_begun() {
     }
     QuickCheck::new()
         .rng(Gen::from_size_and_seed(40, 9))
-        .tests(3_000)
+        .tests(scaled(3_000))
         .quickcheck(is_of_that_moment as fn(Vec<Act>, Vec<(Act, u8)>, bool) -> bool);
 }
 

@@ -11,8 +11,6 @@ use std::{
     time::Duration,
 };
 
-use rustix::process::{Pid, Signal, kill_process};
-
 use crate::member::MEMBER;
 
 const MEMBERS: u64 = 8;
@@ -76,9 +74,10 @@ impl Group {
         self.kept.push(UdpSocket::bind(&self.seen[&id].address).unwrap());
     }
 
-    pub(crate) fn signal(&self, whom: impl Fn(u64) -> bool, signal: Signal) {
+    #[cfg(unix)]
+    pub(crate) fn signal(&self, whom: impl Fn(u64) -> bool, signal: rustix::process::Signal) {
         for (_, process) in self.processes.iter().filter(|(id, _)| whom(**id)) {
-            kill_process(Pid::from_child(process), signal).unwrap();
+            rustix::process::kill_process(rustix::process::Pid::from_child(process), signal).unwrap();
         }
     }
 
@@ -105,7 +104,6 @@ impl Group {
             let (id, line) = report.unwrap_or_else(|_| panic!("{what}: not yet, but {:#?}", self.seen));
             self.seen.get_mut(&id).unwrap().hear(&line);
         }
-        println!("{what}");
     }
 }
 
@@ -127,7 +125,7 @@ impl Seen {
 
 impl Drop for Group {
     fn drop(&mut self) {
-        self.processes.values_mut().for_each(|process| process.kill().unwrap());
+        self.processes.values_mut().for_each(|process| drop(process.kill()));
         self.processes.values_mut().for_each(|process| drop(process.wait()));
     }
 }

@@ -1,6 +1,6 @@
 //! Eight processes, some of which are killed or stopped by signals.
 //!
-//! The members run this same program, so it has its own `main` instead of the test harness.
+//! The members run this same program, so it has its own `main`.
 #![allow(
     clippy::disallowed_methods,
     clippy::panic,
@@ -9,20 +9,33 @@
     reason = "a test with processes and threads, which fails by panicking"
 )]
 
-#[cfg(unix)]
 mod group;
-#[cfg(unix)]
 mod member;
 
-fn main() {
-    #[cfg(unix)]
-    if !member::run_if_asked() {
-        a_killed_member_is_reported_by_all_others();
-        members_that_were_forgotten_return();
+use std::process::ExitCode;
+
+use libtest_mimic::{Arguments, Trial};
+
+fn main() -> ExitCode {
+    if member::run_if_asked() {
+        return ExitCode::SUCCESS;
     }
+    let tests = vec![
+        test("a_killed_member_is_reported_by_all_others", a_killed_member_is_reported_by_all_others),
+        // Only Unix has signals that suspend a process.
+        #[cfg(unix)]
+        test("members_that_were_forgotten_return", members_that_were_forgotten_return),
+    ];
+    libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
 }
 
-#[cfg(unix)]
+fn test(name: &str, scenario: fn()) -> Trial {
+    Trial::test(name, move || {
+        scenario();
+        Ok(())
+    })
+}
+
 fn a_killed_member_is_reported_by_all_others() {
     let mut group = group::Group::start();
     group.kill(5);

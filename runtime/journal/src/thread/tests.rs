@@ -1,8 +1,7 @@
 //! The journal's thread on disks that a test controls.
 
 use std::{
-    fs::{self, OpenOptions},
-    io,
+    fs, io,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -52,9 +51,25 @@ fn wait(thread: &JournalThread, seen: impl Fn(&Progress) -> bool) -> Progress {
     }
 }
 
+struct FullDisk;
+
+impl Disk for FullDisk {
+    fn append(&mut self, _: &[u8]) -> io::Result<()> {
+        Err(io::ErrorKind::StorageFull.into())
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn cut(&mut self, _: u64) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 #[test]
 fn a_full_disk_is_reported_and_nothing_is_acknowledged() {
-    let (thread, _, _holder) = start(|_| OpenOptions::new().write(true).open("/dev/full").unwrap());
+    let (thread, _, _holder) = start(|_| FullDisk);
     thread.append(&mut batch(b"record", Some(1), 1));
     let progress = wait(&thread, |progress| progress.ended);
     let failure = progress.failure.unwrap();

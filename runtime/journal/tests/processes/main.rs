@@ -1,7 +1,7 @@
 //! Runs the example in three processes and kills them with SIGKILL, one after another, while lines are being added. No line that a node has printed
 //! is lost, and all nodes print the same.
 //!
-//! The processes run this same program, so it has its own `main` instead of the test harness.
+//! The processes run this same program, so it has its own `main`.
 #![allow(
     clippy::disallowed_methods,
     clippy::panic,
@@ -15,14 +15,20 @@ mod node;
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod udp;
 
-use std::net::UdpSocket;
+use std::{net::UdpSocket, process::ExitCode};
 
+use libtest_mimic::{Arguments, Trial};
 use node::Node;
 
-fn main() {
-    if !node::run_if_asked() {
-        no_printed_line_is_lost();
+fn main() -> ExitCode {
+    if node::run_if_asked() {
+        return ExitCode::SUCCESS;
     }
+    let test = Trial::test("no_printed_line_is_lost", || {
+        no_printed_line_is_lost();
+        Ok(())
+    });
+    libtest_mimic::run(&Arguments::from_args(), vec![test]).exit_code()
 }
 
 fn no_printed_line_is_lost() {

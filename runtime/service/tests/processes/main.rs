@@ -1,7 +1,6 @@
-//! Three processes, clients that add numbers on all of them, and leaders that are killed with SIGKILL: no acknowledged addition is
-//! lost, and none is applied twice.
+//! Nodes in processes that are killed.
 //!
-//! The nodes run this same program, so it has its own `main` instead of the test harness.
+//! The nodes run this same program, so it has its own `main`.
 #![allow(
     clippy::disallowed_methods,
     clippy::panic,
@@ -10,27 +9,55 @@
     reason = "a test with processes and threads, which fails by panicking"
 )]
 
-// The clients connect over Unix sockets.
-#[cfg(unix)]
-mod client;
-#[cfg(unix)]
-mod cluster;
-#[cfg(unix)]
-mod node;
-#[cfg(unix)]
+mod counter;
 mod restore;
-#[cfg(unix)]
-mod scenario;
+mod seats;
+#[allow(dead_code, clippy::pedantic, reason = "an example, whose `main` is not used")]
+#[path = "../../examples/seats/main.rs"]
+mod seats_example;
 
-fn main() {
-    #[cfg(unix)]
-    if !node::run_if_asked() {
-        restore::crash_if_asked();
-        restore::a_restore_can_be_retried_after_a_crash();
-        std::thread::scope(|scope| {
-            for kind in [client::Kind::Plain, client::Kind::InSession] {
-                scope.spawn(move || scenario::additions_survive_killed_leaders(kind));
-            }
-        });
+use std::{
+    io::{self, Read as _},
+    process::{self, ExitCode},
+    thread,
+};
+
+use libtest_mimic::{Arguments, Trial};
+
+use crate::counter::Kind;
+
+fn main() -> ExitCode {
+    restore::crash_if_asked();
+    if counter::run_if_asked() || seats::run_if_asked() {
+        return ExitCode::SUCCESS;
     }
+    let tests = vec![
+        test("counter::additions_survive_killed_leaders", || {
+            counter::additions_survive_killed_leaders(Kind::Plain)
+        }),
+        test("counter::additions_in_sessions_survive_killed_leaders", || {
+            counter::additions_survive_killed_leaders(Kind::InSession)
+        }),
+        test(
+            "restore::a_restore_can_be_retried_after_a_crash",
+            restore::a_restore_can_be_retried_after_a_crash,
+        ),
+        test("seats::bookings_survive_killed_nodes", seats::bookings_survive_killed_nodes),
+    ];
+    libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
+}
+
+fn test(name: &str, scenario: fn()) -> Trial {
+    Trial::test(name, move || {
+        scenario();
+        Ok(())
+    })
+}
+
+/// Makes this process exit when its standard input closes. The test holds the other end, so no node outlives it.
+fn exit_with_the_test() {
+    thread::spawn(|| {
+        let _ = io::stdin().read_to_end(&mut Vec::new());
+        process::exit(0);
+    });
 }

@@ -11,7 +11,7 @@ use quorate_service::{
     Backup, Config, Node, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, block_on,
 };
 
-use crate::node::Counter;
+use crate::counter::Counter;
 
 /// The first argument of that process. The second is a directory.
 const CRASH: &str = "crash-in-a-restore";

@@ -37,6 +37,7 @@ use quorate_kv::mutants;
 const TESTS: &[(&str, fn())] = quorate_kv::named_tests!();
 
 #[test]
+#[ignore = "needs root, to mount a small file system"]
 fn every_mutant_is_caught() {
     mutants::assert_caught(TESTS, &[]);
 }

@@ -1,6 +1,6 @@
 //! What reading a snapshot costs.
 
-#[path = "../../src/cursor.rs"]
+#[path = "../src/cursor.rs"]
 mod cursor;
 
 use core::cell::Cell;

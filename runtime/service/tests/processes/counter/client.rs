@@ -1,13 +1,14 @@
 //! A client, which turns to the next node when its node is killed.
 
 use std::{
+    fs,
     io::{BufRead, BufReader, Write},
-    os::unix::net::UnixStream,
+    net::TcpStream,
     path::PathBuf,
     sync::mpsc::Sender,
 };
 
-use crate::cluster::{NODES, socket};
+use super::cluster::{NODES, address_file};
 
 /// How many times a client sends the same request before the test fails.
 const ATTEMPTS_MAX: usize = 10_000;
@@ -16,7 +17,7 @@ pub(crate) struct Client {
     folder: PathBuf,
     /// The node that is asked next.
     node: u64,
-    stream: Option<BufReader<UnixStream>>,
+    stream: Option<BufReader<TcpStream>>,
 }
 
 impl Client {
@@ -28,7 +29,8 @@ impl Client {
     pub(crate) fn ask(&mut self, request: &str) -> Option<i64> {
         for _ in 0..ATTEMPTS_MAX {
             if self.stream.is_none() {
-                self.stream = UnixStream::connect(socket(&self.folder, self.node)).ok().map(BufReader::new);
+                let address = fs::read_to_string(address_file(&self.folder, self.node));
+                self.stream = address.and_then(TcpStream::connect).ok().map(BufReader::new);
             }
             let Some(stream) = &mut self.stream else {
                 self.turn_to_next_node();
@@ -59,8 +61,8 @@ impl Client {
 }
 
 /// Returns `None` if the node was killed before it answered.
-fn exchange(stream: &mut BufReader<UnixStream>, request: &str) -> Option<String> {
-    writeln!(stream.get_mut(), "{request}").ok()?;
+fn exchange(stream: &mut BufReader<TcpStream>, request: &str) -> Option<String> {
+    stream.get_mut().write_all(format!("{request}\n").as_bytes()).ok()?;
     let mut answer = String::new();
     stream.read_line(&mut answer).ok()?;
     answer.strip_suffix('\n').map(str::to_owned)

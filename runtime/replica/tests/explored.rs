@@ -6,11 +6,14 @@
     reason = "a test fails by panicking, and matches only the events that it needs"
 )]
 
+use core::sync::atomic::{AtomicI64, Ordering};
+
 use quorate_machine::{Effect, NodeId, Rng, Tag};
 use quorate_quorum::Voters;
 use quorate_replica::{Command, Config, Event, Request, Response, Sessions};
 use quorate_sim::{
     Plan, Step, Subject,
+    depth::is_full,
     explore::{Breach, Explored, Scope, View, explore},
 };
 
@@ -62,6 +65,7 @@ impl Explored for One {
                 ));
             }
             *seen = sum;
+            SEEN.fetch_or(sum, Ordering::Relaxed);
         }
         Ok(())
     }
@@ -70,12 +74,18 @@ impl Explored for One {
 /// Each suffices for a read that sees both writes.
 const SCOPES: [&str; 2] =
     ["nodes 1, commands 3, wakes 6, crashes 1", "nodes 1, commands 3, wakes 4, crashes 2"];
+/// Two writes, of which the second must see the first.
+const QUICK_SCOPE: &str = "nodes 1, commands 2, wakes 3, crashes 1";
+
+/// The writes that were acknowledged or read in any interleaving.
+static SEEN: AtomicI64 = AtomicI64::new(0);
 
 #[test]
 fn a_late_state_loses_nothing_in_any_interleaving_with_crashes() {
-    for text in SCOPES {
+    for text in if is_full() { &SCOPES[..] } else { &[QUICK_SCOPE] } {
         let report = explore(&One, &text.parse::<Scope>().unwrap());
         println!("{report}");
         report.proven().unwrap_or_else(|report| panic!("{report}"));
     }
+    assert_eq!(SEEN.load(Ordering::Relaxed), 0b11, "the scope is too small for both writes");
 }

@@ -8,10 +8,10 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use crate::seats;
+use crate::seats_example;
 
 /// The first argument of a process that is to run a node. The others are those of the example.
-const NODE: &str = "run-a-node";
+const NODE: &str = "run-seats";
 
 /// Runs a node if the arguments say so. Otherwise returns `false`.
 pub(crate) fn run_if_asked() -> bool {
@@ -20,8 +20,9 @@ pub(crate) fn run_if_asked() -> bool {
     if first != NODE {
         return false;
     }
+    crate::exit_with_the_test();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(seats::run(args)).unwrap();
+    runtime.block_on(seats_example::run(args)).unwrap();
     true
 }
 
@@ -40,7 +41,7 @@ impl Process {
         let started = (0..20).find_map(|_| {
             let mut command = Command::new(env::current_exe().unwrap());
             command.args([NODE, &id.to_string()]).arg(folder.join(id.to_string())).arg(http).args(nodes);
-            let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
+            let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
             let mut line = String::new();
             BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
             let process = Self(child);
@@ -56,9 +57,14 @@ impl Process {
     }
 
     /// Sends SIGTERM, and waits for a clean end.
+    #[cfg(unix)]
     pub(crate) fn stop(mut self) {
-        let stopped = Command::new("kill").arg(self.0.id().to_string()).status().unwrap();
-        assert!(stopped.success() && self.0.wait().unwrap().success(), "a node did not stop cleanly");
+        use rustix::process::{Pid, Signal, kill_process};
+
+        // `wait` would close it, and the node would exit for that reason.
+        let _input = self.0.stdin.take();
+        kill_process(Pid::from_child(&self.0), Signal::TERM).unwrap();
+        assert!(self.0.wait().unwrap().success(), "a node did not stop cleanly");
     }
 }
 

@@ -11,7 +11,9 @@ use quorate_raft::{Body, Entry, Image, Index, LogId, Payload, Role, Term};
 use quorate_replica::on_leader::{Config, Event, Group, Message, OnLeader, Outside};
 use quorate_sim::{
     Answers, App, Bounds, Fault, Invariant, Marks, Node, NodeSet, Plan, Portrait, Step, StepKind, Subject,
-    Trigger, View, Who, generate, sweep,
+    Trigger, View, Who,
+    depth::{is_full, scaled},
+    generate, sweep,
 };
 
 use crate::cluster::{
@@ -455,7 +457,9 @@ fn a_machine_outside_learns_that_its_driver_writes_checkpoints() {
 
 #[test]
 pub(crate) fn what_is_acknowledged_survives_every_leader() {
-    let tally = sweep(&Cluster, 0..2_000, plan).unwrap_or_else(|failure| panic!("{failure}"));
+    let tally = sweep(&Cluster, 0..scaled(2_000), plan).unwrap_or_else(|failure| panic!("{failure}"));
     println!("{tally}");
-    assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "every listed situation must occur in some run");
+    if is_full() {
+        assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "every listed situation must occur in some run");
+    }
 }

@@ -10,6 +10,7 @@ use quorate_replica::{
     Unreadable,
     on_leader::{self, OnLeader},
 };
+use quorate_sim::depth::is_full;
 
 use crate::lab::Look;
 
@@ -49,7 +50,7 @@ impl StateMachine for Large {
 pub(crate) fn small_commands_do_not_fill_the_log_of_a_large_state() {
     let raft = quorate_raft::Config { log_bytes_max: 256 << 10, log_keep_entries: 4, ..raft() };
     let config = Config { snapshot_log_bytes_min: 64 << 10, ..Config::new(raft) };
-    for seed in 0..3 {
+    for seed in 0..if is_full() { 3 } else { 1 } {
         // Nodes wait for a random part of the limit.
         let mut lab: Lab<Replica<Large, Look<Large>>> = Lab::with_seed(seed);
         lab.start(ID, (config.clone(), Large(0))).unwrap();
@@ -161,9 +162,11 @@ pub(crate) fn few_long_records_do_not_fill_the_log() {
 /// One record is longer than a part of a snapshot.
 #[test]
 pub(crate) fn a_machine_may_have_records_of_any_length() {
-    for snapshot_part_bytes_max in [256 << 10, 1_000, 1] {
-        let raft = quorate_raft::Config { log_bytes_max: 1 << 20, snapshot_part_bytes_max, ..raft() };
-        assert_eq!(write(raft, 20, 1, 300_000), 20, "parts of {snapshot_part_bytes_max} bytes");
+    let divisor = if is_full() { 1 } else { 64 };
+    for snapshot_part_bytes_max in [(256 << 10) / divisor, 1_000 / divisor, 1] {
+        let raft =
+            quorate_raft::Config { log_bytes_max: (1 << 20) / divisor, snapshot_part_bytes_max, ..raft() };
+        assert_eq!(write(raft, 20, 1, 300_000 / divisor), 20, "parts of {snapshot_part_bytes_max} bytes");
     }
 }
 
@@ -230,9 +233,12 @@ pub(crate) fn a_full_log_is_always_compacted() {
     let sizes: [&[usize]; 6] =
         [&[50], &[40, 5_600], &[2_000, 7_900], &[2_500], &[2_300, 2_300, 6_000], &[9_900]];
     let mut stuck = Vec::new();
+    // The quick tier tries every eleventh combination.
+    let mut is_chosen = (0..).map(|nth| is_full() || nth % 11 == 0);
     for log_keep_entries in [0, 1, 2, 16, 4096] {
         for (snapshot_part_bytes_max, snapshot_parts_max) in [(1, 1), (16, 2), (1_000, 65_536)] {
-            for (other, sizes) in [0, 3_000].into_iter().flat_map(|other| sizes.map(|sizes| (other, sizes))) {
+            let cases = [0, 3_000].into_iter().flat_map(|other| sizes.map(|sizes| (other, sizes)));
+            for (other, sizes) in cases.filter(|_| is_chosen.next() == Some(true)) {
                 let limits = quorate_raft::Config {
                     log_bytes_max: LOG_BYTES_MAX,
                     log_keep_entries,

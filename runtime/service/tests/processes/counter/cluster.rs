@@ -1,14 +1,14 @@
 //! Starts and kills the processes of the nodes.
 
 use std::{
-    env,
+    env, fs,
     io::{BufRead, BufReader},
     net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
 
-use crate::{client::Client, node::NODE};
+use super::{client::Client, node::NODE};
 
 pub(crate) const NODES: u64 = 3;
 
@@ -36,8 +36,11 @@ impl Cluster {
     /// Kills the process of the leader, and returns its id.
     pub(crate) fn kill_leader(&mut self) -> u64 {
         let leader = Client::new(self.folder(), 1).insist("leader");
-        self.processes[index(leader)].kill();
-        leader.try_into().unwrap()
+        let id = leader.try_into().unwrap();
+        // Another program may get the port.
+        fs::remove_file(address_file(self.folder.path(), id)).unwrap();
+        self.processes[index(id)].kill();
+        id
     }
 
     pub(crate) fn restart(&mut self, id: u64) {
@@ -56,9 +59,9 @@ fn index(id: impl TryInto<usize, Error: std::fmt::Debug>) -> usize {
     id.try_into().unwrap() - 1
 }
 
-/// Where a node accepts clients.
-pub(crate) fn socket(folder: &Path, id: u64) -> PathBuf {
-    folder.join(format!("{id}.socket"))
+/// The file with the address at which a running node accepts clients.
+pub(crate) fn address_file(folder: &Path, id: u64) -> PathBuf {
+    folder.join(format!("{id}.address"))
 }
 
 /// A process that is killed when this value is dropped.
@@ -84,6 +87,8 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        self.kill();
+        // Fails if the process has exited.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }

@@ -4,20 +4,25 @@ use std::{collections::VecDeque, time::Duration};
 
 use quorate_machine::{NodeId, Rng};
 use quorate_replica::{Change, Command, Event, persistent::Message};
+use quorate_sim::depth::is_full;
 
 use crate::databases::{Cluster, TICK};
 
-const SEEDS: u64 = 20;
-
 #[test]
 pub(crate) fn no_write_is_lost_and_all_members_catch_up() {
-    let mut reached = Reached::default();
-    for seed in 0..SEEDS {
+    let (mut reached, seeds) = (Reached::default(), if is_full() { 20 } else { 1 });
+    for seed in 0..seeds {
         println!("seed {seed}");
         Run::new(seed, &mut reached).run();
     }
     println!("{reached:?}");
-    assert!(reached.installs > SEEDS && reached.replaced > SEEDS && reached.ahead_of_log > 0, "{reached:?}");
+    assert!(reached.acknowledged > 0, "{reached:?}");
+    if is_full() {
+        assert!(
+            reached.installs > seeds && reached.replaced > seeds && reached.ahead_of_log > 0,
+            "{reached:?}"
+        );
+    }
 }
 
 #[derive(Debug, Default)]

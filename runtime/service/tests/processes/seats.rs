@@ -1,18 +1,26 @@
+//! Three processes of the example `seats`, and clients that book and free seats while nodes are killed: nothing that was acknowledged is lost, and a
+//! retried request acts once.
+
+mod client;
+mod process;
+
 use std::{collections::BTreeMap, sync::mpsc, thread};
 
-use crate::{
+use quorate_sim::depth::is_full;
+
+pub(crate) use self::process::run_if_asked;
+use self::{
     client::Client,
     process::{Process, free_addresses},
 };
 
 const NODES: usize = 3;
 const CLIENTS: usize = 6;
-/// How many times a node is killed, and how many changes are acknowledged before each time.
-const KILLS: usize = 6;
-const CHANGES: usize = 150;
 
 /// Clients book and free seats of their own while one node after the other is killed and restarted.
 pub(crate) fn bookings_survive_killed_nodes() {
+    // So many changes are acknowledged before a node is killed, and again before it is restarted.
+    let (kills, changes) = if is_full() { (6, 150) } else { (3, 15) };
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses(2 * NODES);
     let (nodes, http) = addresses.split_at(NODES);
@@ -27,10 +35,10 @@ pub(crate) fn bookings_survive_killed_nodes() {
         })
         .collect();
     drop(changed_in);
-    for kill in 0..KILLS {
-        (0..CHANGES).for_each(|_| changed.recv().expect("the clients go on"));
+    for kill in 0..kills {
+        (0..changes).for_each(|_| changed.recv().expect("the clients go on"));
         processes[kill % NODES].kill();
-        (0..CHANGES).for_each(|_| changed.recv().expect("two nodes are enough"));
+        (0..changes).for_each(|_| changed.recv().expect("two nodes are enough"));
         processes[kill % NODES] = start(kill % NODES);
     }
     drop(changed);
@@ -43,7 +51,8 @@ pub(crate) fn bookings_survive_killed_nodes() {
     for first in 0..NODES {
         assert_eq!(Client::new(http, first).insist("GET", "/seats", ""), (200, expected.clone()));
     }
-    println!("{KILLS} nodes killed, {} seats booked at the end, as acknowledged", booked.len());
+    println!("{kills} nodes killed, {} seats booked at the end, as acknowledged", booked.len());
+    #[cfg(unix)]
     processes.into_iter().for_each(Process::stop);
 }
 

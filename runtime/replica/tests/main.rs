@@ -1,15 +1,20 @@
-//! A replica as a cluster of one node, with a disk that never fails.
+//! All tests of the crate in one program, so that what they share is compiled and linked once.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 extern crate alloc;
 
 mod behind;
+mod cluster;
 mod databases;
+mod endurance;
+mod explored;
 mod lab;
 mod ledger;
 mod limits;
 mod members;
+mod on_leader;
 mod persistent;
+mod persistent_cluster;
 mod persistent_faults;
 mod persistent_sessions;
 mod persistent_starts;
@@ -18,5 +23,6 @@ mod read_back;
 mod reader;
 mod restarts;
 mod sessions;
+mod sim;
 mod snapshots;
 mod versions;

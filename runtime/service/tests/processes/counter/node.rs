@@ -1,11 +1,11 @@
-//! The program of a node: a replicated counter that answers clients on a Unix socket.
+//! The program of a node: a replicated counter that answers clients over TCP.
 
 use std::{
     env, fs,
-    io::{self, BufRead, BufReader, Read, Write},
-    os::unix::net::{UnixListener, UnixStream},
+    io::{BufRead, BufReader, Write},
+    net::{TcpListener, TcpStream},
     path::Path,
-    process, thread,
+    thread,
 };
 
 use quorate_service::{
@@ -13,7 +13,7 @@ use quorate_service::{
     Unreadable, block_on,
 };
 
-use crate::cluster::socket;
+use super::cluster::address_file;
 
 /// The first argument of a process that is to run a node. The others are its id, the folder, and the addresses of all nodes.
 pub(crate) const NODE: &str = "run-a-node";
@@ -56,15 +56,13 @@ fn run(id: u64, folder: &Path, addresses: &[String]) {
     // Small enough that restarted nodes find snapshots.
     config.replica.snapshot_log_bytes_min = 5_000;
     let node = Node::start(config, Sessions::new(Counter(0))).unwrap();
-    let socket = socket(folder, id);
-    let _ = fs::remove_file(&socket); // left by the killed process before this one
-    let clients = UnixListener::bind(socket).unwrap();
+    let clients = TcpListener::bind("127.0.0.1:0").unwrap();
+    // Renamed, so that no client reads half of it.
+    let unfinished = folder.join(format!("{id}.new"));
+    fs::write(&unfinished, clients.local_addr().unwrap().to_string()).unwrap();
+    fs::rename(unfinished, address_file(folder, id)).unwrap();
     println!("ready");
-    thread::spawn(|| {
-        // The test holds the other end: if it ends for any reason, so does this node.
-        let _ = io::stdin().read_to_end(&mut Vec::new());
-        process::exit(0);
-    });
+    crate::exit_with_the_test();
     for stream in clients.incoming() {
         let node = node.clone();
         thread::spawn(move || serve(&node, stream.unwrap()));
@@ -72,13 +70,13 @@ fn run(id: u64, folder: &Path, addresses: &[String]) {
 }
 
 /// Answers each line of a client with the number that it asks for, or with the name of the error.
-fn serve(node: &Node<Sessions<Counter>>, mut stream: UnixStream) {
+fn serve(node: &Node<Sessions<Counter>>, mut stream: TcpStream) {
     for line in BufReader::new(stream.try_clone().unwrap()).lines().map_while(Result::ok) {
         let text = match answer(node, &line) {
             Ok(number) => number.to_string(),
             Err(error) => format!("{error:?}"),
         };
-        if writeln!(stream, "{text}").is_err() {
+        if stream.write_all(format!("{text}\n").as_bytes()).is_err() {
             return;
         }
     }

@@ -20,7 +20,7 @@ use quorate_replica::{
 };
 use quorate_sim::{
     Bandwidth, Bounds, Endurance, Fault, Invariant, Loss, Marks, Node, NodeSet, Plan, PlannedCommand, Step,
-    Subject, Trigger, View, Who, generate, invariant, sweep,
+    Subject, Trigger, View, Who, depth::is_full, generate, invariant, sweep,
 };
 
 use crate::{
@@ -349,10 +349,12 @@ fn plan<S: Server>(seed: u64) -> Plan {
 
 #[expect(clippy::print_stdout, reason = "a test prints its tally")]
 fn endure<S: Server>() {
-    let tally =
-        sweep(&Cluster::<S>(PhantomData), 0..20, plan::<S>).unwrap_or_else(|failure| panic!("{failure}"));
+    let tally = sweep(&Cluster::<S>(PhantomData), 0..if is_full() { 20 } else { 1 }, plan::<S>)
+        .unwrap_or_else(|failure| panic!("{failure}"));
     println!("{tally}");
-    assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "no run has tested this");
+    if is_full() {
+        assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "no run has tested this");
+    }
 }
 
 #[test]

@@ -1,21 +1,31 @@
+//! Three processes, clients that add numbers on all of them, and leaders that are killed: no acknowledged addition is lost, and none is applied twice.
+
+mod client;
+mod cluster;
+mod node;
+
 use std::{
     sync::mpsc::{self, Receiver},
     thread,
 };
 
-use crate::{
-    client::{Client, Kind, Outcomes, add_numbers},
+use quorate_sim::depth::is_full;
+
+pub(crate) use self::{
+    client::Kind,
+    node::{Counter, run_if_asked},
+};
+use self::{
+    client::{Client, Outcomes, add_numbers},
     cluster::{Cluster, NODES},
 };
 
-/// How many leaders are killed.
-const KILLS: usize = 4;
-/// How many additions end before a leader is killed, and how many before it is restarted.
-const ADDITIONS: usize = 300;
 const CLIENTS: u64 = 9;
 
 /// Clients add numbers while leaders are killed and restarted, one after the other.
 pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
+    // So many additions end before a leader is killed, and again before it is restarted.
+    let (kills, additions) = if is_full() { (4, 300) } else { (2, 60) };
     let mut cluster = Cluster::start();
     let (ended_in, ended) = mpsc::channel();
     let clients: Vec<_> = (0..CLIENTS)
@@ -25,22 +35,22 @@ pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
         })
         .collect();
     drop(ended_in);
-    for _ in 0..KILLS {
-        wait_for_additions(&ended);
+    for _ in 0..kills {
+        wait_for_additions(&ended, additions);
         let killed = cluster.kill_leader();
-        wait_for_additions(&ended);
+        wait_for_additions(&ended, additions);
         cluster.restart(killed);
     }
-    wait_for_additions(&ended);
+    wait_for_additions(&ended, additions);
     drop(ended);
     let outcomes: Vec<Outcomes> = clients.into_iter().map(|client| client.join().unwrap()).collect();
     judge(kind, &outcomes, final_sum(&cluster));
 }
 
-/// Waits until [`ADDITIONS`] more additions have ended.
-fn wait_for_additions(ended: &Receiver<()>) {
+/// Waits until so many more additions have ended.
+fn wait_for_additions(ended: &Receiver<()>, count: usize) {
     while ended.try_recv().is_ok() {}
-    (0..ADDITIONS).for_each(|_| ended.recv().expect("the clients go on"));
+    (0..count).for_each(|_| ended.recv().expect("the clients go on"));
 }
 
 /// The sum that all nodes read. An addition with an unknown outcome may still be applied between two reads, so this can take a few rounds.
@@ -63,7 +73,7 @@ fn judge(kind: Kind, outcomes: &[Outcomes], sum: i64) {
         .collect();
     let acknowledged: i64 = replies.iter().map(|(before, after)| after - before).sum();
     println!(
-        "{kind:?}: {KILLS} leaders killed, {} additions acknowledged, sum {sum} = {acknowledged} acknowledged + {} of {unknown} unknown",
+        "{kind:?}: {} additions acknowledged, sum {sum} = {acknowledged} acknowledged + {} of {unknown} unknown",
         replies.len(),
         sum - acknowledged,
     );

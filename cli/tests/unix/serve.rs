@@ -1,0 +1,93 @@
+//! `quorate serve` and `quorate cluster` under a service manager.
+
+use std::{
+    io::Write as _,
+    os::{
+        fd::OwnedFd,
+        unix::net::{UnixDatagram, UnixStream},
+    },
+    process::{Command, Stdio},
+};
+
+use crate::{
+    common::{Client, PATIENCE, Running, Signal, eventually, free_ports, quorate},
+    serve::alone,
+};
+
+/// A socket that takes no more bytes, as an output.
+fn full_output() -> (UnixStream, Stdio) {
+    let (reader, writer) = UnixStream::pair().unwrap();
+    writer.set_nonblocking(true).unwrap();
+    while (&writer).write(&[b'x'; 4096]).is_ok() {}
+    while (&writer).write(b"x").is_ok() {}
+    writer.set_nonblocking(false).unwrap();
+    (reader, OwnedFd::from(writer).into())
+}
+
+#[test]
+fn outputs_that_nobody_reads_hold_up_neither_the_node_nor_its_stop() {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
+    let (data, client) = (folder.path().join("n1"), port.to_string());
+    let peer = format!("1={}", port + 100);
+    let arguments =
+        ["serve", "--id", "1", "--data", data.to_str().unwrap(), "--client", &client, "--peer", &peer];
+    let mut command = quorate(&arguments);
+    let ((_unread_output, output), (_unread_errors, errors)) = (full_output(), full_output());
+    command.args(["--log", "debug"]).stdout(output).stderr(errors);
+    let mut node = Running::of(command.spawn().unwrap());
+    eventually("a write", || {
+        let answer = Client::open(port)?.call(&["SET", "a", "1"])?;
+        (answer == "OK").then_some(())
+    });
+    node.signal(Signal::TERM);
+    assert_eq!(node.wait().code(), Some(0));
+}
+
+#[test]
+fn a_cluster_whose_output_nobody_reads_can_be_stopped() {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+    let mut command = quorate(&["cluster", "--port", &port.to_string()]);
+    let ((_unread_output, output), (_unread_errors, errors)) = (full_output(), full_output());
+    command.args(["--data".as_ref(), folder.path().as_os_str()]).stdout(output).stderr(errors);
+    let mut cluster = Running::of(command.spawn().unwrap());
+    eventually("a write", || {
+        let answer = Client::open(port)?.call(&["SET", "a", "1"])?;
+        (answer == "OK").then_some(())
+    });
+    cluster.signal(Signal::TERM);
+    assert_eq!(cluster.wait().code(), Some(0));
+}
+
+#[test]
+fn systemd_is_told_when_it_is_ready_and_when_it_stops() {
+    let folder = tempfile::tempdir().unwrap();
+    let socket = folder.path().join("notify");
+    assert_notifies(&UnixDatagram::bind(&socket).unwrap(), socket.to_str().unwrap());
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn systemd_is_notified_at_an_abstract_socket() {
+    use std::os::{linux::net::SocketAddrExt as _, unix::net::SocketAddr};
+
+    let name = format!("quorate-test-{}", std::process::id());
+    let systemd = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
+    assert_notifies(&systemd, &format!("@{name}"));
+}
+
+fn assert_notifies(systemd: &UnixDatagram, socket: &str) {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+    systemd.set_read_timeout(Some(PATIENCE)).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    command.args(alone(&folder.path().join("n1"), port)).env("NOTIFY_SOCKET", socket);
+    let mut node = Running::start(command);
+    let told = || {
+        let mut text = [0; 64];
+        let length = systemd.recv(&mut text).unwrap();
+        String::from_utf8_lossy(&text[..length]).into_owned()
+    };
+    assert_eq!(told(), "READY=1");
+    node.signal(Signal::TERM);
+    assert_eq!(told(), "STOPPING=1");
+    assert!(node.wait().success());
+}

@@ -1,0 +1,107 @@
+//! How the subcommands respond to signals.
+
+use std::process::Command;
+
+use rustix::process::{Pid, getpgid, kill_process};
+use tempfile::TempDir;
+
+use crate::{
+    command::{cluster, set},
+    common::{Client, Nodes, Running, Signal, free_ports, quorate, stdout},
+    made::make,
+    serve::alone,
+};
+
+#[test]
+fn sigterm_ctrl_c_and_the_end_of_a_terminal_stop_it_cleanly() {
+    for signal in [Signal::TERM, Signal::INT, Signal::HUP] {
+        let mut nodes = Nodes::start(1);
+        assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
+        nodes.running(1).signal(signal);
+        assert_eq!(nodes.running(1).wait().code(), Some(0));
+        assert!(nodes.running(1).said().ends_with("stopped node=1\n"));
+        nodes.restart(1);
+        nodes.leader();
+        assert_eq!(nodes.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
+    }
+}
+
+/// `nohup` is this, with another file for the output.
+#[test]
+fn an_ignored_sighup_stays_ignored() {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+    let mut command = Command::new("sh");
+    command.args(["-c", "trap '' HUP; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_quorate")]);
+    command.args(alone(&folder.path().join("n1"), port));
+    let mut node = Running::start(command);
+    node.wait_until_it_says("ready node=1");
+    node.signal(Signal::HUP);
+    assert_eq!(Client::open(port).unwrap().call(&["PING"]).as_deref(), Some("PONG"));
+    // A second request to stop would end it with an error.
+    node.signal(Signal::TERM);
+    assert_eq!(node.wait().code(), Some(0), "{}", node.said());
+}
+
+fn pids(cluster: &Running) -> Vec<String> {
+    let said = cluster.said();
+    let pids = said.lines().filter(|line| line.starts_with("node "));
+    pids.filter_map(|line| Some(line.split_once("pid ")?.1.split(' ').next()?.to_owned())).collect()
+}
+
+#[test]
+fn cluster_runs_tells_and_stops() {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
+    let mut running = cluster(folder.path(), port);
+    set(port + 1, "kept");
+    let killed = pids(&running);
+    assert_eq!(killed.len(), 3);
+    let killed = Pid::from_raw(killed.first().unwrap().parse().unwrap()).unwrap();
+    assert_eq!(getpgid(Some(killed)), Ok(killed), "Ctrl-C in a terminal would reach the node, too");
+    kill_process(killed, Signal::KILL).unwrap();
+    running.wait_until_it_says("node 1 was killed (signal 9). To start it again:");
+    running.wait_until_it_says(" serve --id 1 --data ");
+    set(port + 1, "without it");
+
+    running.signal(Signal::INT);
+    assert_eq!(running.wait().code(), Some(0));
+    assert!(running.said().ends_with("all nodes have stopped\n"), "{}", running.said());
+
+    // The next run continues with the data.
+    let _running = cluster(folder.path(), port);
+    assert_eq!(Client::open(port).unwrap().call(&["GET", "kept"]).as_deref(), Some("1"));
+}
+
+#[test]
+fn sim_tells_on_ctrl_c_what_it_has_covered() {
+    let sim =
+        Running::start(quorate(&["sim", "raft", "--seeds", "100000000", "--nodes", "1", "--mix", "calm"]));
+    sim.wait_until_it_says("100,000,000 plans");
+    sim.signal(Signal::INT);
+    let told = sim.wait_with_output();
+    assert_eq!(told.status.code(), Some(130));
+    assert!(stdout(&told).ends_with("interrupted: none was violated so far\n"), "{}", stdout(&told));
+}
+
+#[test]
+fn ctrl_c_ends_a_long_search_with_what_is_known() {
+    let folder = TempDir::new().unwrap();
+    let [hard, easy] = ["hard", "easy"].map(|name| folder.path().join(name).to_str().unwrap().to_owned());
+    make(&[
+        "--model",
+        "unordered-queue",
+        "--processes",
+        "60",
+        "--operations",
+        "600",
+        "--values",
+        "40",
+        "--bad",
+        &hard,
+    ]);
+    make(&["--model", "register", &easy]);
+    let check = Running::start(quorate(&["check", "--steps", "1000000000000", &easy, &hard, &easy]));
+    check.wait_until_it_says("a long search: Ctrl-C ends it with what is known\n");
+    check.signal(Signal::INT);
+    let told = check.wait_with_output();
+    assert_eq!((stdout(&told), told.status.code()), (format!("{easy}\ttrue\n{hard}\tunknown\n"), Some(2)));
+}
