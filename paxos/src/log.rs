@@ -10,7 +10,7 @@
 //! | `election` | who may lead, and what a new leader takes over |
 //! | `leader`, `commit` | sending the log, counting votes, delivering entries |
 //! | `initial`, `epoch`, `readiness`, `change` | the initial voters, and membership changes |
-//! | `catch_up`, `serve`, `snapshot` | fetching what is committed from any node, and log compaction |
+//! | `catch_up`, `serve`, `snapshot`, `compaction` | fetching what is committed from any node, and log compaction |
 //! | `propose`, `forward`, `read` | commands from submission to outcome |
 //! | `room` | limits of what is in memory |
 //! | `disk`, `record`, `recover` | what is on disk, and how a node continues from it |
@@ -21,6 +21,7 @@ mod acceptor;
 mod catch_up;
 mod change;
 mod commit;
+mod compaction;
 mod config;
 mod disk;
 mod election;

@@ -50,7 +50,8 @@ pub struct Config {
     /// The largest proposal, in bytes.
     pub proposal_bytes_max: usize,
     /// The largest message or record, as an upper bound of its encoded size. At least `proposal_bytes_max` and a few hundred
-    /// bytes. Must be the same on every node, because a node ignores larger batches than its own limit allows.
+    /// bytes. Must be the same on every node, because a node ignores larger batches than its own limit allows. Also how much
+    /// of the application's snapshot is written to disk at a time, while promises and entries wait; more if the log would become full.
     pub batch_bytes_max: usize,
     /// The most entries in one message, record or event.
     pub batch_entries_max: usize,

@@ -34,6 +34,9 @@ impl Log {
             let founders = Snapshot::new(LogId::ZERO, self.epochs.at(Index::ZERO).clone(), Vec::new());
             out.note(founders.record(LogId::ZERO, true));
             self.snapshot = Some(founders);
+            if let Some(compaction) = &mut self.compaction {
+                compaction.writer.restart(); // that record drops the chunks before it
+            }
         }
     }
 

@@ -42,7 +42,7 @@ impl Log {
         let last = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
         let is_replaying = self.delivered < self.committed.min(self.disk.log);
         let is_long = self.capacity.is_worth_compacting(&self.slots, self.config.id, is_replaying);
-        last < self.delivered && (is_long || self.needs_snapshot())
+        self.compaction.is_none() && last < self.delivered && (is_long || self.needs_snapshot())
     }
 
     /// Whether this node needs a snapshot that is larger than `snapshot_parts_max` × `snapshot_part_bytes_max` allow. The refusal has the size so

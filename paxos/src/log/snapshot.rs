@@ -4,13 +4,12 @@ use alloc::{sync::Arc, vec::Vec};
 use core::fmt;
 
 use bytes::Bytes;
-use quorate_machine::{Aside, OutboxOf, Tag};
+use quorate_machine::OutboxOf;
 
 use super::{
     disk::Mark,
     epoch::Epoch,
-    event::{Command, Refusal},
-    id::{Index, LogId},
+    id::LogId,
     record::Record,
     state::{Log, Slots},
 };
@@ -26,7 +25,7 @@ pub struct Snapshot {
     pub last: LogId,
     /// The voters that decide the entry after that. Before the first membership change, a joining node has its contacts here.
     pub epoch: Epoch,
-    parts: Arc<[Bytes]>,
+    pub(crate) parts: Arc<[Bytes]>,
 }
 
 impl Snapshot {
@@ -49,12 +48,6 @@ impl Snapshot {
         u32::try_from(self.parts.len()).unwrap_or(u32::MAX)
     }
 
-    fn record_parts(&self, record: &mut dyn FnMut(Record)) {
-        for (part, bytes) in (0..).zip(self.parts()) {
-            record(Record::Part { part, bytes: bytes.clone() });
-        }
-    }
-
     pub(crate) fn record(&self, base: LogId, keep: bool) -> Record {
         Record::Snapshot { last: self.last, epoch: self.epoch.clone(), parts: self.count(), base, keep }
     }
@@ -67,42 +60,14 @@ impl fmt::Debug for Snapshot {
 }
 
 impl Log {
-    /// Takes the application's state as of `upto` as the new snapshot, and removes the log up to there, except for what others may
-    /// still need.
-    pub(crate) fn compact(
+    /// Completes a snapshot whose chunks have their records.
+    pub(crate) fn replace_snapshot(
         &mut self,
-        tag: Tag,
-        upto: Index,
-        parts: Vec<Bytes>,
+        snapshot: Snapshot,
+        keep: bool,
+        mark: Mark,
         out: &mut OutboxOf<Self>,
-    ) -> Result<(), (Command, Refusal)> {
-        let last = match self.check_snapshot(upto, &parts) {
-            Ok(last) => last,
-            Err(refusal) => return Err((Command::Compact { upto, parts }, refusal)),
-        };
-        self.trim_log(upto, parts.iter().map(Bytes::len).sum());
-        self.epochs.compact(upto);
-        let snapshot = Snapshot::new(last, self.epochs.at(upto).clone(), parts);
-        let mark = Mark::Compacted { tag: Aside::new(tag), last };
-        self.replace_snapshot(snapshot, true, mark, out);
-        Ok(())
-    }
-
-    fn check_snapshot(&self, upto: Index, parts: &[Bytes]) -> Result<LogId, Refusal> {
-        let out_of_range = Refusal::OutOfRange { upto, delivered: self.delivered };
-        let before = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
-        if upto <= before || upto > self.delivered || parts.is_empty() {
-            return Err(out_of_range);
-        }
-        let max = self.config.snapshot_part_bytes_max;
-        if let Some(bytes) = parts.iter().map(Bytes::len).find(|bytes| *bytes > max) {
-            return Err(Refusal::TooLarge { bytes, max });
-        }
-        self.slots.id_at(upto).ok_or(out_of_range)
-    }
-
-    fn replace_snapshot(&mut self, snapshot: Snapshot, keep: bool, mark: Mark, out: &mut OutboxOf<Self>) {
-        snapshot.record_parts(&mut |record| out.note(record));
+    ) {
         self.disk.note_commit(snapshot.last.index);
         self.persist(snapshot.record(self.slots.base(), keep), mark, out);
         self.serving.prune(self.slots.base().index);
@@ -113,6 +78,7 @@ impl Log {
     /// Installs a snapshot fetched from another node. If the log holds the snapshot's last entry, the entries after it stay:
     /// they may be part of a vote that counts. The application receives the snapshot once it is on disk.
     pub(crate) fn install(&mut self, snapshot: Snapshot, out: &mut OutboxOf<Self>) {
+        self.complete_compaction(out);
         let last = snapshot.last;
         let keep = self.slots.contains(last);
         if keep {
@@ -123,13 +89,23 @@ impl Log {
         }
         self.epochs.restart(last.index, snapshot.epoch.clone());
         self.counters.installs += 1;
+        record_parts(snapshot.parts(), &mut |record| out.note(record));
         self.replace_snapshot(snapshot, keep, Mark::Installed(last.index), out);
     }
 
     pub(crate) fn checkpoint_snapshot(&self, record: &mut dyn FnMut(Record)) {
         if let Some(snapshot) = &self.snapshot {
-            snapshot.record_parts(record);
+            record_parts(snapshot.parts(), record);
             record(snapshot.record(self.slots.base(), false));
         }
+        if let Some(compaction) = &self.compaction {
+            record_parts(compaction.writer.written(), record);
+        }
+    }
+}
+
+fn record_parts(parts: &[Bytes], record: &mut dyn FnMut(Record)) {
+    for (part, bytes) in (0..).zip(parts) {
+        record(Record::Part { part, bytes: bytes.clone() });
     }
 }

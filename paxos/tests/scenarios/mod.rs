@@ -5,6 +5,7 @@
     reason = "the lab panics when a test is wrong, and tests ignore irrelevant variants"
 )]
 
+pub mod batches;
 pub mod compaction;
 pub mod joining;
 mod lab;

@@ -1,0 +1,93 @@
+//! Log compaction: a node writes its application's snapshot to disk in batches, and then removes the log up to it.
+
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use quorate_machine::{Aside, OutboxOf, Tag};
+
+use super::{
+    disk::Mark,
+    event::{Command, Refusal},
+    id::{Index, LogId},
+    record::Record,
+    snapshot::Snapshot,
+    state::Log,
+};
+use crate::shared::snapshot::Writer;
+
+/// A snapshot that is being written. Until it is complete, the log and the snapshot before it stay.
+#[derive(Clone, Debug, Hash)]
+pub(crate) struct Compaction {
+    tag: Aside<Tag>,
+    snapshot: Snapshot,
+    pub(crate) writer: Writer<Bytes, { Record::OVERHEAD_BYTES }>,
+}
+
+impl Log {
+    /// Takes the application's state as of `upto` as the next snapshot.
+    pub(crate) fn compact(
+        &mut self,
+        tag: Tag,
+        upto: Index,
+        parts: Vec<Bytes>,
+        out: &mut OutboxOf<Self>,
+    ) -> Result<(), (Command, Refusal)> {
+        let last = match self.check_snapshot(upto, &parts) {
+            Ok(last) => last,
+            Err(refusal) => return Err((Command::Compact { upto, parts }, refusal)),
+        };
+        let snapshot = Snapshot::new(last, self.epochs.at(upto).clone(), parts);
+        self.complete_compaction(out);
+        let writer = Writer::new(snapshot.parts.clone(), self.capacity.used(&self.slots));
+        self.compaction = Some(Compaction { tag: Aside::new(tag), snapshot, writer });
+        self.write_batch(0, out);
+        Ok(())
+    }
+
+    fn check_snapshot(&self, upto: Index, parts: &[Bytes]) -> Result<LogId, Refusal> {
+        let out_of_range = Refusal::OutOfRange { upto, delivered: self.delivered };
+        let latest = self.compaction.as_ref().map(|it| &it.snapshot).or(self.snapshot.as_ref());
+        let before = latest.map_or(Index::ZERO, |snapshot| snapshot.last.index);
+        if upto <= before || upto > self.delivered || parts.is_empty() {
+            return Err(out_of_range);
+        }
+        let max = self.config.snapshot_part_bytes_max;
+        if let Some(bytes) = parts.iter().map(Bytes::len).find(|bytes| *bytes > max) {
+            return Err(Refusal::TooLarge { bytes, max });
+        }
+        self.slots.id_at(upto).ok_or(out_of_range)
+    }
+
+    /// A batch of the snapshot up to `last` is durable.
+    pub(crate) fn continue_compaction(&mut self, last: Index, out: &mut OutboxOf<Self>) {
+        if let Some(compaction) = self.compaction.as_mut().filter(|it| it.snapshot.last.index == last) {
+            let parts_min =
+                compaction.writer.pace(self.capacity.used(&self.slots), self.config.log_bytes_max);
+            self.write_batch(parts_min, out);
+        }
+    }
+
+    /// Writes all the rest, because the chunks of another snapshot follow.
+    pub(crate) fn complete_compaction(&mut self, out: &mut OutboxOf<Self>) {
+        self.write_batch(usize::MAX, out);
+    }
+
+    fn write_batch(&mut self, parts_min: usize, out: &mut OutboxOf<Self>) {
+        let Some(mut compaction) = self.compaction.take() else { return };
+        let last = compaction.snapshot.last;
+        let mut batch = compaction.writer.next_batch(self.config.batch_bytes_max, parts_min);
+        // The last record of a batch has the ticket. In the last batch, that is the record of the snapshot.
+        let end = if compaction.writer.is_complete() { None } else { batch.pop() };
+        for (part, bytes) in batch {
+            out.note(Record::Part { part, bytes });
+        }
+        if let Some((part, bytes)) = end {
+            self.compaction = Some(compaction);
+            return self.persist(Record::Part { part, bytes }, Mark::Parts(last.index), out);
+        }
+        let Compaction { tag, snapshot, .. } = compaction;
+        self.trim_log(last.index, snapshot.bytes());
+        self.epochs.compact(last.index);
+        self.replace_snapshot(snapshot, true, Mark::Compacted { tag, last }, out);
+    }
+}
