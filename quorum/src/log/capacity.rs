@@ -13,11 +13,11 @@ pub struct Capacity {
     max: usize,
     snapshot: usize,
     /// How much of the log the snapshot includes: entries that stay for others, or share memory with later ones. No new
-    /// snapshot can remove them, so they do not count.
+    /// snapshot can remove them.
     kept: usize,
     /// The delivered entries after the snapshot, which a new snapshot could remove.
     delivered: usize,
-    /// What the log held after a restart, if that must not keep new entries out.
+    /// What does not count against the limit: `kept`, or all that the log held after a restart.
     exempt: usize,
     /// The largest proposal or batch that was rejected since the last compaction.
     rejected: usize,
@@ -42,7 +42,7 @@ impl Capacity {
     ) -> Self {
         let kept = log.bytes_upto(last);
         let delivered = log.bytes_upto(delivered).saturating_sub(kept);
-        Self { max, snapshot, kept, delivered, exempt: 0, rejected: 0 }
+        Self { max, snapshot, kept, delivered, exempt: kept, rejected: 0 }
     }
 
     /// The size of the log without what the snapshot includes.
@@ -54,12 +54,12 @@ impl Capacity {
     /// How much of the log up to `last` counts against the limit.
     #[inline]
     pub fn counted_upto<E: LogEntry>(&self, log: &Store<E>, last: E::Index) -> usize {
-        log.bytes_upto(last).saturating_sub(self.kept.saturating_add(self.exempt))
+        log.bytes_upto(last).saturating_sub(self.exempt)
     }
 
     /// Until the next compaction, the present entries do not count against the limit.
     pub fn exempt_all<E: LogEntry>(&mut self, log: &Store<E>) {
-        self.exempt = self.used(log);
+        self.exempt = log.bytes();
     }
 
     /// Checks that `bytes` more fit into the log, after the `queued` ones.
@@ -73,7 +73,7 @@ impl Capacity {
         queued: usize,
         bytes: usize,
     ) -> Result<(), NoCapacity> {
-        let held = self.used(log).saturating_sub(self.exempt) + queued;
+        let held = log.bytes().saturating_sub(self.exempt) + queued;
         if held.saturating_add(bytes) > self.max { Err(self.reject(bytes)) } else { Ok(()) }
     }
 
@@ -125,6 +125,6 @@ impl Capacity {
 
     /// The part of the state that does not follow from the log, for digests.
     pub const fn history(&self) -> (usize, usize) {
-        (self.rejected, self.exempt)
+        (self.rejected, self.exempt.saturating_sub(self.kept))
     }
 }
