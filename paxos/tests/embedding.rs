@@ -73,7 +73,9 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
         measured.set(measured.get().max(postcard::to_allocvec(message).unwrap().len()));
         false
     });
-    up.iter().for_each(|id| lab.start(*id, config(*id)).unwrap());
+    for id in up {
+        lab.start(*id, config(*id)).unwrap();
+    }
     lab.run(SECOND);
     let leader = leader_of(&lab, up).unwrap();
     let follower = *up.iter().find(|id| **id != leader).unwrap();
