@@ -3,7 +3,7 @@
 //!
 //! Not part of the public API: this module may change in any release.
 //!
-//! Both crates import it as `shared`, and their mutant builds copy this directory under that name. So its files refer to each
+//! Both crates import it as `shared`, and their mutant builds copy this module under that name. So its files refer to each
 //! other through `super`, and to nothing else in this crate.
 
 pub mod backlog;

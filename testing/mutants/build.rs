@@ -74,8 +74,11 @@ fn copy_shared(copy: &Path) {
     const IMPORT: &str = "use quorate_quorum::log as shared;";
     let root = fs::read_to_string(copy.join("lib.rs")).unwrap();
     if root.contains(IMPORT) {
-        println!("cargo::rerun-if-changed=../../quorum/src/log");
-        copy_all(Path::new("../../quorum/src/log"), &copy.join("shared"));
+        println!("cargo::rerun-if-changed=../../quorum/src");
+        let quorum = copy.join("quorum");
+        copy_all(Path::new("../../quorum/src"), &quorum);
+        fs::rename(quorum.join("log.rs"), copy.join("shared.rs")).unwrap();
+        fs::rename(quorum.join("log"), copy.join("shared")).unwrap();
         fs::write(copy.join("lib.rs"), root.replace(IMPORT, "mod shared;")).unwrap();
     }
 }
