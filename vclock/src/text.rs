@@ -188,7 +188,6 @@ pub(crate) fn read_json(text: &str, own: &str) -> Result<(VClock<String>, bool),
     Ok((finish(scanner, entries)?, has_own))
 }
 
-fn finish<A: Ord>(mut scanner: Scanner<'_>, entries: BTreeMap<A, u64>) -> Result<VClock<A>, TextError> {
-    scanner.space();
+fn finish<A: Ord>(scanner: Scanner<'_>, entries: BTreeMap<A, u64>) -> Result<VClock<A>, TextError> {
     scanner.end(entries.into_iter().collect())
 }

@@ -10,7 +10,7 @@ use crate::{TextError, TextMistake, text::Scanner};
 const RANGE_EVENTS_MAX: u64 = 1 << 24;
 
 /// Parses the output of `Display`: `{a:2+5+8..=9, b:0+3}`. Actors may be in any order, and must not contain spaces, commas, braces
-/// or quotes.
+/// or quotes. White space around entries and braces is ignored.
 ///
 /// Like deserialization, it rejects duplicate actors, actors without events, and events that are out of order. Ranges may have
 /// 2²⁴ events in total, which take about 3 MB; beyond that, memory is proportional to the text.
@@ -20,19 +20,22 @@ impl<A: Ord + FromStr> FromStr for CausalContext<A> {
     fn from_str(text: &str) -> Result<Self, TextError> {
         let mut scanner = Scanner::new(text);
         let (mut actors, mut budget) = (BTreeMap::new(), RANGE_EVENTS_MAX);
+        scanner.space();
         scanner.expect('{')?;
+        scanner.space();
         while !scanner.take('}') {
             if scanner.is_at_end() {
                 return Err(scanner.mistake(TextMistake::Close));
-            }
-            if !actors.is_empty() {
-                scanner.expect(',')?;
-                scanner.space();
             }
             let start = scanner;
             let actor = scanner.actor_before_colon(start.word().0)?;
             if actors.insert(actor, events(&mut scanner, &mut budget)?).is_some() {
                 return Err(start.mistake(TextMistake::Twice));
+            }
+            scanner.space();
+            if !scanner.is_at_end() && !scanner.looks_at('}') {
+                scanner.expect(',')?;
+                scanner.space();
             }
         }
         scanner.end(Self { actors: actors.into_iter().collect() })

@@ -14,7 +14,8 @@ const MILLIS_MAX: u64 = 1 << 62;
 /// A hybrid logical clock (HLC) that reads the system time and can be shared between threads. Needs the feature `std`.
 ///
 /// Its stamps are strictly increasing, across all threads and even if the wall clock steps back. [`HlcStamp::wall`] is in
-/// milliseconds since the Unix epoch.
+/// milliseconds since the Unix epoch. After 65,536 stamps with the same time it moves on to the next millisecond, so the counter
+/// always fits into a [packed](HlcStamp::pack) stamp.
 ///
 /// ```
 /// use std::time::Duration;
@@ -29,7 +30,9 @@ const MILLIS_MAX: u64 = 1 << 62;
 /// ```
 ///
 /// It persists nothing: if the wall clock is behind the last stamp after a restart, stamps can repeat. To prevent that, pass the
-/// greatest stamp in your storage to [`update`](Self::update) at startup, or use an [`Hlc`](crate::Hlc) with a persisted bound.
+/// greatest stamp in your storage to [`update`](Self::update) at startup. If that fails, the wall clock is more than `max_drift`
+/// behind: issue no stamps, wait, and retry. To cover stamps that were sent but not stored, use an [`Hlc`](crate::Hlc) with a
+/// persisted bound.
 #[derive(Debug)]
 #[doc(alias = "HLC")]
 pub struct SystemHlc {
@@ -84,7 +87,7 @@ impl SystemHlc {
     ///
     /// # Errors
     /// [`HlcError::RemoteAhead`], in milliseconds, if `remote` is more than `max_drift` ahead of the wall clock. The clock is
-    /// unchanged then. Stamps from the past are always accepted.
+    /// unchanged then. Stamps that are behind the wall clock are always accepted.
     #[doc(alias = "update_with_timestamp", alias = "receive")]
     pub fn update(&self, remote: HlcStamp) -> Result<HlcStamp, HlcError> {
         let physical = self.physical();
@@ -104,8 +107,8 @@ impl SystemHlc {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let latest = remote.max(*last);
         let wall = latest.wall.max(physical);
-        *last = match u32::try_from(follows(latest, wall)) {
-            Ok(logical) => HlcStamp::new(wall, logical),
+        *last = match u16::try_from(follows(latest, wall)) {
+            Ok(logical) => HlcStamp::new(wall, logical.into()),
             Err(_) => HlcStamp::new(wall + 1, 0),
         };
         *last

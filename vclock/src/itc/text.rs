@@ -57,6 +57,7 @@ impl FromStr for Stamp {
 
     fn from_str(text: &str) -> Result<Self, TextError> {
         let mut scanner = Scanner::new(text);
+        scanner.space();
         scanner.expect('(')?;
         let id = read_tree(&mut scanner, false)?;
         comma(&mut scanner)?;

@@ -57,8 +57,9 @@ impl<'a> Scanner<'a> {
         if self.take(char) { Ok(()) } else { Err(self.mistake(TextMistake::Separator)) }
     }
 
-    /// Returns the parsed value if no text is left.
-    pub(crate) fn end<T>(self, value: T) -> Result<T, TextError> {
+    /// Returns the parsed value if only white space is left.
+    pub(crate) fn end<T>(mut self, value: T) -> Result<T, TextError> {
+        self.space();
         if self.is_at_end() { Ok(value) } else { Err(self.mistake(TextMistake::Trailing)) }
     }
 

@@ -11,8 +11,10 @@ impl FromStr for HlcStamp {
 
     fn from_str(text: &str) -> Result<Self, TextError> {
         let mut scanner = Scanner::new(text);
+        scanner.space();
         let wall = scanner.number()?;
         scanner.expect(',')?;
+        scanner.space();
         let start = scanner;
         let logical =
             u32::try_from(scanner.number()?).map_err(|_| start.mistake(TextMistake::LogicalTooLarge))?;
@@ -20,7 +22,7 @@ impl FromStr for HlcStamp {
     }
 }
 
-/// Parses the output of `Display`: `7@alice`.
+/// Parses the output of `Display`: `7@alice`. The actor is all text after the first `@`, so trim a line before you parse it.
 impl<A: FromStr> FromStr for LamportStamp<A> {
     type Err = TextError;
 
@@ -32,7 +34,7 @@ impl<A: FromStr> FromStr for LamportStamp<A> {
     }
 }
 
-/// Parses the output of `Display`: `alice:7`. The actor ends at the last colon.
+/// Parses the output of `Display`: `alice:7`. The actor is all text before the last colon, including white space.
 impl<A: FromStr> FromStr for Dot<A> {
     type Err = TextError;
 
@@ -42,7 +44,7 @@ impl<A: FromStr> FromStr for Dot<A> {
     }
 }
 
-/// Parses the output of `Display`: `alice:3..=7`. The actor ends at the last colon.
+/// Parses the output of `Display`: `alice:3..=7`. The actor is all text before the last colon, including white space.
 impl<A: FromStr> FromStr for DotRange<A> {
     type Err = TextError;
 
@@ -60,6 +62,7 @@ impl FromStr for crate::broadcast::Origin {
 
     fn from_str(text: &str) -> Result<Self, TextError> {
         let mut scanner = Scanner::new(text);
+        scanner.space();
         scanner.expect('n')?;
         let node = crate::NodeId(scanner.number()?);
         scanner.expect('.')?;

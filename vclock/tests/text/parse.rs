@@ -144,6 +144,23 @@ fn contexts_and_tree_stamps_round_trip_and_stay_canonical() {
     assert!(accepted.iter().all(|count| *count > 5), "{accepted:?}");
 }
 
+#[test]
+fn white_space_is_ignored_where_it_cannot_belong_to_an_actor() {
+    #[track_caller]
+    fn same<T: FromStr<Err = TextError> + PartialEq + Debug>(plain: &str, variants: &[&str]) {
+        for text in variants {
+            assert_eq!(text.parse(), Ok(plain.parse::<T>().unwrap()), "{text:?}");
+        }
+    }
+    same::<HlcStamp>("1,2", &["1,2\n", " 1, 2\r\n"]);
+    same::<Dot<String>>("a:1", &["a:1\n"]);
+    same::<DotRange<String>>("a:1..=2", &["a:1..=2\r\n"]);
+    same::<Origin>("n3.1", &[" n3.1\n"]);
+    same::<Stamp>("(1, 0)", &[" (1,0)\n"]);
+    same::<CausalContext<String>>("{}", &["{ }\n"]);
+    same::<CausalContext<String>>("{a:2+5, b:1}", &[" { a:2+5 , b:1, }\n", "{\r\n\ta:2+5,\r\n\tb:1\r\n}"]);
+}
+
 #[track_caller]
 fn rejects<T: FromStr<Err = TextError>>(cases: &[(&str, usize, TextMistake)]) {
     for &(text, column, mistake) in cases {
@@ -156,7 +173,7 @@ pub(crate) fn invalid_values_are_rejected_at_their_column() -> Result<String, St
         ("", 1, Counter),
         ("+1,2", 1, Counter),
         ("1", 2, Separator),
-        ("1,2 ", 4, Trailing),
+        ("1,2 3", 5, Trailing),
         ("1,4294967296", 3, LogicalTooLarge),
         ("18446744073709551616,0", 1, TooLarge),
     ]);

@@ -26,6 +26,11 @@ fn no_received_stamp_exhausts_the_clock() {
 }
 
 #[test]
+fn every_stamp_can_be_packed() {
+    reached(system::every_stamp_can_be_packed());
+}
+
+#[test]
 fn threads_never_get_the_same_stamp() {
     let clock = SystemHlc::with_clock(Duration::ZERO, || UNIX_EPOCH + Duration::from_secs(1));
     let work = || (0..5_000).map(|_| clock.now()).collect::<Vec<_>>();

@@ -76,3 +76,14 @@ pub(crate) fn no_received_stamp_exhausts_the_clock() -> Result<String, String> {
     assert_eq!(clock.now(), HlcStamp::new(NOON + 1, 1));
     Ok("the greatest counter and the greatest stamp".into())
 }
+
+/// While a peer is ahead, all stamps have its time, and only the counter increases.
+pub(crate) fn every_stamp_can_be_packed() -> Result<String, String> {
+    let clock = clock_at_noon(Duration::from_millis(500));
+    clock.update(HlcStamp::new(NOON + 400, 65_533)).unwrap();
+    let stamps = [clock.now(), clock.now(), clock.update(HlcStamp::new(NOON + 450, 70_000)).unwrap()];
+    let expected = [(400, 65_535), (401, 0), (451, 0)];
+    assert_eq!(stamps, expected.map(|(ahead, logical)| HlcStamp::new(NOON + ahead, logical)));
+    assert!(stamps.iter().all(|stamp| stamp.pack(0).is_ok()));
+    Ok("counters beyond 16 bits".into())
+}
