@@ -16,6 +16,8 @@ use crate::{
 /// The map owns its table, a [`Ring`] by default, and every node of the table has exactly one value. Only the nodes decide where a
 /// key goes, so processes with different values agree. A lookup costs one array access more than in the table.
 ///
+/// `==` also compares the nodes' indexes, which depend on the order of insertion. To ignore those, compare [`NodeMap::iter`].
+///
 /// ```
 /// use std::net::SocketAddr;
 ///
@@ -52,29 +54,9 @@ impl<T> Default for NodeMap<T> {
 }
 
 impl<T, P: Place> NodeMap<T, P> {
-    /// An empty map on another table: one with another algorithm, or with a secret hash key.
-    ///
-    /// ```
-    /// use quorate_hashring::{Hashing, Hrw, NodeMap};
-    ///
-    /// let mut ports = NodeMap::with_table(Hrw::new(Hashing::keyed([17, 4])))?;
-    /// ports.insert("a", 8080)?;
-    /// assert_eq!(ports.get("user:17"), Some(&8080));
-    /// # Ok::<(), Box<dyn std::error::Error>>(())
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// Returns the table if it has nodes, because they would have no values. Use [`NodeMap::from_fn`] for such a table.
-    pub fn with_table(table: P) -> Result<Self, TableNotEmpty<P>> {
-        if table.nodes().is_empty() {
-            Ok(Self { table, values: Vec::new() })
-        } else {
-            Err(TableNotEmpty { table })
-        }
-    }
-
     /// A map on a table that may have nodes, such as a deserialized one. Calls `value` once for each node.
+    ///
+    /// If the table is not [`Elastic`], such as [`Slots`](crate::Slots) or [`Jump`](crate::Jump), the map's nodes are fixed.
     ///
     /// ```
     /// use quorate_hashring::{NodeMap, Ring};
@@ -110,7 +92,7 @@ impl<T, P: Place> NodeMap<T, P> {
     }
 
     /// The values of all nodes in the key's order of preference, each once, the owner first. Use `take` for replicas and `filter`
-    /// for health checks. The list is computed as you iterate.
+    /// for health checks. The list is computed as you iterate. With [`Slots`](crate::Slots), it has only the key's replicas.
     ///
     /// ```
     /// let mut ports = quorate_hashring::NodeMap::new();
@@ -170,6 +152,28 @@ impl<T, P: Place> NodeMap<T, P> {
 }
 
 impl<T, P: Elastic> NodeMap<T, P> {
+    /// An empty map on another table: one with another algorithm, or with a secret hash key.
+    ///
+    /// ```
+    /// use quorate_hashring::{Hashing, Hrw, NodeMap};
+    ///
+    /// let mut ports = NodeMap::with_table(Hrw::new(Hashing::keyed([17, 4])))?;
+    /// ports.insert("a", 8080)?;
+    /// assert_eq!(ports.get("user:17"), Some(&8080));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Returns the table if it has nodes, because they would have no values. Use [`NodeMap::from_fn`] for such a table.
+    pub fn with_table(table: P) -> Result<Self, TableNotEmpty<P>> {
+        if table.nodes().is_empty() {
+            Ok(Self { table, values: Vec::new() })
+        } else {
+            Err(TableNotEmpty { table })
+        }
+    }
+
     /// Adds a node with its value. The node is a name, a socket address, or a [`Node`] with a weight and failure domains.
     ///
     /// ```
@@ -201,7 +205,8 @@ impl<T, P: Elastic> NodeMap<T, P> {
         Ok(())
     }
 
-    /// Removes the node with this name and returns its value; `None` if there is no such node.
+    /// Removes the node with this name and returns its value; `None` if there is no such node. The name of a socket address is
+    /// `address.to_string()`.
     pub fn remove(&mut self, name: &str) -> Option<T> {
         let index = self.table.nodes().find(name)?;
         self.table.remove(name).ok()?;

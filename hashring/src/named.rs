@@ -99,7 +99,7 @@ impl From<SocketAddr> for Node {
     }
 }
 
-/// Converts `&String`, `&Arc<str>` and `&SocketAddr`. For a type of your own, implement `From`:
+/// Converts `&&str`, `&String`, `&Arc<str>` and `&SocketAddr`. For a type of your own, implement `From`:
 ///
 /// ```
 /// use quorate_hashring::{Node, Ring};
@@ -133,9 +133,16 @@ where
 /// `add_node(string.as_ref())` passes a `&_`. It compiles only while `From<&str>` is the one impl that can apply to that, so a
 /// plain `From<&String>` would break it. For a `T` that is not inferred yet, the compiler prefers the trait object's own impl of
 /// `Name<()>`, whose `Accepted` is not `Yes`, and so rules out the impl above.
+///
+/// The next trait solver (`-Znext-solver=globally`) does not: there this acts like plain impls, and such a call needs `as_str()`.
 mod sealed {
     use super::{Arc, SocketAddr, String};
 
+    #[diagnostic::on_unimplemented(
+        message = "`&{T}` does not convert into a `Node`",
+        label = "expected a string, a socket address or a `Node`",
+        note = "pass a name such as `value.to_string()`, or implement `From` for `Node`"
+    )]
     pub trait Name<T> {
         type Accepted;
     }
@@ -153,5 +160,5 @@ mod sealed {
         )*};
     }
 
-    accept!(String, Arc<str>, SocketAddr);
+    accept!(&str, String, Arc<str>, SocketAddr);
 }

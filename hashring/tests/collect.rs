@@ -68,6 +68,10 @@ fn strings_and_addresses_are_nodes() {
     let mut ring = Ring::default();
     ring.add_node(&string).unwrap();
     assert_eq!(ring.node_for("key"), Some("[::1]:80"));
+    for name in &["a", "b"] {
+        ring.add_node(name).unwrap(); // a `&&str`
+    }
+    assert!(ring.nodes().find("b").is_some());
 }
 
 /// These calls compiled while `&str` was the only reference that converts into a node, and must keep compiling.
