@@ -214,7 +214,7 @@ impl<M: Model> Detector<M> {
         }
     }
 
-    /// The time of the last heartbeat; `None` before the first.
+    /// The time of the last heartbeat or [`excuse`](Self::excuse); `None` before the first of them.
     pub fn last(&self) -> Option<Time> {
         (self.pulse.heard != Heard::Never).then_some(Time::from_nanos(self.pulse.last))
     }

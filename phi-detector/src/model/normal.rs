@@ -48,6 +48,8 @@ impl Normal {
     /// after 5.4. Intervals more than 5.3 times as long are not learned, so a peer that keeps sending that slowly is suspected
     /// before each heartbeat.
     ///
+    /// In a monitor, set [`beat`](crate::monitor::Config::beat) to `interval` and [`stall`](crate::monitor::Config::stall) to twice that.
+    ///
     /// # Errors
     /// The interval is below a microsecond or above four hours.
     pub fn for_interval(interval: Duration) -> Result<Self, IntervalError> {
