@@ -1,4 +1,6 @@
 //! Guides to topics that span several types.
+//!
+//! The crate's example `gossip_udp` is a complete member on a UDP socket.
 
 #[doc = include_str!("../docs/driver.md")]
 pub mod driver {}

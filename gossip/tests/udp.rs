@@ -1,7 +1,7 @@
-//! Runs `examples/udp.rs` as processes on the loopback interface.
+//! Runs `examples/gossip_udp.rs` as processes on the loopback interface.
 #![expect(clippy::disallowed_methods, reason = "real processes need threads and the environment")]
 
-#[path = "../examples/udp.rs"]
+#[path = "../examples/gossip_udp.rs"]
 mod example;
 
 use std::{

@@ -1,8 +1,8 @@
 //! A member of a group over UDP, which prints who joins and who fails. Run each line in a terminal of its own, then kill a process:
 //!
 //! ```sh
-//! cargo run -p quorate-gossip --example udp -- 1 127.0.0.1:7001
-//! cargo run -p quorate-gossip --example udp -- 2 127.0.0.1:7002 127.0.0.1:7001
+//! cargo run -p quorate-gossip --example gossip_udp -- 1 127.0.0.1:7001
+//! cargo run -p quorate-gossip --example gossip_udp -- 2 127.0.0.1:7002 127.0.0.1:7001
 //! ```
 //!
 //! The arguments are the id, the address at which others reach this process, and the addresses of any members to join.
@@ -17,7 +17,7 @@ use quorate_gossip::{Builder, Command, Effect, Event, Message, Stepper, Time};
 
 pub(crate) fn main() -> Result<(), Box<dyn Error>> {
     let args: Vec<String> = env::args_os().map(|arg| arg.to_string_lossy().into()).collect();
-    let [_, id, bind, peers @ ..] = &args[..] else { return Err("usage: udp ID IP:PORT [PEER]...".into()) };
+    let [_, id, bind, peers @ ..] = &args[..] else { return Err("arguments: ID IP:PORT [PEER]...".into()) };
     let socket = UdpSocket::bind(bind.parse::<SocketAddr>()?)?;
     let (address, started, seed) = (socket.local_addr()?, Instant::now(), RandomState::new().hash_one(()));
     let now = || Time::ZERO + started.elapsed();
