@@ -175,7 +175,7 @@ impl Gossip {
         if !claim.status.is_live() {
             self.published.entry(claim.node).and_modify(Published::clear);
         } else if !(was_live && is_same) && claim.keys > 0 {
-            self.published.entry(claim.node).or_default().hide_before(claim.keys);
+            self.published.entry(claim.node).or_default().hide_before(claim.keys, claim.version.number);
         }
     }
 

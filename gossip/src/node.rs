@@ -80,7 +80,7 @@ pub struct Gossip {
     pub(crate) joined_by: Option<u32>,
     pub(crate) presence: Presence,
 
-    /// What each live node has published, this one included. For a node that is gone, only how far that was known.
+    /// What each live node has published, this one included. For a node that is gone, only the versions that were known.
     pub(crate) published: BTreeMap<NodeId, Published>,
     /// When each of this node's tombstones was written, by version. Empty if they never expire.
     pub(crate) tombstones: BTreeMap<u64, Time>,

@@ -7,7 +7,7 @@
 //! A member only ever accepts versions above those that it has. That is why a stale member cannot bring a key back, and why no timing
 //! matters for safety.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
 
 use bytes::Bytes;
 
@@ -27,8 +27,18 @@ pub(crate) struct Published {
     resync_to: Option<u64>,
     /// The caller sees nothing before `upto` gets here, since an older state may have keys that are known to be deleted.
     visible_from: u64,
+    /// Set from when the publisher was considered dead until its keys are fetched as far as before.
+    former: Option<Box<Former>>,
     /// Whether changes were requested.
     pub(crate) is_awaited: bool,
+}
+
+/// What a member knew of a publisher's keys when it dropped them.
+#[derive(Clone, Debug, Hash)]
+struct Former {
+    upto: u64,
+    /// The versions of the values, sorted. All other values up to `upto` have been overwritten or deleted.
+    versions: Vec<u64>,
 }
 
 /// The content of a [`Body::Keys`](crate::Body::Keys): all current changes with versions in `after + 1..=upto`.
@@ -142,14 +152,29 @@ impl Published {
         self.upto >= self.visible_from
     }
 
-    /// The publisher is up, and has changed its keys at this version.
-    pub(crate) fn hide_before(&mut self, version: u64) {
+    /// The publisher is up at version `current`, and has last changed its keys at `version`.
+    pub(crate) fn hide_before(&mut self, version: u64, current: u64) {
+        if version < self.visible_from && self.visible_from <= current {
+            *self = Self::default(); // no process undoes a change, so this is a new one that has reused the seed
+        }
         self.visible_from = self.visible_from.max(version);
     }
 
     /// The publisher is gone. If it returns, its keys must not go back to an older state.
     pub(crate) fn clear(&mut self) {
-        *self = Self { visible_from: self.visible_from.max(self.upto), ..Self::default() };
+        let former = self.former.take().unwrap_or_else(|| {
+            let values = self.changes(|_| true).into_iter().filter(|entry| entry.value.is_some());
+            Box::new(Former { upto: self.upto, versions: values.map(|entry| entry.at).collect() })
+        });
+        let visible_from = self.visible_from.max(self.upto);
+        *self = Self { visible_from, former: Some(former), ..Self::default() };
+    }
+
+    /// Whether a value from a stale member is known to be replaced. The key's latest change may be on a page after those that make the keys
+    /// visible, so hiding them is not enough.
+    fn is_superseded(&self, entry: &Entry) -> bool {
+        let lacks = |it: &Former| entry.at <= it.upto && it.versions.binary_search(&entry.at).is_err();
+        entry.value.is_some() && self.former.as_deref().is_some_and(lacks)
     }
 
     /// Whether a page has new changes, and leaves no gap before them.
@@ -191,7 +216,8 @@ impl Published {
         if page.watermark > self.watermark {
             self.raise_watermark(page.watermark);
         }
-        let new: Vec<_> = page.entries.into_iter().filter(|entry| entry.at > self.upto).collect();
+        let mut new: Vec<_> = page.entries.into_iter().filter(|entry| entry.at > self.upto).collect();
+        new.retain(|entry| !self.is_superseded(entry));
         let fits =
             |it: &Self| it.bytes + new.iter().map(|entry| it.growth(entry)).sum::<usize>() <= bytes_max;
         if !fits(self) {
@@ -208,6 +234,7 @@ impl Published {
             self.insert(entry);
         }
         self.upto = page.upto;
+        self.former.take_if(|former| former.upto <= page.upto);
         if self.resync_to.is_some() && (self.upto >= latest || is_overdue) {
             self.delete_outdated(notify);
         }

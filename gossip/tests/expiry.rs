@@ -303,8 +303,47 @@ pub(crate) fn a_member_never_goes_back_to_an_older_state() {
     member.lose(before.sender, &mut third);
     member.receive(after);
     member.fetch_page(&mut stale);
+    assert!(member.keys().is_empty());
     member.fetch_all(&mut publisher);
     assert_eq!(member.take_changes(), ["+url", "-job"]);
+}
+
+/// The key's latest tombstone is on a later page than the version from which the keys are visible again.
+#[test]
+pub(crate) fn a_deleted_value_does_not_return_while_its_key_is_reused() {
+    for losses in 1..=2 {
+        let [mut publisher, mut member, mut stale] = Peer::group(2_600);
+        publisher.set(&["url", "job"], Some(1));
+        stale.fetch_all(&mut publisher);
+        publisher.set(&["job"], None);
+        publisher.set(&["a"], Some(700));
+        member.fetch_all(&mut publisher);
+        member.take_changes();
+        for _ in 0..losses {
+            member.lose(publisher.ping().sender, &mut stale);
+            publisher.set(&["x"], Some(1));
+            member.receive(publisher.ping());
+        }
+        member.fetch_page(&mut stale);
+        publisher.set(&["b", "job"], Some(700));
+        publisher.set(&["job"], None);
+        member.fetch_all(&mut publisher);
+        assert_eq!(member.take_changes(), ["+url", "+a", "+x", "+b", "-job"]);
+    }
+}
+
+/// The member takes the new process for the old one, whose keys had reached a higher version.
+#[test]
+pub(crate) fn keys_are_shown_after_a_restart_with_the_same_seed() {
+    let [mut publisher, mut member, mut third] = group_with_three_pages();
+    member.lose(publisher.ping().sender, &mut third);
+    let mut restarted = Peer::new(1, 2_600);
+    restarted.set(&["url"], Some(1));
+    for response in member.receive(restarted.ping()) {
+        restarted.receive(response);
+    }
+    member.fetch_all(&mut restarted);
+    assert_eq!(member.take_changes(), ["+url"]);
 }
 
 #[test]
