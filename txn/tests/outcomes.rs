@@ -2,7 +2,7 @@
 
 use quorate_machine::{Durable, Effect, Stepper, Time};
 use quorate_txn::saga::{
-    Act, Config, Image, Job, NotDone, Plan, Report, Script, Step,
+    Act, Config, Image, Job, NotDone, Plan, Record, Report, Script, Step,
     executor::{Command, Event, Executor, Failure},
 };
 
@@ -41,6 +41,27 @@ pub(crate) fn the_failed_step_is_known_after_a_restart() {
         let failure = driver.finish(succeed).unwrap_err();
         assert!(matches!(failure, Failure::Step { step: "car", index: 7, .. }), "{failure:?}");
         assert_eq!(failure.to_string(), "step car[7] failed");
+    }
+}
+
+/// The flight fails after the saga's outcome is decided, so it must not become the reason.
+#[test]
+pub(crate) fn a_restart_never_replaces_the_reason_with_another() {
+    for cancels in [false, true] {
+        let plan = Plan::new("trip").stage(["hotel", "flight", "car"].map(Step::undoable));
+        let mut driver = Driver::started(config(plan), "");
+        if cancels {
+            driver.cancel();
+        } else {
+            driver.report("car", Report::Failed);
+        }
+        driver.report("flight", Report::Failed);
+        let first = driver.finish(succeed);
+        assert_eq!(first == Err(Failure::Cancelled), cancels);
+        // A crash loses the record that closes the saga.
+        assert_eq!(driver.wal.pop(), Some(Record::Ended { number: 1 }));
+        let second = Driver::recover(driver.config, driver.wal).unwrap().outcome().unwrap();
+        assert_eq!(second, if cancels { Err(Failure::Unrecorded) } else { first });
     }
 }
 

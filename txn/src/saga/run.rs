@@ -165,6 +165,8 @@ impl Open {
         let end = match (call.undo, kind, report) {
             (true, _, Report::Done(_)) => End::Undone,
             (false, _, Report::Done(result)) => End::Done(result.clone()),
+            // Recovery takes `End::Failed` for the reason, and the saga already has one.
+            (false, Kind::Undoable, Report::Failed) if self.failure.is_some() => End::Undone,
             (false, Kind::Undoable | Kind::Pivot, Report::Failed) => End::Failed,
             (false, Kind::Undoable, Report::Unknown) if is_last_attempt => End::Unknown,
             _ => return self.repeat(step, shared, out),

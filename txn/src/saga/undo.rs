@@ -9,6 +9,7 @@ use quorate_machine::OutboxOf;
 use super::{
     executor::Executor,
     open::{Open, Progress, Shared},
+    plan::Step,
     record::End,
 };
 
@@ -17,7 +18,7 @@ impl Open {
     /// taken. Returns whether all is undone.
     pub(super) fn undo_more(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
         let shape = &self.shape;
-        let (mut held, mut next, mut is_over) = (BTreeSet::new(), Vec::new(), true);
+        let (mut held, mut next, mut is_over) = (BTreeSet::<&str>::new(), Vec::new(), true);
         let (mut stage, mut highest) = (self.stage, 0);
         loop {
             let mut waits = false;
@@ -26,8 +27,10 @@ impl Open {
                 if core::mem::take(&mut is_over) {
                     highest = stage;
                 }
-                if held.contains(&step) || call.as_ref().is_some_and(|call| call.is_stuck) {
-                    held.extend(shape.takes(step));
+                // By name: an indexed step can take hundreds of steps that have one name.
+                let Step { name, takes, .. } = &shape.plan.steps()[step];
+                if held.contains(name) || call.as_ref().is_some_and(|call| call.is_stuck) {
+                    held.extend(takes.iter().copied());
                 } else {
                     waits = true;
                     next.extend(Some(step).filter(|_| call.is_none()));

@@ -49,7 +49,7 @@ impl Results {
 #[non_exhaustive]
 pub enum Failure {
     /// A step reported [`Failed`](crate::saga::Report::Failed), or used up [`attempts_max`](crate::saga::Config::attempts_max).
-    /// If several did, this is one of them.
+    /// If several did, this is the first.
     #[error("step {step}{} failed", suffix(*.index))]
     #[non_exhaustive]
     Step {
