@@ -91,6 +91,10 @@ fn open_wal(path: &Path) -> Result<(File, Image), Box<dyn Error>> {
     fs4::FileExt::try_lock(&file).map_err(|error| format!("cannot lock the WAL: {error}"))?;
     let (mut bytes, mut image) = (Vec::new(), Image::default());
     file.read_to_end(&mut bytes)?;
+    // Never truncate a file that is not a WAL. A crash can leave zeros in place of a write.
+    if bytes.iter().zip(br#"{"Begun":"#).any(|(byte, expected)| byte != expected && *byte != 0) {
+        return Err("line 1 of the WAL is corrupt".into());
+    }
     let complete = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
     for (number, line) in (1..).zip(bytes[..complete].split_inclusive(|byte| *byte == b'\n')) {
         let record =

@@ -136,6 +136,9 @@ fn a_locked_or_corrupt_wal_is_left_alone(wal: &Path) {
     drop(process);
 
     let corrupt = [b"?", &*fs::read(wal).unwrap()].concat();
+    fs::write(wal, "another file, without a newline").unwrap();
+    fails_with("line 1 of the WAL is corrupt");
+    assert_eq!(fs::read(wal).unwrap(), b"another file, without a newline");
     fs::write(wal, &corrupt).unwrap();
     fails_with("line 1 of the WAL is corrupt");
     assert_eq!(fs::read(wal).unwrap(), corrupt);
