@@ -266,7 +266,7 @@ fn long_histories_are_judged_at_once() {
                     assert!(!is_wrong && witness.verify(spec, &history).is_ok(), "{name}");
                 }
                 Verdict::Violation(found) => {
-                    assert!(is_wrong && found.op.index() == depth::scaled(30_000), "{name}")
+                    assert!(is_wrong && found.op.index() == depth::scaled(30_000), "{name}");
                 }
                 Verdict::Unknown(why) => panic!("{name}: {why:?}"),
             }
