@@ -292,5 +292,6 @@ fn read(path: &Path) -> Result<Bytes, JournalFolderError> {
     }
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
+#[cfg(unix)]
 mod tests;

@@ -15,10 +15,7 @@ mod http;
 use std::{env, error::Error};
 
 use quorate_service::{Config, Ended, Node, Sessions};
-use tokio::{
-    net::TcpListener,
-    signal::unix::{SignalKind, signal},
-};
+use tokio::{net::TcpListener, signal};
 
 use hall::Hall;
 
@@ -50,11 +47,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
     run(&env::args().skip(1).collect::<Vec<_>>()).await
 }
 
-/// Serves until the process gets SIGTERM, or the node ends by itself.
+/// Serves until the process gets SIGTERM (Ctrl-C on Windows), or the node ends by itself.
 pub(crate) async fn run(args: &[String]) -> Result<(), Box<dyn Error>> {
     let (id, place) = place(args)?;
     let config = Config::new("seats", id, place.data, (1..).zip(place.nodes.iter().map(String::as_str)))?;
-    let mut terminated = signal(SignalKind::terminate())?;
+    #[cfg(unix)]
+    let mut terminated = signal::unix::signal(signal::unix::SignalKind::terminate())?;
+    #[cfg(windows)]
+    let mut terminated = signal::windows::ctrl_c()?;
     let listener = TcpListener::bind(place.http).await?;
     let node = Node::start(config, Sessions::new(Hall::default()))?;
     println!("Node {id} serves http://{}", listener.local_addr()?);

@@ -33,10 +33,10 @@ fn main() -> ExitCode {
     }
     let tests = vec![
         test("counter::additions_survive_killed_leaders", || {
-            counter::additions_survive_killed_leaders(Kind::Plain)
+            counter::additions_survive_killed_leaders(Kind::Plain);
         }),
         test("counter::additions_in_sessions_survive_killed_leaders", || {
-            counter::additions_survive_killed_leaders(Kind::InSession)
+            counter::additions_survive_killed_leaders(Kind::InSession);
         }),
         test(
             "restore::a_restore_can_be_retried_after_a_crash",

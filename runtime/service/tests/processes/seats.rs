@@ -20,7 +20,7 @@ const CLIENTS: usize = 6;
 /// Clients book and free seats of their own while one node after the other is killed and restarted.
 pub(crate) fn bookings_survive_killed_nodes() {
     // So many changes are acknowledged before a node is killed, and again before it is restarted.
-    let (kills, changes) = if is_full() { (6, 150) } else { (3, 15) };
+    let (kills, count) = if is_full() { (6, 150) } else { (3, 15) };
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses(2 * NODES);
     let (nodes, http) = addresses.split_at(NODES);
@@ -36,9 +36,9 @@ pub(crate) fn bookings_survive_killed_nodes() {
         .collect();
     drop(changed_in);
     for kill in 0..kills {
-        (0..changes).for_each(|_| changed.recv().expect("the clients go on"));
+        (0..count).for_each(|_| changed.recv().expect("the clients go on"));
         processes[kill % NODES].kill();
-        (0..changes).for_each(|_| changed.recv().expect("two nodes are enough"));
+        (0..count).for_each(|_| changed.recv().expect("two nodes are enough"));
         processes[kill % NODES] = start(kill % NODES);
     }
     drop(changed);
