@@ -186,6 +186,21 @@ async fn within<T>(
 
 /// Removes the error number of the operating system.
 fn plain(error: &io::Error) -> String {
+    // The most common error gets the same text everywhere. On Windows it is a long sentence.
+    if error.kind() == io::ErrorKind::ConnectionRefused {
+        return error.kind().to_string();
+    }
     let text = error.to_string();
     text.split(" (os error").next().unwrap_or_default().to_ascii_lowercase()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Error, ErrorKind};
+
+    #[test]
+    fn a_refused_connection_has_the_same_text_on_every_system() {
+        let windows = "No connection could be made because the target machine actively refused it.";
+        assert_eq!(super::plain(&Error::new(ErrorKind::ConnectionRefused, windows)), "connection refused");
+    }
 }

@@ -118,7 +118,10 @@ fn try_copy(from: &std::path::Path, to: &std::path::Path) -> std::io::Result<()>
     let marker = fs::read(from.join("CURRENT"))?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        fs::copy(entry.path(), data.join(entry.file_name()))?;
+        // Windows does not let others read a locked file.
+        if entry.file_name() != "LOCK" {
+            fs::copy(entry.path(), data.join(entry.file_name()))?;
+        }
     }
     if fs::read(from.join("CURRENT"))? != marker || fs::read(data.join("CURRENT"))? != marker {
         return Err(std::io::ErrorKind::Interrupted.into());

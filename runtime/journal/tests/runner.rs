@@ -110,7 +110,10 @@ fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
     let marker = fs::read(from.join("CURRENT"))?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        fs::copy(entry.path(), to.join(entry.file_name()))?;
+        // Windows does not let others read a locked file.
+        if entry.file_name() != "LOCK" {
+            fs::copy(entry.path(), to.join(entry.file_name()))?;
+        }
     }
     if fs::read(from.join("CURRENT"))? == marker && fs::read(to.join("CURRENT"))? == marker {
         return Ok(());

@@ -86,7 +86,8 @@ fn each_mistake_in_the_files_has_an_error_that_names_the_file() {
 
     let foreign = Files { authority: issue(&other, "one.internal", &second).authority, ..files.clone() };
     let error = refused(&foreign, "one.internal");
-    assert!(error.contains("first/tls.crt is not signed by an authority in"), "{error}");
+    let expected = format!("first{}tls.crt is not signed by an authority in", std::path::MAIN_SEPARATOR);
+    assert!(error.contains(&expected), "{error}");
 
     let mixed = Files { key: second.join("tls.key"), ..files.clone() };
     let error = refused(&mixed, "one.internal");

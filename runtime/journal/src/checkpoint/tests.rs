@@ -52,7 +52,10 @@ impl Disk {
         fs::create_dir(&copy.path).unwrap();
         for entry in fs::read_dir(&self.path).unwrap() {
             let entry = entry.unwrap();
-            fs::copy(entry.path(), copy.path.join(entry.file_name())).unwrap();
+            // Windows does not let others read a locked file.
+            if entry.file_name() != "LOCK" {
+                fs::copy(entry.path(), copy.path.join(entry.file_name())).unwrap();
+            }
         }
         copy
     }
