@@ -1,5 +1,5 @@
-//! Every invariant and every law must catch a seeded bug. To print the tables, run `cargo test -p quorate-sim --test
-//! all seeded_bugs -- --nocapture`.
+//! Every invariant and every law must catch a seeded bug. To print the tables, run
+//! `QUORATE_TEST_DEPTH=full cargo test --profile full -p quorate-sim --test all seeded_bugs -- --nocapture`.
 
 use core::time::Duration;
 
