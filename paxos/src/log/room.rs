@@ -10,12 +10,13 @@ use crate::shared::capacity::{Capacity, NoCapacity};
 impl Log {
     /// Whether the log is full, and this node has refused a proposal or ignored entries for that reason. Only a snapshot makes room: pass the
     /// application's state to [`Command::Compact`](super::Command::Compact) once it has applied everything that was delivered.
+    /// False while that snapshot is being written.
     pub fn needs_snapshot(&self) -> bool {
         // One snapshot should include all. So a leader waits until its whole log is delivered, and others until a replay has ended.
         let leads = matches!(self.state, State::Leader(_));
         let waits =
             self.delivered < if leads { self.slots.last_index() } else { self.committed.min(self.disk.log) };
-        self.capacity.is_exhausted(&self.slots) && !waits
+        self.capacity.is_exhausted(&self.slots) && !waits && self.compaction.is_none()
     }
 
     /// Whether to pass the application's state to [`Command::Compact`](super::Command::Compact) now. Ask after you have applied what was delivered.

@@ -126,3 +126,17 @@ pub fn a_node_that_becomes_a_voter_writes_its_snapshot_again() {
     lab.pass(6 * ELECTION);
     assert_eq!(snapshots(&lab, id(4)), (1, Index(2)));
 }
+
+#[test]
+pub fn a_full_log_asks_for_no_snapshot_while_one_is_written() {
+    let (mut lab, leader) = cluster();
+    for _ in 0..20 {
+        lab.net.submit(leader, Command::Propose(vec![0; 500].into()));
+    }
+    lab.pass(ELECTION);
+    assert!(lab.log(leader).needs_snapshot());
+    let delivered = lab.status(leader).delivered;
+    compact(&mut lab, leader, delivered.0);
+    assert_eq!(snapshots(&lab, leader), (0, Index::ZERO));
+    assert!(!lab.log(leader).needs_snapshot());
+}
