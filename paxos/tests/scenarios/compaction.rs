@@ -234,3 +234,22 @@ pub fn no_log_is_kept_for_a_node_that_only_probes() {
     write(&mut lab, leader, 5);
     assert!(lab.status(id(down.0 % 3 + 1)).log_bytes <= LOG_BYTES);
 }
+
+#[test]
+pub fn replayed_entries_that_the_snapshot_includes_ask_for_no_other_one() {
+    let mut lab = Lab::with(&[1], &[1], |config| config.log_bytes_max = 10_000);
+    let write = |lab: &mut Lab| {
+        lab.net.submit(id(1), Command::Propose(vec![0; 3_000].into()));
+        lab.pass(4 * ELECTION);
+    };
+    write(&mut lab);
+    lab.net
+        .submit(id(1), Command::Compact { upto: lab.status(id(1)).delivered, parts: vec!["state".into()] });
+    write(&mut lab);
+    assert!(!lab.log(id(1)).should_compact());
+    lab.crash(id(1));
+    lab.start(id(1));
+    lab.pass(4 * ELECTION);
+    assert_eq!(lab.applied(id(1)).len(), 2, "the log has kept both entries");
+    assert!(!lab.log(id(1)).should_compact());
+}

@@ -120,7 +120,8 @@ impl Capacity {
         let enough = self.compaction_bytes(id);
         // During a replay, one snapshot near its end does what many on the way would do.
         let rest = self.used(log).saturating_sub(self.delivered);
-        self.delivered > enough && !(is_replaying && rest > enough)
+        // A replay may also deliver entries that the snapshot includes, so `delivered` can exceed what is used.
+        self.used(log) > enough && self.delivered > enough && !(is_replaying && rest > enough)
     }
 
     /// The part of the state that does not follow from the log, for digests.
