@@ -98,7 +98,8 @@ impl<T: AsRef<[u8]> + Clone, const OVERHEAD: usize> Writer<T, OVERHEAD> {
     /// The next chunks with their numbers: at least so many bytes and chunks, if there are as many.
     pub fn next_batch(&mut self, bytes_min: usize, chunks_min: usize) -> Vec<(u32, T)> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
-        for (number, chunk) in (0..).zip(&*self.chunks).skip(self.written) {
+        let first = u32::try_from(self.written).unwrap_or(u32::MAX);
+        for (number, chunk) in (first..).zip(&self.chunks[self.written..]) {
             if bytes >= bytes_min && batch.len() >= chunks_min {
                 break;
             }
