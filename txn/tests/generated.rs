@@ -64,7 +64,7 @@ pub(crate) fn an_input_without_a_valid_plan_is_rejected_and_leaves_no_record() {
     ] {
         let mut driver = Driver::new(config(plan));
         let reason = driver.submit(Command::Start { plan: "vm", input: input.into() });
-        assert_eq!((reason, driver.wal), (Some(Refusal::InvalidPlan(error)), vec![]));
+        assert_eq!((reason, driver.wal), (Some(Refusal::from(error)), vec![]));
     }
     assert_eq!(Driver::started(config(vm(0)), "1023").runs().count(), 1_023);
 }

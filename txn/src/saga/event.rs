@@ -197,12 +197,36 @@ pub enum Refusal {
     #[error("this call is not stuck")]
     NotStuck,
     /// The plan that was built from the input is invalid.
-    #[error(transparent)]
-    InvalidPlan(PlanError),
+    #[error("invalid plan: {problem}{}", .step.map(|name| alloc::format!(" (step {name})")).unwrap_or_default())]
+    #[non_exhaustive]
+    InvalidPlan {
+        /// What is wrong, for people to read.
+        problem: &'static str,
+        /// The step concerned, if any.
+        step: Option<&'static str>,
+    },
     /// The saga has ended, has not started yet, or belongs to another node.
     #[error("no open saga has this id")]
     UnknownSaga,
     /// The saga cannot be cancelled: its pivot may have been called, or its last step is done.
     #[error("it is too late to cancel the saga")]
     TooLate,
+}
+
+impl From<PlanError> for Refusal {
+    fn from(error: PlanError) -> Self {
+        let (problem, step) = match error {
+            PlanError::EmptyStage { .. } => ("a stage has no steps", None),
+            PlanError::Twice { step, .. } => ("a step occurs twice", Some(step)),
+            PlanError::Order { step, .. } => ("a step is on the wrong side of the pivot", Some(step)),
+            PlanError::UnknownStep { step, .. } => {
+                ("a step takes a result that no earlier stage has", Some(step))
+            }
+            PlanError::TypeMismatch { step, .. } => ("a step takes a result of another type", Some(step)),
+            PlanError::MissingTakes { step, .. } => ("a step lacks a `takes`", Some(step)),
+            PlanError::TooManySteps { .. } => ("there are too many steps", None),
+            PlanError::InvalidInput { .. } => ("the input is invalid", None),
+        };
+        Self::InvalidPlan { problem, step }
+    }
 }

@@ -199,7 +199,7 @@ impl Executor {
     /// The plan of a saga with this input.
     fn shape(&self, plan: &str, input: &[u8]) -> Result<Arc<Shape>, Refusal> {
         let shape = self.plans.get(plan).ok_or(Refusal::UnknownPlan)?;
-        let generated = shape.plan.generate(input).map_err(Refusal::InvalidPlan)?;
+        let generated = shape.plan.generate(input)?;
         Ok(generated.map_or_else(|| Arc::clone(shape), |plan| Arc::new(Shape::new(plan))))
     }
 

@@ -196,7 +196,7 @@ impl Plan {
         if self.generator().is_none() {
             self.check_steps()?;
         }
-        self.type_error.map_or(Ok(()), Err)
+        self.type_error.clone().map_or(Ok(()), Err)
     }
 
     fn check_steps(&self) -> Result<(), PlanError> {
@@ -259,7 +259,7 @@ impl Plan {
         let made = generate(empty.clone(), input).filter(|made| made.generator().is_none());
         let made = made.ok_or(PlanError::InvalidInput { plan: self.name })?;
         // The function may have ignored the plan that it was given. Name and limit apply all the same.
-        let plan = Self { type_error: made.type_error, ..empty }.append(&made).append(self);
+        let plan = Self { type_error: made.type_error.clone(), ..empty }.append(&made).append(self);
         plan.validate()?;
         Ok(Some(plan))
     }
@@ -335,7 +335,7 @@ impl fmt::Debug for Generator {
 }
 
 /// Why a plan is invalid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum PlanError {
     /// A stage has no steps, or the plan has no stages.

@@ -36,7 +36,7 @@ impl Machine for Driven {
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let Self { gossip, own, routes, addresses } = self;
-        let mut contact = None;
+        let mut contact: Option<(NodeId, Bytes)> = None;
         out.embed(
             &mut Outbox::new(),
             |inner| gossip.step(now, input, inner),
@@ -60,6 +60,10 @@ impl Machine for Driven {
                     match &event {
                         Event::Up(member) => {
                             addresses.insert(member.id, member.address.clone());
+                            // A message can announce its own sender at another address, and then its death.
+                            if let Some((_, address)) = contact.as_mut().filter(|(id, _)| *id == member.id) {
+                                address.clone_from(&member.address);
+                            }
                         }
                         Event::Gone { id, .. } => {
                             addresses.remove(id);

@@ -105,7 +105,7 @@ impl Subject for Vms {
                     marks.hit(TOO_LATE);
                 }
                 Effect::Emit(Event::Rejected { error, .. })
-                    if matches!(error.reason, Refusal::InvalidPlan(_)) =>
+                    if matches!(error.reason, Refusal::InvalidPlan { .. }) =>
                 {
                     marks.hit(INVALID);
                 }
