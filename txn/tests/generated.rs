@@ -54,8 +54,8 @@ pub(crate) fn an_input_without_a_valid_plan_is_rejected_and_leaves_no_record() {
         Plan::from_input("vm", |plan, _| Some(plan.stage([1, 1].map(|n| Step::undoable("disk").indexed(n)))));
     for (plan, input, error) in [
         (vm(0), "many", PlanError::InvalidInput { plan: "vm" }),
-        (vm(0), "1024", too_many),
-        (vm(0), "4294967295", too_many),
+        (vm(0), "1024", too_many.clone()),
+        (vm(0), "4294967295", too_many.clone()),
         (ignores_the_limit, "", too_many),
         (same_stage, "", PlanError::UnknownStep { plan: "vm", step: "copy", takes: "disk" }),
         (twice, "", PlanError::Twice { plan: "vm", step: "disk" }),
