@@ -28,7 +28,7 @@ fn a_dump_is_restored_into_an_empty_store_only() {
     assert_eq!(nodes.client(1).call(&["GET", "b"]), Some(long));
 }
 
-/// The second and the third node are lost for good.
+/// The second and the third node are lost permanently.
 #[test]
 fn what_one_node_has_left_is_rescued_into_a_new_cluster() {
     let mut nodes = Nodes::start(3);

@@ -86,12 +86,12 @@ impl Capacity {
         NoCapacity::Full
     }
 
-    /// So many bytes of entries were rejected because the log is full.
+    /// Notes that `bytes` of entries were rejected because the log is full.
     pub fn on_rejected(&mut self, bytes: usize) {
         self.rejected = self.rejected.max(bytes);
     }
 
-    /// So many bytes of entries were delivered to the application.
+    /// Notes that `bytes` of entries were delivered to the application.
     #[inline]
     pub fn on_delivered(&mut self, bytes: usize) {
         self.delivered += bytes;

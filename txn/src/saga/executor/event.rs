@@ -28,7 +28,7 @@ pub enum Command {
         key: Key,
     },
     /// Cancels a saga: no further step is called, and those that may have taken effect are compensated. Answered by
-    /// [`Event::CancelAccepted`], also if the saga is already being compensated.
+    /// [`Event::CancelAccepted`], even if the saga is already being compensated.
     ///
     /// Running calls are not interrupted. Compensation begins when they have reported or timed out, or after a restart.
     ///
