@@ -1,26 +1,27 @@
-//! The names of groups, of their copies, and of calls.
+//! The ids of Raft groups, replicas and calls.
 
 use quorate_machine::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// Names a Raft group. Parts count from 1.
+/// The id of a Raft group. Shard ids start at 1.
 pub(crate) type GroupId = u32;
 
-/// The group whose state says where the others are.
+/// The group that stores the placement of all shards.
 pub(crate) const DIRECTORY: GroupId = 0;
 
-/// Names one copy of a group.
+/// The id of one replica of a group.
 ///
-/// A part may leave a node and return later. The new copy knows nothing of the old one's votes, so Raft must take it for another member.
+/// A shard may leave a node and return later. The new replica knows nothing of the old one's votes, so Raft
+/// must treat it as a different member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Member {
     pub(crate) node: NodeId,
-    /// The number of the group's move that made this copy; 0 for a founder.
+    /// The number of the move that created this replica; 0 for an initial member.
     pub(crate) generation: u32,
 }
 
 impl Member {
-    /// The other half of Raft's id is the generation.
+    /// The highest node id. The upper half of a Raft id holds the generation.
     pub(crate) const NODE_MAX: u64 = u32::MAX as u64;
 
     pub(crate) const fn founder(node: NodeId) -> Self {
@@ -36,7 +37,7 @@ impl Member {
     }
 }
 
-/// Names a call. Later calls of a node have higher ids, also after a restart.
+/// The id of a call. Later calls of a node have higher ids, even after a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct CallId {
     pub(crate) node: NodeId,

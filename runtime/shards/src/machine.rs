@@ -1,8 +1,9 @@
-//! One node as a machine without I/O. [`Shards`](crate::Shards) runs it on sockets and files; use this module to run it with a driver of your
-//! own, or to test your [`Part`](crate::Part) in a [`Lab`] or in `quorate-sim`.
+//! One node as a sans-IO state machine. [`Shards`](crate::Shards) runs it on sockets and files. Use this
+//! module to run it with your own driver, or to test your [`Part`](crate::Part) in a [`Lab`] or in
+//! `quorate-sim`.
 //!
-//! Make a [`Node`] from a [`Config`] with [`Durable::recover`]. Each [`Command`] ends in one [`Event::Done`]. Connect to the nodes of
-//! [`Node::addresses`]; messages and records take up to 3 MiB.
+//! Create a [`Node`] from a [`Config`] with [`Durable::recover`]. Each [`Command`] results in one
+//! [`Event::Done`]. Connect to the nodes in [`Node::addresses`]. Messages and records take up to 3 MiB.
 
 mod calls;
 mod command;

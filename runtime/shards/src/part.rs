@@ -3,9 +3,12 @@
 use quorate_replica::StateMachine;
 use serde::{Serialize, de::DeserializeOwned};
 
-/// A [`StateMachine`] that holds a part of the keys. Its command is a key and a change. Each part begins as `Self::default()`.
+/// The state of one shard: a [`StateMachine`] whose command is a key and a change. Each shard starts as
+/// `Self::default()`.
 ///
-/// **A change or a query may use only what belongs to its key.** Other keys may be in other parts, or locked by a transaction.
+/// **A change or a query may use only the data of its own key.** Other keys may be in other shards, or locked
+/// by a transaction.
+#[doc(alias("Shard", "Partition", "Region", "Range", "Tablet"))]
 pub trait Part:
     StateMachine<Command = (<Self as Part>::Key, <Self as Part>::Change), Reply: Serialize + DeserializeOwned>
     + Clone
@@ -13,11 +16,12 @@ pub trait Part:
     + Send
     + 'static
 {
-    /// Decides which part a change or a query is for.
+    /// Determines the shard of a change or a query.
     type Key: Key;
     /// What a write does to its key. It is stored in the log: see [`StateMachine::Command`] before you edit the type.
     type Change: Serialize + DeserializeOwned;
-    /// What a read asks about its key. It is a value and no closure, because the part may be on another node.
+    /// What a read asks about its key. It is a value rather than a closure, because the shard may be on
+    /// another node.
     type Query: Serialize + DeserializeOwned;
     /// The result of a read.
     type Answer: Serialize + DeserializeOwned;
@@ -25,30 +29,34 @@ pub trait Part:
     /// Answers a query.
     fn read(&self, key: &Self::Key, query: Self::Query) -> Self::Answer;
 
-    /// Whether a change may be applied. It must be deterministic, like `apply`. Nothing changes the key between the two.
+    /// Validates a change before it is applied. It must be deterministic, like `apply`. The key does not
+    /// change between the two calls.
     ///
     /// # Errors
-    /// The reason, which the caller gets as [`Error::Rejected`](crate::Error::Rejected). Then no change of its transaction is applied.
+    /// The reason, which the caller gets as [`Error::Rejected`](crate::Error::Rejected). No change of the
+    /// transaction is applied then.
     fn check(&self, key: &Self::Key, change: &Self::Change) -> Result<(), String> {
         let _ = (key, change);
         Ok(())
     }
 
-    /// Removes the keys from `at` on and returns them, as `BTreeMap::split_off` does. Only [`Shards::split`](crate::Shards::split) needs it.
-    /// Return `Some` always, even without such keys, or never.
+    /// Removes the keys from `at` on and returns them, as `BTreeMap::split_off` does. Only
+    /// [`Shards::split`](crate::Shards::split) needs it. Either always return `Some`, even if there are no
+    /// such keys, or never.
     fn split_off(&mut self, at: &Self::Key) -> Option<Self> {
         let _ = at;
         None
     }
 }
 
-/// A key, as bytes. They are hashed, compared and stored: equal keys need equal bytes, in every version of your program. For ranges, the
-/// bytes must also have the order that [`Part::split_off`] uses.
+/// A key that converts to and from bytes. The bytes are hashed, compared and stored, so equal keys need equal
+/// bytes in every version of your program. For ranges, the bytes must also sort in the order that
+/// [`Part::split_off`] uses.
 pub trait Key: Sized {
-    /// The bytes of this key.
+    /// Encodes this key.
     fn to_bytes(&self) -> Vec<u8>;
 
-    /// The key that has these bytes.
+    /// Decodes a key, or returns `None` if the bytes are not valid.
     fn from_bytes(bytes: &[u8]) -> Option<Self>;
 }
 

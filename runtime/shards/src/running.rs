@@ -1,4 +1,4 @@
-//! A node on a thread of its own, with sockets and a data folder.
+//! A node on its own thread, with sockets and a data directory.
 #![allow(clippy::disallowed_types, reason = "this module runs a machine, so it needs random seeds")]
 
 mod callers;
@@ -22,10 +22,12 @@ use crate::{
     machine::{self, Command, Node, Reply},
 };
 
-/// A handle to one node of a cluster whose keys are divided into parts of the type `S`. Cheap to clone.
+/// A handle to one node of a cluster whose keys are partitioned into shards of type `S`. Cheap to clone.
 ///
-/// The node runs on a thread of its own until [`stop`](Self::stop) is called or the process ends. Its futures can be awaited on any runtime, or with
-/// [`block_on`](crate::block_on). Dropping one does not cancel its call.
+/// The node runs on its own thread until [`stop`](Self::stop) is called or the process exits. Its futures can
+/// be awaited on any runtime, or with [`block_on`](crate::block_on). Dropping a future does not cancel its
+/// call.
+#[doc(alias = "MultiRaft")]
 #[derive(Clone)]
 pub struct Shards<S> {
     id: u64,
@@ -35,7 +37,7 @@ pub struct Shards<S> {
 }
 
 impl<S: Part> Shards<S> {
-    /// Starts a node, and returns once it has read its data folder.
+    /// Starts a node, and returns once it has recovered from its data directory.
     ///
     /// # Errors
     /// [`StartError`]
@@ -45,7 +47,7 @@ impl<S: Part> Shards<S> {
         Ok(Self { id: id.0, handle, ended, part: PhantomData })
     }
 
-    /// Checks a change, applies it once, and returns its reply.
+    /// Validates a change, applies it once, and returns its reply.
     ///
     /// # Errors
     /// After [`Error::Unknown`] the change may have been applied, or may still be.
@@ -53,7 +55,8 @@ impl<S: Part> Shards<S> {
         only(&self.call(Command::write::<S>(key, change), Error::Unknown).await?)
     }
 
-    /// Answers a query. It sees every write and transaction that has returned before this call, on any node.
+    /// A linearizable read: the query sees every write and transaction that returned before this call, on any
+    /// node.
     ///
     /// # Errors
     /// [`Error`], but never [`Error::Unknown`].
@@ -61,7 +64,8 @@ impl<S: Part> Shards<S> {
         only(&self.call(Command::read::<S>(&key, &query), Error::Stopped).await?)
     }
 
-    /// Applies all of these changes at one moment, or none if [`Part::check`] rejects one. Returns their replies in order. Each key may occur once.
+    /// Applies all of these changes atomically, or none if [`Part::check`] rejects one. Returns their replies
+    /// in order. Each key may occur once. Keys in several shards use two-phase commit (2PC).
     ///
     /// # Errors
     /// After [`Error::Unknown`] all changes may have been applied, or may still be.
@@ -72,8 +76,8 @@ impl<S: Part> Shards<S> {
         self.call(Command::transact::<S>(changes), Error::Unknown).await?.iter().map(Reply::decode).collect()
     }
 
-    /// Adds a node, or changes its address. Once the node runs, with [`Config::joining`], it gets its share of the parts. This call does not wait
-    /// for that; [`settled`](Self::settled) does.
+    /// Adds a node, or changes its address. Once the node runs, with [`Config::joining`], shards are
+    /// rebalanced onto it. This call does not wait for that; [`settled`](Self::settled) does.
     ///
     /// # Errors
     /// [`Error::Rejected`] if the id was removed before, or the address is taken. After [`Error::Unknown`], call it again.
@@ -81,34 +85,38 @@ impl<S: Part> Shards<S> {
         self.call(Command::add(NodeId(id), &address.to_string()), Error::Unknown).await.map(drop)
     }
 
-    /// Moves all parts away from another node, which may be lost, and removes it. Waits for as long as that takes; then you may turn the node off.
+    /// Moves all replicas off another node, which may be down, and removes it from the cluster. Waits without
+    /// a timeout; afterwards you may shut the node down.
     ///
     /// # Errors
     /// [`Error::Rejected`] if there is no such node. After [`Error::Unknown`], call it again.
+    #[doc(alias = "decommission")]
     pub async fn remove(&self, id: u64) -> Result<(), Error> {
         if id == self.id {
-            return Err(Error::Invalid(
-                "a node cannot see its own removal end; call this on another one".to_owned(),
-            ));
+            return Err(Error::Invalid("a node cannot remove itself; call this on another node".to_owned()));
         }
         self.call(Command::remove(NodeId(id)), Error::Unknown).await?;
         self.until(move |node| node.is_gone(NodeId(id))).await.map_err(|_| Error::Unknown)
     }
 
-    /// Lets a new range begin at this key, and waits for as long as that takes. Calls for its keys wait while they are copied.
+    /// Splits a range, so that a new one starts at this key. Waits without a timeout. Requests for the new
+    /// range block while its keys are copied.
     ///
     /// # Errors
-    /// If keys are divided by hash, this one has more than 1,024 bytes, or [`Part::split_off`] is not implemented. After [`Error::Unknown`], call it again.
+    /// If keys are partitioned by hash, this key has more than 1,024 bytes, or [`Part::split_off`] is not
+    /// implemented. After [`Error::Unknown`], call it again.
     pub async fn split(&self, at: S::Key) -> Result<(), Error> {
         let first = at.to_bytes();
         self.call(Command::split::<S>(&at), Error::Unknown).await?;
         self.until(move |node| node.has_range_at(&first)).await.map_err(|_| Error::Unknown)
     }
 
-    /// Waits until no node is being added or removed, and no part has to move or split. That is for ever if a node that is to get parts does not run.
+    /// Waits until no node is being added or removed, and no shard has to move or split. That takes forever
+    /// if a node that should get replicas is not running.
     ///
     /// # Errors
-    /// If most nodes do not answer, one belongs to another cluster, or this one is stopped or removed.
+    /// If a majority of the nodes does not respond, a node belongs to another cluster, or this node is
+    /// stopped or removed.
     pub async fn settled(&self) -> Result<(), Error> {
         self.call(Command::refresh(), Error::Stopped).await?;
         tokio::select! {
@@ -118,7 +126,7 @@ impl<S: Part> Shards<S> {
         }
     }
 
-    /// What this node knows of its cluster.
+    /// This node's view of its cluster.
     ///
     /// # Errors
     /// [`Error::Stopped`]
@@ -126,36 +134,38 @@ impl<S: Part> Shards<S> {
         self.handle.inspect(|node, _| node.status()).await.map_err(|_| Error::Stopped)
     }
 
-    /// The number of the part that has this key, as in [`Status::parts`].
+    /// The id of the shard that owns this key, as in [`Status::parts`].
     ///
     /// # Errors
-    /// If the node has stopped, or has not heard of its cluster yet.
+    /// If the node has stopped, or has not received the cluster's directory yet.
+    #[doc(alias = "shard_of")]
     pub async fn part_of(&self, key: S::Key) -> Result<u32, Error> {
         let key = key.to_bytes();
         let part = self.handle.inspect(move |node, _| node.part_of(&key)).await;
         part.map_err(|_| Error::Stopped)?.ok_or(Error::Unavailable)
     }
 
-    /// Waits until the node ends, and returns why.
+    /// Waits until the node stops, and returns why.
     pub async fn ended(&self) -> Ended {
         let mut ended = self.ended.clone();
         ended.wait_for(Option::is_some).await.ok().and_then(|ended| ended.clone()).unwrap_or(Ended::Panicked)
     }
 
-    /// Lets other nodes lead, and stops this one once its calls are answered, or after `drain_max` of [`Limits`](crate::Limits). It can then be
-    /// started again.
+    /// Shuts the node down gracefully: transfers leadership to other nodes, and stops once pending calls have
+    /// completed, or after `drain_max` of [`Limits`](crate::Limits). The node can then be started again.
     ///
     /// # Errors
-    /// If the node had ended by itself.
+    /// If the node had already stopped because of an error.
+    #[doc(alias = "shutdown")]
     pub async fn stop(&self) -> Result<(), Ended> {
-        // Fails if the node has ended, which the following finds out.
+        // This fails if the node has stopped, which `ended` reports below.
         let _ = self.handle.enter(|callers, _| callers.leave()).await;
         self.handle.stop();
         let ended = self.ended().await;
         if matches!(ended, Ended::Stopped) { Ok(()) } else { Err(ended) }
     }
 
-    /// Returns `lost` if the node ends before there is an outcome.
+    /// Returns `lost` if the node stops before the call completes.
     async fn call(&self, command: Command, lost: Error) -> Result<Vec<Reply>, Error> {
         let (caller, result) = oneshot::channel();
         let entered = self.handle.enter(|callers, commands| commands.submit(callers.expect(caller), command));

@@ -16,10 +16,10 @@ use crate::{
 pub struct Config {
     /// This node.
     pub id: NodeId,
-    /// The founders of the cluster, the same on all of them. A node that joins later lists at least one member, and not itself. The machine passes the
-    /// addresses on without looking into them.
+    /// The initial members of the cluster, the same on all of them. A joining node lists at least one member,
+    /// and not itself. The addresses are opaque to the state machine.
     pub nodes: BTreeMap<NodeId, String>,
-    /// The shape of the cluster, timeouts and limits.
+    /// The layout of the cluster, timeouts and limits.
     pub settings: Settings,
     pub(crate) empty: fn() -> Box<dyn State>,
 }
@@ -28,24 +28,23 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RecoverError {
-    /// The configuration breaks this rule.
+    /// The configuration violates this rule.
     #[error("{0}")]
     Config(&'static str),
     /// The empty state cannot be written as a snapshot and read back.
     #[error("the state machine cannot be used: {0}")]
     State(String),
-    /// A record is for a part that the node does not have.
-    #[error(
-        "the journal has a record of part {0}, which is not on this node; is it that of another program?"
-    )]
+    /// A record belongs to a shard that the node has no replica of.
+    #[error("the WAL has a record of shard {0}, which is not on this node; did another program write it?")]
     NoPart(u32),
-    /// The log of a part cannot be recovered.
+    /// The Raft log of a shard cannot be recovered.
     #[error(transparent)]
     Raft(#[from] quorate_raft::RecoverError),
 }
 
 impl Config {
-    /// Node `id` with parts of the type `S`, the default settings, and these [`nodes`](Self::nodes) without addresses.
+    /// Configures node `id` with shards of type `S`, the default settings, and these [`nodes`](Self::nodes)
+    /// without addresses.
     pub fn new<S: Part>(id: NodeId, nodes: impl IntoIterator<Item = NodeId>) -> Self {
         let nodes = nodes.into_iter().map(|node| (node, String::new())).collect();
         Self { id, nodes, settings: Settings::default(), empty: state::empty::<S> }
@@ -62,14 +61,14 @@ impl Config {
         self.settings.mistake().map_or(Ok(()), |rule| Err(RecoverError::Config(rule)))
     }
 
-    /// Sizes are the same on all nodes, so that each can take what any other has written.
+    /// The size limits are not configurable, so that every node accepts what any other has written.
     pub(super) fn raft(
         &self,
         member: Member,
         founders: &[NodeId],
     ) -> Result<quorate_raft::Config, RecoverError> {
         let voters = Voters::majority(founders.iter().copied());
-        let voters = voters.map_err(|_| RecoverError::Config("a group needs founders"))?;
+        let voters = voters.map_err(|_| RecoverError::Config("a group needs initial members"))?;
         let Settings { heartbeat, election_timeout, .. } = self.settings;
         Ok(quorate_raft::Config {
             heartbeat,

@@ -1,4 +1,4 @@
-//! `Status`, and the other questions that a node answers.
+//! `Status`, and the other read-only methods of a node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,48 +7,51 @@ use quorate_machine::NodeId;
 use super::Node;
 use crate::{Key, Layout, Part, group::Group};
 
-/// What one node knows of its cluster. It may be outdated.
+/// One node's view of its cluster. It may be stale.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Status {
-    /// How the cluster divides its keys. `None` until this node has heard of it.
+    /// How the cluster partitions its keys. `None` until this node has received the directory.
     pub layout: Option<Layout>,
-    /// All nodes, also those that are being added or removed.
+    /// All nodes, including those that are being added or removed.
     pub nodes: Vec<u64>,
-    /// Those of them that this node does not reach.
+    /// The nodes that this node cannot reach.
     pub unreachable: Vec<u64>,
-    /// All parts, by number.
+    /// All shards, ordered by id.
     pub parts: Vec<PartStatus>,
-    /// Whether no node is being added or removed, and no part has to move or split.
+    /// Whether no node is being added or removed, and no shard has to move or split.
     pub is_settled: bool,
-    /// How many calls wait on this node.
+    /// How many calls are pending on this node.
     pub waiting: usize,
 }
 
-/// What a node knows of one part.
+/// One node's view of a shard.
+#[doc(alias = "ShardStatus")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PartStatus {
-    /// Its number, from 1.
+    /// The shard's id, from 1.
     pub id: u32,
-    /// The bytes of its first key, if it is a range and has its keys.
+    /// The bytes of its first key. `None` if keys are hashed, or the split that creates the shard is not
+    /// complete.
     pub first: Option<Vec<u8>>,
-    /// The nodes that have it, or will once it has moved.
+    /// The nodes that have its replicas, or will have them once it has moved.
     pub nodes: Vec<u64>,
     /// Whether it is moving.
     pub is_moving: bool,
-    /// Its leader. Only nodes with a copy know it.
+    /// Its leader. Only nodes with a replica know it.
     pub leader: Option<u64>,
-    /// How many entries of its log this node has applied; `None` if it has no copy.
+    /// The index of the last log entry that this node has applied; `None` if it has no replica.
     pub applied: Option<u64>,
-    /// Whether this node's copy rests: it has nothing to do, and costs no messages.
+    /// Whether this node's replica is quiescent: it is idle, and sends no messages.
+    #[doc(alias = "is_quiescent")]
     pub is_resting: bool,
-    /// Whether a transaction holds a key in this node's copy.
+    /// Whether a transaction has locked a key in this node's replica.
     pub has_locks: bool,
 }
 
 impl Node {
-    /// What this node knows of its cluster. Takes time in proportion to the number of parts.
+    /// This node's view of its cluster. Takes time proportional to the number of shards.
     pub fn status(&self) -> Status {
         let table = &self.view.table;
         let firsts: BTreeMap<_, _> = table.ranges.iter().map(|(first, part)| (part, first)).collect();
@@ -80,29 +83,32 @@ impl Node {
         }
     }
 
-    /// The number of the part that has this key, as far as this node knows.
+    /// The id of the shard that owns this key, as far as this node knows.
+    #[doc(alias = "shard_of")]
     pub fn part_of(&self, key: &impl Key) -> Option<u32> {
         self.view.table.part_of(&key.to_bytes().into())
     }
 
-    /// The state of this node's copy of a part. It may be outdated.
+    /// The state of this node's replica of a shard. It may be stale.
     pub fn state<S: Part>(&self, part: u32) -> Option<&S> {
         self.groups.get(&part)?.content.state.as_any().downcast_ref()
     }
 
-    /// The nodes of the cluster with their addresses. Look at them again from time to time.
+    /// The nodes of the cluster with their addresses. Poll this regularly, since it changes with the
+    /// membership.
     pub fn addresses(&self) -> impl Iterator<Item = (NodeId, &str)> {
         self.view.table.nodes.iter().map(|(node, listed)| (*node, listed.address.as_str()))
     }
 
-    /// Whether this node leads no group that another one can lead, after [`hand_over`](Self::hand_over).
+    /// Whether the leadership transfers that [`hand_over`](Self::hand_over) started are complete: this node
+    /// leads no group that another node can lead.
     pub fn has_handed_over(&self) -> bool {
         let keeps =
             |(id, copy): (&u32, &Group)| copy.led_by() == Some(self.id) && self.view.leader_of(*id).is_some();
         self.is_broken || !self.groups.iter().any(keeps)
     }
 
-    /// The nodes in the table, or those in the configuration while there is none.
+    /// The nodes in the directory, or those in the configuration while the directory is empty.
     pub(crate) fn expected(&self) -> BTreeSet<NodeId> {
         let listed = self.view.config.nodes.keys().filter(|_| self.view.table.nodes.is_empty());
         self.view.table.nodes.keys().chain(listed).copied().collect()
@@ -120,7 +126,7 @@ impl Node {
         self.view.table.is_drained(self.id)
     }
 
-    /// Whether a node was removed, and nothing needs it any more.
+    /// Whether the removal of a node is complete.
     pub(crate) fn is_gone(&self, node: NodeId) -> bool {
         self.view.table.removed.contains(&node)
     }

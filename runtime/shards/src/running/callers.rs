@@ -1,4 +1,4 @@
-//! Connects callers, who wait for futures, with the node in the host's event loop.
+//! Connects the callers' futures to the node in the host's event loop.
 
 use std::{collections::BTreeMap, mem, time::Duration};
 
@@ -12,10 +12,11 @@ use crate::{
     machine::{Command, Event, Node, Reply},
 };
 
-/// How often to look at the node's members and at the conditions that callers wait for. That takes too long for every turn.
+/// How often to check the membership and the conditions that callers wait for. That is too slow for every
+/// turn of the loop.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Sending fails if the caller has dropped its future, which is no error.
+/// Sending fails if the caller has dropped its future, which is not an error.
 type Caller = oneshot::Sender<Result<Vec<Reply>, Error>>;
 type Condition = Box<dyn Fn(&Node) -> bool + Send>;
 
@@ -24,7 +25,7 @@ pub(super) struct Callers {
     watching: Vec<(Condition, Caller)>,
     last_tag: u64,
     roster: Roster,
-    /// The addresses that the roster was given last.
+    /// The addresses that were last passed to the roster.
     members: BTreeMap<NodeId, Bytes>,
     looks_at: Time,
     is_handing_over: bool,

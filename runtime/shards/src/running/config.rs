@@ -13,20 +13,23 @@ pub struct Config {
     pub(super) data: PathBuf,
     pub(super) nodes: BTreeMap<NodeId, Address>,
     pub(super) is_joining: bool,
-    /// This node's certificate, and the authority of all nodes' certificates. Nodes with certificates talk over TLS, and may be on other
-    /// machines. `quorate certificate` makes them.
+    /// This node's certificate, and the certificate authority (CA) of all nodes. Nodes with certificates use
+    /// TLS, and may run on different hosts. `quorate certificate` creates the files.
     pub certificates: Option<CertificateFiles>,
-    /// Where this node listens for the others. Change it if its address in the list of nodes is forwarded to another one.
+    /// The address on which this node listens for its peers. Change it if the address in the list of nodes is
+    /// forwarded to another one.
     pub listen: SocketAddr,
-    /// The shape of the cluster, timeouts and limits.
+    /// The layout of the cluster, timeouts and limits.
     pub settings: Settings,
     /// Limits of the queues to the disk and to the other nodes.
     pub host: Limits,
 }
 
 impl Config {
-    /// Node `id` of the `nodes` that found a cluster. The list has their ids and addresses, and is the same on all of them. Addresses beyond loopback
-    /// need [`certificates`](Self::certificates). The folder `data` is created if it does not exist, and belongs to this node alone.
+    /// Configures node `id`, one of the initial members that bootstrap a cluster. `nodes` has their ids and
+    /// addresses, and is the same on all of them. Addresses other than loopback need
+    /// [`certificates`](Self::certificates). The directory `data` is created if it does not exist, and
+    /// belongs to this node alone.
     ///
     /// # Errors
     /// If the list is not valid or does not contain `id`.
@@ -46,8 +49,8 @@ impl Config {
         Ok(Self { cluster, id, data, nodes, is_joining: false, certificates: None, listen, settings, host })
     }
 
-    /// The same for a node that joins a running cluster, once a member has [added](crate::Shards::add) it. `nodes` lists this node and at least one
-    /// member.
+    /// Configures a node that joins a running cluster, once a member has [added](crate::Shards::add) it.
+    /// `nodes` lists this node and at least one member.
     ///
     /// # Errors
     /// As [`new`](Self::new).
@@ -60,7 +63,8 @@ impl Config {
         Ok(Self { is_joining: true, ..Self::new(cluster, id, data, nodes)? })
     }
 
-    /// A node with a name listens on all addresses. Without certificates only loopback is allowed, which is what `localhost` means.
+    /// A node whose address is a host name listens on all interfaces. Without certificates only loopback is
+    /// allowed, so `localhost` listens there.
     pub(super) fn to_listen(&self) -> SocketAddr {
         let is_local = |own: &Address| own.to_string().to_lowercase().starts_with("localhost:");
         if self.certificates.is_none()

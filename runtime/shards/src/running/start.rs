@@ -1,4 +1,4 @@
-//! How a node's thread begins and ends.
+//! Starts a node's thread, and reports why it stopped.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,38 +18,39 @@ use crate::{
     machine::{self, RecoverError},
 };
 
-/// Why a node cannot be started. `{:?}` prints the message, so that a `main` that returns this error ends with a readable line.
+/// Why a node cannot be started. `{:?}` prints the message, so that a `main` that returns this error prints a
+/// readable line.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
     /// The list of nodes is not valid.
     #[error(transparent)]
     Nodes(#[from] quorate_service::StartError),
-    /// The settings or the state machine cannot be used. The data folder was not touched.
+    /// The settings or the state machine cannot be used. The data directory was not touched.
     #[error(transparent)]
     Settings(#[from] RecoverError),
-    /// The node's own address cannot be used. The data folder was not touched.
+    /// The node's own address cannot be used. The data directory was not touched.
     #[error(transparent)]
     Listen(#[from] AddressError),
-    /// The data folder cannot be opened, or what is in it cannot be recovered.
+    /// The data directory cannot be opened, or its contents cannot be recovered.
     #[error(transparent)]
     Open(#[from] OpenError<RecoverError>),
-    /// The system gives the node no thread or no event queue.
+    /// The operating system could not create the node's thread or event queue.
     #[error("the node's thread cannot be started: {0}")]
     Thread(#[from] io::Error),
 }
 
-/// How a node ended. `{:?}` prints the message, like [`StartError`].
+/// Why a node stopped. `{:?}` prints the message, like [`StartError`].
 #[derive(Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum Ended {
     /// [`Shards::stop`](crate::Shards::stop) was called.
     #[error("the node was stopped")]
     Stopped,
-    /// The node could not go on, for example because its disk is full.
+    /// The node failed, for example because its disk is full.
     #[error(transparent)]
     Failed(Arc<RunError>),
-    /// A part could not go on.
+    /// A replica on this node could not apply its log.
     #[error(transparent)]
     Broken(Broken),
     /// The node panicked. A panic of the state machine is [`Ended::Broken`].
@@ -63,10 +64,10 @@ pub(super) fn start(config: Config, mut machine: machine::Config) -> Result<Star
     let listen = config.to_listen();
     let Config { cluster, id, data, nodes, is_joining, certificates, settings, host: limits, .. } = config;
     let given = || nodes.keys().copied().filter(|node| !is_joining || *node != id).collect();
-    // The folder's list counts: with a shorter one, a node could found a cluster of its own.
+    // The stored list takes precedence: with a shorter one, a node could bootstrap a cluster of its own.
     let founders: BTreeSet<_> = Folder::founders(&data).map_err(OpenError::Folder)?.unwrap_or_else(given);
     if founders.is_empty() {
-        return Err(RecoverError::Config("a node that joins must list at least one member").into());
+        return Err(RecoverError::Config("a joining node must list at least one member").into());
     }
     if limits.message_bytes_max.min(limits.record_bytes_max) < 3 << 20 {
         return Err(
@@ -105,7 +106,7 @@ fn spawn(
             (Ok(()), Ok(Ok(why))) => Ended::Broken(why),
             (Ok(()), _) => Ended::Stopped,
         };
-        drop(runtime); // frees the address and the folder, so that a caller who sees the report can start the node again
+        drop(runtime); // releases the address and the directory, so that the caller can restart the node
         report.send_replace(Some(ended));
     })?;
     Ok(ended)
