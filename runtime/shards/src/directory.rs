@@ -1,6 +1,8 @@
-//! The directory: which nodes there are, and which part is on which of them. It is the state of a Raft group in which all nodes vote.
+//! The directory: the cluster's nodes, and the placement of each shard. It is the state of a Raft group in
+//! which all nodes vote.
 //!
-//! It says what is wanted. The parts bring that about and report back, so reads and writes never wait for the directory.
+//! It holds the desired placement. The shards carry that out and report back, so reads and writes never wait
+//! for the directory.
 
 mod edit;
 mod plan;
@@ -18,30 +20,30 @@ use crate::{
     id::{GroupId, Member},
 };
 
-/// Stored keys are in the parts that this function gives, so it never changes.
+/// Maps keys to shards. Stored data depends on it, so it must never change.
 pub(crate) const HASHING: Hashing = Hashing::Sip13 { key: [0, 0] };
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Table {
-    /// Counts the edits.
+    /// The number of edits so far.
     pub(crate) version: u64,
-    /// `None` until the cluster is founded.
+    /// `None` until the cluster is bootstrapped.
     pub(crate) layout: Option<Layout>,
     copies: u32,
     moves_max: u32,
     pub(crate) nodes: BTreeMap<NodeId, Listed>,
-    /// These ids are never used again, since a node may have voted under them.
+    /// The ids of removed nodes. They are never reused, since a node may have voted under them.
     pub(crate) removed: BTreeSet<NodeId>,
     pub(crate) parts: BTreeMap<GroupId, Placement>,
-    /// The parts that have their keys, by the first one. Empty if keys are hashed.
+    /// The shards that have loaded their keys, by first key. Empty if keys are hashed.
     pub(crate) ranges: BTreeMap<Bytes, GroupId>,
-    /// The keys at which a split is wanted and not complete.
+    /// The keys of the splits that are requested but not complete.
     splits: BTreeSet<Bytes>,
-    /// The moves that have not begun.
+    /// The moves that have not started.
     planned: BTreeMap<GroupId, Vec<NodeId>>,
-    /// The nodes that the leader did not reach when moves last waited.
+    /// The nodes that were unreachable for the leader when moves were last pending.
     silent: BTreeSet<NodeId>,
-    /// Whether nodes or parts have changed since the latest plan.
+    /// Whether nodes or shards have changed since the latest plan.
     needs_plan: bool,
 }
 
@@ -53,27 +55,27 @@ pub(crate) struct Listed {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Stage {
-    /// It gets no parts until it has answered, so that a wrong address holds up nothing.
+    /// The node gets no shards until it has responded, so that a wrong address blocks nothing.
     Joining,
     Active,
-    /// Its parts move away.
+    /// The node's replicas are moving to other nodes.
     Leaving,
-    /// It has no parts any more, but may still vote in the directory.
+    /// The node has no shards any more, but may still vote in the directory.
     Drained,
 }
 
-/// Where a part is.
+/// The replicas of a shard.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Placement {
-    /// The voters of its empty log.
+    /// The initial voters of its Raft group.
     pub(crate) founders: Vec<NodeId>,
-    /// Counts its moves.
+    /// The number of its moves so far.
     pub(crate) generation: u32,
-    /// The copies after the latest move. The first one should lead.
+    /// The replicas after the latest move. The first is the preferred leader.
     pub(crate) target: Vec<Member>,
-    /// The other copies, which are needed until the move is complete. `None` once it is.
+    /// The other replicas, which are needed until the move is complete. `None` once it is.
     pub(crate) outgoing: Option<Vec<Member>>,
-    /// Set until a new part has its keys: the part that has them, and the first one.
+    /// Set until a new shard has loaded its keys: the shard that it splits from, and its first key.
     pub(crate) source: Option<(GroupId, Bytes)>,
 }
 
@@ -93,12 +95,12 @@ impl Table {
         self.stage_of(node) == Some(Stage::Leaving) || self.is_drained(node)
     }
 
-    /// Whether a node was removed, or only its vote in the directory is left.
+    /// Whether a node was removed, or only has its vote in the directory left.
     pub(crate) fn is_drained(&self, node: NodeId) -> bool {
         self.stage_of(node) == Some(Stage::Drained) || self.removed.contains(&node)
     }
 
-    /// Whether all that was asked for is complete.
+    /// Whether all requested changes are complete.
     pub(crate) fn is_settled(&self) -> bool {
         self.layout.is_some()
             && self.nodes_in(Stage::Active).count() == self.nodes.len()
@@ -127,12 +129,13 @@ impl Placement {
         self.target.iter().map(|copy| copy.node)
     }
 
-    /// Whether the target is these nodes, in any order.
+    /// Whether the target consists of these nodes, in any order.
     fn is_on(&self, nodes: &[NodeId]) -> bool {
         self.target.len() == nodes.len() && self.nodes().all(|node| nodes.contains(&node))
     }
 
-    /// Whether a move is in progress that can end without the `silent` nodes: it needs its new copies, and most of the old ones and of the target.
+    /// Whether a move is in progress that can complete without the `silent` nodes. It needs all its new
+    /// replicas, a majority of the old ones, and a majority of the target.
     fn is_advancing(&self, silent: &BTreeSet<NodeId>) -> bool {
         self.outgoing.is_some() && {
             let (new, old): (Vec<_>, _) = self.copies().partition(|copy| copy.generation == self.generation);
@@ -141,7 +144,8 @@ impl Placement {
         }
     }
 
-    /// Begins a move, or redirects the one in progress. Another order of the same nodes only changes who should lead.
+    /// Starts a move, or redirects the one in progress. Reordering the same nodes only changes the preferred
+    /// leader.
     fn aim(&mut self, nodes: &[NodeId]) {
         let generation = self.generation + 1;
         let copy = |node: &NodeId| self.copy_on(*node).unwrap_or(Member { node: *node, generation });

@@ -1,4 +1,5 @@
-//! One copy of one group: Raft, the content of its log, and what it does while it leads. A node runs thousands of these in a `Fleet`.
+//! One replica of one Raft group: Raft, the replicated state, and the leader's work. A node runs thousands of
+//! these in a `Fleet`.
 
 mod commit;
 mod duties;
@@ -31,26 +32,26 @@ pub(crate) struct Group {
     id: GroupId,
     pub(crate) member: Member,
     pub(crate) founders: Vec<NodeId>,
-    // Boxed, because the nodes of the fleet's map are half empty.
+    // Boxed, because the nodes of the fleet's B-tree are half empty.
     pub(crate) raft: Box<Raft>,
     pub(crate) content: Box<Content>,
     pub(crate) applied: Index,
-    /// The size of the entries since the latest snapshot, and of that snapshot.
+    /// The size in bytes of the entries since the latest snapshot, and of that snapshot.
     log_bytes: usize,
     snapshot_bytes: usize,
-    /// Set once this copy leads and has applied all entries of earlier terms.
+    /// Set once this replica leads and has applied all entries of earlier terms.
     leader: Option<Box<Leader>>,
-    /// Numbers the reads across terms, since Raft may still confirm one of an earlier term.
+    /// Numbers the reads across terms, since Raft may still confirm a read of an earlier term.
     reads: u64,
     pace: Pace,
     view: Arc<View>,
 }
 
-/// A message between the copies of a group.
+/// A message between the replicas of a group.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(crate) enum Message {
     Raft(quorate_raft::Message),
-    /// The leader's log ends here, and it sends no more heartbeats.
+    /// The leader quiesces: its log ends at this entry, and it stops sending heartbeats.
     Rest(LogId),
 }
 
@@ -58,14 +59,14 @@ pub(crate) enum Command {
     Request(Request),
     /// The table or the health of the nodes has changed.
     View(Arc<View>),
-    /// Answers [`Event::Untidy`] with the oldest call that waits on each node.
+    /// The response to [`Event::Untidy`]: the oldest pending request of each node.
     Forget(Vec<CallId>),
 }
 
 pub(crate) enum Event {
     Request(GroupId, Request),
     Answer(CallId, Answer),
-    /// The group is about to rest, and first wants to forget old calls.
+    /// The group is about to quiesce, and first wants to drop the replies to old requests.
     Untidy,
     Broken(Unreadable),
 }
@@ -78,7 +79,7 @@ impl Group {
         let state = if id == DIRECTORY { state::empty::<Directory>() } else { (view.config.empty)() };
         let mut pace = Pace::new(now);
         if founders.first() == Some(&member.in_raft()) {
-            pace.skip(view.config.settings.election_timeout); // it should lead, so its election timeout ends first
+            pace.skip(view.config.settings.election_timeout); // the preferred leader times out first
         }
         let (raft, content) = (Box::new(raft), Box::new(Content::new(state)));
         let applied = Index::ZERO;
@@ -98,7 +99,7 @@ impl Group {
         }
     }
 
-    /// The node that leads, as far as this copy knows.
+    /// The leader's node, as far as this replica knows.
     pub(crate) fn led_by(&self) -> Option<NodeId> {
         self.raft.status().leader.map(|leader| Member::from_raft(leader).node)
     }
@@ -108,7 +109,7 @@ impl Group {
         self.content.state.as_any().downcast_ref().map(|Directory(table)| table)
     }
 
-    /// All other copies that Raft knows.
+    /// All other replicas that Raft knows.
     pub(crate) fn others(&self) -> impl Iterator<Item = Member> {
         let members = self.raft.members().addresses().keys();
         members.copied().map(Member::from_raft).filter(|other| *other != self.member)

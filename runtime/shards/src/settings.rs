@@ -4,43 +4,51 @@ use serde::{Deserialize, Serialize};
 
 use crate::request::BYTES_MAX;
 
-/// The most parts in a cluster.
+/// The most shards in a cluster.
 pub(crate) const PARTS_MAX: u32 = 16_384;
 /// The most nodes in a cluster. All of them vote in the directory, and connect to each other.
 pub(crate) const NODES_MAX: usize = 48;
 
-/// How keys are divided into parts.
+/// How keys are partitioned into shards.
+#[doc(alias("partitioning", "sharding"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Layout {
-    /// By hash into this many parts, 1 to 16,384. The number never changes: take ten or more for each node that you will ever have.
+    /// By hash into this many shards, 1 to 16,384. The number never changes: choose ten or more for each node
+    /// that the cluster will ever have.
     Hash(u32),
-    /// By ranges. There is one at first; [`Shards::split`](crate::Shards::split) makes more.
+    /// By key ranges. There is one at first; [`Shards::split`](crate::Shards::split) creates more.
     Ranges,
 }
 
-/// The shape of a cluster, timeouts and limits. The defaults suit a local network.
+/// The layout of a cluster, its timeouts and its limits. The defaults suit a local network.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Settings {
-    /// Default: by hash into 64 parts. Counts only when the cluster is founded.
+    /// Default: by hash into 64 shards. Used only when the cluster is bootstrapped.
     pub layout: Layout,
-    /// On how many nodes each part is, if there are as many: 1 to 7, by default 3. Counts only when the cluster is founded.
+    /// The replication factor: 1 to 7, by default 3. With fewer nodes, each shard is on all of them. Used
+    /// only when the cluster is bootstrapped.
+    #[doc(alias("replicas", "replication_factor"))]
     pub copies: u32,
-    /// How many parts move at the same time. Default: 4.
+    /// How many shards move concurrently. Default: 4.
     pub moves_max: u32,
-    /// The interval of heartbeats between nodes, and within groups that have work. Default: 100 ms.
+    /// The interval of heartbeats between nodes, and within groups that are not quiescent. Default: 100 ms.
     pub heartbeat: Duration,
-    /// A node that is silent for this long counts as lost, and its groups elect other leaders within as long again. At least four times the
-    /// `heartbeat` of any node, and several times what the snapshot of a part takes. Default: 1 s.
+    /// A node that is unresponsive for this long counts as down, and its groups elect new leaders within the
+    /// same time again. It must be at least four times the `heartbeat` of any node, and should be several
+    /// times as long as the snapshot of one shard takes. Default: 1 s.
     pub election_timeout: Duration,
-    /// How long a node repeats a call before it gives up. Default: 10 s.
+    /// How long a node retries a request before it gives up. Default: 10 s.
     pub call_timeout: Duration,
-    /// How many calls may wait on this node, and in each part that it leads. Default: 16,384.
+    /// How many requests may be pending on this node, and in each shard that it leads. Default: 16,384.
     pub calls_max: usize,
-    /// How many bytes of log a part applies before its next snapshot, unless the last one was larger. Default: 256 KiB.
+    /// How many bytes of log a shard applies before its next snapshot, unless its last snapshot was larger.
+    /// Default: 256 KiB.
     pub snapshot_log_bytes_min: usize,
-    /// In pieces of how many bytes a part travels when it moves or splits, up to 1 MiB. Default: 256 KiB.
+    /// The size in bytes of the chunks in which a shard is sent when it moves or splits, up to 1 MiB.
+    /// Default: 256 KiB.
+    #[doc(alias = "chunk_bytes")]
     pub piece_bytes: usize,
 }
 
@@ -61,11 +69,11 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// The first rule that these settings break.
+    /// The first rule that these settings violate.
     pub(crate) fn mistake(&self) -> Option<&'static str> {
         let elections = self.heartbeat.saturating_mul(4)..=Duration::from_secs(3_600);
         let rules = [
-            ((1..=PARTS_MAX).contains(&self.layout.first_parts()), "layout must have 1 to 16384 parts"),
+            ((1..=PARTS_MAX).contains(&self.layout.first_parts()), "layout must have 1 to 16384 shards"),
             ((1..=7).contains(&self.copies), "copies must be 1 to 7"),
             (self.moves_max > 0, "moves_max must not be zero"),
             (self.heartbeat >= Duration::from_millis(1), "heartbeat must be at least 1 ms"),
@@ -82,7 +90,7 @@ impl Settings {
 }
 
 impl Layout {
-    /// How many parts a new cluster has.
+    /// How many shards a new cluster has.
     pub(crate) const fn first_parts(self) -> u32 {
         match self {
             Self::Hash(parts) => parts,

@@ -1,4 +1,4 @@
-//! Calls, moves and splits under all faults of the simulator. `SHARDS_SEEDS=1000..9000` runs other plans.
+//! Requests, moves and splits under all faults of the simulator. `SHARDS_SEEDS=1000..9000` runs other plans.
 
 use quorate_sim::{
     depth::{is_full, scaled},

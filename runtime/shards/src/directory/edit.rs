@@ -1,4 +1,4 @@
-//! How the table changes. All nodes apply the same edits, so a later version must come to the same results.
+//! Edits of the table. All nodes apply the same edits, so later versions must compute the same results.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,12 +29,12 @@ pub(crate) enum Edit {
     Left(NodeId),
     Silent(BTreeSet<NodeId>),
     Plan { version: u64, moves_max: u32, moves: BTreeMap<GroupId, Vec<NodeId>> },
-    // From the leaders of parts.
+    // From the leaders of shards.
     Moved { part: GroupId, generation: u32 },
     Loaded(GroupId),
 }
 
-/// The table as a part with a single key. An edit replies with the new version.
+/// The table as a shard with a single key. The reply to an edit is the new version.
 #[derive(Clone, Default)]
 pub(crate) struct Directory(pub(crate) Arc<Table>);
 
@@ -120,7 +120,8 @@ impl Table {
         }
     }
 
-    /// Leaders repeat their edits, and some arrive after the next change has begun. Those have no effect.
+    /// Leaders retransmit their edits, and some arrive after the next change has started. Those have no
+    /// effect.
     fn is_news(&self, edit: &Edit) -> bool {
         match edit {
             Edit::Add(..) | Edit::Silent(_) => true,
@@ -195,7 +196,8 @@ impl Table {
         self.needs_plan = true;
     }
 
-    /// Moves that wait for a silent node do not count, or they could hold up all others for ever. One in progress is redirected at once.
+    /// Moves that wait for an unreachable node do not count toward the limit, or they could block all others
+    /// forever. A move in progress is redirected immediately.
     fn begin_moves(&mut self) {
         let moving = self.parts.values().filter(|part| part.is_advancing(&self.silent)).count();
         let mut room = (self.moves_max as usize).saturating_sub(moving);
@@ -213,12 +215,13 @@ impl Table {
         });
     }
 
-    /// A part splits at one key at a time. The new part begins on the same nodes, so it waits until a move has shown which these are.
+    /// A shard splits at one key at a time. The new shard starts on the same nodes, so a split waits until a
+    /// move in progress is complete.
     fn begin_splits(&mut self) {
         let sources = self.parts.values().filter_map(|part| part.source.as_ref());
         let splitting: BTreeSet<_> = sources.map(|(source, _)| *source).collect();
         let wanted: Vec<_> = self.splits.iter().filter_map(|at| Some((self.part_of(at)?, at))).collect();
-        // The middle key first, so that both halves can go on at the same time.
+        // The middle key goes first, so that both halves can continue concurrently.
         for (source, at) in wanted.chunk_by(|a, b| a.0 == b.0).map(|keys| keys[keys.len() / 2]) {
             let Some(part) = self.parts.get(&source) else { continue };
             if part.outgoing.is_none() && !splitting.contains(&source) {

@@ -1,4 +1,5 @@
-//! Where parts should be. Only the directory's leader computes that, and puts the result into the log: so a later version may plan differently.
+//! Plans the placement of shards. Only the directory's leader does so, and it appends the result to the log.
+//! So a later version may plan differently.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,8 @@ use super::{Edit, Stage, Table};
 use crate::Settings;
 
 impl Table {
-    /// The edit that founds the cluster with these `nodes`, or plans the fewest moves that balance it. `None` if neither is needed.
+    /// The edit that bootstraps the cluster with these `nodes`, or plans the fewest moves that balance it.
+    /// `None` if neither is needed.
     pub(crate) fn plan(&self, settings: &Settings, nodes: &BTreeMap<NodeId, String>) -> Option<Edit> {
         let Settings { layout, copies, moves_max, .. } = *settings;
         if self.layout.is_none() {
@@ -26,7 +28,7 @@ impl Table {
         Some(Edit::Plan { version: self.version, moves_max, moves })
     }
 
-    /// The edit that says which nodes are silent, if that has changed while moves wait.
+    /// The edit that lists the unreachable nodes, if they have changed while moves are pending.
     pub(crate) fn note_silent(&self, is_silent: impl Fn(&NodeId) -> bool) -> Option<Edit> {
         let silent = self.nodes.keys().copied().filter(is_silent).collect();
         (!self.planned.is_empty() && silent != self.silent).then_some(Edit::Silent(silent))

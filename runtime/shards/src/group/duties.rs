@@ -1,5 +1,6 @@
-//! At each heartbeat a leader compares its group with what the directory wants, and takes the next step. It remembers nothing of that, so its
-//! successor goes on where it stopped, and a lost message is simply sent again.
+//! At each heartbeat, a leader compares its group with the directory and takes the next step toward the
+//! desired state. It keeps no state for that, so its successor continues where it stopped, and a lost message
+//! is simply sent again.
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag, Time};
@@ -19,7 +20,7 @@ use crate::{
 pub(super) enum Duty {
     Propose(Entry),
     Send(GroupId, Request),
-    /// Make these the voters of Raft.
+    /// Change Raft's voters to these.
     Change(Vec<NodeId>),
     HandOver(Member),
 }
@@ -27,9 +28,10 @@ pub(super) enum Duty {
 #[derive(Clone)]
 pub(super) struct Schedule {
     pub(super) due_at: Time,
-    /// The end of the log after the latest duties. The next ones wait until it is applied, so that none is proposed twice.
+    /// The end of the log after the latest duties. The next duties wait until it is applied, so that none is
+    /// proposed twice.
     done_upto: Index,
-    /// Writes wait while a leader hands over, so it tries that rarely.
+    /// The earliest time for the next leadership transfer. Writes block during one, so attempts are rare.
     hands_over_at: Time,
 }
 
@@ -80,7 +82,7 @@ impl Group {
         Some(Duty::Propose(Entry::Edit(encode(&edit))))
     }
 
-    /// A node has joined or left once Raft has committed that.
+    /// A node has joined or left once Raft has committed the membership change.
     fn stage_duty(&self, table: &Table) -> Option<Duty> {
         let votes = |node: &NodeId| self.raft.members().voters().contains(*node);
         let joined = table.nodes_in(Stage::Joining).find(votes).map(Edit::Joined);
@@ -88,7 +90,7 @@ impl Group {
         self.raft.are_members_settled().then(|| Duty::Propose(Entry::Edit(encode(&edit))))
     }
 
-    /// All nodes vote in the directory, except new ones that do not answer: Raft would wait for them.
+    /// All nodes vote in the directory, except unreachable joining nodes: Raft would wait for them.
     fn voters_duty(&self, table: &Table) -> Option<Duty> {
         table.layout?;
         let voters = table.nodes.iter().filter(|(node, listed)| match listed.stage {
@@ -99,8 +101,8 @@ impl Group {
         self.change_duty(voters.map(|(node, _)| *node).collect())
     }
 
-    /// The target goes through the group's own log first. Otherwise a leader with an outdated table could move the group back to copies that are
-    /// being deleted.
+    /// The target goes through the group's own log first. Otherwise a leader with an outdated table could
+    /// move the group back to replicas that are being deleted.
     fn move_duty(&self) -> Option<Duty> {
         let (wanted, (generation, target)) = (self.view.table.parts.get(&self.id)?, &self.content.target);
         if wanted.generation > *generation {
@@ -113,7 +115,7 @@ impl Group {
         self.change_duty(target.iter().map(|copy| copy.in_raft()).collect()).or_else(moved)
     }
 
-    /// `None` once it is committed that these are the only voters.
+    /// `None` once a membership with exactly these voters is committed.
     fn change_duty(&self, mut voters: Vec<NodeId>) -> Option<Duty> {
         voters.sort();
         let is_done = self.raft.members().target() == voters && self.raft.are_members_settled();

@@ -1,4 +1,4 @@
-//! How a leader serves requests. All that it keeps for them ends with its term.
+//! How a leader serves requests. All its state for them is dropped when its term ends.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -28,9 +28,9 @@ pub(super) struct Leader {
 
 #[derive(Clone, Default)]
 pub(super) struct Work {
-    /// The calls in progress. Their repetitions are ignored.
+    /// The requests in progress. Duplicates of them are ignored.
     pub(super) calls: BTreeSet<CallId>,
-    /// Entries that Raft has not taken yet.
+    /// Entries that Raft has not accepted yet.
     proposed: VecDeque<Bytes>,
     /// Reads that wait until a majority has confirmed this leader.
     reads: BTreeMap<Tag, Read>,
@@ -60,7 +60,7 @@ impl Leader {
         calls.is_empty() && !self.has_proposed() && transactions.as_ref().is_none_or(|it| it.is_idle())
     }
 
-    /// Frees the memory of an idle leader. Returns whether it has served anything since the last time.
+    /// Frees the memory of an idle leader. Returns whether it has served anything since the last call.
     pub(super) fn shrink(&mut self) -> bool {
         mem::take(&mut self.work).has_served
     }
@@ -75,7 +75,8 @@ impl Leader {
 }
 
 impl Work {
-    /// Whether to begin with this call. If there is no room, those that wait for a lock make some: that may take long, and their nodes repeat them.
+    /// Whether to start this request. At the limit, requests that wait for a lock are dropped: they may wait
+    /// long, and their nodes retry them.
     fn admit(&mut self, call: CallId, calls_max: usize) -> bool {
         if self.calls.len() >= calls_max && !self.calls.contains(&call) {
             self.blocked.retain(|(txn, share)| txn.is_some() || !self.calls.remove(&share.call));
@@ -95,7 +96,7 @@ impl Group {
     pub(super) fn on_request(&mut self, request: Request, out: &mut Out) -> Result<(), Unreadable> {
         let Settings { calls_max, piece_bytes, .. } = self.view.config.settings;
         let Some(work) = self.leader.as_mut().map(|leader| &mut leader.work) else { return Ok(()) };
-        // While Raft takes no entries, only what is in progress goes on.
+        // While Raft accepts no entries, no new work starts.
         if !work.proposed.is_empty() || request.call().is_some_and(|call| !work.admit(call, calls_max)) {
             return Ok(());
         }
@@ -128,8 +129,9 @@ impl Group {
         }
     }
 
-    /// While Raft hands over, it would pass entries on to the next leader. That must not happen: two-phase commit needs the records of a term
-    /// in order, without gaps, and before those of the next.
+    /// During a leadership transfer, Raft would forward entries to the next leader. That must not happen:
+    /// two-phase commit needs the records of a term in order, without gaps, and before those of the next
+    /// term.
     pub(super) fn append_proposed(&mut self) {
         let Some(leader) = self.leader.as_mut().filter(|_| !self.raft.is_handing_over()) else { return };
         while let Some(entry) = leader.work.proposed.front() {
@@ -159,7 +161,7 @@ impl Group {
         Ok(())
     }
 
-    /// Tries again what has waited for a lock. Plain writes go first, since they take none.
+    /// Retries the requests that waited for a lock. Plain writes go first, since they take no locks.
     fn unblock(&mut self, out: &mut Out) {
         let Some(work) = self.work() else { return };
         let (reads, mut blocked) = (mem::take(&mut work.blocked_reads), mem::take(&mut work.blocked));
@@ -183,7 +185,7 @@ impl Group {
         }
     }
 
-    /// Asks a majority whether this copy still leads.
+    /// Asks a majority whether this replica is still the leader (`ReadIndex`).
     fn confirm(&mut self, read: Read, out: &mut Out) {
         self.reads += 1;
         let tag = Tag(self.reads);
@@ -202,7 +204,7 @@ impl Group {
         }
     }
 
-    /// A locked key waits, because its transaction may already be visible in another part.
+    /// A read of a locked key waits, because the transaction may already be visible in another shard.
     fn read(&mut self, read: Read, out: &mut Out) {
         if !self.content.range.has(&read.key) {
             self.answer(read.call, Answer::Again, out);

@@ -1,7 +1,8 @@
-//! An idle group rests: its clock stands still, so it neither sends heartbeats nor misses them. The heartbeats between nodes take their place.
+//! An idle group quiesces: its clock stops, so it neither sends heartbeats nor misses them. The heartbeats
+//! between nodes take their place.
 //!
-//! Raft's safety does not depend on clocks, so a copy that rests at the wrong time only delays an election. And a copy that does not rest soon asks
-//! for votes, which resumes the others.
+//! Raft's safety does not depend on clocks, so a replica that quiesces at the wrong time only delays an
+//! election. A replica that stays awake soon requests votes, which wakes the others.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,14 +16,14 @@ use crate::{
     machine::view::View,
 };
 
-/// For how many heartbeats a leader is idle before it rests. By then its followers know what is committed.
+/// For how many heartbeats a leader is idle before it quiesces. By then its followers know the commit index.
 const IDLE_HEARTBEATS: u8 = 3;
 
 /// The clock of a group.
 #[derive(Clone)]
 pub(super) struct Pace {
     now: Time,
-    /// The node's time at that moment.
+    /// The node's time that corresponds to `now`.
     node_now: Time,
     is_resting: bool,
     idle_heartbeats: u8,
@@ -77,7 +78,8 @@ impl Group {
         if self.pace.idle_heartbeats < IDLE_HEARTBEATS {
             return Ok(());
         }
-        // A disk learns of a commit only with the next entry. So the directory appends one, and a node restarts with the whole table.
+        // The commit index reaches the disk only with the next entry. So the directory appends one, and a
+        // node restarts with the complete table.
         if leader.shrink() && (self.id == DIRECTORY || self.content.sessions.are_large()) {
             out.emit(Event::Untidy);
             return Ok(());
@@ -109,7 +111,7 @@ impl Group {
         Ok(())
     }
 
-    /// Heartbeats and their answers resume nobody: the last ones may be overtaken by [`Message::Rest`].
+    /// Heartbeats and their responses do not wake a replica: [`Message::Rest`] may overtake the last ones.
     pub(super) fn resume_for(&mut self, message: &quorate_raft::Message) {
         let is_heartbeat = matches!(&message.body, Body::Append { entries, .. } if entries.is_empty());
         if !is_heartbeat && !matches!(message.body, Body::Appended { .. }) {
@@ -123,7 +125,7 @@ impl Group {
             return;
         }
         if !self.reaches_leader() {
-            // The leader's node has been silent for this long already.
+            // The leader's node has already been unresponsive for this long.
             self.pace.skip(self.view.config.settings.election_timeout);
             self.pace.resume();
         } else if self.leader.is_some() && (!self.is_idle() || !self.duties().is_empty()) {

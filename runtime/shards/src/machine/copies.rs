@@ -1,4 +1,4 @@
-//! A node creates and deletes its copies of parts as the directory says.
+//! A node creates and deletes its replicas according to the directory.
 
 use std::sync::Arc;
 
@@ -40,7 +40,8 @@ impl Node {
         self.groups.iter().map(|(id, _)| *id).collect()
     }
 
-    /// After a restart the table can be older than the copies. It must neither delete a copy that it does not know yet, nor bring back a deleted one.
+    /// After a restart, the table can be older than the replicas. It must neither delete a replica that it
+    /// does not list yet, nor recreate a deleted one.
     fn place(&mut self, group: GroupId, part: &Placement, out: &mut OutboxOf<Self>) {
         let wanted = part.copy_on(self.id).map(|copy| copy.generation);
         if let Some(generation) = self.groups.get(&group).map(|copy| copy.member.generation) {
@@ -56,7 +57,7 @@ impl Node {
         }
     }
 
-    /// `Created` needs no ticket: it is on disk before any later record of the copy.
+    /// `Created` needs no ticket: it reaches the disk before any later record of the replica.
     pub(super) fn create(
         &mut self,
         group: GroupId,

@@ -9,14 +9,14 @@ use crate::{
     request::{Answer, Request},
 };
 
-/// A message between nodes: what all groups of one have to say to those of the other at this moment.
+/// A message between nodes: a heartbeat, or a batch of messages from all groups of the sender.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub struct Message(pub(super) Body);
 
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(super) enum Body {
     Heartbeat(Heartbeat),
-    /// If the link between the two nodes is broken, a third one passes this on.
+    /// If the link between the two nodes is broken, a third node relays this.
     Items {
         from: NodeId,
         to: NodeId,
@@ -26,26 +26,26 @@ pub(super) enum Body {
 
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(super) struct Heartbeat {
-    /// The nodes whose heartbeats the sender gets.
+    /// The nodes whose heartbeats the sender receives.
     pub(super) hears: BTreeSet<NodeId>,
-    /// Those of them that also get the sender's.
+    /// Those of them that also receive the sender's heartbeats.
     pub(super) links: BTreeSet<NodeId>,
-    /// The oldest call that may wait on the sender.
+    /// The oldest request that may be pending on the sender.
     pub(super) oldest: Option<CallId>,
-    /// Which of the sender and its links are about to stop, and want to lead nothing.
+    /// Which of the sender and its links should lead nothing, because they are about to stop.
     pub(super) stopping: BTreeSet<NodeId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(super) enum Item {
-    /// Between two copies of a group, with their generations.
+    /// Between two replicas of a group, with their generations.
     Group {
         group: GroupId,
         from: u32,
         to: u32,
         message: group::Message,
     },
-    /// For the leader of a group. `hops` counts the nodes that have passed it on.
+    /// For the leader of a group. `hops` counts the nodes that have forwarded it.
     Request {
         group: GroupId,
         hops: u8,

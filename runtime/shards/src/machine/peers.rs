@@ -1,4 +1,4 @@
-//! What all groups of a node share: heartbeats that say which nodes are alive, and one message to each of them at a time.
+//! What all groups of a node share: failure detection by heartbeats, and the batching of messages.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,9 +19,9 @@ use crate::{id::CallId, request::BYTES_MAX, settings::NODES_MAX};
 pub(super) struct Peers {
     own: NodeId,
     pub(super) is_stopping: bool,
-    /// The latest heartbeat of each node that is not silent, and when it came.
+    /// The latest heartbeat of each responsive node, and when it arrived.
     heard: BTreeMap<NodeId, (Time, Heartbeat)>,
-    /// The next message to each node, and its size.
+    /// The next batch for each node, and its size.
     unsent: BTreeMap<NodeId, (Vec<Item>, usize)>,
 }
 
@@ -63,11 +63,12 @@ impl Peers {
         self.heard.retain(|_, (at, _)| now.since(*at) < timeout);
     }
 
-    /// Also to nodes that are heard but not `known`: this node's table may be outdated.
+    /// Sends heartbeats, also to nodes that send theirs but are not `known`: this node's table may be
+    /// outdated.
     pub(super) fn beat(&self, known: &BTreeSet<NodeId>, oldest: Option<CallId>, out: &mut OutboxOf<Node>) {
         let (hears, links) =
             (self.heard.keys().copied().collect(), self.links().map(|(node, _)| node).collect());
-        // Only what nodes say of themselves is passed on, so that it ends with their restart.
+        // Only a node's report about itself is relayed, so that it ends when that node restarts.
         let stopping = self.links().filter(|(node, it)| it.stopping.contains(node)).map(|(node, _)| node);
         let stopping = stopping.chain(self.is_stopping.then_some(self.own)).collect();
         let heartbeat = Heartbeat { hears, links, oldest, stopping };
@@ -86,7 +87,7 @@ impl Peers {
     }
 
     pub(super) fn flush(&mut self, out: &mut OutboxOf<Node>) {
-        // An old log may name an earlier copy on this node.
+        // An old log may name an earlier replica on this node.
         for (to, (items, _)) in mem::take(&mut self.unsent).into_iter().filter(|(to, _)| *to != self.own) {
             out.send(self.next_hop(to), Message(Body::Items { from: self.own, to, items }));
         }

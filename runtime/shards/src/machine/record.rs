@@ -1,4 +1,4 @@
-//! What a node stores: the records of all its groups in one journal, so that one sync serves them all.
+//! What a node stores: the records of all its groups in one write-ahead log, so that they share each sync.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::RecoverError;
 use crate::id::GroupId;
 
-/// A record for the node's journal.
+/// A record for the node's write-ahead log (WAL).
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub struct Record(pub(super) Stored);
 
@@ -18,26 +18,26 @@ pub(super) enum Stored {
     Raft(GroupId, quorate_raft::Record),
     /// The node has started for the n-th time.
     Started(u64),
-    /// The node has a new, empty copy of a group.
+    /// The node has a new, empty replica of a group.
     Created {
         group: GroupId,
         generation: u32,
         founders: Vec<NodeId>,
     },
-    /// The copy has moved away. It must never be created again.
+    /// The replica has moved away. It must never be created again.
     Deleted {
         group: GroupId,
         generation: u32,
     },
 }
 
-/// The sum of a journal's records: the state from which a node recovers.
+/// The state from which a node recovers: the result of folding all its records.
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct Image {
     pub(super) starts: u64,
-    /// The generation, the founders and the log of each copy.
+    /// The generation, the initial members and the log of each replica.
     pub(super) copies: BTreeMap<GroupId, (u32, Vec<NodeId>, quorate_raft::Image)>,
-    /// The generation of the latest deleted copy of each group.
+    /// The generation of the latest deleted replica of each group.
     pub(super) deleted: BTreeMap<GroupId, u32>,
 }
 

@@ -1,16 +1,16 @@
-//! The timers of all groups slow down while thousands are awake, as after a start. Otherwise their heartbeats would delay each other until
-//! followers time out, and the elections that follow would never end.
+//! Slows the timers of all groups while thousands are awake, as after a start. Otherwise their heartbeats
+//! would delay each other until followers time out, and the resulting elections would never end.
 
 use quorate_machine::Time;
 
 /// How many groups of a node can be awake at full speed.
 const AWAKE_MAX: usize = 2_048;
 
-/// The clock that a node shows to its groups.
+/// The clock that a node's groups see.
 #[derive(Clone)]
 pub(super) struct Throttle {
     now: Time,
-    /// The node's time at that moment.
+    /// The node's time that corresponds to `now`.
     node_now: Time,
     slowdown: u32,
 }

@@ -1,4 +1,4 @@
-//! What a node knows of its cluster. All its groups share one view.
+//! What a node knows about its cluster. All its groups share one view.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,16 +15,16 @@ use crate::{
 
 pub(crate) struct View {
     pub(crate) config: Arc<Config>,
-    /// It may be outdated, and after a restart older than it was before.
+    /// It may be outdated. After a restart it may be older than before.
     pub(crate) table: Arc<Table>,
     pub(super) health: Health,
-    /// The node that should lead each group.
+    /// The preferred leader of each group.
     leaders: BTreeMap<GroupId, NodeId>,
 }
 
 #[derive(Clone, Default, PartialEq, Hash)]
 pub(super) struct Health {
-    /// This node, and those that it reaches directly or through one other.
+    /// This node, and those that it reaches directly or through one relay.
     pub(super) reachable: BTreeSet<NodeId>,
     pub(super) stopping: BTreeSet<NodeId>,
 }
@@ -49,8 +49,9 @@ impl View {
     }
 }
 
-/// Each part is led by its first node, which the plan has balanced. If that cannot lead, then by the one that leads the fewest. Nodes that agree on
-/// who is alive come to the same result without a message.
+/// A shard's preferred leader is its first node, which the plan has balanced. If that node cannot lead, it is
+/// the one that leads the fewest shards. Nodes that agree on which nodes are alive compute the same result
+/// without communication.
 fn leaders(table: &Table, can_lead: impl Fn(&NodeId) -> bool) -> BTreeMap<GroupId, NodeId> {
     let (mut leaders, mut counts) = (BTreeMap::new(), BTreeMap::<NodeId, usize>::new());
     for choices in [1, usize::MAX] {

@@ -1,4 +1,4 @@
-//! What must hold in every run.
+//! The invariants of every run.
 
 use std::collections::BTreeMap;
 
@@ -48,7 +48,7 @@ fn copies_agree() -> Rule {
     })
 }
 
-/// A copy that begins again with an empty log could vote twice.
+/// A replica that restarts with an empty log could vote twice.
 fn copies_are_created_once() -> Rule {
     let (mut unsynced, mut synced) = (Vec::<(NodeId, String)>::new(), Vec::new());
     invariant::<Cluster>("a copy is created once", move |view, step| {
@@ -72,7 +72,8 @@ fn copies_are_created_once() -> Rule {
     })
 }
 
-/// The history ends with a read of what the copies hold at rest. So a lost write shows, and so does a failed one that has had an effect.
+/// The history ends with a read of the replicas' final state. That reveals a lost write, and a failed write
+/// that had an effect.
 struct StrictlySerializable;
 
 impl Invariant<Cluster> for StrictlySerializable {
@@ -104,7 +105,7 @@ impl Invariant<Cluster> for StrictlySerializable {
     }
 }
 
-/// Also for calls with an unknown outcome.
+/// This also holds for requests with an unknown outcome.
 fn is_whole_or_absent(ops: &Ops, values: &Values) -> Result<(), String> {
     let has = |key, value| values.get(key).is_some_and(|list| list.contains(value));
     let some = |are_there| {
@@ -113,7 +114,8 @@ fn is_whole_or_absent(ops: &Ops, values: &Values) -> Result<(), String> {
     if some(true) && some(false) { Err(format!("{values:?} has only a part of {ops:?}")) } else { Ok(()) }
 }
 
-/// All lists, if every call has ended, and the members agree that everything is in its place, unlocked and resting.
+/// All lists, if every request has ended and the members agree that every shard is in place, unlocked and
+/// quiescent.
 pub(super) fn values_at_rest(view: &View<'_, Cluster>) -> Result<Values, String> {
     let running = |id: &u64| Some(&view.node(NodeId(*id))?.machine()?.node);
     let members_of = |node: &Node| {
@@ -135,7 +137,7 @@ pub(super) fn values_at_rest(view: &View<'_, Cluster>) -> Result<Values, String>
             values.insert(*key, list.clone());
         }
     }
-    // No status shows whether the directory rests.
+    // No status shows whether the directory is quiescent.
     let talks = |id| view.node(NodeId(id)).and_then(|node| node.machine()).is_some_and(|it| !it.is_quiet);
     if let Some((id, _)) = members.iter().find(|(id, _)| talks(*id)) {
         return Err(format!("node {id} sends more than heartbeats"));

@@ -1,4 +1,5 @@
-//! The state machine: a list under each key. Each value is appended by one call, so a reply shows the whole history of its key.
+//! The state machine: a list under each key. Each value is appended by one request, so a reply shows the
+//! whole history of its key.
 
 use std::{cell::Cell, collections::BTreeMap};
 
@@ -10,7 +11,8 @@ pub(crate) type Values = BTreeMap<u64, Vec<u8>>;
 #[derive(Clone, Default)]
 pub(crate) struct Lists {
     pub(crate) values: Values,
-    /// Changes the bytes of snapshots, as the order of a `HashMap` would. It counts reads and snapshots, so it differs between copies.
+    /// Varies the bytes of snapshots, as the order of a `HashMap` would. It counts reads and snapshots, so it
+    /// differs between replicas.
     mask: Cell<u8>,
 }
 

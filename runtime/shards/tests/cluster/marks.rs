@@ -1,4 +1,4 @@
-//! What must happen in some of the runs.
+//! Coverage marks: what must happen in some of the runs.
 
 use quorate_shards::{Error, Layout, machine::Event};
 use quorate_sim::{Effect, Marks, Step, StepKind, View};

@@ -17,7 +17,8 @@ use self::{
 };
 
 pub(crate) struct Cluster {
-    /// Whether nodes leave their snapshots to checkpoints. Then a checkpoint cannot be compared with the records.
+    /// Whether nodes leave storing their snapshots to checkpoints. Then a checkpoint cannot be compared with
+    /// the records.
     pub(crate) expects_checkpoints: bool,
 }
 
@@ -28,7 +29,7 @@ impl Subject for Cluster {
     fn config(&self, id: NodeId, plan: &Plan, _: &Clients) -> Setup {
         let Shape { founders, settings, has_broken_link } = Shape::of(plan.seed);
         let founders = u64::from(founders.min(plan.nodes));
-        // A node that joins knows only one member.
+        // A joining node knows only one member.
         let first = if id.0 <= founders { 1 } else { founders };
         let mut config = Config::new::<Lists>(id, (first..=founders).map(NodeId));
         config.settings = settings;
@@ -56,7 +57,7 @@ impl Subject for Cluster {
         self.expects_checkpoints || checkpoint == records
     }
 
-    /// All nodes, since a majority of them need not be one of each part.
+    /// All nodes, since a majority of the nodes need not include a majority of each shard.
     fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
         healthy
     }

@@ -1,4 +1,4 @@
-//! Random clusters, and what clients and operators do to them.
+//! Random clusters and fault schedules, with the commands of clients and operators.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ const ADD: u64 = 2_000;
 const REMOVE: u64 = 3_000;
 const HAND_OVER: u64 = 4_000;
 const LOOK_AT_ALL: u64 = 5_000;
-/// Added to a command that its client repeats until it succeeds.
+/// Added to a command that its client retries until it succeeds.
 pub(crate) const INSIST: u64 = 10_000;
 
 #[derive(Clone, Debug)]
@@ -56,12 +56,12 @@ impl Wish {
     }
 }
 
-/// What follows from the seed alone, so that it stays while a failing plan is reduced.
+/// The settings that depend only on the seed, so that they stay the same while a failing plan is reduced.
 #[derive(Debug)]
 pub(crate) struct Shape {
     pub(crate) founders: u8,
     pub(crate) settings: Settings,
-    /// Whether node 1 never hears node 2. Then node 3 stays, to pass their messages on.
+    /// Whether node 1 never receives from node 2. Then node 3 is never removed, so that it can relay.
     pub(crate) has_broken_link: bool,
 }
 
@@ -81,7 +81,8 @@ impl Shape {
     }
 }
 
-/// The simulator's own faults, and bursts of commands with more faults in them. Groups rest between the bursts.
+/// The simulator's own faults, and bursts of commands with more faults in them. Groups quiesce between the
+/// bursts.
 pub(crate) fn plan(seed: u64) -> Plan {
     let (rng, Shape { founders, settings, has_broken_link }) =
         (&mut Rng::new(seed).fork(101), Shape::of(seed));
@@ -105,7 +106,7 @@ pub(crate) fn plan(seed: u64) -> Plan {
     let calm =
         |node, k| PlannedCommand { at: Time::ZERO + SAFETY + ms(1), node: NodeId(node), k: INSIST + k };
     if settings.call_timeout == PATIENT {
-        // A lost node is the only one to be removed, so that all groups keep their majority.
+        // If a node is lost, no other is removed, so that all groups keep their majority.
         if founders >= 3 && settings.copies >= 3 && rng.below(4) == 0 {
             let (lost, at) = (1 + rng.below(2), Time::ZERO + ms(rng.below(6_000)));
             plan.commands.retain(|it| !(REMOVE..HAND_OVER).contains(&it.k) || it.k == REMOVE + lost);

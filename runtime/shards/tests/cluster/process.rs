@@ -19,11 +19,11 @@ use super::{
 pub(crate) struct Setup {
     pub(crate) config: Config,
     pub(crate) expects_checkpoints: bool,
-    /// A node whose messages never arrive here. The simulator's own cuts end with the calm.
+    /// A node whose messages never arrive here. The simulator's own partitions end with the safety phase.
     pub(crate) deaf_to: Option<NodeId>,
 }
 
-/// Takes commands that a trace can show, and calls the methods that the simulator does not know.
+/// Accepts commands that a trace can show, and calls the methods that the simulator does not know.
 #[derive(Clone)]
 pub(crate) struct Process {
     pub(crate) node: Node,
@@ -31,7 +31,7 @@ pub(crate) struct Process {
     /// The status after the latest wake, and after the one before.
     pub(crate) status: Status,
     pub(crate) before: Status,
-    /// The parts whose copies it has deleted.
+    /// The shards whose replicas it has deleted.
     pub(crate) deleted: Vec<u32>,
     /// When it last sent more than a heartbeat, and whether that is long ago.
     talked_at: Time,
@@ -116,7 +116,7 @@ impl Durable for Process {
     }
 }
 
-/// Messages and records are opaque, except for their `Debug` text. Printing all of it would be slow.
+/// Messages and records are opaque, except for their `Debug` text. Formatting all of it would be slow.
 pub(crate) fn begins_with<const N: usize>(value: &dyn Debug, text: &[u8; N]) -> bool {
     let mut start = [0; N];
     let _ = write!(&mut start[..], "{value:?}");
@@ -125,7 +125,7 @@ pub(crate) fn begins_with<const N: usize>(value: &dyn Debug, text: &[u8; N]) -> 
 
 pub(crate) type Ops = Vec<ListOp<u64, u8>>;
 
-/// The calls that wait on one node, each with whether it is repeated until it succeeds.
+/// The pending requests of one node, each with whether it is retried until it succeeds.
 #[derive(Default)]
 pub(crate) struct Clients(BTreeMap<Tag, (Wish, bool)>);
 
@@ -146,7 +146,7 @@ impl App<Process> for Clients {
             Err(_) => answers.fail(*tag, Ops::new()),
         }
         if result.is_ok() && answers.rng().below(2) == 0 {
-            // Stale reads show best right after another call.
+            // A stale read is most likely right after another request.
             let read = Wish::Read(answers.rng().below(KEYS));
             self.on_client(0, answers.submit(read.clone()), &read, answers);
         } else if result.is_err() && insists {
