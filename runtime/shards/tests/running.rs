@@ -61,7 +61,7 @@ fn wrong_settings_are_refused_before_the_folder_is_made() {
     let folder = tempfile::tempdir().unwrap();
     let mut config = Config::new("bank", 1, folder.path().join("data"), [(1, "127.0.0.1:0")]).unwrap();
     config.settings.layout = Layout::Hash(0);
-    assert_eq!(Shards::<Bank>::start(config).unwrap_err().to_string(), "layout must have 1 to 16384 parts");
+    assert_eq!(Shards::<Bank>::start(config).unwrap_err().to_string(), "layout must have 1 to 16384 shards");
     assert!(!folder.path().join("data").exists());
 }
 
