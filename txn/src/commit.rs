@@ -18,6 +18,7 @@ mod participant;
 mod record;
 mod step;
 mod task;
+mod watermarks;
 
 pub use self::{
     config::{Config, ConfigError},

@@ -9,6 +9,7 @@ mod late;
 mod laws;
 mod lost_participant;
 mod outcomes;
+mod participant_down;
 mod scripts;
 mod stuck;
 mod three_phase;

@@ -19,6 +19,8 @@ mod late;
 mod lost_participant;
 #[path = "../../tests/outcomes.rs"]
 mod outcomes;
+#[path = "../../tests/participant_down.rs"]
+mod participant_down;
 #[path = "../../tests/scripts.rs"]
 mod scripts;
 #[path = "../../tests/stuck.rs"]

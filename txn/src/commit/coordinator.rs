@@ -1,6 +1,6 @@
 //! The coordinator: collects the votes, decides, and tells everybody.
 
-use alloc::{collections::BTreeSet, vec::Vec};
+use alloc::{collections::BTreeSet, vec, vec::Vec};
 use core::hash::{Hash, Hasher};
 
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use super::{
     node::{Commit, Then},
     record::Record,
     task::Task,
+    watermarks::Needed,
 };
 
 /// A transaction that this node has begun and that is not decided.
@@ -20,6 +21,8 @@ pub(super) struct Own {
     tag: Tag,
     shares: Vec<(NodeId, Bytes)>,
     stage: Stage,
+    /// Whether the participants may ask each other for the outcome.
+    is_cooperative: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -65,10 +68,11 @@ impl Commit {
         if self.open() >= self.config.open_max {
             return Err(Refusal::Busy);
         }
-        self.forget(self.config.id, self.oldest(), out);
+        self.forget(self.config.id, self.oldest_for(self.config.id), out);
         self.begun += 1;
-        let number = self.number(self.begun);
-        self.own.insert(number, Own { tag, shares: shares.to_vec(), stage: Stage::Waiting });
+        let (number, is_cooperative) = (self.number(self.begun), self.is_cooperative);
+        self.watermarks.hold(number, nodes.into_iter(), is_cooperative);
+        self.own.insert(number, Own { tag, shares: shares.to_vec(), stage: Stage::Waiting, is_cooperative });
         if !self.waits.iter().any(|(_, then)| *then == Then::Begin) {
             self.ask_to_prepare(now, number, out);
         }
@@ -108,7 +112,11 @@ impl Commit {
         let asked = own.shares.iter().filter(|(node, _)| is_asked(node));
         let requests: Vec<_> = asked
             .map(|(node, share)| {
-                let others = all.iter().copied().filter(|other| other != node).collect();
+                let others = if own.is_cooperative || all.len() == 1 {
+                    all.iter().copied().filter(|other| other != node).collect()
+                } else {
+                    vec![txn.node]
+                };
                 (*node, if is_late { Body::Withdraw } else { Body::Prepare { share: share.clone(), others } })
             })
             .collect();
@@ -145,17 +153,21 @@ impl Commit {
     /// All have agreed. If somebody has something to do, the decision must be on disk before anybody hears it.
     fn commit(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let Some(own) = self.own.get_mut(&number) else { return };
-        let Stage::Voting { yes, .. } = core::mem::replace(&mut own.stage, Stage::Committing) else { return };
+        let Stage::Voting { mut yes, .. } = core::mem::replace(&mut own.stage, Stage::Committing) else {
+            return;
+        };
         if yes.is_empty() {
             return self.decide(number, Outcome::Commit, out);
+        }
+        if !own.is_cooperative {
+            yes.extend(yes.last().copied()); // see `record::is_cooperative`
         }
         self.persist(Record::Committed { number, participants: yes }, Then::Decide(number), out);
     }
 
     pub(super) fn on_commit_durable(&mut self, now: Time, number: u64, out: &mut OutboxOf<Self>) {
-        let participants = self.image.committed.get(&number).cloned().unwrap_or_default();
-        self.unconfirmed.insert(number, participants);
         self.decide(number, Outcome::Commit, out);
+        self.await_confirmations(number);
         self.tell_commit(number, out);
         self.repeat_later(now, number, 0);
     }
@@ -181,6 +193,9 @@ impl Commit {
 
     fn decide(&mut self, number: u64, outcome: Outcome, out: &mut OutboxOf<Self>) {
         if let Some(own) = self.own.remove(&number) {
+            for needed in own.shares.iter().map(|(node, _)| Needed::By(*node)).chain([Needed::ByAll]) {
+                self.watermarks.release(number, needed);
+            }
             out.emit(Event::Decided { tag: own.tag, txn: Txn { node: self.config.id, number }, outcome });
         }
     }
@@ -208,7 +223,9 @@ impl Commit {
     pub(super) fn on_finished(&mut self, from: NodeId, number: u64, out: &mut OutboxOf<Self>) {
         let Some(unconfirmed) = self.unconfirmed.get_mut(&number) else { return };
         unconfirmed.retain(|node| *node != from);
+        self.watermarks.release(number, Needed::By(from));
         if unconfirmed.is_empty() {
+            self.watermarks.release(number, Needed::ByAll);
             self.unconfirmed.remove(&number);
             self.note(Record::Ended { number }, out);
         }

@@ -65,7 +65,9 @@ pub enum Vote {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Message {
-    /// All transactions that the sender coordinates and that have lower numbers are over.
+    /// The receiver may forget the transactions that the sender coordinates and that have lower numbers. They
+    /// are over everywhere or, [without cooperative termination](super::Commit::disable_cooperative_termination),
+    /// on the receiver.
     pub oldest: u64,
     /// Which transaction it is about.
     pub txn: Txn,
@@ -81,7 +83,8 @@ pub enum Body {
     Prepare {
         /// What the receiver is to do.
         share: Bytes,
-        /// The other participants. If there are none, the receiver decides alone.
+        /// The nodes that the receiver may ask for the outcome: the other participants, or only the
+        /// coordinator. If there are none, the receiver decides alone.
         others: Vec<NodeId>,
     },
     /// The answer to [`Body::Prepare`].

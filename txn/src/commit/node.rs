@@ -13,8 +13,9 @@ use super::{
     coordinator::Own,
     message::{Body, Message, Outcome, Txn},
     participant::Part,
-    record::{Image, Record, RecordError},
+    record::{Image, Record, RecordError, is_cooperative},
     task::Task,
+    watermarks::Watermarks,
 };
 
 /// How many transactions a participant remembers before it forgets those that are over everywhere.
@@ -65,6 +66,10 @@ pub struct Commit {
     pub(super) begun: u64,
     /// Who has not confirmed the commit of a transaction.
     pub(super) unconfirmed: BTreeMap<u64, Vec<NodeId>>,
+    /// An index of `own` and `unconfirmed` by participant.
+    pub(super) watermarks: Watermarks,
+    /// Whether the participants of new transactions may ask each other for the outcome.
+    pub(super) is_cooperative: bool,
     /// The transactions in which this node takes part.
     pub(super) parts: BTreeMap<Txn, Part>,
     /// Those of the ended transactions in which this node has voted that it only reads, unless it has restarted since.
@@ -123,7 +128,7 @@ impl Durable for Commit {
     fn recover(config: Config, image: Image, _: u64, now: Time) -> Result<Self, RecoverError> {
         config.validate()?;
         let parts = image.held.iter().map(|(txn, held)| (*txn, Part::recovered(held)));
-        Ok(Self {
+        let mut node = Self {
             config,
             clock: Clock::starting(now),
             agenda: Agenda::default(),
@@ -132,14 +137,20 @@ impl Durable for Commit {
             local: VecDeque::new(),
             own: BTreeMap::new(),
             begun: 0,
-            unconfirmed: image.committed.clone(),
+            unconfirmed: BTreeMap::new(),
+            watermarks: Watermarks::default(),
+            is_cooperative: true,
             parts: parts.collect(),
             reads: BTreeSet::new(),
             heard: BTreeMap::new(),
             forget_at: FORGET_AT,
             counters: Aside::new(Counters::default()),
             image,
-        })
+        };
+        for number in node.image.committed.keys().copied().collect::<Vec<_>>() {
+            node.await_confirmations(number);
+        }
+        Ok(node)
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
@@ -164,6 +175,19 @@ impl Commit {
     /// each coordinator: too many if there are thousands of coordinators.
     pub const fn forget_at_once(&mut self) {
         self.forget_at = 1;
+    }
+
+    /// Makes the participants of the transactions that this node begins from now on ask only this node for
+    /// the outcome, not each other. Call it after each start. Other nodes need not do the same, and can run
+    /// any version.
+    ///
+    /// Use it if the coordinator is replicated, or if participants can be down for long:
+    ///
+    /// - A participant that is down no longer makes the others remember every later transaction of this node.
+    /// - A delayed transaction costs messages in proportion to its participants, not to their square.
+    /// - In return, a participant that is in doubt stays so until it reaches this node.
+    pub const fn disable_cooperative_termination(&mut self) {
+        self.is_cooperative = false;
     }
 
     /// Event counts since this instance was made.
@@ -194,7 +218,7 @@ impl Commit {
         if to == self.config.id {
             self.local.push_back((to, txn, body));
         } else {
-            out.send(to, Message { oldest: self.oldest(), txn, body });
+            out.send(to, Message { oldest: self.oldest_for(to), txn, body });
         }
     }
 
@@ -203,6 +227,19 @@ impl Commit {
         let next = self.number(self.begun + 1);
         let open = self.own.keys().next().into_iter().chain(self.unconfirmed.keys().next());
         open.copied().fold(next, u64::min)
+    }
+
+    /// `node` may forget the transactions that this node coordinates and that have lower numbers.
+    pub(super) fn oldest_for(&self, node: NodeId) -> u64 {
+        self.watermarks.oldest(node).into_iter().fold(self.number(self.begun + 1), u64::min)
+    }
+
+    /// Starts to wait for the participants of a commit that is on disk.
+    pub(super) fn await_confirmations(&mut self, number: u64) {
+        let mut participants = self.image.committed.get(&number).cloned().unwrap_or_default();
+        self.watermarks.hold(number, participants.iter().copied(), is_cooperative(&participants));
+        participants.dedup();
+        self.unconfirmed.insert(number, participants);
     }
 
     /// The number of the n-th transaction since the latest start.

@@ -1,4 +1,5 @@
 use alloc::{collections::BTreeMap, vec::Vec};
+use core::ops::Range;
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
@@ -16,7 +17,8 @@ pub enum Record {
     Committed {
         /// Its number.
         number: u64,
-        /// Who must hear it.
+        /// The participants that must be notified. The last one is listed twice if the transaction runs
+        /// [without cooperative termination](super::Commit::disable_cooperative_termination).
         participants: Vec<NodeId>,
     },
     /// As coordinator: all participants of a committed transaction have finished.
@@ -99,6 +101,21 @@ pub enum RecordError {
     },
 }
 
+/// Whether the `participants` of a [`Record::Committed`] may ask each other for the outcome.
+///
+/// A duplicate marks those that may not, because `Record` is exhaustive and earlier versions must be able to
+/// read it. They only send that participant its notification twice.
+pub(super) fn is_cooperative(participants: &[NodeId]) -> bool {
+    !matches!(participants, [.., before, last] if before == last)
+}
+
+/// Takes time in proportion to what it removes, unlike `retain`.
+pub(super) fn remove_range(outcomes: &mut BTreeMap<Txn, Outcome>, range: Range<Txn>) {
+    while let Some(txn) = outcomes.range(range.clone()).next().map(|(txn, _)| *txn) {
+        outcomes.remove(&txn);
+    }
+}
+
 impl Image {
     pub(crate) fn absorb(&mut self, record: Record) -> Result<(), RecordError> {
         match record {
@@ -131,7 +148,7 @@ impl Image {
             }
             Record::Forgotten { node, below } => {
                 self.forgotten.insert(node, below);
-                self.ended.retain(|txn, _| txn.node != node || txn.number >= below);
+                remove_range(&mut self.ended, Txn { node, number: 0 }..Txn { node, number: below });
             }
         }
         Ok(())

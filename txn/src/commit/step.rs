@@ -7,7 +7,7 @@ use super::{
     event::{Command, Event},
     message::{Body, Message, Txn},
     node::{Commit, Then},
-    record::Record,
+    record::{Record, remove_range},
     task::Task,
 };
 
@@ -63,7 +63,7 @@ impl Commit {
 
     fn on_local(&mut self, out: &mut OutboxOf<Self>) {
         while let Some((from, txn, body)) = self.local.pop_front() {
-            self.on_body(from, Message { oldest: self.oldest(), txn, body }, out);
+            self.on_body(from, Message { oldest: self.oldest_for(self.config.id), txn, body }, out);
         }
     }
 
@@ -85,8 +85,10 @@ impl Commit {
             && self.image.ended.range(over.clone()).nth(forget_at / 2).is_some()
         {
             self.abort_asked(over.clone(), out);
-            self.reads.retain(|txn| !over.contains(txn));
-            self.heard.retain(|txn, _| !over.contains(txn));
+            while let Some(txn) = self.reads.range(over.clone()).next().copied() {
+                self.reads.remove(&txn);
+            }
+            remove_range(&mut self.heard, over);
             self.note(Record::Forgotten { node, below }, out);
         }
     }

@@ -1,0 +1,98 @@
+//! What the other participants remember while one is down.
+
+use core::time::Duration;
+
+use quorate_machine::{Durable, Lab, NodeId};
+use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Vote};
+
+const COORDINATOR: NodeId = NodeId(1);
+const HEALTHY: NodeId = NodeId(2);
+const DOWN: NodeId = NodeId(3);
+
+/// Votes yes for everything. Returns the outcomes that `DOWN` applies.
+fn serve(lab: &mut Lab<Commit>, seconds: u64) -> Vec<Outcome> {
+    let mut applied = Vec::new();
+    while let Some((id, event)) = lab.next_event(Duration::from_secs(seconds)) {
+        match event {
+            Event::Prepare { txn, .. } => _ = lab.submit(id, Command::Vote { txn, vote: Vote::Yes }),
+            Event::Finish { txn, outcome } => {
+                applied.extend((id == DOWN).then_some(outcome));
+                lab.submit(id, Command::Done { txn });
+            }
+            _ => {}
+        }
+    }
+    applied
+}
+
+fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) {
+    lab.submit(COORDINATOR, Command::Begin { shares: nodes.iter().map(|id| (*id, "".into())).collect() });
+    serve(lab, 1);
+}
+
+fn start_coordinator(lab: &mut Lab<Commit>, is_cooperative: bool) {
+    lab.start(COORDINATOR, Config::new(COORDINATOR)).expect("the journal can be read");
+    if !is_cooperative {
+        lab.node_mut(COORDINATOR).expect("it runs").disable_cooperative_termination();
+    }
+}
+
+/// `DOWN` votes yes and misses the outcome. Then 200 transactions run without it, across a restart of the
+/// coordinator, which uses no cooperative termination afterwards.
+fn run_without_one(first: &[NodeId], is_cooperative: bool) -> Lab<Commit> {
+    let mut lab: Lab<Commit> = Lab::new();
+    start_coordinator(&mut lab, is_cooperative);
+    for id in [HEALTHY, DOWN] {
+        lab.start(id, Config::new(id)).expect("an empty disk");
+    }
+    lab.lose(|from, to, message: &Message| {
+        (from == DOWN || to == DOWN) && matches!(message.body, Body::Finish(_))
+    });
+    transact(&mut lab, first);
+    lab.crash(DOWN);
+    for nth in 0..200 {
+        if nth == 100 {
+            start_coordinator(&mut lab, false);
+        }
+        transact(&mut lab, &[COORDINATOR, HEALTHY]);
+    }
+    lab
+}
+
+#[test]
+pub(crate) fn the_others_forget_later_transactions() {
+    for first in [&[COORDINATOR, HEALTHY, DOWN][..], &[DOWN]] {
+        let lab = run_without_one(first, false);
+        for id in [COORDINATOR, HEALTHY] {
+            let mut image = Image::default();
+            let node = lab.node(id).expect("it runs");
+            node.checkpoint(&mut |record| Commit::absorb(&mut image, record).expect("it can be read"));
+            assert!(image.ended.len() < 70, "{id} remembers {} after {first:?}", image.ended.len());
+        }
+    }
+}
+
+/// A participant that has forgotten a commit would report an abort to one that asks it.
+#[test]
+pub(crate) fn it_commits_when_it_returns() {
+    for is_cooperative in [false, true] {
+        let mut lab = run_without_one(&[HEALTHY, DOWN], is_cooperative);
+        lab.lose(|from, to, _| from == COORDINATOR && to == DOWN);
+        lab.start(DOWN, Config::new(DOWN)).expect("the journal can be read");
+        assert_eq!(serve(&mut lab, 30), Vec::from_iter(is_cooperative.then_some(Outcome::Commit)));
+        lab.lose(|_, _, _| false);
+        assert_eq!(serve(&mut lab, 30), Vec::from_iter((!is_cooperative).then_some(Outcome::Commit)));
+        assert_eq!(lab.node(COORDINATOR).expect("it runs").open(), 0);
+    }
+}
+
+/// The watermark of a participant must not pass a commit that it has yet to confirm.
+#[test]
+pub(crate) fn it_is_not_told_to_forget_the_commit() {
+    let mut lab = run_without_one(&[HEALTHY, DOWN], false);
+    lab.lose(|_, to, _| to == DOWN);
+    lab.start(DOWN, Config::new(DOWN)).expect("the journal can be read");
+    serve(&mut lab, 10);
+    let sent: Vec<_> = lab.lost().into_iter().filter(|(_, to, _)| *to == DOWN).collect();
+    assert!(!sent.is_empty() && sent.iter().all(|(_, _, message)| message.oldest <= message.txn.number));
+}
