@@ -18,7 +18,7 @@ use crate::{files, members, platform};
 /// The format of data folders that this crate writes, and the highest that it reads.
 pub const FORMAT_VERSION: u32 = 1;
 
-const LOCK: &str = "LOCK";
+pub(crate) const LOCK: &str = "LOCK";
 const FORMAT: &str = "FORMAT";
 const ID: &str = "ID";
 const INCARNATION: &str = "INCARNATION";

@@ -21,6 +21,7 @@ pub mod platform;
 mod read_only;
 mod recover;
 mod report;
+pub mod restore;
 mod runner;
 mod thread;
 mod worker;

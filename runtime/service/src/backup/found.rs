@@ -1,18 +1,9 @@
 //! Fills the data folder of a new node, as if the cluster had begun with a snapshot.
 
-use std::{
-    collections::BTreeSet,
-    fs::{self, File},
-    io,
-    path::Path,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use quorate_host::begin_from;
-use quorate_journal::{
-    Folder, Journal, Limits, ReadOnlyFolder,
-    platform::{create_private_directory, sync_directory},
-};
+use quorate_journal::{Folder, Journal, Limits, ReadOnlyFolder, restore};
 use quorate_machine::{NodeId, Ticket, Time};
 use quorate_raft::{Index, LogId, Raft, Record, Term};
 use quorate_replica::snapshot_records;
@@ -21,18 +12,12 @@ use quorate_wire::Postcard;
 use super::{Backup, BackupError};
 use crate::Config;
 
-/// Stands in a data folder that has only a part of a backup. What is in such a folder can be deleted.
-const INTERRUPTED: &str = "TEMPORARY-BACKUP";
-
-/// The file that is locked while a process uses the directory.
-const LOCK: &str = "LOCK";
-
 /// Where the log of a new cluster begins: after a first entry that the backup stands for.
 const FIRST: LogId = LogId { term: Term(1), index: Index(1) };
 
 /// Refuses a data folder that has only a part of a backup.
 pub(crate) fn check_complete(data: &Path) -> Result<(), BackupError> {
-    if data.join(INTERRUPTED).exists() {
+    if restore::is_interrupted(data) {
         return Err(BackupError::Interrupted { path: data.to_owned() });
     }
     Ok(())
@@ -51,15 +36,13 @@ impl Backup {
         if !raft.voters.contains(identity.node) {
             return Err(not_new());
         }
-        if !clear(&config.data)? {
+        if !restore::begin::<BackupError>(&config.data)? {
             return self.is_in(config, &founders).then_some(()).ok_or_else(not_new);
         }
         let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
         begin_from(&folder, &founders, self.parts.iter().map(|part| &part[..]))?;
         write_records(&folder, config, self.records())?;
-        // `folder` still holds the lock, so no other attempt is deleting the files.
-        fs::remove_file(config.data.join(INTERRUPTED))?;
-        Ok(sync_directory(&config.data)?)
+        Ok(restore::finish(&folder)?)
     }
 
     /// Whether an earlier attempt has written this backup for this node, and nothing has followed it in the log. The node then starts from these files. They are
@@ -93,34 +76,4 @@ pub(crate) fn write_records(
         journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;
     }
     Ok(journal.finish()?)
-}
-
-/// Prepares an empty directory, or one with a part of a backup. Returns `false` if it has anything else.
-fn clear(data: &Path) -> Result<bool, BackupError> {
-    create_private(data)?;
-    let is_interrupted = || data.join(INTERRUPTED).exists();
-    // Fails if the attempt that has left the marker is still running.
-    let lock = is_interrupted().then(|| ReadOnlyFolder::open(data)).transpose()?;
-    let may_delete = lock.is_some() && is_interrupted();
-    for entry in fs::read_dir(data)? {
-        let entry = entry?;
-        if ["lost+found", INTERRUPTED, LOCK].iter().any(|kept| entry.file_name() == *kept) {
-            continue;
-        }
-        if !may_delete {
-            return Ok(false);
-        }
-        fs::remove_file(entry.path())?;
-    }
-    File::create(data.join(INTERRUPTED))?.sync_all()?;
-    sync_directory(data)?;
-    Ok(true)
-}
-
-/// Durably creates a directory and its missing parents, for their owner only.
-fn create_private(directory: &Path) -> io::Result<()> {
-    let directory = std::path::absolute(directory)?;
-    let missing = directory.ancestors().take_while(|ancestor| !ancestor.exists()).count();
-    create_private_directory(&directory)?;
-    directory.ancestors().skip(1).take(missing).try_for_each(sync_directory)
 }
