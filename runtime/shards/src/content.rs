@@ -1,6 +1,6 @@
-//! `Content` is the replicated state of a group. It is the same on all copies, so it depends on nothing but the entries.
+//! The replicated state of a group. It is identical on all replicas, so it depends only on the log entries.
 //!
-//! Begin here: [`Content::judge`] has the rules that make calls linearizable.
+//! Start with [`Content::judge`], which has the rules that make calls linearizable.
 
 mod locks;
 mod sessions;
@@ -30,17 +30,17 @@ pub(crate) enum Entry {
     Lock(Txn, Share),
     /// A record of two-phase commit.
     Commit(commit::Record),
-    /// An edit of the directory that has no caller.
+    /// An edit of the directory for which no caller waits.
     Edit(Bytes),
-    /// The copies that the group is to have, with the number of the move.
+    /// The replicas that the group must have, with the generation of the move.
     Move(u32, Vec<Member>),
-    /// Sets the keys from this one on aside for a new part.
+    /// Starts a split: sets aside the keys from this one on for a new shard.
     Cut(GroupId, Bytes),
-    /// A piece of a new part's keys.
+    /// A chunk of a new shard's keys.
     Load(Piece),
-    /// The new part has what was set aside for it.
+    /// The new shard has loaded the keys that were set aside for it, so they can be dropped.
     Release(GroupId),
-    /// The oldest call that waits on each node.
+    /// The oldest pending call of each node. The outcomes of earlier calls can be dropped.
     Forget(Vec<CallId>),
 }
 
@@ -57,9 +57,9 @@ pub(crate) enum Applied {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Granted,
-    /// The call has its outcome, or nobody waits for one.
+    /// The call already has an outcome, or its node no longer waits for one.
     Over,
-    /// A key is in another part, or on its way there.
+    /// A key belongs to another shard, or is being moved there.
     Elsewhere,
     Locked,
 }
@@ -72,7 +72,7 @@ pub(crate) struct Content {
     pub(crate) range: Range,
     /// The latest [`Entry::Move`].
     pub(crate) target: (u32, Vec<Member>),
-    /// The disk of two-phase commit.
+    /// The durable state of two-phase commit.
     pub(crate) commits: commit::Image,
 }
 
@@ -106,7 +106,8 @@ impl Content {
         self.cut_when_unlocked()
     }
 
-    /// A new leader knows only of transactions with a recorded vote. Nobody would ever end the others.
+    /// Releases the locks of transactions without a recorded vote. A new leader does not know them, so it
+    /// would never end them.
     pub(crate) fn begin_term(&mut self) -> Result<(), Unreadable> {
         self.locks.retain(|txn| self.commits.held.contains_key(&txn));
         self.cut_when_unlocked()
@@ -119,7 +120,7 @@ impl Content {
         if self.sessions.is_forgotten(call) || self.repeat_outcomes(share, done) {
             return Ok(Verdict::Over);
         }
-        // 2. Only one part changes a key.
+        // 2. Only one shard changes a key.
         if !share.keys().all(|key| self.range.has(key)) {
             return Ok(Verdict::Elsewhere);
         }
@@ -127,7 +128,7 @@ impl Content {
         if self.locks.holders(share).next().is_some() {
             return Ok(Verdict::Locked);
         }
-        // 4. A rejection is final: a later attempt must not apply what the caller takes for rejected.
+        // 4. A rejection is final: a retry must not apply a call that was reported as rejected.
         for Change { index, key, encoded } in &share.changes {
             if let Err(reason) = self.state.check(key, encoded)? {
                 self.conclude(call, *index, Err(Error::Rejected { index: *index, reason }), done);
@@ -137,7 +138,7 @@ impl Content {
         Ok(Verdict::Granted)
     }
 
-    /// Returns whether there are any.
+    /// Reports the stored outcomes of this call again. Returns whether there are any.
     fn repeat_outcomes(&self, share: &Share, done: &mut Vec<Applied>) -> bool {
         let before = done.len();
         for Change { index, .. } in &share.changes {

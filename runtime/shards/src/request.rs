@@ -1,4 +1,5 @@
-//! Requests to the leader of a group, and its answers. Each may be lost or come twice: senders repeat it until they see its effect.
+//! Requests to the leader of a group, and its responses. Each may be lost or duplicated: the sender retries
+//! until it sees the effect.
 
 use std::cmp::Reverse;
 
@@ -23,19 +24,20 @@ pub(crate) type Outcome = Result<Bytes, Error>;
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(crate) enum Request {
     Read(Read),
-    /// Changes that are all in this part.
+    /// Changes that are all in this shard.
     Write(Share),
-    /// Changes in several parts. This one coordinates them.
+    /// Changes in several shards. This one coordinates them.
     Transact(Vec<(GroupId, Share)>),
-    /// A message of two-phase commit from another part.
+    /// A message of two-phase commit from another shard.
     Commit(GroupId, commit::Message),
-    /// From a part that is about to rest: its transactions below this number are over. If this is lost, its next transaction says so.
+    /// From a shard that is about to quiesce: its transactions below this number are over. If this request is
+    /// lost, the shard's next transaction carries the same information.
     Over(GroupId, u64),
-    /// For the directory: an encoded edit that says what a part has completed.
+    /// For the directory: an encoded edit that reports what a shard has completed.
     Report(Bytes),
-    /// For a part that splits, from the new one.
+    /// From a new shard to the one that it splits from.
     Fetch(Fetch),
-    /// For a new part, from the one that splits.
+    /// The response to [`Request::Fetch`].
     Load(Piece),
 }
 
@@ -46,11 +48,11 @@ pub(crate) struct Read {
     pub(crate) query: Bytes,
 }
 
-/// The changes of a call that are in one part.
+/// The changes of a call that are in one shard.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(crate) struct Share {
     pub(crate) call: CallId,
-    /// The number of the oldest call that still waits on the same node.
+    /// The number of the oldest pending call on the same node.
     pub(crate) oldest: u64,
     /// How many times the call was sent before.
     pub(crate) attempt: u32,
@@ -69,12 +71,12 @@ pub(crate) struct Change {
 pub(crate) enum Answer {
     /// The outcome at this position of the call.
     Outcome(usize, Outcome),
-    /// This attempt had no effect: a key was locked, or is in another part now.
+    /// This attempt had no effect: a key was locked, or is in another shard now.
     Again,
 }
 
 impl Request {
-    /// The call that waits for an answer.
+    /// The call that waits for a response.
     pub(crate) fn call(&self) -> Option<CallId> {
         match self {
             Self::Read(Read { call, .. }) | Self::Write(Share { call, .. }) => Some(*call),
@@ -85,7 +87,7 @@ impl Request {
 }
 
 impl Share {
-    /// Of two transactions that want a key, the one with the higher rank goes first. It rises with each attempt, so none loses for ever.
+    /// The priority in a lock conflict. It rises with each attempt, so no transaction loses forever.
     pub(crate) const fn rank(&self) -> impl Ord + use<> {
         (self.attempt, Reverse((self.call.number, self.call)))
     }

@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::request::Share;
 
-/// The transactions that have passed their check in a part and have not ended there.
+/// The transactions that have passed their check in a shard and have not ended there.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Locks {
     shares: BTreeMap<Txn, Share>,
-    /// All keys of these shares.
+    /// The holder of each locked key.
     keys: BTreeMap<Bytes, Txn>,
 }
 
@@ -27,7 +27,7 @@ impl Locks {
         self.keys.last_key_value().is_some_and(|(last, _)| last >= key)
     }
 
-    /// The shares that hold a key which this one wants.
+    /// The shares that hold a lock on one of this share's keys.
     pub(crate) fn holders(&self, share: &Share) -> impl Iterator<Item = &Share> {
         share.keys().filter_map(|key| self.shares.get(self.keys.get(key)?))
     }

@@ -1,5 +1,6 @@
-//! How a range splits. The new part begins as an empty group. Once it has a leader, the old part sets the keys aside, and the new one fetches them
-//! through its own log. So they are on a majority of one group or the other at all times, whatever moves or crashes meanwhile.
+//! Range splits. The new shard starts as an empty group. Once it has a leader, the old shard sets the keys
+//! aside, and the new one loads them through its own log. So a majority of one of the two groups has them at
+//! all times, despite moves and crashes.
 
 use std::collections::BTreeMap;
 
@@ -14,21 +15,21 @@ use crate::{
     state::{decode, encode},
 };
 
-/// Which keys a part has. Its first key never changes, so only the end needs a check.
+/// The keys of a shard. Its first key never changes, so only the end needs a check.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Range {
-    /// The first key that is not in this part.
+    /// The first key that is not in this shard.
     end: Option<Bytes>,
-    /// A new part whose keys are still in the state, because some are locked, and the end of its range.
+    /// A split whose keys are still in the state, because some are locked.
     cutting: Option<(GroupId, Option<Bytes>)>,
-    /// The encoded keys and sessions for each new part, with their hash.
+    /// The data that is set aside for each new shard.
     outgoing: BTreeMap<GroupId, (u64, Bytes)>,
-    /// In a new part: the hash of what it loads, and the bytes so far.
+    /// In a new shard: the data that it has loaded so far.
     incoming: (u64, Vec<u8>),
     is_loaded: bool,
 }
 
-/// Asks for the next piece.
+/// A request for the next chunk.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(crate) struct Fetch {
     pub(crate) new: GroupId,
@@ -39,7 +40,8 @@ pub(crate) struct Fetch {
 
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(crate) struct Piece {
-    /// Of all pieces together. Two copies may write the same state as different bytes, so pieces of two leaders must not be mixed.
+    /// The hash of all chunks together. Two replicas may encode the same state as different bytes, so the
+    /// chunks of two leaders must not be mixed.
     hash: u64,
     offset: usize,
     bytes: Bytes,
@@ -51,12 +53,12 @@ impl Range {
         self.end.as_ref().is_none_or(|end| key < end)
     }
 
-    /// The new parts for which something is set aside.
+    /// The new shards for which data is set aside.
     pub(crate) fn outgoing(&self) -> impl Iterator<Item = GroupId> {
         self.outgoing.keys().copied()
     }
 
-    /// The next request of the part `new`, which begins `at` this key. `None` once it has everything.
+    /// The next request of the shard `new`, whose first key is `at`. `None` once it has loaded everything.
     pub(crate) fn fetch(&self, new: GroupId, at: &Bytes) -> Option<Fetch> {
         let (hash, bytes) = &self.incoming;
         (!self.is_loaded).then(|| Fetch { new, at: at.clone(), hash: *hash, offset: bytes.len() })
@@ -86,7 +88,8 @@ impl Range {
 }
 
 impl Content {
-    /// Transactions end in the part that has voted for them. The sessions go with the keys, since a repeated call will, too.
+    /// Sets the keys of a split aside once none is locked, because a transaction must end in the shard that
+    /// voted for it. The sessions are copied too, since retries will go to the new shard.
     pub(super) fn cut_when_unlocked(&mut self) -> Result<(), Unreadable> {
         let Some(at) = &self.range.end else { return Ok(()) };
         if let Some((new, end)) = self.range.cutting.take_if(|_| !self.locks.has_any_from(at)) {

@@ -1,5 +1,6 @@
-//! Transactions across parts. Each part is one node of `quorate-txn`'s two-phase commit: it runs on the part's leader, and the part's log is its
-//! disk. So a new leader is a restart, and the loss of a coordinator's machine blocks nobody.
+//! Cross-shard transactions. Each shard is one node of `quorate-txn`'s two-phase commit, which runs on the
+//! shard's leader and stores its records in the shard's log. So a new leader acts as a restarted node, and
+//! the loss of a coordinator's host blocks nothing.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -26,11 +27,11 @@ pub(super) struct Transactions {
     out: OutboxOf<Commit>,
     /// One for each record that is not applied yet.
     tickets: VecDeque<Option<Ticket>>,
-    /// The transactions that wait for this part's vote.
+    /// The transactions that wait for this shard's vote.
     asked: BTreeSet<Txn>,
-    /// The calls that this part coordinates.
+    /// The calls that this shard coordinates.
     calls: BTreeMap<Tag, CallId>,
-    /// The parts that took part in them.
+    /// The participants of these calls.
     participants: BTreeSet<GroupId>,
     last_tag: u64,
 }
@@ -75,7 +76,7 @@ impl Group {
         self.run(Input::Receive { from: NodeId(from.into()), message }, out)
     }
 
-    /// Lets the participants forget this idle part's transactions. Returns whether there were any.
+    /// Lets the participants forget this idle shard's transactions. Returns whether there were any.
     pub(super) fn say_over(&mut self, out: &mut Out) -> bool {
         let id = self.id;
         let Some(transactions) = self.work().and_then(|work| work.transactions.as_mut()) else {
@@ -95,7 +96,7 @@ impl Group {
         self.run(Input::Wake, out)
     }
 
-    /// Also takes up what an earlier leader has left open.
+    /// Runs the timers of two-phase commit, and resumes the transactions that an earlier leader left open.
     pub(super) fn wake_transactions(&mut self, out: &mut Out) -> Result<(), Unreadable> {
         let are_open = !self.content.commits.held.is_empty() || !self.content.commits.committed.is_empty();
         if are_open || self.work().is_some_and(|work| work.transactions.is_some()) {
@@ -104,7 +105,8 @@ impl Group {
         Ok(())
     }
 
-    /// The log has judged the share of a transaction. If that was aborted meanwhile, the record of its end follows in the log.
+    /// Votes after a lock entry was applied. If the transaction was aborted meanwhile, the record of its end
+    /// follows in the log.
     pub(super) fn vote(
         &mut self,
         txn: Txn,
@@ -125,7 +127,8 @@ impl Group {
         self.run(Input::Submit { tag: Tag(0), command: Command::Vote { txn, vote } }, out)
     }
 
-    /// Wait-die: a transaction waits only for those of a lower rank, so there is no deadlock. Otherwise it aborts, and its node sends it again.
+    /// Wait-die: a transaction waits only for those of a lower rank, so there is no deadlock. Otherwise it
+    /// aborts, and its node retries it.
     pub(super) fn may_wait(&self, share: &Share) -> bool {
         self.content.locks.holders(share).all(|holder| holder.rank() < share.rank())
     }
@@ -137,7 +140,7 @@ impl Group {
     }
 
     fn run(&mut self, input: InputOf<Commit>, out: &mut Out) -> Result<(), Unreadable> {
-        // Answers wait until all effects of a step are carried out, so that records keep their order.
+        // Responses wait until all effects of a step are carried out, so that records keep their order.
         let (now, mut inputs) = (self.pace.now(), VecDeque::from([input]));
         while let (Some(input), Some(transactions)) = (inputs.pop_front(), self.transactions()) {
             transactions.commit.step(now, input, &mut transactions.out);
@@ -150,7 +153,7 @@ impl Group {
         Ok(())
     }
 
-    /// Returns the answer, if the effect needs one at once.
+    /// Returns the response, if the effect needs one immediately.
     fn carry_out(&mut self, effect: EffectOf<Commit>, out: &mut Out) -> Result<Option<Command>, Unreadable> {
         let id = self.id;
         let Some(work) = self.work() else { return Ok(None) };
@@ -200,6 +203,7 @@ impl Group {
             let mut commit =
                 Commit::recover(config, self.content.commits.clone(), 0, self.pace.now()).ok()?;
             commit.forget_at_once();
+            commit.disable_cooperative_termination();
             let (out, tickets, asked, calls, participants, last_tag) = Default::default();
             *transactions =
                 Some(Box::new(Transactions { commit, out, tickets, asked, calls, participants, last_tag }));

@@ -1,4 +1,5 @@
-//! The calls of this node's caller. Each is sent again and again until it has its outcome; the sessions of the parts apply it once.
+//! The pending calls of this node. Each is retried until it has an outcome; the shards' sessions ensure that
+//! it is applied only once.
 
 use std::{
     collections::BTreeMap,
@@ -22,7 +23,7 @@ use crate::{
 #[derive(Clone)]
 pub(super) struct Calls {
     node: NodeId,
-    /// The number of this start, once it is on disk. Before, a crash could have the same ids used again.
+    /// The number of this start, once it is durable. Until then, a crash could cause call ids to be reused.
     pub(super) start: Option<u64>,
     next: u64,
     waiting: BTreeMap<u64, Waiting>,
@@ -36,7 +37,7 @@ struct Waiting {
     tag: Tag,
     call: Call,
     attempts: u32,
-    /// Whether it was told to try again, and has not done so yet.
+    /// Whether it was asked to retry, and has not done so yet.
     is_refused: bool,
     due_at: Time,
     ends_at: Time,
@@ -85,7 +86,7 @@ impl Calls {
         self.next += 1;
     }
 
-    /// The next request to send. Ends the calls whose time is over.
+    /// The next request to send. Also fails the calls that have timed out.
     pub(super) fn next_due(
         &mut self,
         now: Time,
@@ -140,7 +141,7 @@ impl Calls {
                     self.waiting.remove(&call.number);
                 }
             }
-            // After a random pause, so that transactions which want the same keys do not meet again.
+            // A random backoff keeps conflicting transactions from colliding again.
             Answer::Outcome(..) | Answer::Again => {
                 let pause = view.config.settings.heartbeat / 64 * (1 << waiting.attempts.min(8));
                 waiting.is_refused = true;
@@ -158,7 +159,7 @@ impl Calls {
         }
     }
 
-    /// Lets a refused call try again at this time, or earlier.
+    /// Moves the retry of a call that was asked to retry forward to this time.
     fn hasten(&mut self, at: Time, number: u64) {
         if let Some(waiting) = self.waiting.get_mut(&number).filter(|it| it.is_refused && at < it.due_at) {
             self.agenda.cancel(mem::replace(&mut waiting.due_at, at), number);
@@ -182,7 +183,7 @@ impl Calls {
 }
 
 impl Waiting {
-    /// Looks the parts up anew for each attempt, since ranges split. `None` while this node has no table.
+    /// Looks up the shards for each attempt, since ranges split. `None` while this node has no table.
     fn request(&self, number: u64, oldest: CallId, table: &Table) -> Option<(GroupId, Request)> {
         table.layout?;
         let call = CallId { number, ..oldest };
@@ -208,7 +209,8 @@ impl Waiting {
         })
     }
 
-    /// The directory replies with its version. The call goes on until this node has that, so that its status shows the effect.
+    /// The directory replies with its version. The call stays pending until this node has that version, so
+    /// that its status shows the effect.
     fn is_ahead_of(&self, table: &Table, outcome: &Outcome) -> bool {
         let is_later = |reply: &Bytes| decode(reply).is_ok_and(|version: u64| version > table.version);
         self.is_for_directory() && outcome.as_ref().is_ok_and(is_later)
@@ -218,7 +220,7 @@ impl Waiting {
         matches!(self.call, Call::Edit(_) | Call::Refresh)
     }
 
-    /// Notes an outcome. Returns the result of the call if that was the last one, or a rejection.
+    /// Stores an outcome. Returns the result of the call if that was the last one, or a rejection.
     fn complete(&mut self, index: usize, outcome: Outcome) -> Option<Result<Vec<Reply>, Error>> {
         if self.is_for_directory() || matches!(outcome, Err(Error::Rejected { .. })) {
             return Some(outcome.map(|_| Vec::new()));
@@ -228,7 +230,7 @@ impl Waiting {
         is_complete.then(|| self.outcomes.drain(..).flatten().map(|outcome| outcome.map(Reply)).collect())
     }
 
-    /// A write that was sent may still arrive.
+    /// Fails the call. A write that was sent may still be applied.
     fn give_up(self, without_effect: Error, out: &mut OutboxOf<Node>) {
         let may_apply = self.attempts > 0 && matches!(self.call, Call::Write(_) | Call::Edit(_));
         out.emit(Event::Done {

@@ -1,5 +1,5 @@
-//! Transactions of one node that have met a conflict take turns at their keys, oldest first. If all of them tried again at once, hundreds
-//! would do little but abort each other.
+//! Queues the transactions of one node that had a conflict by key, oldest first. If hundreds retried
+//! concurrently, they would mostly abort each other.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::command::Call;
 
-/// The keys of these transactions, each with the number of its call.
+/// The keys of the queued transactions, each with the number of its call.
 #[derive(Clone, Default, Hash)]
 pub(super) struct Turns(BTreeSet<(Bytes, u64)>);
 
@@ -20,7 +20,7 @@ impl Turns {
         keys(call).any(|key| self.first(key).is_some_and(|first| first < number))
     }
 
-    /// Returns the calls whose turn it may be now.
+    /// Returns the calls that may be next.
     pub(super) fn leave(&mut self, number: u64, call: &Call) -> Vec<u64> {
         keys(call).filter_map(|key| self.0.remove(&(key.clone(), number)).then(|| self.first(key))?).collect()
     }
@@ -30,7 +30,7 @@ impl Turns {
     }
 }
 
-/// None for reads and single writes, which take no locks.
+/// Empty for reads and single writes, which take no locks.
 fn keys(call: &Call) -> impl Iterator<Item = &Bytes> {
     let changes = if let Call::Write(changes) = call { &changes[..] } else { &[] };
     changes.iter().filter(move |_| changes.len() > 1).map(|change| &change.key)
