@@ -2,11 +2,11 @@ use alloc::collections::BTreeSet;
 
 use crate::Time;
 
-/// The timers of a machine: tasks in the order in which they are due.
+/// A timer queue for a state machine: tasks in the order in which they are due.
 ///
-/// A machine has one [deadline](crate::Machine::deadline). One that waits for several things keeps them here, reports
-/// [`Agenda::deadline`], and calls [`Agenda::pop_due`] when it is woken. Tasks that are due at the same time come in
-/// the order of `T`, whichever was added first. Each operation takes O(log n).
+/// A state machine has one [deadline](crate::Machine::deadline). If it needs several timers, it keeps them
+/// here, reports [`Agenda::deadline`], and calls [`Agenda::pop_due`] when it is woken. Tasks that are due at
+/// the same time come in the order of `T`, not in the order of insertion. Each operation takes O(log n).
 ///
 /// ```
 /// use core::time::Duration;
@@ -22,11 +22,12 @@ use crate::Time;
 /// agenda.cancel(later, "give up");
 /// assert_eq!(agenda.deadline(), None);
 /// ```
+#[doc(alias("timers", "TimerQueue"))]
 #[derive(Clone, Debug)]
 pub struct Agenda<T>(BTreeSet<(Time, T)>);
 
 impl<T> Agenda<T> {
-    /// An agenda without tasks.
+    /// An empty timer queue.
     pub const fn new() -> Self {
         Self(BTreeSet::new())
     }

@@ -1,12 +1,12 @@
 use crate::{NodeId, Tag, Ticket};
 
-/// An input for a machine. Three of them answer effects: `Receive` a peer's `Send`, `Persisted` a `Persist`, `Wake` the
-/// deadline. `Submit` comes from the caller, and an `Emit` answers it.
+/// An input for a state machine. `Receive` results from a peer's `Send`, `Persisted` from a `Persist`, and
+/// `Wake` from the deadline. `Submit` comes from the caller, and its outcome is an `Emit`.
 ///
-/// Exhaustive, because every machine and driver must handle every input.
+/// Exhaustive, because every state machine and driver must handle every input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input<M, C> {
-    /// A message from a peer. `from` is authentic; the message may be late, repeated or nonsense.
+    /// A message from a peer. `from` is authentic; the message may be late, duplicated or invalid.
     Receive {
         /// The sender.
         from: NodeId,
@@ -26,20 +26,22 @@ pub enum Input<M, C> {
     Wake,
 }
 
-/// An effect, for the driver to perform. Effects form a list, in the order in which to perform them.
+/// An effect for the driver to perform. Perform effects in the order in which they are listed.
 ///
-/// Exhaustive, because every driver must perform every effect. What else a machine needs from its host is an event,
-/// which the host answers with a command.
+/// Exhaustive, because every driver must perform every effect. A state machine that needs anything else emits
+/// an event, and the driver responds with a command.
+#[doc(alias("Ready", "Output"))]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect<M, R, E> {
-    /// Send this message now. It may be lost, repeated, reordered or delayed. Never addressed to the machine itself.
+    /// Send this message now. It may be lost, duplicated, reordered or delayed. Never addressed to the sender
+    /// itself.
     Send {
         /// The receiver.
         to: NodeId,
         /// The message.
         message: M,
     },
-    /// Append this record to the journal, in order.
+    /// Append this record to the write-ahead log (WAL), in order.
     Persist {
         /// Acknowledge this ticket once the record is durable. `None` if nothing waits for it: it may become durable
         /// with the next synced record.

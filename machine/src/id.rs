@@ -1,6 +1,6 @@
 use core::{fmt, num::ParseIntError, str::FromStr};
 
-/// The id of a node. The driver knows the address that belongs to it.
+/// The id of a node. The driver maps it to an address.
 ///
 /// ```
 /// use quorate_machine::NodeId;
@@ -13,13 +13,15 @@ use core::{fmt, num::ParseIntError, str::FromStr};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeId(pub u64);
 
-/// The caller's number for a command. Exactly one event answers it. Messages and records never contain tags.
+/// The caller's correlation id for a command. Exactly one event carries it. Messages and records never
+/// contain tags.
+#[doc(alias = "RequestId")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tag(pub u64);
 
 /// Identifies a record that an [`Outbox`](crate::Outbox) has issued, until it is durable.
 ///
-/// Tickets rise strictly. They have no meaning outside the instance that issued them, so messages and records never
+/// Tickets increase strictly. They have no meaning outside the instance that issued them, so messages and records never
 /// contain them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
@@ -43,7 +45,7 @@ impl FromStr for NodeId {
     }
 }
 
-/// The text is not a [`NodeId`].
+/// The error when a string is not a valid [`NodeId`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid node id, expected a number such as `3` or `n3`: {0}")]
 pub struct ParseNodeIdError(ParseIntError);

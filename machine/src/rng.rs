@@ -3,6 +3,7 @@ use core::{ops::Range, time::Duration};
 use siphasher::sip::SipHasher24;
 
 /// A probability in parts per million. An integer, so that it means the same on every platform.
+#[doc(alias = "Probability")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Chance(u32);
@@ -24,11 +25,12 @@ impl Chance {
     }
 }
 
-/// A random number generator as a plain value: the n-th draw is SipHash-2-4 of n under the seed.
+/// A deterministic random number generator as a plain value: the n-th draw is SipHash-2-4 of n under the
+/// seed.
 ///
-/// The sequence never changes, nor how it is reduced to a range, because seeds are kept in test corpora. Drivers mix
-/// node id and incarnation into the seed ([`Rng::fork`]): equal seeds on all nodes make equal election timeouts, and
-/// then no election is ever won.
+/// Neither the sequence nor its reduction to a range ever changes, because test corpora store seeds. Drivers
+/// mix node id and incarnation into the seed ([`Rng::fork`]): equal seeds on all nodes give equal election
+/// timeouts, and then every election can end in a split vote.
 ///
 /// ```
 /// use quorate_machine::Rng;
@@ -57,6 +59,7 @@ impl Rng {
     }
 
     /// The next 64 bits.
+    #[doc(alias = "next_u64")]
     pub fn draw(&mut self) -> u64 {
         let value = hash(self.seed, DRAW, self.draws);
         self.draws = self.draws.wrapping_add(1);
@@ -78,7 +81,8 @@ impl Rng {
         u64::try_from(product >> 64).unwrap_or(u64::MAX)
     }
 
-    /// A duration in the range; its start if the range is empty.
+    /// A random duration in the range; its start if the range is empty.
+    #[doc(alias("duration", "jitter"))]
     pub fn span(&mut self, range: Range<Duration>) -> Duration {
         let width = range.end.saturating_sub(range.start);
         let width = u64::try_from(width.as_nanos()).unwrap_or(u64::MAX);

@@ -38,6 +38,7 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(60 * 60);
 /// assert_eq!((wal, events), (vec!["hello"], vec![Event::Noted("hello")]));
 /// // Now wait for the next message, for at most `node.timeout(now)`.
 /// ```
+#[doc(alias = "driver")]
 pub struct Stepper<M: Machine> {
     machine: M,
     /// Empty between calls.
@@ -119,10 +120,11 @@ impl<M: Durable> Stepper<M> {
     /// Shortens the write-ahead log (WAL): `replace_wal` must atomically replace all of it by the given records. Once they are
     /// durable, pass the returned ticket to [`persisted`](Self::persisted).
     ///
-    /// You can call it at any time. The new records cover all earlier ones, and [`poll`](Self::poll) no longer returns those that are
-    /// still queued. **Never append a record that you polled before the checkpoint to the new WAL**: a replay would apply it after newer
-    /// ones. So write the record in your hand first. If another thread writes the WAL, `replace_wal` can just put the records into that
-    /// thread's queue, which keeps the order and does not block your loop.
+    /// You can call it at any time. The new records cover all earlier ones, and [`poll`](Self::poll) no
+    /// longer returns those that are still queued. **Never append a record that you polled before the
+    /// checkpoint to the new WAL**: a replay would apply it after newer ones. So write any record that you
+    /// have already polled first. If another thread writes the WAL, `replace_wal` can just put the records
+    /// into that thread's queue, which keeps the order and does not block your loop.
     ///
     /// To copy the state without replacing the WAL, call [`Durable::checkpoint`] on the [`machine`](Self::machine).
     ///

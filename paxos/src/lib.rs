@@ -12,7 +12,7 @@ pub mod log;
 pub mod registers;
 pub mod synod;
 
-// What Raft and the Paxos log share.
+// Code that the Paxos log shares with Raft.
 use quorate_quorum::log as shared;
 
 // Types of the public interface, so that users depend on this crate alone.

@@ -1,23 +1,26 @@
-//! A replicated log: Multi-Paxos with the commands and events of `quorate_raft`.
+//! A replicated log by Multi-Paxos (Sequence Paxos), with snapshots, membership change and linearizable
+//! reads.
 //!
-//! The rules are those of [`synod`](crate::synod), with a log as the value: a leader only extends the log that it proposes, so a vote
-//! for a log is a vote for each of its beginnings. That is why one promise and one vote per node are enough, however long the log is.
+//! The rules are those of [`synod`](crate::synod), with a log as the value: a leader only extends the log
+//! that it proposes, so a vote for a log is a vote for each of its prefixes. That is why one promise and one
+//! vote per node are enough, however long the log is.
 //!
 //! | file | what it holds |
 //! |---|---|
-//! | `step` | which rule an input belongs to |
+//! | `step` | dispatch of inputs |
 //! | `acceptor` | what a node promises, and when it votes |
-//! | `election` | who may lead, and what a new leader takes over |
+//! | `election` | leader election, and the log that a new leader adopts |
 //! | `leader`, `commit` | sending the log, counting votes, delivering entries |
 //! | `initial`, `epoch`, `readiness`, `change` | the initial voters, and membership changes |
 //! | `catch_up`, `serve`, `snapshot`, `compaction` | fetching what is committed from any node, and log compaction |
 //! | `propose`, `forward`, `read` | commands from submission to outcome |
-//! | `room` | limits of what is in memory |
-//! | `disk`, `record`, `recover` | what is on disk, and how a node continues from it |
+//! | `capacity` | memory limits and backpressure |
+//! | `disk`, `record`, `recover` | the write-ahead log (WAL) and recovery |
 //!
 //! The [guide](crate::guide) shows the driver loop, restart, snapshots, membership change and reads.
 
 mod acceptor;
+mod capacity;
 mod catch_up;
 mod change;
 mod commit;
@@ -38,7 +41,6 @@ mod read;
 mod readiness;
 mod record;
 mod recover;
-mod room;
 mod serve;
 mod snapshot;
 mod state;

@@ -1,8 +1,9 @@
-//! Compare-and-swap registers without a leader and without a log.
+//! Leaderless, linearizable compare-and-swap (CAS) registers, without a log (`CASPaxos`).
 //!
-//! Each register is a key with a value and a version, and is kept by a majority of the nodes. Any node takes commands, and no
-//! register waits for another one. The algorithm is that of D. Rystsov, *`CASPaxos`: Replicated State Machines without logs*
-//! (2018): every change is one [decision](crate::synod) about what follows the value that a quorum holds.
+//! Each register is a key with a value and a version, and is stored by a majority of the nodes. Any node
+//! accepts commands, and no register waits for another one. The algorithm is that of D. Rystsov, *`CASPaxos`:
+//! Replicated State Machines without logs* (2018): every change is one [Paxos decision](crate::synod) about
+//! the successor of the value that a quorum holds.
 //!
 //! ```
 //! use std::time::Duration;
@@ -32,13 +33,13 @@
 //!
 //! What the caller must know:
 //!
-//! - A read takes one round trip if a majority agrees, and a swap takes two. A node runs the commands for one register one
-//!   after the other; reads that follow each other share an answer.
+//! - A read takes one round trip if a majority agrees, and a swap takes two. A node runs the commands for one
+//!   register one after the other; consecutive reads share one result.
 //! - A deleted register keeps its version, so that an old value cannot come back. It counts towards
 //!   [`registers_max`](Config::registers_max).
 //! - After [`Event::Unknown`], read the register before you try again.
-//! - The voters cannot change. A node that has lost its journal must not return under its id, because it has forgotten its
-//!   votes.
+//! - There is no membership change. A node that has lost its write-ahead log (WAL) must not return under its
+//!   id, because it has forgotten its votes.
 
 mod acceptor;
 mod attempt;

@@ -1,19 +1,21 @@
-//! Paxos for one decision, as in Lamport's *Paxos Made Simple*. Every other part of this crate repeats these rules.
+//! Single-decree Paxos, as in Lamport's *Paxos Made Simple*. The other modules of this crate build on these
+//! rules.
 //!
 //! Several nodes may each propose a value; at most one value is ever **chosen**. Each node is a proposer and an
 //! acceptor. A proposer tries in numbered attempts, called ballots, of two phases:
 //!
-//! | | the proposer sends | an acceptor answers |
+//! | | the proposer sends | an acceptor responds with |
 //! |---|---|---|
 //! | phase 1 | *prepare b* | a promise to ignore ballots below *b*, with its latest vote |
-//! | phase 2 | *accept b, v* | that it has voted for *v* in ballot *b* |
+//! | phase 2 | *accept b, v* | its vote for *v* in ballot *b* |
 //!
-//! A value is chosen once a quorum of acceptors has voted for it in the same ballot. It stays the only one, because of
-//! the rule in [`Proposer::propose`]: any two quorums share a node, so a later proposer hears of the vote and must
-//! propose the same value.
+//! A value is chosen once a quorum of acceptors has voted for it in the same ballot. No other value can be
+//! chosen after that, because of the rule in [`Proposer::propose`]: any two quorums share a node, so a later
+//! proposer learns of the vote and must propose the same value.
 //!
-//! The types here are plain values. The caller carries the messages, and writes an [`Acceptor`] to disk before it sends
-//! the acceptor's answer: an acceptor that forgets a promise or a vote can let two values be chosen.
+//! The types here are plain values. The caller carries the messages, and writes an [`Acceptor`] to disk
+//! before it sends the acceptor's response: an acceptor that forgets a promise or a vote can let two values
+//! be chosen.
 //!
 //! ```
 //! use quorate_machine::NodeId;
@@ -33,7 +35,7 @@
 //! let red = *first.propose(&voters, "red").ok_or("no quorum has promised")?;
 //! acceptors[0].accept(first.ballot(), red)?;
 //!
-//! // Node 3 wants "blue", but hears of the vote for "red" and must propose that.
+//! // Node 3 wants "blue", but learns of the vote for "red" and must propose that.
 //! let mut second = Proposer::new(first.ballot().next(ids[2]));
 //! for (acceptor, id) in acceptors.iter_mut().zip(ids) {
 //!     let vote = acceptor.prepare(second.ballot())?;
@@ -41,7 +43,7 @@
 //! }
 //! assert_eq!(second.propose(&voters, "blue"), Some(&"red"));
 //!
-//! // Node 1 is back, but its ballot is over.
+//! // Node 1 is back, but its ballot is superseded.
 //! assert!(acceptors[1].accept(first.ballot(), "red").is_err());
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -52,7 +54,8 @@ use quorate_machine::NodeId;
 use quorate_quorum::{Outcome, Tally, Voters};
 use thiserror::Error;
 
-/// The number of an attempt to get a value chosen. The node is part of it, so that no two nodes use the same ballot.
+/// A proposal number: identifies an attempt to get a value chosen. It includes the node, so that no two nodes
+/// use the same ballot.
 ///
 /// Ordered by round, then by node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -105,7 +108,7 @@ impl FromStr for Ballot {
     }
 }
 
-/// A text is not a [`Ballot`].
+/// The error when a string is not a valid [`Ballot`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("invalid ballot: expected a round and a node id, such as 7.2")]
 #[non_exhaustive]
@@ -132,17 +135,18 @@ impl<V> Vote<V> {
     }
 }
 
-/// What one node has promised and voted. Must be on disk before its answer is sent.
+/// What one node has promised and voted. Must be on disk before its response is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Acceptor<V> {
-    /// It takes part in no ballot below this one.
+    /// It rejects all ballots below this one.
     pub promised: Ballot,
     /// Its latest vote.
     pub vote: Option<Vote<V>>,
 }
 
-/// The ballot is over for this acceptor, because it has promised a higher one. Try again above that.
+/// The acceptor rejects the ballot, because it has promised a higher one. Retry with a ballot above that.
+#[doc(alias = "Nack")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a higher ballot, {promised}, is promised")]
 pub struct Outdated {
@@ -224,9 +228,9 @@ impl<V: Clone> Proposer<V> {
         self.change(voters, |found| found.cloned().unwrap_or(own))
     }
 
-    /// Like [`propose`](Self::propose), but replaces the value found by what `change` makes of it. That suits values
-    /// which name their predecessor, such as the versions of a register: a chosen value may then only be followed, not
-    /// lost.
+    /// Like [`propose`](Self::propose), but proposes the result of applying `change` to the value found, as
+    /// `CASPaxos` does. That suits values which name their predecessor, such as the versions of a register: a
+    /// chosen value can then be succeeded, but not lost.
     pub fn change(&mut self, voters: &Voters, change: impl FnOnce(Option<&V>) -> V) -> Option<&V> {
         if self.value.is_none() && self.promises.outcome(voters) == Outcome::Won {
             self.value = Some(change(self.found.as_ref().map(|vote| &vote.value)));

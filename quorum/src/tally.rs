@@ -3,14 +3,15 @@ use quorate_machine::NodeId;
 use crate::{Voters, slots::Slots};
 
 /// The state of an election. Once it is won or lost, no further vote changes it.
+#[doc(alias = "VoteResult")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Outcome {
     /// A quorum has granted its votes.
     Won,
-    /// So many voters have refused that no quorum is possible any more.
+    /// So many voters have rejected the candidate that no quorum is possible any more.
     Lost,
-    /// The missing votes decide.
+    /// The outcome depends on the missing votes.
     Pending,
 }
 
@@ -62,7 +63,7 @@ impl Tally {
         self.granted.len()
     }
 
-    /// The number of votes refused.
+    /// The number of rejections.
     pub const fn refused(&self) -> usize {
         self.refused.len()
     }

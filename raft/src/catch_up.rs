@@ -12,20 +12,23 @@ use crate::{
 };
 
 impl Raft {
-    /// Keeps less log for followers that are catching up. For `quorate-replica`, whose snapshot streams have a backlog on disk; not part of the public API.
+    /// Limits the log retained for followers that are catching up. For `quorate-replica`, whose snapshot
+    /// streams buffer their backlog on disk; not part of the public API.
     #[doc(hidden)]
     pub const fn limit_retained_log(&mut self, bytes: usize) {
         self.retained_bytes_max = bytes;
     }
 
-    /// Notes the progress of followers that receive a snapshot, were catching up before, or are `lagging`.
+    /// Records the progress of followers that are receiving a snapshot, were already catching up, or are
+    /// `lagging`.
     pub(crate) fn observe_followers(&mut self, now: Time, lagging: impl Fn(&Progress) -> bool) {
         let State::Leader(leading) = &mut self.state else { return };
         for (peer, id) in leading.peers.iter_mut().zip(self.roster.receivers()) {
             let is_behind = lagging(peer) || leading.retention.contains(*id);
             let position = match &mut peer.flow {
                 Flow::Snapshot(transfer) => {
-                    // A disk may be far slower than the link, and shows no progress. Only the bound in bytes limits that wait.
+                    // A disk may be far slower than the link, and reports no progress. So only the byte limit
+                    // bounds this wait, not the timeout.
                     if transfer.take_is_being_written() {
                         leading.retention.release(*id);
                     }
@@ -59,7 +62,8 @@ impl Raft {
         Index(retention.compact(now, compaction, |after| self.log.bytes_after(Index(after))))
     }
 
-    /// Transfers that have not begun, have stalled, or have lost the log after their snapshot get this new one, which frees the old one.
+    /// Switches transfers to this new snapshot if they have not begun, have stalled, or no longer have the
+    /// log after their snapshot. That frees the old snapshot.
     pub(crate) fn renew_idle_transfers(&mut self, snapshot: &Snapshot) {
         let State::Leader(leading) = &mut self.state else { return };
         for (peer, id) in leading.peers.iter_mut().zip(self.roster.receivers()) {

@@ -1,7 +1,8 @@
 //! Where the protocol's rules put their effects.
 //!
-//! [`Raft`](crate::Raft) and [`RaftNode`](crate::node::RaftNode) have different event types. Both get their events directly
-//! through this trait, because copying effects from one outbox to another would cost a tenth more instructions.
+//! [`Raft`](crate::Raft) and [`RaftNode`](crate::node::RaftNode) have different event types. Both get their
+//! events directly through this trait, because copying effects from one outbox to another would slow down
+//! every step.
 
 use quorate_machine::{NodeId, Outbox, Ticket};
 

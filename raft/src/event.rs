@@ -15,16 +15,18 @@ use crate::{
 pub enum Command {
     /// Replicates one proposal. Works on any node: a follower forwards it to the leader.
     Propose(Bytes),
-    /// Replicates several proposals in this order, without others between them. They have one outcome. If that is
-    /// [`Event::Unknown`], the first ones may be committed without the rest. The whole list must fit into `batch_bytes_max`.
+    /// Replicates several proposals in this order, without others between them. They have one outcome. If
+    /// that is [`Event::Unknown`], a prefix of them may be committed. The whole list must fit into
+    /// `batch_bytes_max`.
     ProposeAll(Vec<Bytes>),
-    /// Asks when this node's application may answer a linearizable read. Works on any node.
+    /// Requests a linearizable read (ReadIndex). Works on any node, and ends in [`Event::Readable`].
     Read,
-    /// Hands over the application's state as of `upto`, so that the log up to there can be removed.
+    /// Log compaction: supplies the application's state as of `upto`, so that the log up to there can be
+    /// removed.
     Compact {
         /// The last index that the snapshot includes. It must have been delivered.
         upto: Index,
-        /// The snapshot in parts, each at most `snapshot_part_bytes_max` long. There may be any number of them.
+        /// The snapshot in any number of chunks, each at most `snapshot_part_bytes_max` long.
         parts: Vec<Bytes>,
     },
 }
@@ -45,30 +47,32 @@ pub enum Event {
         /// The new state.
         snapshot: Snapshot,
     },
-    /// The proposals with this tag are committed. The event that delivered the last of them came before this one.
+    /// The proposals with this tag are committed, and an earlier event has delivered the last of them.
     Proposed {
         /// The caller's tag.
         tag: Tag,
         /// The entry of the (last) proposal.
         at: LogId,
     },
-    /// Answer the read now: every write that was acknowledged on any node before the read was submitted has been
-    /// delivered here.
+    /// Serve the read now: every write that was acknowledged on any node before the read was submitted has
+    /// been delivered here.
     Readable {
         /// The caller's tag.
         tag: Tag,
         /// The index that had to be delivered before the read.
         index: Index,
     },
-    /// The log up to the snapshot is gone from memory, and the next checkpoint removes it from disk. The snapshot is on disk, or will be once that
-    /// checkpoint is, if the driver [writes some](quorate_machine::Durable::expect_checkpoints).
+    /// The log up to the snapshot is removed from memory, and the next checkpoint removes it from disk. The
+    /// snapshot is on disk, or will be with that checkpoint if the driver [writes
+    /// checkpoints](quorate_machine::Durable::expect_checkpoints).
     Compacted {
         /// The caller's tag.
         tag: Tag,
         /// The last entry that the snapshot covers.
         last: LogId,
     },
-    /// The command had no effect and never will.
+    /// The command was rejected: it had no effect and never will.
+    #[doc(alias = "Rejected")]
     Refused {
         /// The caller's tag.
         tag: Tag,
@@ -77,8 +81,8 @@ pub enum Event {
         /// The reason.
         refusal: Refusal,
     },
-    /// The proposal may or may not be committed, now or later: the leader was lost or did not answer in time. If you
-    /// retry, make the operation idempotent.
+    /// The proposal may or may not be committed, now or later: the leader was lost or did not respond in
+    /// time. If you retry, make the operation idempotent.
     Unknown {
         /// The caller's tag.
         tag: Tag,
@@ -95,6 +99,7 @@ pub enum Event {
 }
 
 /// The role of a node in its term (Raft §5.1).
+#[doc(alias("StateRole", "ServerState"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Role {
     /// Follows the leader, or waits for one.
@@ -135,7 +140,7 @@ pub enum Refusal {
     /// The log is full, or too many commands are outstanding. Retry when some have completed.
     #[error("the log is full or too many commands are outstanding")]
     Busy,
-    /// A proposal, a snapshot or one of its parts exceeds its limit.
+    /// A proposal, a snapshot or one of its chunks exceeds its limit.
     #[error("{bytes} bytes exceed the limit of {max}")]
     TooLarge {
         /// The size in bytes.
@@ -146,7 +151,8 @@ pub enum Refusal {
     /// The list of proposals or of membership changes is empty.
     #[error("the list of proposals or changes is empty")]
     Empty,
-    /// The snapshot covers entries that were not delivered, or no more than the previous one, or it has no parts.
+    /// The snapshot covers entries that were not delivered, or is not newer than the previous one, or has no
+    /// chunks.
     #[error(
         "a snapshot up to {upto} must be newer than the last one and not beyond the delivered index {delivered}"
     )]
@@ -156,29 +162,33 @@ pub enum Refusal {
         /// The last index delivered.
         delivered: Index,
     },
-    /// The proposal, or the last part of a snapshot, begins with the bytes that mark members in the log.
-    #[error("the proposal begins with bytes that are reserved for members")]
+    /// The proposal, or the last chunk of a snapshot, begins with the prefix that marks membership entries.
+    #[error("the proposal begins with the prefix that is reserved for membership entries")]
     Reserved,
-    /// The members of this cluster cannot change: see [`Raft::recover_member`](crate::Raft::recover_member).
-    #[error("the members of this cluster cannot change")]
+    /// This node was not started with membership changes enabled: see
+    /// [`Raft::recover_member`](crate::Raft::recover_member).
+    #[error("membership changes are not enabled in this cluster")]
     Fixed,
     /// Another membership change is in progress or has just ended, or the leader is new. Retry shortly.
     #[error("another membership change or an election is in progress; retry shortly")]
     Changing,
-    /// A member that would remain does not follow changes of the members. It is down, or runs an older version.
+    /// A member that would remain is not known to support membership changes: it is down, or runs an older
+    /// release.
+    #[doc(alias = "Unresponsive")]
     #[error("{node} is down or runs an older version; start or upgrade it, or remove it in the same change")]
     Silent {
         /// The member.
         node: NodeId,
     },
     /// Only the leader accepts this command.
+    #[doc(alias = "ForwardToLeader")]
     #[error("this node is not the leader")]
     NotLeader {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// No campaign, because this node has received a leader's message within an election timeout. With lease reads, a node
-    /// assumes so after a start.
+    /// The campaign was rejected because this node has received a leader's message within an election
+    /// timeout. With lease reads, a node assumes so after each start.
     #[error("a leader may still be alive; transfer its leadership instead")]
     LeaderMayBeAlive,
     /// Only a voter can lead.

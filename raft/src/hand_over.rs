@@ -1,5 +1,5 @@
-//! How leadership moves without an election timeout: before a leader is stopped, and when it is no member any more
-//! (thesis §3.10, §4.2.2).
+//! Leadership transfer, which avoids an election timeout before a leader is stopped, and after it has been
+//! removed (thesis §3.10, §4.2.2).
 
 use alloc::collections::BTreeSet;
 use core::mem;
@@ -12,14 +12,14 @@ use crate::{
     state::{Raft, State},
 };
 
-/// A leader looks for a successor.
+/// A leadership transfer in progress: the leader waits for a successor to catch up.
 #[derive(Clone, Debug)]
 pub(crate) struct HandOver {
     until: Time,
-    /// The only successor that will do. `None` if any voter will.
+    /// The requested successor, or `None` for any voter.
     to: Option<NodeId>,
-    /// The batches of proposals that have arrived since: the sender, its incarnation, and the batch's number. They are for the
-    /// next leader.
+    /// The forwarded batches that have arrived during the transfer, as sender, incarnation and sequence
+    /// number. They are left for the next leader.
     withheld: BTreeSet<(NodeId, u64, u64)>,
 }
 
@@ -32,21 +32,24 @@ impl HandOver {
 impl Raft {
     /// Leadership transfer; superseded by [`Command::TransferLeadership`](crate::node::Command::TransferLeadership).
     ///
-    /// If this node leads, makes another member lead as soon as one has the whole log. New proposals wait for that one.
-    /// After an election timeout without a successor, this node goes on leading. Use it before you stop a node.
+    /// If this node is the leader, another voter takes over as soon as it has the whole log. New proposals
+    /// wait for the new leader. If no successor is ready within an election timeout, this node remains the
+    /// leader. Use it before you stop a node.
+    #[doc(alias = "transfer_leadership")]
     pub fn hand_over(&mut self, now: Time) {
         self.look_for_successor(now, None);
     }
 
-    /// Like [`hand_over`](Self::hand_over), but only to this voter. Does nothing if it is none, or this node itself. Use it to spread the leaders of
-    /// many groups.
+    /// Transfers leadership like [`hand_over`](Self::hand_over), but only to this voter. Does nothing if
+    /// `successor` is not a voter, or is this node. Use it to balance the leaders of many groups.
+    #[doc(alias = "transfer_leadership_to")]
     pub fn hand_over_to(&mut self, now: Time, successor: NodeId) {
         self.look_for_successor(now, Some(successor));
     }
 
     fn look_for_successor(&mut self, now: Time, to: Option<NodeId>) {
         if !self.peers().any(|peer| to.is_none_or(|to| to == peer)) {
-            return; // there is nobody else
+            return; // no eligible successor
         }
         let until = now + self.config.election_timeout;
         if let Some(leading) = self.leading_mut() {
@@ -56,25 +59,28 @@ impl Raft {
         }
     }
 
-    /// Whether this node leads and looks for a successor.
+    /// Whether this node is the leader and a leadership transfer is in progress.
+    #[doc(alias = "is_transferring_leadership")]
     pub fn is_handing_over(&self) -> bool {
         self.leading().is_some_and(|leading| leading.hand_over.is_some())
     }
 
-    /// Takes no proposals of a follower while this node hands over. Returns false if it goes on leading.
+    /// Holds back a follower's batch during a leadership transfer. Returns false if there is no transfer.
     pub(crate) fn withhold(&mut self, from: NodeId, (incarnation, sequence): (u64, u64)) -> bool {
         let max = self.config.outstanding_max;
         let Some(hand_over) = self.leading_mut().and_then(|leading| leading.hand_over.as_mut()) else {
             return false;
         };
-        // Correct followers have a few batches on their way. What a faulty one sends beyond the limit ends as unknown there.
+        // Correct followers have only a few batches in flight. What a faulty one sends beyond the limit ends
+        // as unknown there.
         if hand_over.withheld.len() < max {
             hand_over.withheld.insert((from, incarnation, sequence));
         }
         true
     }
 
-    /// Steps down if a successor is ready. A leader that is no member steps down anyway when its time is over.
+    /// Steps down if a successor is ready. A leader that is no longer a voter also steps down when the
+    /// transfer times out.
     pub(crate) fn hand_over_when_ready(&mut self, now: Time, out: &mut impl Effects) {
         let Some(until) = self.leading().and_then(|leading| Some(leading.hand_over.as_ref()?.until)) else {
             return;
@@ -86,7 +92,7 @@ impl Raft {
             return;
         }
         if let Some(leading) = self.leading_mut() {
-            leading.hand_over = None; // followers repeat what was withheld
+            leading.hand_over = None; // followers retransmit what was withheld
         }
         self.flush_soon(now); // for this node's own waiting proposals
         if !self.is_voter() {
@@ -94,21 +100,22 @@ impl Raft {
         }
     }
 
-    /// A voter that has the whole log and answers.
+    /// A voter that has the whole log and is responsive.
     fn successor(&self, now: Time) -> Option<NodeId> {
         let (leading, last) = (self.leading()?, self.log.last_index());
         let to = leading.hand_over.as_ref()?.to;
         let voters = leading.peers.iter().zip(self.roster.voters().ids());
         let is_ready = |(peer, id): &(&crate::progress::Progress, &NodeId)| {
-            let answers = now.since(peer.heard_at) <= self.config.heartbeat.saturating_mul(2);
+            let answers = now.since(peer.contact_at) <= self.config.heartbeat.saturating_mul(2);
             **id != self.config.id && peer.matched == last && answers
         };
         voters.filter(is_ready).map(|(_, id)| *id).find(|id| to.is_none_or(|to| to == *id))
     }
 
-    /// Steps down, invites the successor to begin an election, and tells the others to vote.
+    /// Steps down, invites the successor to start an election, and notifies the others that they may vote.
     fn resign_to(&mut self, now: Time, successor: NodeId, out: &mut impl Effects) {
-        // First, because forwarded proposals without an answer end as unknown when the next term begins.
+        // This comes first, because forwarded proposals without a response end as unknown when the next term
+        // begins.
         let mut answers = self.leading_mut().map(|it| mem::take(&mut it.answers)).unwrap_or_default();
         for peer in self.roster.receivers().iter().filter(|peer| **peer != self.config.id) {
             self.notify(*peer, answers.remove(peer).unwrap_or_default().last_notice(), out);
@@ -117,7 +124,7 @@ impl Raft {
             self.notify(peer, Notice::SteppedDown, out);
         }
         let hand_over = self.leading_mut().and_then(|leading| leading.hand_over.take());
-        // Each is put before the others when it comes back, so the oldest must be the last.
+        // A follower requeues each returned batch at the front, so the oldest must be sent last.
         for (from, incarnation, sequence) in
             hand_over.map(|it| it.withheld).unwrap_or_default().into_iter().rev()
         {
@@ -128,18 +135,20 @@ impl Raft {
         self.become_follower(now, self.term, out);
     }
 
-    /// The leader has stepped down and invites this node to lead: begins an election at once.
+    /// The leader has stepped down and invites this node to lead (`TimeoutNow`): starts an election
+    /// immediately.
     pub(crate) fn take_over(&mut self, now: Time, out: &mut impl Effects) {
-        self.heard_at = None;
+        self.contact_at = None;
         if self.roster.may_campaign(self.config.id, self.committed) {
             self.become_candidate(now, out);
         }
     }
 
-    /// The leader is lost or has stepped down. Votes are possible, and commands wait for the next leader.
+    /// The leader is lost or has stepped down. This node may vote again, and commands wait for the next
+    /// leader.
     pub(crate) fn forget_leader(&mut self, out: &mut impl Effects) {
         if self.leader.take().is_some() && matches!(self.state, State::Follower(_)) {
-            self.heard_at = None;
+            self.contact_at = None;
             self.reads.ask_again();
             self.emit_role(out);
         }

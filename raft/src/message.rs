@@ -28,7 +28,7 @@ pub struct Message {
     pub body: Body,
 }
 
-/// The kinds of message. Requests are named in the imperative, answers in the past tense.
+/// The kinds of message. Requests are named in the imperative, responses in the past tense.
 #[derive(Clone, Debug, PartialEq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Body {
@@ -37,24 +37,27 @@ pub enum Body {
         /// The last entry of the sender's log.
         last: LogId,
     },
-    /// The answer to [`Body::PreVote`]. It promises nothing. Leaders also send it to invite a successor of an earlier version.
+    /// The response to [`Body::PreVote`]. It is not binding. Leaders also send it to transfer leadership to a
+    /// node of an older release.
     PreVoted {
-        /// The term in which the vote was asked for.
+        /// The term for which the vote was requested.
         campaign: Term,
         /// Whether the vote would be granted.
         granted: bool,
     },
     /// Asks for a vote in the message's term (Raft §5.2).
+    #[doc(alias = "RequestVote")]
     Vote {
         /// The last entry of the candidate's log.
         last: LogId,
     },
-    /// The answer to [`Body::Vote`].
+    /// The response to [`Body::Vote`].
     Voted {
         /// Whether the vote is granted. A granted vote is on disk.
         granted: bool,
     },
     /// Entries of the leader's log after `prev`; without entries, a heartbeat (Raft §5.3).
+    #[doc(alias("AppendEntries", "heartbeat"))]
     Append {
         /// The entry before the first one in `entries`.
         prev: LogId,
@@ -62,7 +65,8 @@ pub enum Body {
         entries: Entries,
         /// The leader's commit index.
         committed: Index,
-        /// The leader's latest `ReadIndex` round. The answer repeats it, and so confirms the leader for that round.
+        /// The leader's latest `ReadIndex` round. The response echoes it, which confirms the leader for that
+        /// round.
         round: u64,
     },
     /// Accepts an append: the follower's log equals the leader's up to `matched` and is on disk up to there.
@@ -72,7 +76,7 @@ pub enum Body {
         /// The latest `ReadIndex` round that the follower has seen.
         round: u64,
     },
-    /// Rejects an append: the follower's log has no entry at `prev`, or another one.
+    /// Rejects an append: the follower's log has no entry at `prev`, or a conflicting one.
     Rejected {
         /// The index of the append's `prev`.
         prev: Index,
@@ -81,29 +85,31 @@ pub enum Body {
         /// The latest `ReadIndex` round that the follower has seen.
         round: u64,
     },
-    /// Tells a follower the new commit index when there are no entries to send. Has no answer.
+    /// Notifies a follower of the new commit index when there are no entries to send. Has no response.
     Commit {
-        /// The leader's commit index. Zero: the leader has stepped down, so the follower may vote at once.
+        /// The leader's commit index. Zero means that the leader has stepped down, so the follower may vote
+        /// immediately.
         committed: Index,
     },
-    /// A part of the leader's snapshot, for a follower whose next entry is compacted (Raft §7).
+    /// A chunk of the leader's snapshot, for a follower whose next entry is compacted (Raft §7).
+    #[doc(alias = "InstallSnapshot")]
     Snapshot {
         /// The last entry that the snapshot covers.
         last: LogId,
-        /// The part's number, from 0.
+        /// The chunk's number, from 0.
         part: u32,
-        /// How many parts the snapshot has.
+        /// How many chunks the snapshot has.
         parts: u32,
-        /// The part's content.
+        /// The chunk's content.
         bytes: Bytes,
         /// The leader's latest `ReadIndex` round.
         round: u64,
     },
-    /// Tells the leader how much of its snapshot has arrived.
+    /// Reports to the leader how much of its snapshot has arrived.
     Received {
         /// The last entry that the snapshot covers.
         last: LogId,
-        /// How many parts the follower holds, counted from the first without gaps.
+        /// How many chunks the follower holds, counted from the first without gaps.
         parts: u32,
         /// The latest `ReadIndex` round that the follower has seen.
         round: u64,
@@ -111,45 +117,51 @@ pub enum Body {
     /// Proposals submitted at a follower. Only the leader of the message's term may append them, and it does so at most
     /// once.
     Forward {
-        /// The follower's incarnation. Sequence numbers start anew in each.
+        /// The follower's incarnation. Sequence numbers restart in each.
         incarnation: u64,
         /// The number of this batch in the follower's incarnation.
         sequence: u64,
         /// The proposals.
         payloads: Arc<[Bytes]>,
     },
-    /// The answer to [`Body::Forward`]. With the highest incarnation it says that the leader has stepped down: without a `first`,
-    /// it invites the receiver to succeed it (thesis §3.10); else it gives back a batch of the incarnation `first`.
+    /// The response to [`Body::Forward`]. With the incarnation `u64::MAX`, it announces that the leader has
+    /// stepped down: without a `first`, it invites the receiver to take over (thesis §3.10); otherwise it
+    /// returns a batch of the incarnation `first`.
     Forwarded {
         /// The incarnation of the request.
         incarnation: u64,
         /// The sequence number of the request.
         sequence: u64,
-        /// The index of the batch's first entry; `None` if the leader had no room and appended none of them.
+        /// The index of the batch's first entry; `None` if the leader rejected the batch and appended none of
+        /// it.
         first: Option<Index>,
     },
-    /// Asks for the index that the sender must have applied before it may answer reads (`ReadIndex`, thesis §6.4).
+    /// Requests the index that the sender must have applied before it may serve reads (`ReadIndex`, thesis
+    /// §6.4).
     AskRead {
-        /// The sender's incarnation. The highest number asks something else: whether the receiver follows changes of the members.
+        /// The sender's incarnation. `u64::MAX` instead asks whether the receiver supports membership
+        /// changes.
         incarnation: u64,
         /// The number of this request in the sender's incarnation.
         sequence: u64,
     },
-    /// The answer to [`Body::AskRead`], sent once a quorum has confirmed the leader after the request arrived.
+    /// The response to [`Body::AskRead`], sent once a quorum has confirmed the leader after the request
+    /// arrived.
     AnsweredRead {
-        /// The incarnation of the request. The highest number says that the sender follows changes of the members.
+        /// The incarnation of the request. `u64::MAX` instead reports that the sender supports membership
+        /// changes.
         incarnation: u64,
         /// The sequence number of the request.
         sequence: u64,
         /// The index to apply first. Every write acknowledged before the request is at or below it.
         index: Index,
     },
-    /// Tells the receiver the sender's higher term, in answer to an outdated request.
+    /// Notifies the receiver of the sender's higher term, in response to a stale request.
     Nudge,
 }
 
 impl Message {
-    /// An upper bound of a message's encoded size in bytes, without its entries, proposals or snapshot part.
+    /// An upper bound of a message's encoded size in bytes, without its entries, proposals or snapshot chunk.
     pub const OVERHEAD_BYTES: usize = 128;
 
     /// An upper bound of the message's encoded size, in bytes.

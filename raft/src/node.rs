@@ -1,4 +1,4 @@
-//! A Raft node for your own event loop: make it with a [`Builder`], submit [`Command`]s, and handle [`Event`]s.
+//! A Raft node for your own event loop: create it with a [`Builder`], submit [`Command`]s, and handle [`Event`]s.
 //!
 //! The [guide](crate::guide) has the driver loop, restarts, snapshots, membership changes and reads.
 
@@ -55,15 +55,16 @@ use crate::Raft;
 #[doc(alias = "RawNode")]
 pub struct RaftNode {
     raft: Raft,
-    /// The addresses of the initial members, as the builder got them.
+    /// The addresses of the initial members, as passed to the builder.
     initial: BTreeMap<NodeId, Bytes>,
-    /// The membership changes without an outcome, to return them if they are rejected.
+    /// The membership changes without an outcome, kept to return them if they are rejected.
     changes: Vec<(Tag, Vec<Change>)>,
     transfer: Option<Transfer>,
     request: Option<Request>,
     /// When the transfer or the request expires, whichever is first.
     timer: Time,
-    /// From how many bytes of delivered log on a step needs a follow-up. Zero while a change, a transfer or a request is open.
+    /// A step needs a follow-up once this many bytes of log are delivered. Zero while a change, a transfer or
+    /// a request is open.
     follow_up_bytes: usize,
 }
 

@@ -1,24 +1,25 @@
-//! Meanings of messages that their names do not tell. The released kinds of message can't change, so later versions use values
-//! of them that older versions never send, and ignore. Only this file knows these values.
+//! Protocol extensions that are encoded in existing message kinds. The released kinds cannot change, so
+//! extensions use field values that older releases never send, and ignore. Only this file knows these values.
 
 use crate::{
     id::{Index, Term},
     message::Body,
 };
 
-/// Something that has no kind of message of its own.
+/// A notification that has no message kind of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Notice {
-    /// The leader has stepped down, so the receiver may vote at once.
+    /// The leader has stepped down, so the receiver may vote immediately.
     SteppedDown,
     /// The leader has stepped down, and invites the receiver to succeed it (thesis §3.10).
     Succeed,
-    /// The leader has stepped down without appending these batches of forwarded proposals. They are for the next one.
+    /// The leader has stepped down without appending these forwarded batches. Send them to the next leader.
     NotTaken { incarnation: u64, batches: Batches },
-    /// The sender leads, follows this, and asks what the receiver follows.
-    AskAboutChanges { follows: Follows },
-    /// The sender follows this, and asks its leader the same with `and_you`.
-    FollowsChanges { follows: Follows, and_you: bool },
+    /// The leader reports which membership entries it supports, and asks the receiver the same.
+    QuerySupport { supports: Support },
+    /// The sender reports which membership entries it supports. With `asks_back`, it asks its leader the
+    /// same.
+    ReportSupport { supports: Support, asks_back: bool },
 }
 
 /// Batches of forwarded proposals, by their sequence numbers in one incarnation of their sender.
@@ -30,7 +31,7 @@ pub(crate) enum Batches {
 }
 
 impl Batches {
-    /// No sequence number has this bit, so older versions find no such batch.
+    /// No sequence number has this bit, so older releases find no such batch.
     const AFTER: u64 = 1 << 63;
 
     const fn of(number: u64) -> Self {
@@ -45,22 +46,22 @@ impl Batches {
     }
 }
 
-/// Which entries about members a node understands. Each level includes those before it.
+/// Which membership entries a node supports. Each level includes those before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Follows {
+pub(crate) enum Support {
     /// None, as far as is known.
     #[default]
     Nothing,
     Changes,
-    /// Also those with members that never vote. The first versions that follow changes take such members for removed ones.
+    /// Also those with learners. The first releases with membership changes treat learners as removed nodes.
     Learners,
 }
 
-impl Follows {
-    /// The entries about members that this version can read.
+impl Support {
+    /// The membership entries that this build can read.
     pub(crate) const ALL: Self = Self::Learners;
 
-    /// The entries that a node can read that has sent this number in its question or answer.
+    /// Decodes the level that a node has sent in its query or report.
     const fn of(level: u64) -> Self {
         if level == 0 { Self::Changes } else { Self::Learners }
     }
@@ -70,7 +71,7 @@ impl Follows {
     }
 }
 
-/// No node starts so often.
+/// No real incarnation reaches this value.
 const NO_INCARNATION: u64 = u64::MAX;
 
 impl Notice {
@@ -82,10 +83,10 @@ impl Notice {
             Self::NotTaken { incarnation: of, batches } => {
                 Body::Forwarded { incarnation, sequence: batches.number(), first: Some(Index(of)) }
             }
-            Self::AskAboutChanges { follows } => Body::AskRead { incarnation, sequence: follows.level() },
-            // An older leader takes the question for an answer to another node.
-            Self::FollowsChanges { follows, and_you } => {
-                let (sequence, index) = (if and_you { 1 } else { 0 }, Index(follows.level()));
+            Self::QuerySupport { supports } => Body::AskRead { incarnation, sequence: supports.level() },
+            // An older leader treats this as a response for another incarnation, and ignores it.
+            Self::ReportSupport { supports, asks_back } => {
+                let (sequence, index) = (if asks_back { 1 } else { 0 }, Index(supports.level()));
                 Body::AnsweredRead { incarnation, sequence, index }
             }
         }
@@ -100,17 +101,17 @@ impl Notice {
                 Self::NotTaken { incarnation: of.0, batches: Batches::of(*sequence) }
             }
             Body::AskRead { incarnation: NO_INCARNATION, sequence } => {
-                Self::AskAboutChanges { follows: Follows::of(*sequence) }
+                Self::QuerySupport { supports: Support::of(*sequence) }
             }
             Body::AnsweredRead { incarnation: NO_INCARNATION, sequence, index } => {
-                Self::FollowsChanges { follows: Follows::of(index.0), and_you: *sequence == 1 }
+                Self::ReportSupport { supports: Support::of(index.0), asks_back: *sequence == 1 }
             }
             _ => return None,
         })
     }
 
-    /// How versions that don't know [`Self::Succeed`] are invited. The answer to a real question can look the same, so it means
-    /// nothing to this one.
+    /// The invitation for releases that don't know [`Self::Succeed`]. A real pre-vote response can look the
+    /// same, so nodes that know `Succeed` give it no special meaning.
     pub(crate) const fn old_invitation(term: Term) -> Body {
         Body::PreVoted { campaign: term.next(), granted: true }
     }

@@ -1,5 +1,5 @@
-//! When a membership change may enter joint consensus: once the new voters could commit without delay (thesis §4.2.1).
-//! Otherwise the change could stop a cluster that works, and nothing could cancel it.
+//! When a membership change may enter joint consensus: once the new voters could commit without delay (thesis
+//! §4.2.1). Otherwise the change could halt a working cluster, and nothing could cancel it.
 
 use core::time::Duration;
 
@@ -35,10 +35,11 @@ impl RecentCommits {
 }
 
 impl Raft {
-    /// Whether a member has answered this leader within an election timeout.
+    /// Whether a member has responded to this leader within an election timeout.
+    #[doc(alias("recent_active", "is_responsive"))]
     pub fn hears(&self, member: NodeId) -> bool {
         let is_recent = |at| self.clock.latest().since(at) <= self.config.election_timeout;
-        self.progress_of(member).is_some_and(|peer| peer.has_answered && is_recent(peer.heard_at))
+        self.progress_of(member).is_some_and(|peer| peer.has_answered && is_recent(peer.contact_at))
     }
 
     pub(crate) fn has_ready_quorum(&self, voters: &Voters) -> bool {
@@ -46,11 +47,12 @@ impl Raft {
     }
 
     pub(crate) fn are_joining_ready(&self) -> bool {
-        let follows = |id| self.progress_of(id).is_some_and(|peer| peer.follows >= self.members().needs());
-        self.members().joining().all(|id| self.is_ready(id) && follows(id))
+        let supports = |id| self.progress_of(id).is_some_and(|peer| peer.supports >= self.members().needs());
+        self.members().joining().all(|id| self.is_ready(id) && supports(id))
     }
 
-    /// Whether a member answers, has the entry that began the change on disk, and lags by at most two election timeouts.
+    /// Whether a member is responsive, has the entry that began the change on disk, and lags by at most two
+    /// election timeouts.
     fn is_ready(&self, member: NodeId) -> bool {
         let Some((leading, peer)) = self.leading().zip(self.progress_of(member)) else { return false };
         let needed = self.members().at().max(leading.recent_commits.earlier);

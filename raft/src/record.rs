@@ -40,25 +40,25 @@ pub enum Record {
         first: Index,
         /// The entries.
         entries: Entries,
-        /// The commit index when the record was issued. It lets a restarted node deliver entries before it hears from a
-        /// leader.
+        /// The commit index when the record was issued. It lets a restarted node deliver entries before it
+        /// has contact with a leader.
         committed: Index,
     },
-    /// A part of a snapshot that is not complete yet. Part 0 begins a new snapshot and drops the parts of an earlier
-    /// one.
+    /// A chunk of a snapshot that is not complete yet. Chunk 0 begins a new snapshot and discards the chunks
+    /// of an earlier one.
     Part {
         /// The last entry that the snapshot will cover.
         last: LogId,
-        /// The part's number, from 0.
+        /// The chunk's number, from 0.
         part: u32,
-        /// The part's content.
+        /// The chunk's content.
         bytes: Bytes,
     },
-    /// Completes the snapshot made of the preceding parts, and shortens the log.
+    /// Completes the snapshot made of the preceding chunks, and shortens the log.
     Snapshot {
         /// The last entry that it covers.
         last: LogId,
-        /// How many parts it has.
+        /// How many chunks it has.
         parts: u32,
         /// The entry after which the log begins now.
         base: LogId,
@@ -68,7 +68,7 @@ pub enum Record {
 }
 
 impl Record {
-    /// An upper bound of a record's encoded size in bytes, without its entries or snapshot part.
+    /// An upper bound of a record's encoded size in bytes, without its entries or snapshot chunk.
     pub const OVERHEAD_BYTES: usize = 64;
 
     /// An upper bound of the record's encoded size, in bytes.
@@ -82,7 +82,7 @@ impl Record {
     }
 }
 
-/// The sum of a WAL's records: the state from which a node starts.
+/// The state that results from replaying a WAL's records, from which a node starts.
 ///
 /// ```
 /// use quorate_raft::{Durable, Image, NodeId, Record, Term, node::RaftNode};
@@ -112,11 +112,11 @@ pub struct Image {
     pub committed: Index,
     /// The latest complete snapshot.
     pub snapshot: Option<Snapshot>,
-    /// An incomplete snapshot: the last entry that it will cover, and the parts so far.
+    /// An incomplete snapshot: the last entry that it will cover, and the chunks so far.
     pub partial: Option<(LogId, Vec<Bytes>)>,
 }
 
-/// Why a record does not fit the image built so far. The journal belongs to another node, or is damaged.
+/// Why a record does not fit the image built so far. The WAL belongs to another node, or is corrupt.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RecordError {
@@ -144,12 +144,12 @@ pub enum RecordError {
         /// The term.
         term: Term,
     },
-    /// A part of a snapshot is missing or out of order.
-    #[error("a snapshot has {before} parts so far, not {part}")]
+    /// A chunk of a snapshot is missing or out of order.
+    #[error("snapshot chunk out of order: expected {before}, found {part}")]
     PartOutOfOrder {
-        /// The number of the part, or the number of parts that the snapshot should have.
+        /// The number of the chunk, or the number of chunks that the snapshot should have.
         part: u32,
-        /// How many parts precede it.
+        /// How many chunks precede it.
         before: usize,
     },
     /// A snapshot does not fit the log that it should shorten.
@@ -193,7 +193,7 @@ impl Image {
             return Err(RecordError::SecondVote { term });
         }
         if term > self.term {
-            self.partial = None; // the next leader may cut its snapshot into other parts
+            self.partial = None; // the next leader may split its snapshot differently
         }
         (self.term, self.vote) = (term, vote);
         Ok(())

@@ -1,8 +1,10 @@
-//! How a removed member learns that it is none.
+//! How a node learns that it has been removed.
 //!
-//! The leader stops sending to it before it has the entry that removes it, so it soon asks for votes, also if it could not use them. The leader then asks
-//! whether it follows changes of the members, as it asks every node before it sends entries about them, and sends it the log up to the latest committed
-//! change. It remembers nothing of that: if a message is lost, the removed member asks for votes again.
+//! The leader stops replicating to the node before it has the entry that removes it, so the node soon sends
+//! pre-vote requests, even if it could not be elected. The leader then asks whether it supports membership
+//! changes, as it does before it sends membership entries to any node, and sends it the log up to the latest
+//! committed change. The leader keeps no state for this: if a message is lost, the removed node sends
+//! pre-vote requests again.
 
 use quorate_machine::NodeId;
 
@@ -12,16 +14,17 @@ use crate::{
 };
 
 impl Raft {
-    /// Whether this node leads, and `node` is no member.
+    /// Whether this node is the leader, and `node` is not a member.
     pub(crate) fn is_removed(&self, node: NodeId) -> bool {
-        self.roster.is_open && self.leading().is_some() && self.roster.slot_of(node) == Roster::NOBODY
+        self.roster.is_open && self.leading().is_some() && self.roster.slot_of(node) == Roster::NO_SLOT
     }
 
-    /// Sends a removed member what comes after `last` in its log. If that is not where the logs match, it answers with an earlier entry.
-    pub(crate) fn tell_removed(&self, to: NodeId, last: LogId, out: &mut impl Effects) {
+    /// Sends a removed node the entries after `last` in its log. If the logs do not match there, it responds
+    /// with an earlier entry.
+    pub(crate) fn notify_removed(&self, to: NodeId, last: LogId, out: &mut impl Effects) {
         let end = self.members().at().min(self.committed);
         let prev = last_not_above(&self.log, last.index.min(end), last.term);
-        // If what it lacks is compacted, it does not learn more.
+        // If the entries that it lacks are compacted, it does not learn of its removal.
         if self.is_removed(to) && prev.index <= last.index {
             let entries = Entries(self.log.slice(prev.index.next(), end));
             self.send(to, Body::Append { prev, entries, committed: self.committed, round: 0 }, out);

@@ -1,5 +1,5 @@
-//! Which members are in force on this node: those of the last entry about members in its log, committed or not (Raft
-//! §6; thesis §4.1).
+//! The membership in effect on this node: that of the last membership entry in its log, committed or not
+//! (Raft §6; thesis §4.1).
 
 use alloc::{
     collections::{BTreeMap, VecDeque},
@@ -14,28 +14,30 @@ use crate::{
     entry::{Entries, Entry},
     id::Index,
     members::Members,
-    notice::Follows,
+    notice::Support,
     snapshot::Snapshot,
 };
 
-/// The members in force, and those that may come back.
+/// The current membership, and earlier ones that may still be needed.
 #[derive(Clone, Debug)]
 pub(crate) struct Roster {
-    /// Whether this node takes part in membership changes: it was made for that, or its log has one.
+    /// Whether this node takes part in membership changes: it was started with them enabled, or its log has
+    /// one.
     pub(crate) is_open: bool,
-    /// Whether no node runs a version that does not know changes.
+    /// Whether all nodes are declared to support membership changes.
     pub(crate) all_follow_changes: bool,
     current: Members,
-    /// The members before these, oldest first: a conflicting entry may remove the latest change, and a snapshot needs the
-    /// members as of its last entry.
+    /// The earlier memberships, oldest first: a conflicting entry may remove the latest change, and a
+    /// snapshot needs the membership as of its last entry.
     earlier: Vec<Members>,
-    /// The voters by slot, then the joining members and the learners. A leader keeps its progress with each in this order.
+    /// The voters by slot, then the joining nodes and the learners. A leader keeps their progress in this
+    /// order.
     receivers: Vec<NodeId>,
 }
 
 impl Roster {
-    /// The slot of a node that is no member.
-    pub(crate) const NOBODY: usize = usize::MAX;
+    /// The slot of a node that is not a member.
+    pub(crate) const NO_SLOT: usize = usize::MAX;
 
     /// The initial members, until the log has others.
     fn fixed(voters: Voters) -> Self {
@@ -43,7 +45,7 @@ impl Roster {
         Self {
             is_open: false,
             all_follow_changes: false,
-            current: Members::founding(voters),
+            current: Members::initial(voters),
             earlier: Vec::new(),
             receivers,
         }
@@ -51,14 +53,15 @@ impl Roster {
 
     /// The members according to the snapshot and the log, which begins after `base`.
     pub(crate) fn recovered(
-        founding: Voters,
+        initial: Voters,
         is_open: bool,
         snapshot: Option<&Snapshot>,
         base: Index,
         log: &VecDeque<Entry>,
     ) -> Self {
-        let mut roster = Self { is_open, ..Self::fixed(founding) };
-        // A snapshot that was rebuilt from `Snapshot::parts` has no members. Then the entries that it covers count, too.
+        let mut roster = Self { is_open, ..Self::fixed(initial) };
+        // A snapshot that was rebuilt from `Snapshot::parts` has no membership. Then the entries that it
+        // covers count, too.
         let mut covered = Index::ZERO;
         if let Some((snapshot, members)) = snapshot.zip(snapshot.and_then(Snapshot::members)) {
             covered = snapshot.last.index;
@@ -78,7 +81,7 @@ impl Roster {
         self.earlier.first_mut().unwrap_or(&mut self.current).set_initial_addresses(addresses);
     }
 
-    /// The members in force, then those before them that the log still has.
+    /// The current membership, then the earlier ones that the log still has.
     pub(crate) fn newest_first(&self) -> impl Iterator<Item = &Members> {
         core::iter::once(&self.current).chain(self.earlier.iter().rev())
     }
@@ -91,18 +94,18 @@ impl Roster {
         self.current.voters()
     }
 
-    /// Everybody whom a leader sends the log, by slot.
+    /// All nodes to which a leader replicates the log, by slot.
     pub(crate) fn receivers(&self) -> &[NodeId] {
         &self.receivers
     }
 
     pub(crate) fn slot_of(&self, node: NodeId) -> usize {
-        self.receivers.iter().position(|id| *id == node).unwrap_or(Self::NOBODY)
+        self.receivers.iter().position(|id| *id == node).unwrap_or(Self::NO_SLOT)
     }
 
-    /// Whether this voter was found to follow such entries when the current members, or those before them, were accepted. A
-    /// leader checks that for all voters that stay.
-    pub(crate) fn was_found_to_follow(&self, node: NodeId, needed: Follows) -> bool {
+    /// Whether this voter was found to support such entries when the current or an earlier membership was
+    /// accepted. A leader checks that for all voters that stay.
+    pub(crate) fn was_found_to_support(&self, node: NodeId, needed: Support) -> bool {
         let stays = |members: &Members| members.voters().contains(node) && members.target().contains(&node);
         let mut accepted = self.earlier.iter().chain([&self.current]).filter(|it| it.at() > Index::ZERO);
         accepted.any(|members| members.needs() >= needed && stays(members))
@@ -113,22 +116,22 @@ impl Roster {
         self.is_open && (self.current.at() > committed || self.current.are_changing())
     }
 
-    /// What the node at this slot must follow to be sent the log, which may have entries about members that are not settled. New members and learners can
-    /// be of any version.
-    pub(crate) fn needs(&self, slot: usize, committed: Index) -> Follows {
+    /// What the node at this slot must support to be sent the log, which may contain the entries of an
+    /// unfinished membership change. Joining nodes and learners can run any release.
+    pub(crate) fn needs(&self, slot: usize, committed: Index) -> Support {
         let is_new = slot >= self.voters().len();
-        if is_new || self.is_unsettled(committed) { self.current.needs() } else { Follows::Nothing }
+        if is_new || self.is_unsettled(committed) { self.current.needs() } else { Support::Nothing }
     }
 
-    /// Whether `node` may ask for votes. One that was removed may do so until that is committed: perhaps no other node has
-    /// the entry that removes it, and without this node's log nobody could be elected (thesis §4.2.2).
+    /// Whether `node` may start an election. A removed node may until its removal is committed: it may be the
+    /// only one with that entry, and then no other node could be elected (thesis §4.2.2).
     pub(crate) fn may_campaign(&self, node: NodeId, committed: Index) -> bool {
         let voted = || self.earlier.last().is_some_and(|members| members.voters().contains(node));
         self.voters().contains(node) || (self.current.at() > committed && voted())
     }
 
-    /// These members are in force from now on, however the node was made: its own list would count other quorums than the
-    /// rest of the cluster does.
+    /// Makes this the current membership, regardless of how the node was started: with its configured list,
+    /// it would count different quorums than the other nodes.
     pub(crate) fn adopt(&mut self, members: Members) {
         self.is_open = true;
         let before = core::mem::replace(&mut self.current, members);
@@ -136,7 +139,7 @@ impl Roster {
         self.list_receivers();
     }
 
-    /// Adopts the members in entries that were appended from `first` on. Returns whether there were any.
+    /// Adopts the memberships in entries that were appended from `first` on. Returns whether there were any.
     #[cold]
     pub(crate) fn read(&mut self, first: Index, entries: &Entries) -> bool {
         let before = self.current.at();
@@ -148,7 +151,8 @@ impl Roster {
         self.current.at() != before
     }
 
-    /// The log was truncated from `first` on: brings back the members before. Returns whether they are others.
+    /// The log was truncated from `first` on: reverts to the membership before that. Returns whether it
+    /// changed.
     pub(crate) fn truncate(&mut self, first: Index) -> bool {
         let before = self.current.at();
         while self.current.at() >= first {
@@ -159,12 +163,12 @@ impl Roster {
         self.current.at() != before
     }
 
-    /// The members as of an entry, for the snapshot that ends there. `None` if they were the founding ones.
+    /// The membership as of an entry, for the snapshot that ends there. `None` if it was the initial one.
     pub(crate) fn as_of(&self, upto: Index) -> Option<&Members> {
         self.newest_first().find(|members| members.at() <= upto).filter(|members| members.at() > Index::ZERO)
     }
 
-    /// The log was compacted up to `upto`, so members before those as of then will not come back.
+    /// The log was compacted up to `upto`: drops the memberships that were superseded by then.
     pub(crate) fn compact(&mut self, upto: Index) {
         if self.current.at() <= upto {
             return self.earlier.clear();

@@ -1,5 +1,5 @@
-//! Catching up: a node that lacks entries fetches them from any node that has them. What is committed never changes, so
-//! it does not matter who sends it.
+//! Catching up: a node that lacks entries fetches them from any node that has them. Committed entries never
+//! change, so it does not matter which node sends them.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -16,22 +16,23 @@ use super::{
     state::{Log, State},
 };
 
-/// How many parts of a snapshot are sent at once. The receiver then asks for more.
-pub(crate) const PARTS_AT_ONCE: u32 = 16;
+/// How many snapshot chunks are sent per request. The receiver then requests more.
+pub(crate) const PARTS_PER_REQUEST: u32 = 16;
 
-/// A snapshot that is being fetched. Always from one node, because others may have cut theirs differently.
+/// A snapshot that is being fetched. Always from one node, because others may have split theirs differently.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Partial {
     from: NodeId,
     last: LogId,
-    /// When its first part arrived.
+    /// When its first chunk arrived.
     since: Aside<Time>,
-    /// Whether the sender has dropped the snapshot before this one, as it does in a crash. Then any other sender is preferred.
+    /// Whether the sender has dropped the previous snapshot in mid-transfer, as it does in a crash. Then any
+    /// other sender is preferred.
     is_restarted: bool,
     pub(crate) held: Assembly,
 }
 
-/// The latest request, which is not repeated before an answer is overdue.
+/// The latest request, which is not retransmitted before its response is overdue.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fetch {
     to: NodeId,
@@ -40,18 +41,18 @@ pub(crate) struct Fetch {
     at: Time,
 }
 
-/// The node from which this one has last received what it lacked. It keeps its log for this node, and another one would send
-/// the same again, or begin another snapshot.
+/// The node from which this one last received missing data. It retains its log for this node, whereas another
+/// would resend the same data, or begin another snapshot.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Source {
     node: NodeId,
-    heard_at: Time,
+    contact_at: Time,
     /// Until then, more of its responses are expected.
     busy_until: Time,
 }
 
 impl Log {
-    /// Asks `to` for what follows on this node's log, unless another transfer is going on.
+    /// Requests the entries after this node's log from `to`, unless another transfer is in progress.
     pub(crate) fn fetch(&mut self, now: Time, to: NodeId, out: &mut OutboxOf<Self>) {
         if self.is_installing() {
             return self.report_installing(now, out);
@@ -71,8 +72,8 @@ impl Log {
         self.disk.log < self.slots.base().index
     }
 
-    /// A disk may be far slower than the link, and shows no progress. So the node that will send the entries after the snapshot
-    /// is told to keep them.
+    /// A disk may be far slower than the link, and reports no progress. So this asks the node that will send
+    /// the entries after the snapshot to retain them.
     #[cold]
     pub(crate) fn report_installing(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if let Some(node) = self.leader.or(self.source.map(|source| source.node)) {
@@ -81,10 +82,10 @@ impl Log {
         }
     }
 
-    /// This node cannot take more at the moment. That is no reason to leave its source.
+    /// This node cannot accept more at the moment. That is not the source's fault, so it does not time out.
     fn keep_source(&mut self, now: Time, node: NodeId) {
         if let Some(source) = self.source.as_mut().filter(|source| source.node == node) {
-            source.heard_at = now;
+            source.contact_at = now;
         }
     }
 
@@ -93,9 +94,9 @@ impl Log {
     fn snapshot_source(&self, now: Time) -> Option<NodeId> {
         let partial = self.partial.as_ref()?;
         let source = self.source.filter(|source| source.node == partial.from)?;
-        let invested = source.heard_at.since(*partial.since);
+        let invested = source.contact_at.since(*partial.since);
         let patience = self.config.election_timeout.saturating_mul(2).saturating_add(invested / 4);
-        (now.since(source.heard_at) < patience).then_some(source.node)
+        (now.since(source.contact_at) < patience).then_some(source.node)
     }
 
     /// The node that has sent something new within the longest election timeout, unless another one is preferred.
@@ -103,24 +104,24 @@ impl Log {
         let recent = self.config.election_timeout.saturating_mul(2);
         let is_reliable = self.partial.as_ref().is_none_or(|partial| !partial.is_restarted);
         self.source
-            .filter(|source| is_reliable && now.since(source.heard_at) <= recent)
+            .filter(|source| is_reliable && now.since(source.contact_at) <= recent)
             .map(|source| source.node)
     }
 
-    /// `node` has sent a part or new entries. If `more` will come, waits for that twice as long as this has taken, so that a
-    /// slow link is not filled with duplicates.
-    fn hear_source(&mut self, now: Time, node: NodeId, more: bool) {
+    /// `node` has sent a chunk or new entries. If `more` will follow, waits twice as long as this response
+    /// took, so that a slow link is not filled with duplicates.
+    fn on_source_progress(&mut self, now: Time, node: NodeId, more: bool) {
         let before = self.source.filter(|source| source.node == node);
-        let took = before.map_or(Duration::ZERO, |source| now.since(source.heard_at));
+        let took = before.map_or(Duration::ZERO, |source| now.since(source.contact_at));
         let patience = took.clamp(self.config.heartbeat, self.config.election_timeout).saturating_mul(2);
         let busy_until = if more { now + patience } else { now };
-        self.source = Some(Source { node, heard_at: now, busy_until });
+        self.source = Some(Source { node, contact_at: now, busy_until });
         if more && self.own_slot.is_none() && self.recent_source(now).is_some() {
             self.election_at = busy_until; // no heartbeat reminds this node to retry
         }
     }
 
-    /// Frees an incomplete snapshot if the log is committed as far as it reaches.
+    /// Frees an incomplete snapshot if the log is already committed up to its last entry.
     #[cold]
     pub(crate) fn drop_obsolete_parts(&mut self) {
         self.partial.take_if(|partial| partial.last.index <= self.committed);
@@ -149,7 +150,7 @@ impl Log {
         .max(self.committed)
     }
 
-    /// Fetches from a node that knows more entries to be committed, unless this node's own leader will send them.
+    /// Fetches from a node with a higher commit index, unless this node's own leader will send the entries.
     pub(crate) fn fetch_committed(
         &mut self,
         now: Time,
@@ -163,7 +164,8 @@ impl Log {
         }
     }
 
-    /// Takes over what is committed at the sender. A candidate takes all, if it copies the sender's log.
+    /// Accepts the entries that are committed at the sender. A candidate that is adopting the sender's log
+    /// accepts uncommitted ones, too.
     pub(crate) fn on_fetched(
         &mut self,
         now: Time,
@@ -193,9 +195,9 @@ impl Log {
         if !is_new || matches!(self.state, State::Preparing(_)) {
             return self.fetch_committed(now, from, committed, out);
         }
-        // A node's own leader sends the rest by itself.
+        // A node's own leader sends the remaining entries without a request.
         let more = committed > end && self.leader != Some(from);
-        self.hear_source(now, from, more);
+        self.on_source_progress(now, from, more);
         if more {
             self.request(now, from, out);
         }
@@ -218,7 +220,8 @@ impl Log {
             return;
         }
         let same = |partial: &Partial| partial.from == from && partial.last == last;
-        // Another snapshot takes the place of an incomplete one only if its sender has dropped one, or is unresponsive.
+        // Another snapshot replaces an incomplete one only if that one's sender has dropped a snapshot, or is
+        // unresponsive.
         let is_over = |partial: &Partial| {
             let is_over =
                 if partial.from == from { partial.last.index < last.index } else { partial.is_restarted };
@@ -234,15 +237,15 @@ impl Log {
         }
         let Some(partial) = self.partial.as_mut().filter(|partial| same(partial)) else { return };
         let held = partial.held.count();
-        partial.held.insert(part, bytes, PARTS_AT_ONCE as usize);
+        partial.held.insert(part, bytes, PARTS_PER_REQUEST as usize);
         let count = partial.held.count();
         if count == parts {
             let parts = self.partial.take().map(|partial| partial.held.into_chunks()).unwrap_or_default();
             self.install(Snapshot::new(last, self.epoch_to_install(epoch), parts), out);
             self.advance_commit(now, last.index, out);
         }
-        self.hear_source(now, from, count < parts || self.leader != Some(from));
-        if count == parts || count / PARTS_AT_ONCE > held / PARTS_AT_ONCE {
+        self.on_source_progress(now, from, count < parts || self.leader != Some(from));
+        if count == parts || count / PARTS_PER_REQUEST > held / PARTS_PER_REQUEST {
             self.request(now, from, out);
         }
     }

@@ -1,4 +1,4 @@
-//! Changes of the voters: when one is reported, and which ones come too late.
+//! Membership changes: when one is reported as complete, and which ones are rejected as outdated.
 
 use core::hash::{Hash, Hasher};
 
@@ -19,7 +19,7 @@ pub(crate) struct Change {
     tag: Tag,
     at: LogId,
     pub(crate) since: Time,
-    /// The new voters that know it, also after a crash.
+    /// The new voters that have durably recorded it.
     known_by: Tally,
     pub(crate) retry: Retry,
 }
@@ -31,8 +31,8 @@ impl Change {
 }
 
 impl Log {
-    /// A change is committed that began the epoch in force. It is reported once a quorum of the new voters knows it, so that
-    /// the old ones can be stopped then.
+    /// The change that began the current epoch is committed. It is reported once a quorum of the new voters
+    /// has recorded it, so that the caller can then stop the old ones.
     #[cold]
     pub(crate) fn await_new_voters(&mut self, tag: Tag, at: LogId, since: Time, out: &mut OutboxOf<Self>) {
         let now = self.clock.latest();
@@ -45,12 +45,12 @@ impl Log {
         }
     }
 
-    /// Asks for the entry that has changed the voters. Whoever sends it has it on disk.
+    /// Requests the entry that changed the voters. A node that sends it has it on disk.
     fn ask_new_voters(&self, change: Index, out: &mut OutboxOf<Self>) {
         self.send_to_all(&Body::Fetch { after: change.previous(), held: None }, out);
     }
 
-    /// A node has shown that it knows all epochs up to `epoch`, also after a crash.
+    /// A node has shown that it has durably recorded all epochs up to `epoch`.
     pub(crate) fn count_new_voter(&mut self, node: NodeId, epoch: Index, out: &mut OutboxOf<Self>) {
         let Some(change) = self.proposals.change.as_mut().filter(|change| epoch >= change.at.index) else {
             return;
@@ -67,8 +67,8 @@ impl Log {
         }
     }
 
-    /// Other voters are in force. The last change was known, or they could not have decided this one. Changes that wait were
-    /// meant for the voters before, and would undo this one.
+    /// A new epoch has begun. The previous change is complete, or its voters could not have committed this
+    /// one. Waiting changes were based on the previous voters, and would revert this one.
     pub(crate) fn settle_changes(&mut self, out: &mut OutboxOf<Self>) {
         self.report_change(out);
         while self.reject_unready(Refusal::Outdated, out) {}
@@ -83,7 +83,7 @@ impl Log {
         }
     }
 
-    /// Asks again, or gives up after `outcome_timeout`.
+    /// Retransmits, or gives up after `outcome_timeout`.
     pub(crate) fn expire_change(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let timeout = self.config.outcome_timeout;
         let Some(change) = &mut self.proposals.change else { return };

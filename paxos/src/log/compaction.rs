@@ -15,7 +15,7 @@ use super::{
 };
 use crate::shared::snapshot::Writer;
 
-/// A snapshot that is being written. Until it is complete, the log and the snapshot before it stay.
+/// A snapshot that is being written. The log and the previous snapshot are kept until it is complete.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Compaction {
     tag: Aside<Tag>,
@@ -67,7 +67,7 @@ impl Log {
         }
     }
 
-    /// Writes all the rest, because the chunks of another snapshot follow.
+    /// Writes all remaining chunks now, because the chunks of another snapshot follow.
     pub(crate) fn complete_compaction(&mut self, out: &mut OutboxOf<Self>) {
         self.write_batch(usize::MAX, out);
     }

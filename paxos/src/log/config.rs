@@ -28,51 +28,64 @@ use super::{
 pub struct Config {
     /// This node's id.
     pub id: NodeId,
-    /// The first voters: the same on every node that the cluster begins with. Once a node has taken part, its journal has them, and this list
-    /// no longer counts; later ones are in the log. A node that joins later is given its contacts instead: any nodes from which it can fetch the
-    /// log, but not itself. A node that is in its own list is an initial member.
+    /// The initial voters: the same on every node that bootstraps the cluster. Once a node has taken part,
+    /// they are in its write-ahead log (WAL), and this list is ignored; later voters are in the log.
+    ///
+    /// A joining node lists its contacts here instead: any nodes from which it can fetch the log, but not
+    /// itself. A node that is in its own list is an initial member.
     pub voters: Voters,
     /// Whether this node may start without being one of `voters`, to join them later by
-    /// [`Command::ChangeVoters`](super::Command::ChangeVoters). Until then it follows the log and votes for nothing.
+    /// [`Command::ChangeVoters`](super::Command::ChangeVoters). Until then it fetches the log, but does not
+    /// vote.
     pub joins: bool,
-    /// How long a follower waits for its leader before it looks for another one; each wait is drawn between this and twice as
-    /// long. A leader that hears from no quorum for this long steps down. Set it to several times `heartbeat` and the
-    /// round-trip time: shorter causes needless elections, longer delays the replacement of a dead leader.
+    /// How long a follower waits for its leader before it starts an election; each wait is randomized between
+    /// this and twice as long. A leader that gets no response from a quorum for this long steps down
+    /// (CheckQuorum). Set it to several times `heartbeat` and the round-trip time: a shorter one causes
+    /// needless elections, a longer one delays failover.
     pub election_timeout: Duration,
-    /// The interval at which a leader sends heartbeats. A longer one delays the repair of lost messages.
+    /// The interval at which a leader sends heartbeats. A longer one delays retransmissions.
     pub heartbeat: Duration,
     /// A leader whose disk has not acknowledged a record for this long steps down, so that a node with a working disk can
     /// lead. Set it well above the slowest sync of a healthy disk.
     pub disk_timeout: Duration,
-    /// How long a command may wait for its outcome. After that, a proposal ends as unknown, or as refused if it was never
-    /// sent, and a read as refused. [`change_voters_when_ready`](super::Log::change_voters_when_ready) may first wait as long for the voters.
+    /// How long a command may wait for its outcome. After that, a read is rejected. A proposal ends as
+    /// unknown, or is rejected if it was never sent.
+    /// [`change_voters_when_ready`](super::Log::change_voters_when_ready) may first wait as long for the
+    /// voters.
     pub outcome_timeout: Duration,
     /// The largest proposal, in bytes.
     pub proposal_bytes_max: usize,
-    /// The largest message or record, as an upper bound of its encoded size. At least `proposal_bytes_max` and a few hundred
-    /// bytes. Must be the same on every node, because a node ignores larger batches than its own limit allows. Also how much
-    /// of the application's snapshot is written to disk at a time, while promises and entries wait; more if the log would become full.
+    /// The largest message or record, as an upper bound of its encoded size. It must exceed
+    /// `proposal_bytes_max` by a few hundred bytes, and be the same on every node, because a node ignores
+    /// batches above its own limit.
+    ///
+    /// It is also how much of a snapshot is written to disk at a time while promises and entries wait, unless
+    /// the log is about to fill up.
     pub batch_bytes_max: usize,
-    /// The most entries in one message, record or event.
+    /// The maximum number of entries in one message, record or event.
+    #[doc(alias = "batch_size")]
     pub batch_entries_max: usize,
-    /// How many bytes of entries a leader sends to one follower before it waits for an answer.
+    /// Flow control: how many bytes of unacknowledged entries a leader sends to one follower.
     pub inflight_bytes_max: usize,
-    /// How many bytes of entries since the last snapshot the log may hold in memory. When it is full, proposals are refused as busy until a snapshot
-    /// compacts it ([`Log::needs_snapshot`](super::Log::needs_snapshot)); those that would not fit into an empty log are refused as too large.
+    /// How many bytes of entries since the last snapshot the log may hold in memory. When it is full,
+    /// proposals are rejected as busy until a snapshot compacts it
+    /// ([`Log::needs_snapshot`](super::Log::needs_snapshot)). Proposals that would not fit into an empty log
+    /// are rejected as too large.
     pub log_bytes_max: usize,
     /// How many commands may wait for their outcome on this node.
     pub outstanding_max: usize,
-    /// The largest part of this node's own snapshots, in bytes.
+    /// The largest chunk of this node's own snapshots, in bytes.
     pub snapshot_part_bytes_max: usize,
-    /// How many parts of that size a received snapshot may take in memory. A node that needs a larger one gets no further entries, and says so
-    /// ([`Log::refuses_snapshot`](super::Log::refuses_snapshot)). Its own snapshots have no limit, since the application holds that state anyway:
-    /// otherwise the log would fill up.
+    /// How many chunks of that size a received snapshot may occupy in memory. A node that needs a larger
+    /// snapshot receives no further entries, and reports that in
+    /// [`Log::refuses_snapshot`](super::Log::refuses_snapshot). Its own snapshots have no limit: the
+    /// application holds that state anyway, and without them the log would fill up.
     pub snapshot_parts_max: u32,
-    /// How many entries stay in the log when a snapshot compacts it, so that a node that lags a little does not need the
-    /// snapshot. None stay if they would take more than half of `log_bytes_max`. More stay for a node that is catching up and makes
-    /// progress, up to the size of the snapshot plus `log_bytes_max`.
+    /// How many trailing entries log compaction keeps, so that a node that lags a little does not need the
+    /// snapshot. None are kept if they would take more than half of `log_bytes_max`. More are kept for a node
+    /// that is catching up and makes progress, up to the size of the snapshot plus `log_bytes_max`.
     pub log_keep_entries: u64,
-    /// The last index that the application has applied, if it keeps its state on a disk of its own; zero for one that starts
+    /// The last index that the application has applied, if it persists its own state; zero if it starts
     /// empty.
     pub applied: Index,
 }
@@ -198,7 +211,7 @@ impl Config {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// This node is not one of the voters, and was not told to join them.
+    /// This node is not one of the voters, and `joins` is not set.
     #[error("this node, {id}, is not one of the voters, and `joins` is not set")]
     NotAVoter {
         /// This node's id.
@@ -206,7 +219,7 @@ pub enum ConfigError {
     },
     /// The heartbeat interval is zero or longer than half the election timeout.
     #[error(
-        "a heartbeat interval of {heartbeat:?} does not suit an election timeout of {election_timeout:?}"
+        "the heartbeat interval of {heartbeat:?} must be above zero and at most half the election timeout of {election_timeout:?}"
     )]
     HeartbeatTooSlow {
         /// The heartbeat interval.
@@ -214,7 +227,7 @@ pub enum ConfigError {
         /// The election timeout.
         election_timeout: Duration,
     },
-    /// `batch_bytes_max` is too small for the largest proposal or snapshot part.
+    /// `batch_bytes_max` is too small for the largest proposal or snapshot chunk.
     #[error(
         "batch_bytes_max is {batch_bytes_max}, too small for a payload of {needed} bytes and its overhead"
     )]
@@ -224,7 +237,7 @@ pub enum ConfigError {
         /// The largest payload that must fit.
         needed: usize,
     },
-    /// A limit or timeout is zero, so that nothing could ever happen.
+    /// A limit or timeout is zero, which would prevent all progress.
     #[error("{field} must not be zero")]
     Zero {
         /// The name of the field.
@@ -235,7 +248,7 @@ pub enum ConfigError {
     LogTooSmall {
         /// The configured `log_bytes_max`.
         log_bytes_max: usize,
-        /// What an empty proposal takes.
+        /// The space that an empty proposal takes, in bytes.
         needed: usize,
     },
 }

@@ -1,5 +1,6 @@
-//! Elections: a node leads if a quorum misses a leader and promises it a ballot, whatever its log. It then takes over the log
-//! of the quorum's highest vote, as [`Proposer::propose`](crate::synod::Proposer::propose) takes over a value.
+//! Leader election: a node leads if a quorum has no live leader and promises it a ballot, regardless of its
+//! log. It then adopts the log of the quorum's highest vote, as
+//! [`Proposer::propose`](crate::synod::Proposer::propose) adopts a value.
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 use quorate_quorum::{Outcome, Tally};
@@ -13,11 +14,11 @@ use super::{
 };
 use crate::synod::Ballot;
 
-/// What a candidate has learnt in phase 1.
+/// What a candidate has learned in phase 1.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Preparing {
     promises: Tally,
-    /// The highest vote that a promise has reported; of equal ones, that for the longest log.
+    /// The highest vote that a promise has reported; among equal votes, the one with the longest log.
     best: Option<Best>,
     /// Up to where the log equals the best one. `None` until a quorum has promised.
     copied: Option<Index>,
@@ -31,7 +32,7 @@ struct Best {
 }
 
 impl Preparing {
-    /// Whether a quorum has promised, and the log of `node` is the one to take over.
+    /// Whether a quorum has promised, and the log of `node` is the one to adopt.
     pub(crate) fn copies_from(&self, node: NodeId) -> bool {
         self.copied.is_some() && self.best.is_some_and(|best| best.node == node)
     }
@@ -49,14 +50,15 @@ impl Preparing {
 }
 
 impl Log {
-    /// The election timeout has passed. Asks first whether a quorum misses a leader, without beginning a ballot.
-    pub(crate) fn on_leader_missed(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    /// The election timeout has passed. Runs a pre-vote first: checks that a quorum has no live leader,
+    /// without beginning a ballot.
+    pub(crate) fn on_election_timeout(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.leader = None;
         self.redraw_election(now);
         self.reads.ask_again();
         self.flush_soon(now);
         if self.own_slot.is_none() {
-            return self.look_around(now, out);
+            return self.poll_voters(now, out);
         }
         self.counters.elections += 1;
         let mut tally = Tally::default();
@@ -67,9 +69,9 @@ impl Log {
         self.count_answers(now, out);
     }
 
-    /// A node that isn't a voter follows the log by asking one voter after the other, until one has something new. Those that it knows from its log may have been
-    /// replaced and stopped, so it also asks those of its configuration.
-    fn look_around(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    /// A non-voter follows the log by polling random voters until one has new entries. The voters in its log
+    /// may have been replaced and stopped, so it also polls those in its configuration.
+    fn poll_voters(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if let Some(source) = self.recent_source(now) {
             return self.fetch(now, source, out);
         }
@@ -82,7 +84,7 @@ impl Log {
     }
 
     pub(crate) fn on_ask(&mut self, now: Time, from: NodeId, out: &mut OutboxOf<Self>) {
-        let free = !self.hears_leader(now) || self.leader == Some(from);
+        let free = !self.has_live_leader(now) || self.leader == Some(from);
         self.send(from, Body::Answered { free }, out);
     }
 
@@ -99,8 +101,8 @@ impl Log {
         }
     }
 
-    /// Begins a ballot above all that this node has heard of. Nobody is asked before the own promise is on disk, so a node
-    /// never uses a ballot twice.
+    /// Begins a ballot above all that this node has seen. *Prepare* is sent only after the node's own promise
+    /// is on disk, so a node never uses a ballot twice.
     pub(crate) fn become_candidate(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if self.seen.round == u64::MAX {
             return; // there is no higher round
@@ -117,7 +119,7 @@ impl Log {
         let found = (self.vote, self.slots.last_sealed());
         if self.count_promise(self.config.id, found) {
             self.send_to_all(&Body::Prepare, out);
-            self.take_over(now, out);
+            self.adopt_best_log(now, out);
         }
     }
 
@@ -128,11 +130,11 @@ impl Log {
         found: (Vote, Index),
         out: &mut OutboxOf<Self>,
     ) {
-        // Without its own promise on disk, a candidate has asked nobody.
+        // Until its own promise is on disk, a candidate has sent no requests.
         let has_asked =
             matches!(&self.state, State::Preparing(preparing) if preparing.promises.granted() > 0);
         if has_asked && self.count_promise(from, found) {
-            self.take_over(now, out);
+            self.adopt_best_log(now, out);
         }
     }
 
@@ -147,8 +149,9 @@ impl Log {
         counts
     }
 
-    /// Once a quorum has promised, takes over the log of its highest vote. All that lower ballots have committed is in it.
-    fn take_over(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    /// Once a quorum has promised, adopts the log of its highest vote, which contains everything that lower
+    /// ballots have committed.
+    fn adopt_best_log(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let State::Preparing(preparing) = &mut self.state else { return };
         let Some(best) = preparing.best else { return };
         if preparing.promises.outcome(&self.epochs.current().voters) != Outcome::Won {
@@ -161,7 +164,8 @@ impl Log {
         self.fetch(now, best.node, out);
     }
 
-    /// The log equals that of `from` up to `end`. Leads once that is all that `from` has promised to hold.
+    /// The log equals that of `from` up to `end`. Becomes the leader once that covers the log that `from`
+    /// reported in its promise.
     pub(crate) fn on_copied(&mut self, now: Time, from: NodeId, end: Index, out: &mut OutboxOf<Self>) {
         let State::Preparing(preparing) = &mut self.state else { return };
         preparing.copied = preparing.copied.max(Some(end));
@@ -174,7 +178,8 @@ impl Log {
         }
     }
 
-    /// Votes for the log up to `found`, and leads on from there. More may have become known as committed in the meantime.
+    /// Votes for the log up to `found`, and continues it as the leader. The commit index may have advanced
+    /// beyond `found` meanwhile.
     fn become_leader(&mut self, now: Time, found: Index, out: &mut OutboxOf<Self>) {
         let found = found.max(self.committed);
         self.vote_for(found, out);
@@ -187,7 +192,7 @@ impl Log {
         self.send_heartbeats(now, out);
     }
 
-    /// A candidate repeats what may be lost.
+    /// A candidate retransmits what may be lost.
     pub(crate) fn prepare_again(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.heartbeat_at = now + self.config.heartbeat;
         let State::Preparing(preparing) = &self.state else { return };
@@ -204,20 +209,20 @@ impl Log {
         self.keep_answers();
         self.state = State::following(self.committed);
         self.leader = None;
-        self.heard_at = None;
+        self.contact_at = None;
         self.redraw_election(now);
         self.reads.ask_again();
         self.emit_role(out);
     }
 
-    /// Somebody has promised a higher ballot: this one can't go on with all voters.
+    /// Another node has promised a higher ballot, and so rejects this one: steps down.
     pub(crate) fn on_nudge(&mut self, now: Time, ballot: Ballot, out: &mut OutboxOf<Self>) {
         if ballot > self.promised && matches!(self.state, State::Leader(_) | State::Preparing(_)) {
             self.become_follower(now, out);
         }
     }
 
-    /// Restarts the election timer with a new random timeout, so that two nodes rarely ask at the same time.
+    /// Restarts the election timer with a new random timeout, which makes competing candidates rare.
     pub(crate) fn redraw_election(&mut self, now: Time) {
         let timeout = self.config.election_timeout;
         self.drawn_timeout = self.rng.span(timeout..timeout.saturating_mul(2));
@@ -229,9 +234,11 @@ impl Log {
         self.election_at = now + self.drawn_timeout;
     }
 
-    /// Whether this node leads, or heard from the leader within the shortest election timeout.
-    pub(crate) fn hears_leader(&self, now: Time) -> bool {
+    /// Whether this node is the leader, or has received a message from the leader within the minimum election
+    /// timeout.
+    pub(crate) fn has_live_leader(&self, now: Time) -> bool {
         let recent = |at: Time| now.since(at) < self.config.election_timeout;
-        matches!(self.state, State::Leader(_)) || (self.leader.is_some() && self.heard_at.is_some_and(recent))
+        matches!(self.state, State::Leader(_))
+            || (self.leader.is_some() && self.contact_at.is_some_and(recent))
     }
 }

@@ -1,4 +1,4 @@
-//! Who decides which entries: the voters can change, and the log continues.
+//! Epochs: the ranges of the log between membership changes, each decided by one set of voters.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -15,20 +15,23 @@ use super::{
     state::{Log, State},
 };
 
-/// The voters that decide the entries after `since`, up to and including the entry that sets the next voters.
+/// A configuration: the voters that decide the entries after `since`, up to and including the entry that sets
+/// the next voters.
+#[doc(alias("ClusterConfig", "membership"))]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Epoch {
-    /// The index of the entry that has set these voters; 0 for those of the configuration.
+    /// The index of the entry that set these voters; 0 for the initial voters.
     pub since: Index,
     /// The voters.
     pub voters: Arc<Voters>,
 }
 
-/// The epoch in force and its neighbours: from the one in which the log begins to one that is proposed but not committed.
+/// The known epochs: from the one in which the log begins, through the current one, to one that is proposed
+/// but not committed.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Epochs {
-    /// Rising, never empty.
+    /// Ascending, never empty.
     list: Vec<Epoch>,
     current: Epoch,
     /// Where the next epoch begins; [`Index::END`] if none is proposed.
@@ -54,7 +57,7 @@ impl Epochs {
         self.list.iter().rev().find(|epoch| epoch.since <= index).unwrap_or(&self.current)
     }
 
-    /// Notes the changes of voters among new entries.
+    /// Records the membership changes among new entries.
     pub(crate) fn extend<'a>(&mut self, first: Index, entries: impl IntoIterator<Item = &'a Entry>) {
         for (nth, entry) in entries.into_iter().enumerate() {
             let since = first.plus(nth as u64);
@@ -69,7 +72,8 @@ impl Epochs {
         self.list.last().map_or(Index::ZERO, |epoch| epoch.since)
     }
 
-    /// The log was truncated from `first` on. Epochs in force stay: their entries are committed.
+    /// The log was truncated from `first` on. The current and earlier epochs stay: their entries are
+    /// committed.
     pub(crate) fn truncate(&mut self, first: Index) {
         let current = self.current.since;
         self.list.retain(|epoch| epoch.since < first || epoch.since <= current);
@@ -89,7 +93,7 @@ impl Epochs {
         self.find_next();
     }
 
-    /// Moves on to the epoch in force after `committed`. Returns the one that it ends, if it is another one.
+    /// Advances to the epoch in effect after `committed`. Returns the epoch that this ends, if any.
     pub(crate) fn advance(&mut self, committed: Index) -> Option<Epoch> {
         let next = self.at(committed).clone();
         let ended = (next.since != self.current.since).then(|| core::mem::replace(&mut self.current, next));
@@ -105,19 +109,19 @@ impl Epochs {
 }
 
 impl Log {
-    /// The voters in force.
+    /// The current voters.
     pub fn voters(&self) -> &Voters {
         &self.epochs.current().voters
     }
 
-    /// The index of the entry that has set the voters in force.
+    /// The index of the entry that set the current voters.
     #[inline]
     pub(crate) const fn epoch(&self) -> Index {
         self.epochs.current().since
     }
 
-    /// Begins the next epoch if the entry that sets its voters is committed. What the old voters have promised and voted ends
-    /// with their epoch: the new ones elect their leader.
+    /// Begins the next epoch if the entry that sets its voters is committed. The promises and votes of the
+    /// old voters end with their epoch, and the new voters elect their own leader.
     #[inline]
     pub(crate) fn enter_epoch(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if self.committed >= self.epochs.next {
@@ -130,7 +134,8 @@ impl Log {
         let Some(ended) = self.epochs.advance(self.committed) else { return };
         let led = matches!(self.state, State::Leader(_));
         if led {
-            // The old voters learn from their leader that the entry is committed. Who misses this asks the new ones.
+            // The old voters learn from their leader that the entry is committed. Any that miss this message
+            // fetch it from the new voters.
             for peer in ended.voters.ids().iter().filter(|peer| **peer != self.config.id) {
                 self.send_in(ended.since, *peer, Body::Commit, out);
             }
@@ -145,7 +150,8 @@ impl Log {
         }
     }
 
-    /// Records that the epoch has begun. The record of the entry that has set its voters is older than that.
+    /// Records that the epoch has begun. The record of the entry that set its voters was written before the
+    /// commit, so it does not show that.
     fn record_epoch(&mut self, out: &mut OutboxOf<Self>) {
         let (first, committed) = (self.slots.last_sealed().next(), self.committed);
         self.disk.note_commit(committed);

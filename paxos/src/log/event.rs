@@ -32,22 +32,27 @@ use crate::synod::Ballot;
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub enum Command {
     /// Replicates one proposal. Works on any node: a follower forwards it to the leader.
+    #[doc(alias = "append")]
     Propose(Bytes),
-    /// Replicates several proposals in this order, without others between them. They have one outcome. If that is
-    /// [`Event::Unknown`], the first ones may be committed without the rest. The whole list must fit into `batch_bytes_max`.
+    /// Replicates several proposals in this order, without others between them. They have one outcome. If
+    /// that is [`Event::Unknown`], a prefix of them may be committed. The whole list must fit into
+    /// `batch_bytes_max`.
     ProposeAll(Vec<Bytes>),
     /// A membership change: the old voters decide up to this entry, the new ones all that follow. Works on any voter.
     ///
     /// If no quorum of the new voters is up and has the log, the cluster stops until there is one.
     /// [`Log::change_voters_when_ready`](super::Log::change_voters_when_ready) prevents that.
     ChangeVoters(Voters),
-    /// Asks when this node's application may answer a linearizable read. Works on any node that reaches a quorum.
+    /// Requests a linearizable read (a quorum read). Works on any voter that reaches a quorum, and ends in
+    /// [`Event::Readable`].
     Read,
-    /// Hands over the application's state as of `upto`, so that the log up to there can be removed.
+    /// Log compaction: supplies the application's state as of `upto`, so that the log up to there can be
+    /// removed.
+    #[doc(alias("snapshot", "trim"))]
     Compact {
         /// The last index that the snapshot includes. It must have been delivered.
         upto: Index,
-        /// The snapshot in parts, each at most `snapshot_part_bytes_max` long. There may be any number of them.
+        /// The snapshot in any number of chunks, each at most `snapshot_part_bytes_max` long.
         parts: Vec<Bytes>,
     },
 }
@@ -76,6 +81,7 @@ pub enum Command {
 pub enum Event {
     /// These entries are committed and on this node's disk: apply them in order. One instance delivers every entry exactly
     /// once, or a snapshot that includes it.
+    #[doc(alias = "Decided")]
     Committed {
         /// The index of the first entry.
         first: Index,
@@ -87,14 +93,14 @@ pub enum Event {
         /// The new state.
         snapshot: Snapshot,
     },
-    /// The proposals with this tag are committed. The event that delivered the last of them came before this one.
+    /// The proposals with this tag are committed, and an earlier event has delivered the last of them.
     Proposed {
         /// The caller's tag.
         tag: Tag,
         /// The entry of the (last) proposal.
         at: LogId,
     },
-    /// Answer the read now: every write that was acknowledged on any node before the read was submitted has been delivered
+    /// Serve the read now: every write that was acknowledged on any node before the read was submitted has been delivered
     /// here.
     Readable {
         /// The caller's tag.
@@ -102,14 +108,16 @@ pub enum Event {
         /// The index that had to be delivered before the read.
         index: Index,
     },
-    /// The snapshot is on disk. The log up to it is gone from memory, and the next checkpoint removes it from disk.
+    /// The snapshot is on disk. The log up to it is removed from memory, and the next checkpoint removes it
+    /// from disk.
     Compacted {
         /// The caller's tag.
         tag: Tag,
         /// The last entry that the snapshot covers.
         last: LogId,
     },
-    /// The command had no effect and never will.
+    /// The command was rejected: it had no effect and never will.
+    #[doc(alias = "Rejected")]
     Refused {
         /// The caller's tag.
         tag: Tag,
@@ -118,8 +126,8 @@ pub enum Event {
         /// The reason.
         refusal: Refusal,
     },
-    /// The proposal may or may not be committed, now or later: the leader was lost or did not answer in time. If you retry,
-    /// make the operation idempotent.
+    /// The proposal may or may not be committed, now or later: the leader was lost or did not respond in
+    /// time. If you retry, make the operation idempotent.
     Unknown {
         /// The caller's tag.
         tag: Tag,
@@ -133,9 +141,9 @@ pub enum Event {
         /// The leader of this ballot, if known.
         leader: Option<NodeId>,
     },
-    /// Other voters are in force. Connect this node to all of them.
+    /// The membership has changed. Connect this node to all the new voters.
     Voters {
-        /// The voters, and the entry that has set them.
+        /// The voters, and the entry that set them.
         epoch: Epoch,
     },
 }
@@ -145,7 +153,7 @@ pub enum Event {
 pub enum Role {
     /// Follows the leader, or waits for one.
     Follower,
-    /// Asks whether a quorum misses a leader, before it begins a ballot.
+    /// Checks that a quorum has no live leader, before it begins a ballot (pre-vote).
     PreCandidate,
     /// Collects promises, and the log that it will continue.
     Candidate,
@@ -153,21 +161,22 @@ pub enum Role {
     Leader,
 }
 
-/// Why a command was refused. It has changed nothing.
+/// Why a command was rejected. It has changed nothing.
+#[doc(alias("RejectReason", "ProposeErr"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Refusal {
     /// No leader became known in time.
     #[error("no leader is known")]
     NoLeader,
-    /// No quorum answered the read in time.
-    #[error("no quorum answered the read in time")]
+    /// No quorum responded to the read in time.
+    #[error("no quorum responded to the read in time")]
     Unconfirmed,
-    /// The log is full, too many commands are outstanding, the voters are being changed, or the leader has just stepped down.
-    /// Retry when some commands have completed.
-    #[error("the log is full, too many commands are outstanding, or the voters are being changed")]
+    /// The log is full, too many commands are outstanding, a membership change is in progress, or the leader
+    /// has just stepped down. Retry when some commands have completed.
+    #[error("the log is full, too many commands are outstanding, or a membership change is in progress")]
     Busy,
-    /// A proposal, a snapshot or one of its parts exceeds its limit.
+    /// A proposal, a snapshot or one of its chunks exceeds its limit.
     #[error("{bytes} bytes exceed the limit of {max}")]
     TooLarge {
         /// The size in bytes.
@@ -178,7 +187,8 @@ pub enum Refusal {
     /// The list of proposals is empty.
     #[error("the list of proposals is empty")]
     Empty,
-    /// The snapshot covers entries that were not delivered, or no more than the previous one, or it has no parts.
+    /// The snapshot covers entries that were not delivered, or is not newer than the previous one, or has no
+    /// chunks.
     #[error(
         "a snapshot up to {upto} must be newer than the last one and not beyond the delivered index {delivered}"
     )]
@@ -188,7 +198,7 @@ pub enum Refusal {
         /// The last index delivered.
         delivered: Index,
     },
-    /// The voters have changed since this change of them was submitted, so that it would undo the other one.
+    /// Another membership change was committed after this one was submitted, and this one would revert it.
     #[error("the voters have changed since this change was submitted")]
     Outdated,
     /// No quorum of the new voters has responded in time, or a joining node is still behind, so the membership change could

@@ -1,5 +1,5 @@
-//! Proposals submitted at a follower: it sends them to the leader in one batch at a time and repeats that until it is
-//! answered. The leader takes each batch at most once.
+//! Proposal forwarding: a follower sends one batch at a time to the leader, and retransmits it until the
+//! leader responds. The leader appends each batch at most once.
 
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -20,7 +20,7 @@ use crate::{
     synod::Ballot,
 };
 
-/// The batch that waits for the leader's answer.
+/// The batch that waits for the leader's response.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Forwards {
     /// How many batches this incarnation has sent.
@@ -39,7 +39,8 @@ struct Batch {
     lost_at: Time,
 }
 
-/// A leader's answer to the latest batch of one follower. A repeated batch gets the same answer, and an older one none.
+/// A leader's response to the latest batch of one follower. A duplicate gets the same response, and an older
+/// batch none.
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct Answer {
     to: Option<NodeId>,
@@ -48,7 +49,8 @@ pub(crate) struct Answer {
     first: Option<Index>,
 }
 
-/// The last ballot that this instance has led, with its responses: it takes no other batch of that ballot.
+/// The last ballot that this instance has led, with its responses. It accepts no further batch of that
+/// ballot.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Led {
     ballot: Ballot,
@@ -81,7 +83,8 @@ impl Forwards {
 }
 
 impl Log {
-    /// Sends queued proposals to the leader, as many as one message can carry, unless the last batch is still unanswered.
+    /// Sends queued proposals to the leader, as many as one message can carry, unless the last batch has no
+    /// response yet.
     pub(crate) fn forward_queued(&mut self, now: Time, leader: NodeId, out: &mut OutboxOf<Self>) {
         if self.proposals.forwards.sent.is_some() || !self.disk.incarnation {
             return;
@@ -118,7 +121,7 @@ impl Log {
         }
     }
 
-    /// Takes a follower's batch unless it came before, and answers with its index.
+    /// Appends a follower's batch unless it is a duplicate, and responds with its index.
     pub(crate) fn on_forward(
         &mut self,
         now: Time,
@@ -149,7 +152,7 @@ impl Log {
         self.send(from, Body::Forwarded { incarnation, sequence, first }, out);
     }
 
-    /// A leader steps down. Its vote is still that of the ballot that it has led.
+    /// Keeps the responses when a leader steps down. Its vote is still that of the ballot that it has led.
     pub(crate) fn keep_answers(&mut self) {
         if let State::Leader(leading) = &self.state {
             let answers = leading.peers.iter().map(|peer| peer.answer).collect();
@@ -161,7 +164,7 @@ impl Log {
         self.led.as_ref().is_some_and(|led| led.ballot == ballot)
     }
 
-    /// A batch arrives after this node has stepped down. Rejects it, unless it came before.
+    /// A batch arrives after this node has stepped down. Rejects it, unless it is a duplicate.
     pub(crate) fn on_late_forward(&self, from: NodeId, batch: (u64, u64), out: &mut OutboxOf<Self>) {
         let mut answers = self.led.iter().flat_map(|led| &led.answers);
         let before = answers.find(|answer| answer.to == Some(from)).copied().unwrap_or_default();
@@ -177,7 +180,7 @@ impl Log {
         let too_long = |entry: &Entry| entry.payload.data().is_some_and(|data| data.len() > max);
         let ends_epoch = |payload: &Payload| payload.voters().is_some();
         let is_refused = self.epochs.is_changing()
-            || self.has_room_for(entries.bytes_bound()).is_err()
+            || self.check_capacity(entries.bytes_bound()).is_err()
             || entries.iter().any(too_long)
             || others.iter().any(|entry| ends_epoch(&entry.payload));
         if is_refused {

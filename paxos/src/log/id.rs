@@ -21,7 +21,8 @@ impl Index {
     /// The position before the first entry.
     pub const ZERO: Self = Self(0);
 
-    /// The highest index. No entry can have it, because none could follow; only a faulty peer or a damaged file can name it.
+    /// The highest index. No entry can have it, because none could follow; it occurs only in messages of a
+    /// faulty peer or in a corrupt file.
     pub const END: Self = Self(u64::MAX);
 
     /// The next index.

@@ -1,7 +1,7 @@
-//! The initial voters. No entry names them, so a node knows them only from its own configuration and journal.
+//! The initial voters. No entry names them, so a node knows them only from its own configuration and WAL.
 //!
-//! A joining node never learns them: its contacts stand in their place, also in the snapshots that end before the first
-//! membership change. So the voters in such a snapshot mean nothing to any other node.
+//! A joining node never learns them: it uses its contacts instead, even in snapshots that end before the
+//! first membership change. So the voters in such a snapshot mean nothing to any other node.
 
 use alloc::{sync::Arc, vec::Vec};
 
@@ -26,14 +26,15 @@ impl Epoch {
 }
 
 impl Log {
-    /// Before a voter takes part in anything, it records who the others are: in a snapshot of nothing. If it is restarted with another list,
-    /// it goes on with this one. Otherwise two majorities could decide without a node in common.
+    /// Before a voter first promises or votes, it records the initial voters in an empty snapshot. If it is
+    /// restarted with a different list, it keeps using the recorded one. Otherwise two disjoint majorities
+    /// could decide.
     #[inline]
-    pub(crate) fn record_founders(&mut self, out: &mut OutboxOf<Self>) {
+    pub(crate) fn record_initial_voters(&mut self, out: &mut OutboxOf<Self>) {
         if self.snapshot.is_none() && self.own_slot.is_some() {
-            let founders = Snapshot::new(LogId::ZERO, self.epochs.at(Index::ZERO).clone(), Vec::new());
-            out.note(founders.record(LogId::ZERO, true));
-            self.snapshot = Some(founders);
+            let initial = Snapshot::new(LogId::ZERO, self.epochs.at(Index::ZERO).clone(), Vec::new());
+            out.note(initial.record(LogId::ZERO, true));
+            self.snapshot = Some(initial);
             if let Some(compaction) = &mut self.compaction {
                 compaction.writer.restart(); // that record drops the chunks before it
             }
@@ -45,8 +46,8 @@ impl Log {
         if received.is_initial() { self.epochs.at(Index::ZERO).clone() } else { received }
     }
 
-    /// The epoch with which to send a snapshot. Version 0.1.0 believes it. So a joining node names itself instead of its
-    /// contacts, which makes no receiver a voter.
+    /// The epoch with which to send a snapshot. Version 0.1.0 trusts it, so a joining node names itself
+    /// instead of its contacts, which turns no receiver into a voter.
     pub(crate) fn epoch_to_send(&self, own: &Epoch) -> Epoch {
         let has_contacts = own.is_initial() && !own.voters.contains(self.config.id);
         match has_contacts.then(|| Voters::majority([self.config.id])) {
@@ -56,8 +57,8 @@ impl Log {
     }
 }
 
-/// Version 0.1.0 stored snapshots with the contacts of the node that took them. If the journal shows that the stored voters
-/// cannot be the initial ones, the configuration's take their place.
+/// Version 0.1.0 stored snapshots with the contacts of the node that took them. If the WAL shows that the
+/// stored voters cannot be the initial ones, the configured voters replace them.
 pub(crate) fn repair(image: &mut Image, config: &Config) {
     let Some(snapshot) = &mut image.snapshot else { return };
     if !snapshot.epoch.is_initial() || snapshot.last == LogId::ZERO {

@@ -13,7 +13,8 @@ use crate::synod::Ballot;
 #[derive(Clone, Debug, PartialEq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Message {
-    /// The index of the entry that has set the voters in force at the sender. Only nodes in the same epoch vote together.
+    /// The index of the entry that set the sender's current voters. Only nodes in the same epoch vote
+    /// together.
     pub epoch: Index,
     /// The highest ballot that the sender has promised.
     pub ballot: Ballot,
@@ -23,20 +24,22 @@ pub struct Message {
     pub body: Body,
 }
 
-/// The kinds of message. Requests are named in the imperative, answers in the past tense.
+/// The kinds of message. Requests are named in the imperative, responses in the past tense.
 #[derive(Clone, Debug, PartialEq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Body {
-    /// Asks whether the receiver misses a leader, too. Only a node that a quorum answers with yes begins a ballot.
+    /// Pre-vote: asks whether the receiver has no live leader either. A node begins a ballot only if a quorum
+    /// confirms that.
+    #[doc(alias = "PreVote")]
     Ask,
-    /// The answer to [`Body::Ask`]. It promises nothing.
+    /// The response to [`Body::Ask`]. It is not binding.
     Answered {
-        /// Whether the receiver hears no leader.
+        /// Whether the sender has no live leader, other than the requesting node.
         free: bool,
     },
-    /// Phase 1 for all further entries: asks to promise the message's ballot.
+    /// Phase 1 for all further entries: requests a promise for the message's ballot.
     Prepare,
-    /// The answer to [`Body::Prepare`]: the promise is on disk, and this is what the sender has voted for.
+    /// The response to [`Body::Prepare`]: the promise is on disk, and this is the sender's latest vote.
     Promised {
         /// The ballot of its latest vote.
         vote: Vote,
@@ -52,67 +55,73 @@ pub enum Body {
         /// The end of the log that the leader has found in phase 1. A vote counts only for all of it.
         found: Index,
     },
-    /// The answer to [`Body::Accept`]: the sender's log equals the leader's up to `upto`, and is on disk up to there.
+    /// The response to [`Body::Accept`]: the sender's log matches the leader's up to `upto`, and is on disk
+    /// up to there.
     Accepted {
-        /// The last index of these.
+        /// The last matching index.
         upto: Index,
     },
-    /// Tells that more is committed when there are no entries to send. Has no answer.
+    /// Announces a new commit index when there are no entries to send. Has no response.
+    #[doc(alias = "Decide")]
     Commit,
-    /// Asks for the entries after `after`. Any node answers with what is committed, and the node whose log a new leader takes
-    /// over with all of its log.
+    /// Requests the entries after `after`. Any node responds with its committed entries. The node whose log a
+    /// new leader adopts responds with its uncommitted entries, too.
     Fetch {
-        /// The last index that the sender need not be sent.
+        /// The last index that the sender does not need.
         after: Index,
         /// How much of which snapshot the sender holds.
         held: Option<(LogId, u32)>,
     },
-    /// The answer to [`Body::Fetch`].
+    /// The response to [`Body::Fetch`].
     Fetched {
         /// The entry before the first one in `entries`.
         prev: LogId,
         /// The entries.
         entries: Entries,
     },
-    /// The answer to [`Body::Fetch`] if the next entry is compacted: a part of the snapshot that includes it.
+    /// The response to [`Body::Fetch`] if the next entry is compacted: a chunk of the snapshot that includes
+    /// it.
     Part {
         /// The last entry that the snapshot includes.
         last: LogId,
         /// The epoch after that entry.
         epoch: Epoch,
-        /// The part's number, from 0.
+        /// The chunk's number, from 0.
         part: u32,
-        /// How many parts the snapshot has.
+        /// How many chunks the snapshot has.
         parts: u32,
-        /// The part's content.
+        /// The chunk's content.
         bytes: Bytes,
     },
-    /// Proposals submitted at a follower. Only the leader of the message's ballot may take them, and it does so at most once.
+    /// Proposals submitted at a follower. Only the leader of the message's ballot may append them, and it
+    /// does so at most once.
     Forward {
-        /// The follower's incarnation. Sequence numbers start anew in each.
+        /// The follower's incarnation. Sequence numbers restart in each.
         incarnation: u64,
         /// The number of this batch in the follower's incarnation.
         sequence: u64,
         /// The proposals.
         entries: Entries,
     },
-    /// The answer to [`Body::Forward`].
+    /// The response to [`Body::Forward`].
     Forwarded {
         /// The incarnation of the request.
         incarnation: u64,
         /// The sequence number of the request.
         sequence: u64,
-        /// The index of the batch's first entry; `None` if the leader had no room or has stepped down, and took none of them.
+        /// The index of the batch's first entry; `None` if the leader rejected the batch or has stepped down,
+        /// and appended none of it.
         first: Option<Index>,
     },
-    /// Asks up to where the receiver has voted. Whoever asks a quorum knows how far the log may be committed.
+    /// Asks up to where the receiver has voted. The highest response of a quorum bounds what may be
+    /// committed.
     AskRead {
         /// The sender's incarnation.
         incarnation: u64,
         /// The number of this request in the sender's incarnation.
         sequence: u64,
     },
-    /// The answer to [`Body::AskRead`].
+    /// The response to [`Body::AskRead`].
     AnsweredRead {
         /// The incarnation of the request.
         incarnation: u64,
@@ -121,13 +130,14 @@ pub enum Body {
         /// The end of the sender's log on disk, or what it knows to be committed.
         upto: Index,
     },
-    /// Tells the receiver the sender's epoch and ballot, in answer to an outdated request. A node that does not vote also
-    /// sends it if it lacks what [`Body::Fetch`] asks for, and any node while it writes a fetched snapshot to disk.
+    /// Notifies the receiver of the sender's epoch and ballot, in response to a stale request. A non-voter
+    /// also sends it if it lacks what [`Body::Fetch`] requests, and so does any node while it writes a
+    /// fetched snapshot to disk.
     Nudge,
 }
 
 impl Message {
-    /// An upper bound of a message's encoded size in bytes, without its entries, voters or snapshot part.
+    /// An upper bound of a message's encoded size in bytes, without its entries, voters or snapshot chunk.
     pub const OVERHEAD_BYTES: usize = 128;
 
     /// An upper bound of the message's encoded size, in bytes.
@@ -154,7 +164,7 @@ impl Message {
 }
 
 impl Body {
-    /// Whether the sender waits for an answer from a node of its own epoch.
+    /// Whether the sender waits for a response from a node of its own epoch.
     pub(crate) const fn is_request(&self) -> bool {
         matches!(
             self,

@@ -1,5 +1,6 @@
-//! A membership change of [`Log::change_voters_when_ready`] waits on the node that received it until a quorum of the new voters is up and has the log.
-//! Otherwise the change would stop the cluster, and no later one could undo it.
+//! A membership change of [`Log::change_voters_when_ready`] waits on the node that received it until a quorum
+//! of the new voters is up and has the log. Otherwise the change would halt the cluster, and no later one
+//! could revert it.
 //!
 //! It also waits for each joining node that responds, because one that is far behind would make the quorum larger and not help
 //! to reach it. Those that do not respond may be started later.
@@ -34,7 +35,7 @@ struct Waiting {
     since: Time,
 }
 
-/// Responses count for `election_timeout` plus `disk_timeout`.
+/// One round of probes. Its responses count for `election_timeout` plus `disk_timeout`.
 #[derive(Clone, Debug)]
 struct Round {
     /// What the leader had committed when the round began.
@@ -74,7 +75,8 @@ impl Log {
         self.expire_at = now; // a leader probes immediately
     }
 
-    /// Asks the new voters how much of the log they have. `leader` has just shown that it has `committed` so much.
+    /// Asks the new voters how much of the log they have. `leader` has just reported the commit index
+    /// `committed`.
     #[cold]
     pub(crate) fn probe_voters(
         &mut self,
@@ -84,7 +86,7 @@ impl Log {
     ) {
         let length = self.config.election_timeout.saturating_add(self.config.disk_timeout);
         self.proposals.readiness.round.take_if(|round| round.began_at + length <= now);
-        // These two may be a quorum. Then the next change has its turn.
+        // The leader and this node may already be a quorum. Then the next change has its turn.
         while self.proposals.readiness.len() > 0 {
             let (ready, alive) = (BTreeSet::new(), BTreeSet::new());
             let first = Round { target: committed, ready, alive, began_at: now, probe_at: now };
@@ -104,8 +106,8 @@ impl Log {
         }
     }
 
-    /// A node responds once it has `target` on disk. No leader sends the log to a joining node, so that is told that there is more to
-    /// fetch. Like every `Fetched`, this needs the epoch on disk.
+    /// A node responds once it has `target` on disk. No leader sends the log to a joining node, so an empty
+    /// `Fetched` notifies it that there is more to fetch. Like every `Fetched`, this needs the epoch on disk.
     fn probe(&self, node: NodeId, target: Index, out: &mut OutboxOf<Self>) {
         if !self.voters().contains(node) && self.durable_epoch == self.epoch() {
             self.send(node, Body::Fetched { prev: LogId::ZERO, entries: Entries::new() }, out);

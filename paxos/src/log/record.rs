@@ -12,26 +12,28 @@ use super::{
 };
 use crate::synod::Ballot;
 
-/// The latest vote of a node: its log is the beginning of the log of this ballot's leader.
+/// The latest vote of a node: its log is a prefix of the log of this ballot's leader.
 ///
 /// Ordered by epoch, then by ballot. A later epoch begins with what the earlier one has decided, so votes of the earlier one
 /// say nothing about it.
+#[doc(alias = "accepted_round")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Vote {
-    /// The index of the entry that has set the voters of this vote.
+    /// The index of the entry that set the voters of this vote.
     pub epoch: Index,
     /// The ballot.
     pub ballot: Ballot,
 }
 
-/// A record for the node's journal.
+/// A record for the node's write-ahead log (WAL).
+#[doc(alias = "WAL")]
 #[derive(Clone, Debug, PartialEq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
     /// The node has started for the n-th time.
     Incarnation(u64),
-    /// The node takes part in no ballot below this one.
+    /// A promise: the node rejects all ballots below this one.
     Promise(Ballot),
     /// Replaces the log from index `first` on by these entries.
     Append {
@@ -39,8 +41,8 @@ pub enum Record {
         first: Index,
         /// The entries.
         entries: Entries,
-        /// The last index known to be committed when the record was issued. It lets a restarted node deliver entries before
-        /// it hears from others.
+        /// The last index known to be committed when the record was issued. It lets a restarted node deliver
+        /// entries before it has contact with others.
         committed: Index,
     },
     /// The node votes for the log up to `last`, and drops what follows.
@@ -50,20 +52,20 @@ pub enum Record {
         /// The end of the log.
         last: Index,
     },
-    /// A part of a snapshot. Part 0 begins a new one.
+    /// A chunk of a snapshot. Chunk 0 begins a new snapshot.
     Part {
-        /// The part's number, from 0.
+        /// The chunk's number, from 0.
         part: u32,
-        /// The part's content.
+        /// The chunk's content.
         bytes: Bytes,
     },
-    /// Completes the snapshot made of the preceding parts, and shortens the log.
+    /// Completes the snapshot made of the preceding chunks, and shortens the log.
     Snapshot {
         /// The last entry that it covers.
         last: LogId,
         /// The epoch after that entry.
         epoch: Epoch,
-        /// How many parts it has.
+        /// How many chunks it has.
         parts: u32,
         /// The entry after which the log begins now.
         base: LogId,
@@ -73,7 +75,7 @@ pub enum Record {
 }
 
 impl Record {
-    /// An upper bound of a record's encoded size in bytes, without its entries, voters or snapshot part.
+    /// An upper bound of a record's encoded size in bytes, without its entries, voters or snapshot chunk.
     pub const OVERHEAD_BYTES: usize = 128;
 
     /// An upper bound of the record's encoded size, in bytes.
@@ -88,7 +90,8 @@ impl Record {
     }
 }
 
-/// The sum of a journal's records: the state from which a node recovers.
+/// The state that results from replaying a WAL's records, from which a node recovers.
+#[doc(alias = "Storage")]
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct Image {
     /// How many times the node has started.
@@ -105,11 +108,11 @@ pub struct Image {
     pub committed: Index,
     /// The latest complete snapshot.
     pub snapshot: Option<Snapshot>,
-    /// The parts of a snapshot that is not complete yet. A crash drops them.
+    /// The chunks of a snapshot that is not complete yet. A crash discards them.
     pub parts: Aside<Vec<Bytes>>,
 }
 
-/// Why a record does not fit the image built so far. The journal belongs to another node, or is damaged.
+/// Why a record does not fit the image built so far. The WAL belongs to another node, or is corrupt.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RecordError {
@@ -131,12 +134,12 @@ pub enum RecordError {
         /// The lower ballot that follows it.
         found: Ballot,
     },
-    /// A part of a snapshot is missing or out of order.
-    #[error("a snapshot has {before} parts so far, not {part}")]
+    /// A chunk of a snapshot is missing or out of order.
+    #[error("snapshot chunk out of order: expected {before}, found {part}")]
     PartOutOfOrder {
-        /// The number of the part, or the number of parts that the snapshot should have.
+        /// The number of the chunk, or the number of chunks that the snapshot should have.
         part: u32,
-        /// How many parts precede it.
+        /// How many chunks precede it.
         before: usize,
     },
     /// A snapshot does not fit the log that it should shorten.
@@ -208,7 +211,7 @@ impl Image {
         }
         self.truncate(last);
         self.vote = vote;
-        // Nobody votes in an epoch before its first entry is committed.
+        // No node votes in an epoch before the entry that begins it is committed.
         self.committed = self.committed.max(vote.epoch);
         Ok(())
     }
@@ -234,7 +237,8 @@ impl Image {
         } else {
             self.entries.clear();
         }
-        // The record of the initial voters counts. Version 0.1.0 installed snapshots with another node's contacts after it.
+        // The record of the initial voters takes precedence. Version 0.1.0 followed it with snapshots that
+        // had another node's contacts.
         let initial = self.snapshot.take().filter(|before| before.last == LogId::ZERO);
         if let Some(initial) = initial.filter(|_| snapshot.epoch.is_initial()) {
             snapshot.epoch = initial.epoch;

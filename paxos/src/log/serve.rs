@@ -6,7 +6,7 @@ use core::hash::{Hash, Hasher};
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use super::{
-    catch_up::PARTS_AT_ONCE,
+    catch_up::PARTS_PER_REQUEST,
     entry::Entries,
     id::{Index, LogId},
     message::Body,
@@ -34,7 +34,8 @@ impl Serving {
         self.transfers.iter().find(|(to, _)| *to == node).map(|(_, snapshot)| snapshot.last.index)
     }
 
-    /// The log begins after `base` now. Drops the snapshots that lead nowhere, and those of receivers that have stalled.
+    /// The log begins after `base` now. Drops the snapshots that the log no longer continues, and those of
+    /// receivers that have stalled.
     pub(crate) fn prune(&mut self, base: Index) {
         let retention = &self.retention;
         self.transfers.retain(|(node, snapshot)| snapshot.last.index >= base && retention.contains(*node));
@@ -69,11 +70,11 @@ impl Log {
                 self.serving.retention.release(from); // it has caught up, or only probes
             }
         }
-        if epoch == self.epoch() && self.go_back(now, from, after) {
+        if epoch == self.epoch() && self.rewind(now, from, after) {
             return;
         }
         if self.durable_epoch < self.epoch() {
-            return; // whoever is answered relies on this node to stay in its epoch
+            return; // the requester would rely on this node to stay in its epoch
         }
         // A membership change probes with an old index, although its node needs no snapshot.
         if after.max(committed) < base {
@@ -90,8 +91,8 @@ impl Log {
         self.send(from, Body::Fetched { prev, entries }, out);
     }
 
-    /// `node` is up and has the log up to `committed`. It may be writing a snapshot, so this counts as progress. Only the bound in
-    /// bytes limits what a hung disk costs.
+    /// `node` is up and has the log up to `committed`. It may be writing a snapshot, so this counts as
+    /// progress. Only the byte limit bounds what a hung disk costs.
     pub(crate) fn keep_log_for(&mut self, now: Time, node: NodeId, committed: Index) {
         if (self.slots.base().index..self.committed).contains(&committed) {
             self.serving.retention.release(node);
@@ -99,7 +100,8 @@ impl Log {
         }
     }
 
-    /// Continues the snapshot of which the receiver holds parts, if this node still has it. Otherwise begins the latest one.
+    /// Continues the snapshot of which the receiver holds chunks, if this node still has it. Otherwise begins
+    /// the latest one.
     fn send_parts(&mut self, now: Time, to: NodeId, held: Option<(LogId, u32)>, out: &mut OutboxOf<Self>) {
         let held_of = |snapshot: &Snapshot| held.filter(|(of, _)| *of == snapshot.last).map(|(_, held)| held);
         let begun = self.serving.end_transfer(to).filter(|snapshot| held_of(snapshot).is_some());
@@ -107,7 +109,7 @@ impl Log {
         let (last, parts, held) = (snapshot.last, snapshot.count(), held_of(&snapshot).unwrap_or(0));
         let epoch = self.epoch_to_send(&snapshot.epoch);
         for (part, bytes) in
-            (held..parts).zip(snapshot.parts().iter().skip(held as usize).take(PARTS_AT_ONCE as usize))
+            (held..parts).zip(snapshot.parts().iter().skip(held as usize).take(PARTS_PER_REQUEST as usize))
         {
             self.send(to, Body::Part { last, epoch: epoch.clone(), part, parts, bytes: bytes.clone() }, out);
         }
@@ -115,8 +117,8 @@ impl Log {
         self.serving.transfers.push((to, snapshot));
     }
 
-    /// Removes the entries that a new snapshot up to `last` includes, except the latest ones and those that a node still needs
-    /// which is catching up.
+    /// Removes the entries that a new snapshot up to `last` includes, except the latest ones and those still
+    /// needed by a node that is catching up.
     pub(crate) fn trim_log(&mut self, last: Index, snapshot_bytes: usize) {
         let (now, retention) = (self.clock.latest(), &mut self.serving.retention);
         // A follower fetches only until its leader takes over. Then its progress shows in what it accepts.

@@ -17,7 +17,7 @@ use super::{
 /// The chunks of a snapshot that is being received.
 pub(crate) type Assembly = crate::shared::snapshot::Assembly<Bytes, { Record::OVERHEAD_BYTES }>;
 
-/// The application's state after the entry `last`, in parts. Cheap to clone.
+/// The application's state after the entry `last`, in chunks. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Snapshot {
@@ -34,12 +34,13 @@ impl Snapshot {
         Self { last, epoch, parts: parts.into() }
     }
 
-    /// The parts, in order.
+    /// The chunks, in order.
+    #[doc(alias = "chunks")]
     pub fn parts(&self) -> &[Bytes] {
         &self.parts
     }
 
-    /// The total size of the parts, in bytes.
+    /// The total size of the chunks, in bytes.
     pub fn bytes(&self) -> usize {
         self.parts.iter().map(Bytes::len).sum()
     }

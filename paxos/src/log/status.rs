@@ -9,7 +9,7 @@ use super::{
 };
 use crate::synod::Ballot;
 
-/// A summary of a node's state, for display.
+/// A summary of a node's state, for metrics and display.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Status {
     /// The node's id.
@@ -22,11 +22,12 @@ pub struct Status {
     pub leader: Option<NodeId>,
     /// Its latest vote.
     pub vote: Vote,
-    /// The index of the entry that has set the voters in force.
+    /// The index of the entry that set the current voters.
     pub epoch: Index,
     /// The last index known to be committed.
+    #[doc(alias = "decided_idx")]
     pub committed: Index,
-    /// The last index handed to the application.
+    /// The last index delivered to the application.
     pub delivered: Index,
     /// The lowest index that the log still holds.
     pub first: Index,
@@ -40,18 +41,18 @@ pub struct Status {
     pub snapshot: LogId,
     /// How many commands wait for their outcome.
     pub outstanding: usize,
-    /// Event counts since this instance was made.
+    /// Event counts since this instance was created.
     pub counters: Counters,
 }
 
-/// Event counts since the instance was made.
+/// Event counts since the instance was created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Elections that this node began.
     pub elections: u64,
     /// Elections that it won.
     pub leaderships: u64,
-    /// Times it stepped down as a leader because no quorum answered, or its own disk did not.
+    /// Times it stepped down as the leader because no quorum responded, or its own disk stalled.
     pub abdications: u64,
     /// Messages from nodes that are not voters.
     pub strangers: u64,
@@ -59,7 +60,7 @@ pub struct Counters {
     pub stale: u64,
     /// Messages of other epochs.
     pub other_epochs: u64,
-    /// Messages that no correct node sends.
+    /// Invalid messages, which no correct node sends.
     pub nonsense: u64,
     /// Requests for a promise that were ignored because a leader is alive.
     pub sticky: u64,
@@ -112,7 +113,7 @@ impl Log {
         followers.map(|(&id, peer)| Progress {
             id,
             matched: peer.accepted,
-            last_contact: peer.heard_at,
+            last_contact: peer.contact_at,
             is_receiving_snapshot: self.serving.snapshot_sent_to(id).is_some_and(|last| peer.accepted < last),
         })
     }

@@ -1,4 +1,4 @@
-//! The acceptor's side: what this node answers to requests, its own included.
+//! The acceptor's side: how this node responds to requests, including its own.
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, OutboxOf};

@@ -1,4 +1,5 @@
-//! The proposer's side of one command: what follows from the answers of the nodes. Sends nothing itself.
+//! The proposer's side of one command: decides the next step from the acceptors' responses. Sends nothing
+//! itself.
 
 use core::hash::{Hash, Hasher};
 
@@ -27,14 +28,14 @@ pub(crate) struct Run {
     attempt: Option<Attempt>,
     /// Set once a swap has proposed its value: from then on it may take effect.
     origin: Option<Ballot>,
-    /// Whether the attempt only asks, without a ballot; `None` before the first one.
-    only_asks: Option<bool>,
+    /// Whether the attempt is a query without a ballot; `None` before the first attempt.
+    is_query: Option<bool>,
     defeats: u32,
 }
 
 #[derive(Clone, Debug, Hash)]
 struct Attempt {
-    /// The latest request: repeated if too few nodes answer.
+    /// The latest request, which is retransmitted if too few nodes respond.
     request: Request,
     proposer: Proposer<Cell>,
     /// The lowest ballot among the votes reported; [`Ballot::ZERO`] stands for no vote.
@@ -42,14 +43,14 @@ struct Attempt {
     is_defeated: bool,
 }
 
-/// What to do after an answer.
+/// What to do after a response.
 #[derive(Debug)]
 pub(crate) enum Next {
-    /// Wait for more answers.
+    /// Wait for more responses.
     Wait,
     /// Begin a ballot.
     Begin,
-    /// Begin a ballot after a while.
+    /// Begin a ballot after a random backoff.
     BackOff { defeats: u32 },
     /// Send this request to all nodes.
     Ask(Request),
@@ -59,21 +60,22 @@ pub(crate) enum Next {
 
 impl Run {
     pub(crate) const fn new(call: Call) -> Self {
-        Self { call, attempt: None, origin: None, only_asks: None, defeats: 0 }
+        Self { call, attempt: None, origin: None, is_query: None, defeats: 0 }
     }
 
     pub(crate) const fn is_idle(&self) -> bool {
         self.attempt.is_none()
     }
 
-    /// Whether the command begins with a question that changes nothing: a read, or a swap that is probably stale, because this
-    /// node knows nothing of the register. A ballot would only take room for it.
-    pub(crate) fn only_asks(&mut self, is_known: bool) -> bool {
+    /// Whether the command begins with a query that changes nothing. That applies to a read, and to a swap
+    /// that is probably stale because this node does not know the register: a ballot would only use up
+    /// capacity.
+    pub(crate) fn is_query(&mut self, is_known: bool) -> bool {
         let is_stale = !is_known && matches!(self.call.command, Command::Swap { version: 1.., .. });
-        *self.only_asks.get_or_insert(is_stale || matches!(self.call.command, Command::Read { .. }))
+        *self.is_query.get_or_insert(is_stale || matches!(self.call.command, Command::Read { .. }))
     }
 
-    /// The request to repeat, unless the attempt has failed.
+    /// The request to retransmit, unless the attempt has failed.
     pub(crate) fn pending_request(&self) -> Option<&Request> {
         self.attempt.as_ref().filter(|attempt| !attempt.is_defeated).map(|attempt| &attempt.request)
     }
@@ -107,8 +109,8 @@ impl Run {
         if successor.is_none() && is_chosen && self.is_settled_by(&held) {
             return Next::Finish(self.outcome(held));
         }
-        if self.only_asks == Some(true) {
-            self.only_asks = Some(false); // the nodes disagree, or the swap is not stale
+        if self.is_query == Some(true) {
+            self.is_query = Some(false); // the nodes disagree, or the swap is not stale
             return Next::Begin;
         }
         if successor.is_some() {
@@ -117,9 +119,9 @@ impl Run {
         self.propose(voters, successor.unwrap_or(held))
     }
 
-    /// Whether the outcome is certain once a quorum has voted for `held` in one ballot. That is no proof that an earlier
-    /// attempt of this command has failed: a node outside of the quorum may have voted for it in a higher ballot, and a
-    /// later ballot could find that vote.
+    /// Whether the outcome is certain once a quorum has voted for `held` in one ballot. That does not prove
+    /// that an earlier attempt of this command has failed: a node outside the quorum may have voted for it in
+    /// a higher ballot, and a later ballot could find that vote.
     fn is_settled_by(&self, held: &Cell) -> bool {
         self.origin.is_none_or(|origin| origin == held.origin)
     }
@@ -129,7 +131,7 @@ impl Run {
         let ballot = attempt.proposer.ballot();
         let Some(cell) = attempt.proposer.change(voters, |_| cell).cloned() else { return Next::Wait };
         attempt.request = Request::Accept { ballot, cell };
-        attempt.is_defeated = false; // who has refused its promise will refuse its vote as well
+        attempt.is_defeated = false; // a node that rejected phase 1 will reject phase 2 again
         Next::Ask(attempt.request.clone())
     }
 
@@ -144,7 +146,8 @@ impl Run {
         Next::Finish(self.outcome(cell))
     }
 
-    /// A node has promised a higher ballot. The attempt goes on meanwhile, since the others may be a quorum.
+    /// A node has promised a higher ballot. The attempt continues meanwhile, since the others may be a
+    /// quorum.
     pub(crate) fn on_outdated(&mut self) -> Next {
         let Some(attempt) = self.attempt.as_mut().filter(|attempt| !attempt.is_defeated) else {
             return Next::Wait;
@@ -159,8 +162,8 @@ impl Run {
         let (tag, Cell { version, value, origin }) = (self.call.tag, cell);
         match self.call.command {
             Command::Swap { version: replaced, .. } if self.origin != Some(origin) => {
-                // Versions rise one by one. The next one is another swap's, so this one has not happened; but a later
-                // one may have followed this swap.
+                // Versions increase by one. If the register has the next version from another swap, this swap
+                // has failed. A later version may have followed this swap.
                 if self.origin.is_some() && version > replaced.saturating_add(1) {
                     return Event::Unknown { tag };
                 }
@@ -170,7 +173,7 @@ impl Run {
         }
     }
 
-    /// The outcome if there is none in time.
+    /// The outcome after a timeout.
     pub(crate) fn expired(&self) -> Event {
         if self.origin.is_some() {
             return Event::Unknown { tag: self.call.tag };
@@ -185,7 +188,7 @@ impl Run {
 }
 
 impl Command {
-    /// What the register shall hold instead of `held`, if the command changes it.
+    /// The cell that replaces `held`, if the command changes it.
     fn successor(&self, held: &Cell, origin: Ballot) -> Option<Cell> {
         match self {
             Self::Swap { version, value, .. } if *version == held.version => {
@@ -199,6 +202,6 @@ impl Command {
 impl Hash for Run {
     /// Leaves out the tag and the time, which are no protocol state.
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (&self.call.command, &self.attempt, self.origin, self.only_asks, self.defeats).hash(hasher);
+        (&self.call.command, &self.attempt, self.origin, self.is_query, self.defeats).hash(hasher);
     }
 }

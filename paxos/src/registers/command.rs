@@ -37,7 +37,7 @@ impl Registers {
         if self.queues.commands() >= self.config.outstanding_max { Err(Refusal::Busy) } else { Ok(()) }
     }
 
-    /// Begins, repeats or ends the command that runs for this register.
+    /// Begins, retransmits or ends the command that runs for this register.
     pub(crate) fn on_due(&mut self, now: Time, key: &Bytes, out: &mut OutboxOf<Self>) {
         let Some(run) = self.queues.run(key) else { return };
         if run.call.since + self.config.outcome_timeout <= now {
@@ -53,24 +53,24 @@ impl Registers {
         }
     }
 
-    /// Begins an attempt, or tries to do so again later.
+    /// Begins an attempt, or schedules it for later.
     fn begin(&mut self, now: Time, key: &Bytes, out: &mut OutboxOf<Self>) {
         let held = self.acceptor(key);
         let is_known = held.is_some();
-        let is_full = held.is_none_or(|acceptor| acceptor.vote.is_none()) && !self.has_room();
+        let is_full = held.is_none_or(|acceptor| acceptor.vote.is_none()) && !self.has_capacity();
         let Some(run) = self.queues.run(key) else { return };
         run.abandon();
-        let only_asks = run.only_asks(is_known);
+        let is_query = run.is_query(is_known);
         let creates = matches!(run.call.command, Command::Swap { version: 0, .. });
         if creates && is_full {
             let event = run.refused(Refusal::Full);
             return self.finish(now, key, event, out);
         }
-        self.look_after(now, key, self.config.resend_after);
-        if self.usable == 0 || !(only_asks || self.may_begin_ballot(out)) {
+        self.schedule(now, key, self.config.resend_after);
+        if self.usable == 0 || !(is_query || self.may_begin_ballot(out)) {
             return;
         }
-        let (ballot, request) = if only_asks {
+        let (ballot, request) = if is_query {
             self.sequence = self.sequence.wrapping_add(1);
             (Ballot::ZERO, Request::Read { incarnation: self.stored.incarnation, sequence: self.sequence })
         } else {
@@ -98,7 +98,7 @@ impl Registers {
 
     /// Sends a request to all nodes; this one is an acceptor too.
     fn ask(&mut self, now: Time, key: &Bytes, request: &Request, out: &mut OutboxOf<Self>) {
-        self.look_after(now, key, self.config.resend_after);
+        self.schedule(now, key, self.config.resend_after);
         for peer in self.config.voters.ids().iter().filter(|peer| **peer != self.config.id) {
             self.send(*peer, key.clone(), Body::Request(request.clone()), out);
         }
@@ -120,11 +120,11 @@ impl Registers {
         match next {
             Next::Wait => {}
             Next::BackOff { defeats } => {
-                // A random time, so that two nodes do not defeat each other for ever.
+                // A random backoff, so that two proposers do not preempt each other forever.
                 self.counters.defeats += 1;
                 let longest = self.config.backoff.saturating_mul(1 << (defeats - 1).min(6));
                 let wait = self.rng.span(Duration::ZERO..longest);
-                self.look_after(now, key, wait);
+                self.schedule(now, key, wait);
             }
             Next::Begin => self.begin(now, key, out),
             Next::Ask(request) => self.ask(now, key, &request, out),
@@ -135,14 +135,15 @@ impl Registers {
         }
     }
 
-    /// Has [`on_due`](Self::on_due) called for this register after a while, and at the latest when its command times out.
-    fn look_after(&mut self, now: Time, key: &Bytes, wait: Duration) {
+    /// Schedules [`on_due`](Self::on_due) for this register after `wait`, and at the latest when its command
+    /// times out.
+    fn schedule(&mut self, now: Time, key: &Bytes, wait: Duration) {
         let Some(run) = self.queues.run(key) else { return };
         let expiry = run.call.since + self.config.outcome_timeout;
         self.queues.set_due(key, expiry.min((now + wait).max(now.next())));
     }
 
-    /// Ends the command that runs for this register, and the reads that share its answer.
+    /// Ends the command that runs for this register, and the reads that share its result.
     fn finish(&mut self, now: Time, key: &Bytes, event: Event, out: &mut OutboxOf<Self>) {
         if let Event::Value { version, value, .. } = &event {
             for tag in self.queues.take_shared(key) {

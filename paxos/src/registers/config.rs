@@ -12,28 +12,32 @@ use thiserror::Error;
 pub struct Config {
     /// This node's id.
     pub id: NodeId,
-    /// All nodes, of which a majority keeps the registers. Must be the same on every node, and never changes: nodes ignore
-    /// the messages of others, and a journal of others is refused.
+    /// All nodes, of which a majority stores each register. Must be the same on every node, and never change:
+    /// a node ignores messages from nodes with other voters, and rejects a WAL that was written with other
+    /// voters.
     pub voters: Voters,
-    /// After how long a request without enough answers is repeated. Set it to several times the round-trip time and the
-    /// time that a disk takes to sync.
+    /// When a request without enough responses is retransmitted. Set it to several times the round-trip time
+    /// plus the time of a disk sync.
     pub resend_after: Duration,
-    /// How long a command waits at most before it tries again after another node's command got in its way. Doubles with
-    /// each further defeat, up to 64 times. Set it to about the time that a swap takes: shorter makes two nodes defeat
-    /// each other again and again.
+    /// The longest wait before a retry, after another node's command has preempted this one. Doubles with
+    /// each further conflict, up to 64 times this value. Set it to about the time that a swap takes: with
+    /// less, two nodes keep preempting each other (dueling proposers).
     pub backoff: Duration,
-    /// How long a command may take. After that it ends as unknown if it may have changed the register, else as refused.
+    /// How long a command may take. After that it ends as unknown if it may have changed the register, and is
+    /// rejected otherwise.
     pub outcome_timeout: Duration,
     /// The longest key.
     pub key_bytes_max: usize,
     /// The largest value.
     pub value_bytes_max: usize,
-    /// How many registers there may be. Deleted ones count, because their version remains. Must be the same on every node. A
-    /// node keeps up to twice as many: those that others have begun at the same time, and those that were asked for and never written.
+    /// The maximum number of registers. Deleted ones count, because their version remains. Must be the same
+    /// on every node. A node stores up to twice as many, to allow for registers that other nodes create
+    /// concurrently, and for those that were prepared but never written.
     pub registers_max: usize,
     /// How many commands may wait for their outcome on this node.
     pub outstanding_max: usize,
-    /// How many records may wait for the disk before this node begins no more swaps and ignores the requests of others.
+    /// How many records may wait for the disk before this node begins no more swaps and ignores the requests
+    /// of others (backpressure).
     pub unsynced_max: usize,
 }
 
@@ -108,7 +112,7 @@ pub enum ConfigError {
         /// This node's id.
         id: NodeId,
     },
-    /// A limit or timeout is zero, so that nothing could ever happen.
+    /// A limit or timeout is zero, which would prevent all progress.
     #[error("{field} must not be zero")]
     Zero {
         /// The name of the field.

@@ -13,7 +13,7 @@ use super::{
     state::Registers,
 };
 
-/// The records that are not durable yet, and the answers that wait for them.
+/// The records that are not durable yet, and the responses that wait for them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disk {
     /// Oldest first.
@@ -26,7 +26,7 @@ pub(crate) struct Disk {
 enum Unsynced {
     /// This node may use ballots up to this round.
     Rounds(u64),
-    /// A promise or a vote, with at most one answer for each node.
+    /// A promise or a vote, with at most one response for each node.
     Register { key: Bytes, owed: Vec<(NodeId, Answer)> },
 }
 
@@ -45,11 +45,11 @@ impl Registers {
         self.disk.unsynced.push_back((ticket, Unsynced::Register { key, owed: Vec::new() }));
     }
 
-    /// Sends an answer as soon as everything that this node knows of the register is on disk.
+    /// Sends a response as soon as this node's state of the register is on disk.
     pub(crate) fn answer(&mut self, to: NodeId, key: Bytes, answer: Answer, out: &mut OutboxOf<Self>) {
         match self.disk.owed_with_latest(&key) {
             Some(owed) => {
-                // A node that asks again has no use for two answers.
+                // Replace the response to an earlier request of the same node.
                 owed.retain(|(node, _)| *node != to);
                 owed.push((to, answer));
             }
@@ -57,7 +57,7 @@ impl Registers {
         }
     }
 
-    /// This node's own commands hear of its acceptor in the same way as those of others do.
+    /// Delivers a response. This node's own proposer gets it by the same path as remote ones.
     pub(crate) fn deliver(&mut self, to: NodeId, key: Bytes, answer: Answer, out: &mut OutboxOf<Self>) {
         if to == self.config.id {
             self.on_answer(to, &key, answer, out);
@@ -91,7 +91,7 @@ impl Disk {
         self.unsynced.len()
     }
 
-    /// The answers that wait for the latest record about this register, unless it is durable.
+    /// The responses that wait for the latest record about this register, unless it is durable.
     fn owed_with_latest(&mut self, key: &Bytes) -> Option<&mut Vec<(NodeId, Answer)>> {
         let latest = self.latest.get(key)?;
         let at = self.unsynced.partition_point(|(ticket, _)| ticket < latest);

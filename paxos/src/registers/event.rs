@@ -4,21 +4,23 @@ use thiserror::Error;
 
 /// A command from the local caller. Each ends in exactly one event with its tag.
 ///
-/// A node runs the commands for one register one after the other. Reads that follow each other share an answer.
+/// A node runs the commands for one register one after the other. Consecutive reads share one result.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Command {
-    /// Asks for the value. The answer includes every swap that was done, on any node, before the read was submitted.
+    /// A linearizable read. The result includes every swap that completed, on any node, before the read was
+    /// submitted.
     Read {
         /// The register.
         key: Bytes,
     },
-    /// Replaces the value if it still has this version. The new value has the next version.
+    /// Compare-and-swap: replaces the value if it still has this version. The new value has the next version.
+    #[doc(alias("cas", "compare_and_swap"))]
     Swap {
         /// The register.
         key: Bytes,
         /// The version to replace. A register that was never written has version 0.
         version: u64,
-        /// The new value; `None` deletes the value. Versions go on after that, they never begin anew.
+        /// The new value; `None` deletes the value. Versions continue after a deletion, and never restart.
         value: Option<Bytes>,
     },
 }
@@ -35,7 +37,7 @@ impl Command {
 /// An event for the local caller: the outcome of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The register holds this: it was read, or the swap is done.
+    /// The register's content after a read or a successful swap.
     Value {
         /// The caller's tag.
         tag: Tag,
@@ -44,7 +46,7 @@ pub enum Event {
         /// The value, if there is one.
         value: Option<Bytes>,
     },
-    /// The swap has changed nothing, because the register has another version: this is what it holds.
+    /// The swap failed and changed nothing, because the register has another version. This is its content.
     Stale {
         /// The caller's tag.
         tag: Tag,
@@ -58,7 +60,7 @@ pub enum Event {
         /// The caller's tag.
         tag: Tag,
     },
-    /// The command had no effect and never will.
+    /// The command was rejected: it had no effect and never will.
     Refused {
         /// The caller's tag.
         tag: Tag,
@@ -69,18 +71,19 @@ pub enum Event {
     },
 }
 
-/// Why a command was refused. It has changed nothing.
+/// Why a command was rejected. It has changed nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// No majority of the nodes answered in time, or this command came too late behind others for the same register.
-    #[error("no majority of the nodes answered in time, or too many commands are waiting for this register")]
+    /// No majority of the nodes responded in time, or the command timed out behind others for the same
+    /// register.
+    #[error("no majority of the nodes responded in time, or too many commands are waiting for this register")]
     NoQuorum,
     /// Too many commands are outstanding. Retry when some have completed.
     #[error("too many commands are outstanding")]
     Busy,
-    /// This node keeps as many registers as it may, and this would be a new one.
-    #[error("there is no room for another register")]
+    /// The command would create a register, but this node has reached `registers_max`.
+    #[error("the number of registers has reached registers_max")]
     Full,
     /// The key or the value exceeds its limit.
     #[error("{bytes} bytes exceed the limit of {max}")]

@@ -6,12 +6,12 @@ use crate::synod::{Ballot, Vote};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Cell {
-    /// Higher by one after every swap; 0 before the first.
+    /// Incremented by every swap; 0 before the first.
     pub version: u64,
     /// The value; `None` before the first swap and after a deletion.
     pub value: Option<Bytes>,
-    /// The first ballot in which the swap proposed this value. It identifies the swap, so that a node that has to try
-    /// again can tell whether its earlier attempt has worked.
+    /// The first ballot in which the swap proposed this value. It identifies the swap, so that a node that
+    /// retries can detect whether its earlier attempt succeeded.
     pub origin: Ballot,
 }
 
@@ -27,17 +27,17 @@ pub struct Message {
     pub body: Body,
 }
 
-/// What a message says.
+/// The content of a message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Body {
-    /// From a node with a command to an acceptor.
+    /// From a proposer to an acceptor.
     Request(Request),
-    /// From an acceptor. Repeats the number of the request, because it may come late.
+    /// From an acceptor to a proposer. Echoes the number of the request, because it may arrive late.
     Answer(Answer),
 }
 
-/// What a node with a command asks of an acceptor.
+/// A proposer's request to an acceptor.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Request {
@@ -57,12 +57,12 @@ pub enum Request {
     Accept {
         /// The ballot, one of the sender's.
         ballot: Ballot,
-        /// What the register shall hold.
+        /// The proposed content of the register.
         cell: Cell,
     },
 }
 
-/// What an acceptor answers.
+/// An acceptor's response.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Answer {
@@ -87,7 +87,7 @@ pub enum Answer {
         /// The ballot of the request.
         ballot: Ballot,
     },
-    /// The sender takes no part in this ballot any more.
+    /// The sender rejects this ballot, because it has promised a higher one.
     Outdated {
         /// The ballot of the request.
         ballot: Ballot,
@@ -97,7 +97,7 @@ pub enum Answer {
 }
 
 impl Body {
-    /// The highest round that the message names, and what it says that a register holds.
+    /// The highest round that the message names, and the register content that it carries.
     pub(crate) fn content(&self) -> (u64, Option<&Cell>) {
         match self {
             Self::Request(Request::Read { .. }) => (0, None),
@@ -114,7 +114,7 @@ impl Body {
 }
 
 impl Answer {
-    /// Whether this is an answer to `request`, and not to an earlier one.
+    /// Whether this is a response to `request`, and not to an earlier one.
     pub(crate) fn answers(&self, request: &Request) -> bool {
         match (self, request) {
             (

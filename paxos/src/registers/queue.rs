@@ -26,7 +26,7 @@ struct Queue {
     run: Run,
     due: Time,
     waiting: VecDeque<Call>,
-    /// How many of those that wait are reads that share the answer of the one that runs.
+    /// How many of the waiting commands are reads that share the result of the running one.
     sharing: usize,
 }
 
@@ -53,7 +53,7 @@ impl Queues {
         self.by_key.insert(key, Queue { run: Run::new(call), due, waiting, sharing: 0 });
     }
 
-    /// Removes the command that runs for this register. The next one is due at once.
+    /// Removes the command that runs for this register. The next one is due immediately.
     pub(crate) fn finish(&mut self, key: &Bytes, now: Time) {
         let Some(Queue { due, mut waiting, .. }) = self.by_key.remove(key) else { return };
         self.commands -= 1;
@@ -63,7 +63,7 @@ impl Queues {
         }
     }
 
-    /// An attempt begins. If it is that of a read, the reads that wait right behind it can use the same answer.
+    /// An attempt begins. If it is a read, the reads that wait right behind it can share its result.
     pub(crate) fn share(&mut self, key: &Bytes) {
         let Some(queue) = self.by_key.get_mut(key) else { return };
         let is_read = |call: &Call| matches!(call.command, Command::Read { .. });
@@ -71,7 +71,7 @@ impl Queues {
         queue.sharing = if is_read(&queue.run.call) { reads } else { 0 };
     }
 
-    /// Removes the reads that share the answer of the one that runs.
+    /// Removes the reads that share the result of the running one.
     pub(crate) fn take_shared(&mut self, key: &Bytes) -> Vec<Tag> {
         let Some(queue) = self.by_key.get_mut(key) else { return Vec::new() };
         let reads = queue.waiting.drain(..core::mem::take(&mut queue.sharing));

@@ -6,7 +6,7 @@ use thiserror::Error;
 use super::message::Cell;
 use crate::synod::{Acceptor, Ballot, Outdated, Vote};
 
-/// A record for the node's journal.
+/// A record for the node's write-ahead log (WAL).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
@@ -24,7 +24,7 @@ pub enum Record {
     Promise {
         /// The register.
         key: Bytes,
-        /// The node takes part in no ballot below this one.
+        /// The node rejects all ballots below this one.
         ballot: Ballot,
     },
     /// A vote for one register. It includes a promise of the same ballot.
@@ -36,7 +36,7 @@ pub enum Record {
     },
 }
 
-/// The sum of a journal's records: the state from which a node recovers.
+/// The state that results from replaying a WAL's records, from which a node recovers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
     /// How many times the node has started.
@@ -49,7 +49,7 @@ pub struct Image {
     pub registers: BTreeMap<Bytes, Acceptor<Cell>>,
 }
 
-/// Why a record does not fit the image built so far. The journal belongs to another node, or is damaged.
+/// Why a record does not fit the image built so far. The WAL belongs to another node, or is corrupt.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RecordError {
@@ -61,7 +61,7 @@ pub enum RecordError {
         /// The highest round in the record.
         rounds: u64,
     },
-    /// The record is about a ballot that was over when it was written.
+    /// The record has a ballot below one that an earlier record promises.
     #[error("a record is about ballot {ballot}, but {promised} is promised")]
     Outdated {
         /// The ballot in the record.

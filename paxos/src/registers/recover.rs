@@ -21,7 +21,7 @@ pub enum RecoverError {
     /// A record does not follow from those before it.
     #[error(transparent)]
     Record(#[from] RecordError),
-    /// The journal is that of a cluster with other voters, whose majorities may have no node in common with the new ones.
+    /// The WAL belongs to a cluster with other voters, whose majorities may not overlap with the new ones.
     #[error("the journal belongs to a cluster with other voters")]
     OtherVoters,
 }

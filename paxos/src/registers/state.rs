@@ -11,10 +11,13 @@ use super::{
 };
 use crate::synod::Acceptor;
 
-/// One node of a cluster that keeps registers, as a [`Machine`](quorate_machine::Machine).
+/// One node of a cluster that stores compare-and-swap registers, as a sans-IO state machine
+/// ([`Machine`](quorate_machine::Machine)).
 ///
-/// [`Durable::recover`](quorate_machine::Durable::recover) makes one: from [`Image::default`] for a node that has never run,
-/// else from the image of its journal. The [module page](crate::registers) has an example.
+/// [`Durable::recover`](quorate_machine::Durable::recover) creates one: from [`Image::default`] for a node
+/// that has never run, otherwise from the image of its write-ahead log (WAL). The [module
+/// page](crate::registers) has an example.
+#[doc(alias = "CASPaxos")]
 #[derive(Clone, Debug)]
 pub struct Registers {
     pub(crate) config: Config,
@@ -29,11 +32,11 @@ pub struct Registers {
     pub(crate) disk: Disk,
     /// The highest round that this incarnation may use now; 0 until its first record is durable.
     pub(crate) usable: u64,
-    /// The highest round that this node has heard of, or may have used in an earlier incarnation.
+    /// The highest round that this node has seen, or may have used in an earlier incarnation.
     pub(crate) highest: u64,
     /// The number of the latest [`Request::Read`](super::Request::Read).
     pub(crate) sequence: u64,
-    /// How many registers have a vote of this node. The others were only asked for.
+    /// How many registers have a vote of this node. The others were only prepared.
     pub(crate) written: usize,
     pub(crate) queues: Queues,
     pub(crate) counters: Aside<Counters>,
@@ -41,14 +44,15 @@ pub struct Registers {
 
 impl Registers {
     /// What this node has promised and voted for a register. The vote may be that of a minority: only a
-    /// [read](super::Command::Read) tells what the register holds.
+    /// [read](super::Command::Read) returns the register's value.
     pub fn acceptor(&self, key: &Bytes) -> Option<&Acceptor<Cell>> {
         self.stored.registers.get(key)
     }
 
-    /// Whether there may be a new register. Others can begin some at the same time, so the nodes have room for more: if each had voted for
-    /// another one of the last, none would find a majority.
-    pub(crate) const fn has_room(&self) -> bool {
+    /// Whether a register may be created. Other nodes can create some concurrently, so acceptors store more
+    /// than this allows: otherwise each could spend its last slot on a different register, and none would
+    /// reach a majority.
+    pub(crate) const fn has_capacity(&self) -> bool {
         self.written < self.config.registers_max
     }
 

@@ -2,7 +2,7 @@ use quorate_machine::NodeId;
 
 use super::state::Registers;
 
-/// A summary of a node's state, for display.
+/// A summary of a node's state, for metrics and display.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Status {
     /// The node's id.
@@ -17,32 +17,32 @@ pub struct Status {
     pub outstanding: usize,
     /// How many records wait for the disk.
     pub unsynced: usize,
-    /// Event counts since this instance was made.
+    /// Event counts since this instance was created.
     pub counters: Counters,
 }
 
-/// Event counts since the instance was made.
+/// Event counts since the instance was created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Ballots that this node began.
     pub ballots: u64,
-    /// Ballots of this node that another node's higher ballot has ended.
+    /// Ballots of this node that another node's higher ballot has preempted.
     pub defeats: u64,
     /// Reads that needed no ballot, because a majority agreed.
     pub agreed_reads: u64,
-    /// Requests repeated because too few nodes had answered.
+    /// Requests retransmitted because too few nodes had responded.
     pub repeats: u64,
     /// Messages from nodes that are not voters, or have other voters.
     pub strangers: u64,
-    /// Messages that no correct node sends.
+    /// Invalid messages, which no correct node sends.
     pub nonsense: u64,
     /// Messages with a round far above all others, which would use up the rounds.
     pub leaps: u64,
-    /// Answers that came too late or twice.
+    /// Responses that arrived too late or twice.
     pub late: u64,
     /// Requests ignored because too many records wait for the disk.
     pub busy: u64,
-    /// Requests ignored because there is no room for another register.
+    /// Requests ignored because the node stores the maximum number of registers.
     pub full: u64,
 }
 

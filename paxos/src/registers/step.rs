@@ -10,8 +10,8 @@ use super::{
     state::Registers,
 };
 
-/// A message may name rounds up to this far above all that the node has heard of. Otherwise a single faulty message could
-/// use up the rounds. A node that restarts again and again takes 2²⁴ starts to get as far.
+/// A message may name rounds up to this far above all that the node has seen. Otherwise a single faulty
+/// message could exhaust the rounds. A node in a crash loop needs 2²⁴ starts to get this far.
 const LEAP_MAX: u64 = ROUNDS_RESERVED << 24;
 
 impl Machine for Registers {
@@ -49,7 +49,7 @@ impl Registers {
             self.counters.strangers += 1;
             return;
         }
-        if self.is_nonsense(from, &key, &body) {
+        if self.is_invalid(from, &key, &body) {
             self.counters.nonsense += 1;
             return;
         }
@@ -67,7 +67,7 @@ impl Registers {
     }
 
     /// Whether no correct node sends this: each uses only its own ballots, and keeps the limits.
-    fn is_nonsense(&self, from: NodeId, key: &[u8], body: &Body) -> bool {
+    fn is_invalid(&self, from: NodeId, key: &[u8], body: &Body) -> bool {
         let is_foreign = matches!(
             body,
             Body::Request(Request::Prepare { ballot } | Request::Accept { ballot, .. })
@@ -83,7 +83,7 @@ impl Registers {
         if self.starts_at.take().is_some() {
             self.start(out);
         }
-        // At the end of time nothing can be due later.
+        // At `Time::MAX` nothing can be rescheduled for later, so the loop would not end.
         while let Some(key) = self.queues.agenda().peek_due(now).filter(|_| now < Time::MAX) {
             self.on_due(now, &key.clone(), out);
         }

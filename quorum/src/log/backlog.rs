@@ -18,7 +18,7 @@ pub trait Proposed: Hash {
 
 /// A command, and when it was submitted.
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the names say all")]
+#[expect(missing_docs, reason = "the names are self-explanatory")]
 pub struct Queued<C> {
     pub tag: Tag,
     pub command: C,

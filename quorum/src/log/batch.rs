@@ -49,7 +49,7 @@ impl<E: LogEntry> Batch<E> {
         })))
     }
 
-    /// A batch of at least two entries, about which the caller knows the rest.
+    /// A batch of at least two entries, whose size, term and membership flag the caller has computed.
     pub(super) fn many(
         entries: Vec<E>,
         bytes_bound: usize,

@@ -12,8 +12,8 @@ const COMPACT_BYTES_MIN: usize = 64 << 20;
 pub struct Capacity {
     max: usize,
     snapshot: usize,
-    /// How much of the log the snapshot includes: entries that stay for others, or share memory with later ones. No new
-    /// snapshot can remove them.
+    /// How much of the log the snapshot already includes: entries that are retained for peers, or share
+    /// memory with later ones. No new snapshot can remove them.
     kept: usize,
     /// The delivered entries after the snapshot, which a new snapshot could remove.
     delivered: usize,
@@ -23,7 +23,7 @@ pub struct Capacity {
     rejected: usize,
 }
 
-/// Why a log does not take entries.
+/// Why a log rejects entries.
 #[derive(Clone, Copy, Debug)]
 pub enum NoCapacity {
     /// They fit after a compaction.
@@ -102,8 +102,8 @@ impl Capacity {
         self.rejected > 0 && self.used(log).saturating_add(self.rejected) > self.max
     }
 
-    /// How much delivered log is worth a snapshot, whose cost is that of the state. It is a little less for some ids, so that not
-    /// all nodes take their snapshots at the same time.
+    /// How much delivered log justifies a snapshot, whose cost is proportional to the state. It is a little
+    /// less for some ids, so that not all nodes take their snapshots at the same time.
     pub fn compaction_bytes(&self, id: NodeId) -> usize {
         let bytes = self.snapshot.max(COMPACT_BYTES_MIN).min(self.max / 2);
         bytes - bytes / 16 * usize::try_from(id.0 % 8).unwrap_or(0)
@@ -118,7 +118,7 @@ impl Capacity {
     /// Whether a snapshot would remove enough to be worth its cost.
     pub fn is_worth_compacting<E: LogEntry>(&self, log: &Store<E>, id: NodeId, is_replaying: bool) -> bool {
         let enough = self.compaction_bytes(id);
-        // During a replay, one snapshot near its end does what many on the way would do.
+        // During a replay, one snapshot near the end replaces many along the way.
         let rest = self.used(log).saturating_sub(self.delivered);
         // A replay may also deliver entries that the snapshot includes, so `delivered` can exceed what is used.
         self.used(log) > enough && self.delivered > enough && !(is_replaying && rest > enough)

@@ -1,4 +1,4 @@
-//! How much of the log stays when it is compacted.
+//! How much of the log is retained when it is compacted.
 //!
 //! A peer that receives a snapshot needs the entries after it. If they are compacted before the transfer ends, it needs the
 //! next snapshot, and under steady writes it never catches up. So a compaction keeps the log for each peer that is catching
@@ -16,7 +16,7 @@ const STALL_TIMEOUTS: u32 = 100;
 /// A peer shows no progress while it syncs or restores a snapshot. So it gets a second more per this many bytes.
 const RESTORE_BYTES_PER_SECOND: usize = 16 << 20;
 
-/// How far a peer is. Each step of catching up is greater than the one before.
+/// A peer's progress. Each step of catching up compares greater than the one before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
     /// The peer needs the entries after this index.
@@ -26,7 +26,7 @@ pub struct Position {
 }
 
 impl Position {
-    /// The peer has so many `chunks` of the snapshot that ends at index `last`.
+    /// The peer has this many `chunks` of the snapshot that ends at index `last`.
     pub const fn in_snapshot(last: u64, chunks: u32) -> Self {
         Self { after: last, chunks }
     }
@@ -68,7 +68,8 @@ struct Peer {
 }
 
 impl Retention {
-    /// Notes where a peer is that lacks entries or receives a snapshot. Only a position beyond its furthest one is progress.
+    /// Records the position of a peer that lacks entries or receives a snapshot. Only a position beyond its
+    /// furthest one is progress.
     pub fn observe(&mut self, now: Time, id: NodeId, position: Position) {
         match self.peers.iter_mut().find(|peer| peer.id == id) {
             Some(peer) if position > peer.position => (peer.position, peer.advanced_at) = (position, now),

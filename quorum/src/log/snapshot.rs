@@ -1,6 +1,6 @@
 //! Snapshots in chunks: how a node assembles one that it receives, and how it writes its own to disk.
 //!
-//! `OVERHEAD` is what a chunk takes beside its content, in bytes.
+//! `OVERHEAD` is the size of a chunk without its content, in bytes.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
@@ -9,7 +9,7 @@ use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 pub struct Assembly<T, const OVERHEAD: usize> {
     chunks: Vec<T>,
     bytes: usize,
-    /// Later chunks, which have overtaken others.
+    /// Later chunks, which arrived out of order.
     early: BTreeMap<u32, T>,
 }
 
@@ -43,7 +43,7 @@ impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
         self.chunks
     }
 
-    /// How many these are.
+    /// The number of chunks before the first gap.
     pub fn count(&self) -> u32 {
         u32::try_from(self.chunks.len()).unwrap_or(u32::MAX)
     }
@@ -56,8 +56,8 @@ impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
     }
 }
 
-/// Cuts a node's own snapshot into batches. The node writes each once the one before is durable, so votes and entries wait for one
-/// batch at most, however large the snapshot is.
+/// Splits a node's own snapshot into batches. The node writes each once the previous one is durable, so votes
+/// and entries wait for one batch at most, however large the snapshot is.
 #[derive(Clone, Debug, Hash)]
 pub struct Writer<T, const OVERHEAD: usize> {
     chunks: Arc<[T]>,

@@ -25,7 +25,7 @@ pub struct Store<E: LogEntry> {
     limits: Limits,
 }
 
-/// The most that one batch holds, because it becomes a record, a message and an event.
+/// The limits of one batch, which becomes a record, a message and an event.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The number of entries.
@@ -159,7 +159,7 @@ impl<E: LogEntry> Store<E> {
         self.term_at(index) == Some(term)
     }
 
-    /// Appends a leader's new entry, which is no membership change. [`seal`](Self::seal) will put it into a batch.
+    /// Appends a leader's new entry, which is not a membership change. [`seal`](Self::seal) will put it into a batch.
     #[inline]
     pub fn push(&mut self, entry: E) {
         self.advance(entry.term(), 1);
@@ -394,7 +394,7 @@ mod tests {
         }
     }
 
-    /// `terms` begins with that of the base. They may fall, as ballots do after a membership change.
+    /// `terms` begins with that of the base. They may decrease, as ballots do after a membership change.
     fn equals_a_list(changes: Vec<(u8, u8, u16)>) -> bool {
         let mut log = Store::new((0, 0), [], Limits { entries: 5, bytes: usize::MAX });
         let (mut base, mut terms) = (0, alloc::vec![0_u8]);

@@ -74,8 +74,8 @@ impl Builder {
     /// Limits every message and record to `bytes` in a compact encoding such as postcard. The default is a little over 1 MiB. Use the same
     /// limit on every node, and do not lower it later: stored entries keep their size.
     ///
-    /// A proposal can be 192 bytes smaller, and so can the list of members: 24 bytes, and 10 plus the address for each. Snapshots are
-    /// split to fit.
+    /// The largest proposal is 192 bytes smaller. So is the largest encoded membership, which takes 24 bytes,
+    /// plus 10 and the address for each member. Snapshots are split to fit.
     #[must_use]
     #[doc(alias("max_size_per_msg", "mtu"))]
     pub fn max_message_bytes(mut self, bytes: usize) -> Self {
@@ -90,8 +90,9 @@ impl Builder {
         self
     }
 
-    /// Lets a leader answer reads without a round trip, for three quarters of an election timeout after a quorum has confirmed it. Off by
-    /// default. Set it on **all** nodes, with the same election timeout.
+    /// Enables leader leases: a leader serves reads without a round trip, for three quarters of an election
+    /// timeout after a quorum has confirmed it. Off by default. Set it on **all** nodes, with the same
+    /// election timeout.
     ///
     /// **Reads can then be stale if clocks are wrong**: if one node's clock runs a third faster than another's, or stands still while a
     /// virtual machine is suspended. Without leases, clocks cannot make a read wrong. The `now` of each call must be fresh, too: read the clock
@@ -133,7 +134,7 @@ impl Builder {
             follow_up_bytes: 0,
         };
         if node.members().voters().len() == 1 {
-            // A sole voter need not wait for anyone. If this is rejected, the election timeout applies.
+            // A sole voter need not wait. If this is rejected, the election timeout applies.
             let _ = node.campaign(now);
         }
         Ok(node)

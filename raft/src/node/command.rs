@@ -34,7 +34,7 @@ pub enum Command {
     /// Replicates several proposals in this order, without others between them. They must fit into one message, and have one outcome.
     /// After [`Event::Unknown`], the first ones may be committed without the rest.
     ProposeAll(Vec<Bytes>),
-    /// Asks when the application may answer a linearizable read, on any node. Ends in [`Event::Readable`].
+    /// Requests a linearizable read (ReadIndex), on any node. Ends in [`Event::Readable`].
     #[doc(alias("read_index", "ensure_linearizable"))]
     Read,
     /// Log compaction: replaces the log up to `upto` by a snapshot. Submit it after [`Event::SnapshotNeeded`], or whenever you like. Ends in
@@ -48,11 +48,12 @@ pub enum Command {
     },
     /// Changes the membership by joint consensus, on any node. All changes in the list take effect together.
     ///
-    /// Ends in [`Event::Proposed`] once the change has begun. New voters then catch up with the log. Until they have, another command can
-    /// amend or undo the change.
+    /// Ends in [`Event::Proposed`] once the change has begun. New voters then catch up with the log. Until
+    /// they have, another command can amend or cancel the change.
     ///
-    /// From `Proposed` on, the change is complete as soon as the latest [`Event::Membership`] has members that no longer
-    /// [change](crate::Members::are_changing). If no voter comes or goes, that event arrives **before** `Proposed`, and none follows.
+    /// From `Proposed` on, the change is complete as soon as the latest [`Event::Membership`] is no longer
+    /// [changing](crate::Members::are_changing). If the set of voters stays the same, that event arrives
+    /// **before** `Proposed`, and none follows.
     ///
     /// Retry after [`Refusal::Changing`], which means that the leader is new or the previous change is not committed. A follower reports
     /// any rejection by the leader as [`Refusal::Busy`]; if that persists, submit the change to the leader to learn the reason.
@@ -61,14 +62,15 @@ pub enum Command {
     /// Transfers leadership to this voter, or with `None` to any that is up to date. Submit it to the leader, for example before you stop it.
     /// Proposals wait meanwhile.
     ///
-    /// Ends in [`Event::Done`] when this node follows the new leader, or in [`Event::Unknown`] after three election timeouts. A leader that
-    /// finds no successor within the first of them goes on leading. Until the outcome, another transfer is rejected with [`Refusal::Busy`].
+    /// Ends in [`Event::Done`] when this node follows the new leader, or in [`Event::Unknown`] after three
+    /// election timeouts. If no successor is ready within the first of them, this node remains the leader.
+    /// Until the outcome, another transfer is rejected with [`Refusal::Busy`].
     #[doc(alias("transfer_leader", "TimeoutNow"))]
     TransferLeadership(Option<NodeId>),
     /// Starts an election without waiting for the election timeout, for example in a new cluster. It is rejected while this node follows
     /// a live leader, and pre-vote protects a leader that the others have. With leases, it is also rejected for an election timeout after a start.
     ///
-    /// Ends in [`Event::Done`] immediately. [`Event::Role`] tells who wins.
+    /// Ends in [`Event::Done`] immediately. [`Event::Role`] reports the winner.
     #[doc(alias = "elect")]
     Campaign,
 }

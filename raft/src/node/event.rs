@@ -69,7 +69,8 @@ pub enum Event {
         /// Its last entry.
         at: LogId,
     },
-    /// Answer the read now, from the application's state. It has every write that was acknowledged on any node before the read was submitted.
+    /// Serve the read now, from the application's state. It has every write that was acknowledged on any node
+    /// before the read was submitted.
     Readable {
         /// The command's tag.
         tag: Tag,

@@ -59,8 +59,9 @@ impl RaftNode {
         }
     }
 
-    /// Ends the election timeout early. Not while a leader may count on this node: with the vote of a node that this leader cannot reach,
-    /// a second one could be elected while the first still answers reads by its lease.
+    /// Ends the election timeout early, unless a leader's lease may depend on this node. Otherwise a second
+    /// leader could be elected with the vote of a node that the first cannot reach, while the first still
+    /// serves lease reads.
     pub(super) fn campaign(&mut self, now: Time) -> Result<(), Refusal> {
         let node = self.raft.config.id;
         if matches!(self.role(), Role::Candidate | Role::Leader) {
@@ -69,7 +70,7 @@ impl RaftNode {
         if !self.members().voters().contains(node) {
             return Err(Refusal::NotAVoter { node });
         }
-        if self.raft.hears_leader(now) {
+        if self.raft.has_live_leader(now) {
             return Err(Refusal::LeaderMayBeAlive);
         }
         self.raft.election_at = now;

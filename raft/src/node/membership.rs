@@ -12,8 +12,9 @@ use crate::{Members, MembersError, Refusal};
 impl RaftNode {
     /// Where to send messages for `node`: its latest address in the log, committed or not, or else the one in the list of initial members.
     ///
-    /// A node that is behind can hear from a leader that it does not know yet, or that has moved. So prefer the connection or the address
-    /// from which `node` has last sent a message. Drop a message if you have no address: Raft retransmits.
+    /// A node that is behind can receive messages from a leader that it does not know yet, or that has moved.
+    /// So prefer the connection or the address from which `node` has last sent a message. Drop a message if
+    /// you have no address: Raft retransmits.
     ///
     /// ```
     /// use quorate_raft::{Image, NodeId, Time, node::Builder};

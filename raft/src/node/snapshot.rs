@@ -1,4 +1,4 @@
-//! Asking the application for a snapshot, and taking it.
+//! Requesting a snapshot from the application, and accepting it.
 
 use alloc::vec::Vec;
 
@@ -11,7 +11,7 @@ use crate::{Index, Refusal, members};
 /// The application has been asked for a snapshot.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Request {
-    /// The last index of the snapshot that the node had then. Any other one ends the request.
+    /// The last index of the node's snapshot at the time of the request. Any newer snapshot ends the request.
     replaces: Index,
     /// When to ask again. Not immediately after a rejected snapshot: a driver that answers every request would never leave its loop.
     pub(super) repeat_at: Time,

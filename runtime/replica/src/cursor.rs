@@ -1,11 +1,11 @@
-//! Reads bytes across the parts of a snapshot.
+//! Reads bytes across the chunks of a snapshot.
 
 use alloc::vec::Vec;
 
-/// A position in a list of parts.
+/// A position in a list of chunks.
 #[derive(Clone, Debug)]
 pub(crate) struct Cursor<'a, P> {
-    /// The parts that are not read completely.
+    /// The chunks that are not read completely.
     pub(crate) parts: &'a [P],
     /// How many bytes of the first one are read.
     pub(crate) offset: usize,
@@ -14,7 +14,8 @@ pub(crate) struct Cursor<'a, P> {
 impl<P: AsRef<[u8]>> Cursor<'_, P> {
     /// Reads the next `length` bytes. If fewer are left, reads nothing and returns their number.
     ///
-    /// It looks only at the parts that hold these bytes: a snapshot can have thousands of parts and millions of values.
+    /// It looks only at the chunks that hold these bytes: a snapshot can have thousands of chunks and
+    /// millions of values.
     pub(crate) fn take(&mut self, length: usize) -> Result<Vec<u8>, usize> {
         // The length may be corrupt, so it is checked before anything is allocated.
         let (mut lengths, mut end) = (self.parts.iter().map(|part| part.as_ref().len()), 0);

@@ -1,4 +1,4 @@
-//! A state without a running node: whole snapshots, and what a node has on its disk.
+//! Offline access to a state, without a running node: whole snapshots, and replay of a node's log.
 
 use alloc::{format, vec::Vec};
 
@@ -10,7 +10,7 @@ use crate::{
     snapshot::Position, write::read_signed,
 };
 
-/// Writes the whole state as a snapshot, in parts of at most `part_bytes_max` bytes.
+/// Writes the whole state as a snapshot, in chunks of at most `part_bytes_max` bytes.
 ///
 /// # Errors
 /// If the state machine cannot write it, or panics.
@@ -28,7 +28,7 @@ pub fn write_state<S: StateMachine>(state: &mut S, part_bytes_max: usize) -> Res
 /// Replaces the state by that of a whole snapshot.
 ///
 /// # Errors
-/// If the state machine cannot read it, or panics. The state can then be in between.
+/// If the state machine cannot read it, or panics. The state can then be incomplete.
 pub fn read_state<S: StateMachine>(state: &mut S, parts: &[Bytes]) -> Result<(), Unreadable> {
     caught(|| {
         let mut next = Some(Position::default());
@@ -41,11 +41,11 @@ pub fn read_state<S: StateMachine>(state: &mut S, parts: &[Bytes]) -> Result<(),
     })
 }
 
-/// Brings a state, which is as before the first command, to where the log on a node's disk ends. That can be beyond what was acknowledged: without the
-/// other nodes, nobody can know.
+/// Replays the snapshot and the whole log on a node's disk into an initial state. That can include entries
+/// that were never committed: without the other nodes, there is no way to know.
 ///
 /// # Errors
-/// Why a node would stop at this log.
+/// The error at which a node with this log would stop.
 pub fn replay<S: StateMachine>(state: &mut S, disk: &Image) -> Result<(), Broken> {
     let mut covered = Index::ZERO;
     if let Some(snapshot) = &disk.snapshot {

@@ -1,11 +1,13 @@
-//! Any [`Durable`](quorate_machine::Durable) machine, with a replicated log for its disk.
+//! A leader-elected singleton with failover: runs any [`Durable`](quorate_machine::Durable) state machine
+//! with the replicated log as its write-ahead log.
 //!
-//! [`OnLeader`] runs one instance of the machine on the leader of a Raft cluster. The instance's records are durable once they are committed.
-//! If the leader's computer is lost, the next leader recovers the instance from them, and it goes on. So a coordinator of transactions, or a
-//! runner of sagas, is not lost with its computer.
+//! [`OnLeader`] runs one instance of the state machine on the leader of a Raft cluster. The instance's
+//! records are durable once they are committed. If the leader's host is lost, the next leader recovers the
+//! instance from them. That makes a transaction coordinator or a saga orchestrator highly available.
 //!
-//! Of a leader that was replaced and has not noticed it, an old instance may still run for a moment. What it emits and sends without a
-//! durable record can come twice, as after any crash; what it writes has no effect.
+//! A leader that was replaced and has not noticed it may still run its old instance for a moment. That
+//! instance is fenced: its writes have no effect. Events and messages that do not wait for a durable record
+//! can be duplicated, as after any crash.
 //!
 //! Nodes outside the cluster reach the instance through [`Outside`], whichever member runs it.
 

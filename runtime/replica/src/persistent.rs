@@ -1,14 +1,15 @@
-//! State machines that keep their state in a database on disk.
+//! Persistent (on-disk) state machines, which keep their state in a database and may be larger than memory.
 //!
 //! Implement [`PersistentStateMachine`] and wrap it in [`Persistent`]. `quorate-service` runs it. To drive it yourself, call [`initialize`] before
 //! the node's first start. At each start, open an [`Applier`], recover a [`Detached`](crate::detached::Detached) node with [`Applier::setup`], and
 //! pass jobs and their outcomes between the two.
 //!
-//! Raft's snapshot is only a *marker*, which says that the database has synced the log up to its index. A follower whose next entry is compacted
-//! pulls a *snapshot stream*: the rows of the leader's database, then the *backlog* of entries that the leader has applied since. The follower's Raft
-//! gets the marker only when its own database has synced that far. So on every node and at all times:
+//! Raft's snapshot is only a *marker*, which states that the database has synced the log up to its index. A
+//! follower whose next entry is compacted pulls a *snapshot stream*: the rows of the leader's database, then
+//! the *backlog* of entries that the leader has applied since. The follower's Raft gets the marker only when
+//! its own database has synced that far. So this invariant holds on every node:
 //!
-//! **index of the marker in the WAL ≤ applied index that the database has synced**
+//! **index of the marker in the write-ahead log (WAL) ≤ applied index that the database has synced**
 
 mod applier;
 mod batch;

@@ -12,13 +12,13 @@ use crate::{
 pub trait Replicated: Sealed {
     /// What queries read.
     type State;
-    /// What callers can ask for.
+    /// The type of commands.
     type Command: Serialize + DeserializeOwned;
     /// The reply to a command.
     type Reply;
     /// A message between nodes.
     type Message: Envelope + Serialize + DeserializeOwned + Send + 'static;
-    /// What a [`Detached`](crate::detached::Detached) node is recovered with.
+    /// The configuration with which a [`Detached`](crate::detached::Detached) node is recovered.
     type Config: Recovery;
 }
 

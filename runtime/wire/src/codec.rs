@@ -6,9 +6,9 @@ use bytes::Bytes;
 use postcard::ser_flavors::Flavor;
 use serde::{Serialize, de::DeserializeOwned};
 
-/// An encoding of `T`.
+/// A serialization format for values of type `T`.
 ///
-/// `decode` must return a value equal to the one that `encode` wrote, and must refuse bytes that are not exactly one
+/// `decode` must return a value equal to the one that `encode` wrote, and must reject bytes that are not exactly one
 /// value.
 ///
 /// `decode` receives [`Bytes`], so that a codec may keep slices of the body instead of copies. Such a value keeps the

@@ -1,4 +1,5 @@
-//! Frames on a byte stream, such as a TCP connection. They mark where each message begins, and detect damage.
+//! Length-prefixed framing on a byte stream, such as a TCP connection. Frames delimit messages, and their
+//! checksums detect corruption.
 //!
 //! | offset | bytes | field |
 //! |---:|---:|---|
@@ -34,7 +35,7 @@ pub const HEADER_BYTES: usize = 13;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum FrameError {
-    /// The header's checksum is wrong: the bytes are damaged, or the peer uses another protocol.
+    /// The header's checksum is wrong: the bytes are corrupt, or the peer uses another protocol.
     #[error("the frame header has the checksum {found:08x} instead of {sum:08x}")]
     BadHeader {
         /// The checksum in the header.

@@ -5,11 +5,12 @@ use thiserror::Error;
 /// The settings of one node.
 #[derive(Clone, Debug)]
 pub struct Config<M: Durable> {
-    /// The settings of Raft. `applied` is ignored: each start rebuilds the machine's image from the snapshot and the log.
+    /// The settings of Raft. `applied` is ignored: each start rebuilds the state machine's image from the snapshot and the log.
     pub raft: quorate_raft::Config,
-    /// The settings of the machine. They must be the same on every node, the machine's own id included.
+    /// The settings of the state machine. They must be the same on every node, including its own id.
     pub machine: M::Config,
-    /// Which command an event of the machine answers, so that the others can be reported as unknown when the instance ends.
+    /// Returns the tag of the command that an event ends, so that outstanding commands can be reported as
+    /// unknown when the instance stops.
     pub tag_of: fn(&M::Event) -> Option<Tag>,
     /// After how many records the log is compacted. A node that is replaying its log finishes that first.
     pub records_max: u64,
@@ -18,42 +19,43 @@ pub struct Config<M: Durable> {
 /// A message between nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Message<M> {
-    /// Of the replicated log.
+    /// A message of Raft.
     Log(quorate_raft::Message),
-    /// From the machine to a node outside, or the other way round.
+    /// From the state machine to a node outside the cluster, or the other way round.
     Machine(M),
-    /// From a node outside. The receiver leads, and the sender doesn't.
+    /// A message from outside the cluster, which a follower forwards to the leader.
     Forwarded {
-        /// The node outside.
+        /// The original sender.
         from: NodeId,
-        /// What it has sent.
+        /// Its message.
         message: M,
     },
 }
 
-/// An event for the local caller, around a machine's commands `C` and events `E`.
+/// An event for the local caller, around a state machine's commands `C` and events `E`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event<C, E> {
-    /// The machine's instance on this node says something.
+    /// An event of the instance on this node.
     Machine(E),
-    /// The instance begins or ends here.
+    /// The instance has started (`true`) or stopped (`false`) on this node.
     Runs(bool),
-    /// The machine does not run on this node, so the command had no effect.
+    /// The instance does not run on this node, so the command had no effect.
+    #[doc(alias = "NotLeader")]
     NotHere {
         /// The caller's tag.
         tag: Tag,
         /// The command, unchanged.
         command: C,
-        /// Who leads, if that is known.
+        /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// The instance has ended before it answered. The command may or may not take effect.
+    /// The instance stopped before it reported an outcome. The command may or may not take effect.
     Unknown {
         /// The caller's tag.
         tag: Tag,
     },
-    /// This node cannot read an entry or snapshot, mostly because a newer version wrote it. It takes no part any more, so that it does
-    /// not go on with another state than the others. Upgrade and restart it.
+    /// This node cannot read an entry or snapshot, usually because a newer version wrote it. It has stopped,
+    /// so that its state does not diverge from the others'. Upgrade and restart it.
     Broken,
 }
 
@@ -64,7 +66,7 @@ pub enum RecoverError<E> {
     /// The replicated log cannot be recovered.
     #[error(transparent)]
     Raft(#[from] quorate_raft::RecoverError),
-    /// The machine refuses its settings.
-    #[error("the machine cannot begin: {0}")]
+    /// The state machine rejects its settings.
+    #[error("the state machine cannot start: {0}")]
     Machine(E),
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use quorate_machine::{Durable, Effect, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
 use serde::{Deserialize, Serialize};
 
-/// What an entry takes in a message beside its content, at most.
+/// The maximum overhead of an entry in a message.
 const ENTRY_OVERHEAD_BYTES: usize = 64;
 
 /// An entry of the log.
@@ -22,7 +22,7 @@ pub(super) enum Entry<R> {
     Record { instance: u64, number: u64, record: R },
 }
 
-/// What the committed entries add up to.
+/// The state that results from the committed entries.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Applied<I> {
     pub(super) image: I,
@@ -32,7 +32,7 @@ pub(super) struct Applied<I> {
     pub(super) records: u64,
 }
 
-/// The machine's instance on this node.
+/// The state machine's instance on this node.
 pub(super) struct Instance<M: Machine> {
     pub(super) machine: M,
     pub(super) out: OutboxOf<M>,
@@ -59,7 +59,7 @@ impl<M: Machine<Message: Clone, Record: Clone, Event: Clone> + Clone> Clone for 
     }
 }
 
-/// What an instance says in one step.
+/// The messages and events of one step of an instance.
 pub(super) type Said<M> = Vec<Effect<<M as Machine>::Message, (), <M as Machine>::Event>>;
 
 impl<M: Durable<Record: Serialize>> Instance<M> {
@@ -96,7 +96,7 @@ impl<M: Durable<Record: Serialize>> Instance<M> {
         entries
     }
 
-    /// The log has no room for these entries yet.
+    /// The log has no capacity for these entries yet.
     pub(super) fn put_back(&mut self, entries: Vec<Bytes>) {
         for entry in entries.into_iter().rev() {
             self.unproposed_bytes += entry.len() + ENTRY_OVERHEAD_BYTES;
@@ -137,12 +137,12 @@ impl<M: Durable<Record: Serialize>> Instance<M> {
         said
     }
 
-    /// Its oldest record is committed. Returns what the machine waits for.
+    /// Its oldest record is committed. Returns the record's ticket, if it has one.
     pub(super) fn on_committed(&mut self) -> Option<Ticket> {
         self.awaited.pop_front().flatten()
     }
 
-    /// The commands that it has not answered.
+    /// The commands without an outcome.
     pub(super) fn into_open(self) -> BTreeSet<Tag> {
         self.open
     }

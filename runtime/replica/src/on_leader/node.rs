@@ -15,7 +15,7 @@ use super::{
 };
 use crate::snapshots::deliverable;
 
-/// One node of a cluster that runs a machine on its leader.
+/// One node of a cluster that runs a state machine on its leader.
 pub struct OnLeader<M: Durable> {
     config: Config<M>,
     clock: Clock,
@@ -56,7 +56,7 @@ where
 
     fn recover(config: Config<M>, image: Self::Image, seed: u64, now: Time) -> Result<Self, Self::Error> {
         M::recover(config.machine.clone(), M::Image::default(), seed, now).map_err(RecoverError::Machine)?;
-        // The machine's image is only in memory, so every start replays the whole log.
+        // The state machine's image is only in memory, so every start replays the whole log.
         let raft = quorate_raft::Config { applied: Index::ZERO, ..config.raft.clone() };
         let raft = Raft::recover(raft, image, seed, now)?;
         Ok(Self {
@@ -155,7 +155,7 @@ where
         &self.raft
     }
 
-    /// What the committed records add up to on this node.
+    /// The image that results from the committed records on this node.
     pub const fn image(&self) -> &M::Image {
         &self.applied.image
     }
@@ -183,7 +183,7 @@ where
         }
     }
 
-    /// Has Raft do something, and handles what follows.
+    /// Steps Raft, and handles its events.
     fn feed(&mut self, now: Time, input: InputOf<Raft>, out: &mut OutboxOf<Self>) {
         let mut events = VecDeque::new();
         let Self { raft, scratch, .. } = self;
@@ -236,7 +236,8 @@ where
                 self.is_compacting = false;
             }
             Said::Proposed { .. } | Said::Readable { .. } => {}
-            // A record that was not written ends the instance, as a failed disk would. What is committed says how the next one goes on.
+            // A record that was not written stops the instance, as a failed disk would. The next instance
+            // recovers from what is committed.
             Said::Refused { .. } | Said::Unknown { .. } => self.begin_again(now, out),
         }
     }
@@ -246,7 +247,8 @@ where
         self.begins_at = Some(now + self.config.raft.heartbeat);
     }
 
-    /// Asks for an instance on this node. It begins when that is committed, since all earlier records are known by then.
+    /// Proposes an instance on this node. It starts when that is committed, since all earlier records are
+    /// known by then.
     fn begin_instance(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let entry = Entry::<M::Record>::Begin { node: self.config.raft.id };
         self.ask(now, Asked::Propose(encode(&entry)), out);
@@ -316,8 +318,8 @@ where
         }
     }
 
-    /// Proposes the records of the instance, in lists that fit into a message. While the log is full they wait, as for a slow disk. If a list is
-    /// lost, the fence keeps out those after it.
+    /// Proposes the records of the instance, in lists that fit into a message. While the log is full they
+    /// wait, as for a slow disk. If a list is lost, the fence rejects those after it.
     fn propose(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let bytes_max = self.config.raft.batch_bytes_max.min(self.config.raft.log_bytes_max) / 2;
         while let Some(instance) = self.instance.as_mut().filter(|instance| instance.unproposed_bytes() > 0) {
@@ -331,7 +333,7 @@ where
         }
     }
 
-    /// A message for the instance, from a node that is no member.
+    /// A message for the instance, from a node that is not a member.
     fn on_outside(&mut self, now: Time, from: NodeId, message: M::Message, out: &mut OutboxOf<Self>) {
         if self.instance.is_some() {
             self.run(now, Input::Receive { from, message }, out);
@@ -347,7 +349,7 @@ where
         }
     }
 
-    /// Replaces the log by the records that the machine's image adds up to.
+    /// Replaces the log by a checkpoint of the state machine's image.
     fn compact_if_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let is_long =
             self.bytes_since_compaction > self.config.raft.log_bytes_max / 2 || self.raft.needs_snapshot();
@@ -356,7 +358,7 @@ where
             return;
         }
         if self.upto < deliverable(&self.raft) {
-            return; // one snapshot at the end of a replay will do
+            return; // one snapshot at the end of a replay is enough
         }
         let Ok(machine) = M::recover(self.config.machine.clone(), self.applied.image.clone(), 0, now) else {
             return self.break_down(out);
@@ -388,7 +390,8 @@ impl<M: Durable<Image: fmt::Debug>> fmt::Debug for OnLeader<M> {
     }
 }
 
-/// The parts of a snapshot. A record is only cut if it is longer than a part, because earlier versions cannot read it then.
+/// The chunks of a snapshot. A record is split only if it is longer than a chunk, because older releases
+/// cannot read split records.
 fn write<M: Durable<Record: Serialize>>(
     machine: &M,
     applied: &Applied<M::Image>,
@@ -415,7 +418,7 @@ fn write<M: Durable<Record: Serialize>>(
     parts
 }
 
-/// What a snapshot adds up to; `None` if it cannot be read.
+/// Replays a snapshot; `None` if it cannot be read.
 fn read<M: Durable<Record: DeserializeOwned>>(snapshot: &Snapshot) -> Option<Applied<M::Image>> {
     let all = snapshot.parts().concat();
     let ((instance, records), mut left) = postcard::take_from_bytes(&all).ok()?;

@@ -5,26 +5,26 @@ use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, 
 
 use super::event::Message;
 
-/// A cluster that runs a machine on its leader, as others see it.
+/// A cluster that runs a state machine on its leader, as seen from outside.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
-    /// The machine's own id, which is no node's.
+    /// The state machine's own id, which must differ from that of every node.
     pub id: NodeId,
     /// The nodes of the cluster.
     pub members: Vec<NodeId>,
 }
 
-/// A machine outside of a [`Group`], that speaks with the machine that runs there.
+/// Wraps a state machine outside a [`Group`], and routes its messages to the instance that runs there.
 #[derive(Clone, Debug)]
 pub struct Outside<M> {
     machine: M,
     group: Group,
-    /// The member that was heard last. Messages go there, and are forwarded if need be.
+    /// The member that last sent a message. Messages go there, and are forwarded if necessary.
     latest: usize,
 }
 
 impl<M> Outside<M> {
-    /// The machine.
+    /// The wrapped state machine.
     pub const fn machine(&self) -> &M {
         &self.machine
     }
@@ -47,7 +47,7 @@ impl<M: Machine> Machine for Outside<M> {
             Input::Submit { tag, command } => Input::Submit { tag, command },
             Input::Persisted(ticket) => Input::Persisted(ticket),
             Input::Wake => {
-                // If the member has crashed, the next one forwards what is repeated.
+                // Try the next member: if this one has crashed, the next one forwards the retransmissions.
                 self.latest = (self.latest + 1) % self.group.members.len().max(1);
                 Input::Wake
             }

@@ -51,7 +51,7 @@ pub enum DatabaseError {
          others join with empty databases. If it is empty, implement `PersistentStateMachine::is_empty`"
     )]
     NotEmpty,
-    /// The log is that of a [`StateMachine`](crate::StateMachine).
+    /// The log belongs to an in-memory [`StateMachine`](crate::StateMachine).
     #[error(
         "the log is that of a state machine in memory, not of a persistent one, or its data directory has lost the file DATABASE"
     )]

@@ -44,7 +44,7 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// A node of the cluster with this name. `wal` is a random number that you draw when you create the node's write-ahead log, and store with it.
+    /// A node of the cluster with this name. `wal` is a random number that you generate when you create the node's write-ahead log, and store with it.
     pub fn new(cluster: impl Into<String>, node: NodeId, wal: u64) -> Self {
         Self { cluster: cluster.into(), node, wal }
     }

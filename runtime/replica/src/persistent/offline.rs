@@ -25,7 +25,8 @@ const FIRST: LogId = LogId { term: Term(1), index: Index(1) };
 /// Assigns a database to a new node, and returns the records that the node's write-ahead log must begin with. Call it before the first start, and
 /// again if that was interrupted before the records were durable.
 ///
-/// If the database [has data](PersistentStateMachine::is_empty), that is the cluster's first state, and joining nodes get it by a snapshot stream.
+/// If the database [has data](PersistentStateMachine::is_empty), that becomes the cluster's initial state,
+/// and joining nodes get it by a snapshot stream.
 ///
 /// # Errors
 /// If the database fails, has been used by a node, or has data although this node is not the only initial member.
@@ -128,7 +129,7 @@ pub struct Import<'a, S: PersistentStateMachine> {
 }
 
 impl<'a, S: PersistentStateMachine> Import<'a, S> {
-    /// Changes nothing yet.
+    /// Begins an import. The database is not changed yet.
     pub fn new(state: &'a mut Persistent<S>) -> Self {
         Self { state: &mut state.state, sink: Sink::new(), staged: None }
     }

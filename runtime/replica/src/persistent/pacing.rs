@@ -49,7 +49,7 @@ impl Pacing {
 
     pub(super) fn on_sent(&mut self, now: Time, bytes: u64) {
         let takes = Duration::from_nanos(bytes.saturating_mul(1_000_000_000) / self.bytes_per_second);
-        // A late wake does not lower the rate, but an idle stream saves nothing up.
+        // A late wake-up does not lower the rate, but an idle stream builds up no burst allowance.
         self.next_at = if now.since(self.next_at) > self.delay_max { now } else { self.next_at } + takes;
     }
 

@@ -1,4 +1,5 @@
-//! The sending end of snapshot streams: has the applier read ahead, sends what followers allow, and keeps it until it is acknowledged.
+//! The sending end of snapshot streams: lets the applier read ahead, sends what followers allow, and keeps it
+//! until it is acknowledged.
 //!
 //! A stream has only committed entries, so it continues if its sender no longer leads.
 
@@ -21,7 +22,7 @@ use crate::Config;
 pub(super) struct Sender {
     timeout: Duration,
     chunk_bytes_max: u64,
-    /// That of a new stream.
+    /// The initial pacing of a new stream.
     pacing: Pacing,
     /// At most one stream for each follower.
     streams: BTreeMap<NodeId, Outgoing>,
@@ -144,7 +145,7 @@ impl Sender {
         }
     }
 
-    /// Forgets a stream, and returns its follower, who learns it at its next `Pull`.
+    /// Forgets a stream, and returns its follower, which learns of the failure at its next `Pull`.
     pub(super) fn on_failed(&mut self, id: u64) -> Option<NodeId> {
         let to = *self.streams.iter().find(|(_, stream)| stream.id == id)?.0;
         self.streams.remove(&to).map(|_| to)

@@ -6,7 +6,7 @@
 pub enum Fault {
     /// The file ends before this frame.
     Missing,
-    /// The file ends inside this frame.
+    /// The file ends inside this frame (it is truncated).
     Cut,
     /// All bytes of the frame's header are zero: the space was never written, or the data never reached the disk.
     Blank,
@@ -37,11 +37,11 @@ pub enum JournalError {
         /// The highest version that this crate supports.
         known: u8,
     },
-    /// The file's header is damaged, or missing although the file was in use. Without its salt no frame can be
-    /// verified. If you know the salt, [`Salvage`](super::Salvage) can still read the frames.
-    #[error("the journal's header is damaged")]
+    /// The file's header is corrupt, or missing although the file was in use. Without its salt no frame can
+    /// be verified. If you know the salt, [`Salvage`](super::Salvage) can still read the frames.
+    #[error("the journal's header is corrupt")]
     BadHeader,
-    /// A frame that had been synced is damaged or missing. The scan has returned all frames before it;
+    /// A frame that had been synced is corrupt or missing. The scan has returned all frames before it;
     /// [`Scan::salvage`](super::Scan::salvage) reads those after it.
     #[error(
         "the journal is corrupt at byte {offset}: frame {sequence} is bad ({fault:?}) and frames up to {synced} had been synced"
@@ -55,7 +55,8 @@ pub enum JournalError {
         synced: u64,
         /// What is wrong with the frame.
         fault: Fault,
-        /// The offset of the later frame that proves it; `None` if the floor given by the caller does.
+        /// The offset of the later frame that proves that the bad one had been synced; `None` if the caller's
+        /// `synced_floor` proves it.
         witness: Option<u64>,
     },
 }

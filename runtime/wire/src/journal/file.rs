@@ -17,7 +17,7 @@ const MAGIC: [u8; 7] = *b"QUORJNL";
 /// The highest first sequence number. It leaves enough numbers that counting never overflows.
 const FIRST_MAX: u64 = 1 << 63;
 
-/// The header of a journal file.
+/// The header of a journal (write-ahead log) file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
     salt: u64,
@@ -25,12 +25,12 @@ pub struct Header {
 }
 
 impl Header {
-    /// Makes a header for a file whose first frame has the sequence number `first`. It is moved into the range from 1
-    /// to 2⁶³: 0 means "none" in the field for the highest synced frame.
+    /// Creates a header for a file whose first frame has the sequence number `first`. That is clamped to the
+    /// range from 1 to 2⁶³, because 0 means "none" in the field for the highest synced frame.
     ///
-    /// Use a new random `salt` for every file, from a source that clients cannot guess. The salt is part of every
-    /// checksum. So frames of an older file in the same disk blocks are never taken for frames of this file, nor are
-    /// frames inside a body.
+    /// Use a new random `salt` for every file, from a source that clients cannot guess. The salt is part of
+    /// every checksum. So neither frames of an older file in the same disk blocks nor frames inside a body
+    /// are mistaken for frames of this file.
     pub fn new(salt: u64, first: u64) -> Self {
         Self { salt, first: first.clamp(1, FIRST_MAX) }
     }
@@ -55,8 +55,8 @@ impl Header {
             .seal(Checksum::PLAIN)
     }
 
-    /// Reads the header of a file. `None` if the file holds only a part of a header or only zeros: a crash came before
-    /// the header was synced.
+    /// Reads the header of a file. `None` if the file holds only an incomplete header or only zeros, after a
+    /// crash before the header was synced.
     ///
     /// # Errors
     /// [`JournalError::NotAJournal`], [`JournalError::Version`] or [`JournalError::BadHeader`].
@@ -95,7 +95,7 @@ impl Header {
 }
 
 /// Whether the file holds only zeros or the start of a header. A short file that starts differently belongs to another
-/// program, and must not be taken for an empty journal.
+/// program, and must not be mistaken for an empty journal.
 fn is_unused(file: &[u8]) -> bool {
     let begun = file.len() < HEADER_BYTES && file.iter().zip(&MAGIC).all(|(found, magic)| found == magic);
     begun || file.iter().all(|&byte| byte == 0)

@@ -1,4 +1,4 @@
-//! Finding every readable frame of a damaged file.
+//! Finding every readable frame of a corrupt file.
 
 use bytes::Bytes;
 
@@ -10,9 +10,9 @@ use crate::checksum::Checksum;
 
 /// Searches a file for valid frames at every offset, in any order and with any gaps.
 ///
-/// A scan uses it to find a later frame that proves corruption, and you can use it to recover readable data from a
-/// corrupt journal. The frames are valid, but some may be missing between them: do not recover a machine from them
-/// without checking.
+/// A scan uses it to find a later frame that proves corruption, and you can use it to recover readable data
+/// from a corrupt journal. The frames are valid, but some may be missing between them: do not recover a state
+/// machine from them without checking.
 ///
 /// The cost is linear in the bytes searched: a checksum of 24 bytes wherever a header is possible, and of a body only
 /// after a valid header.

@@ -1,4 +1,4 @@
-//! Reading a journal: the frames in order, then a verdict on where they end.
+//! Reading a journal: the frames in order, then whether they end in a torn tail or in corruption.
 
 use core::iter::FusedIterator;
 
@@ -9,10 +9,11 @@ use super::{
     frame::{self, FRAME_HEADER_BYTES},
 };
 
-/// Reads the frames of one file in order, up to the first bad one. Then [`end`](Self::end) decides whether that is a
-/// torn tail or corruption.
+/// Replays a journal (write-ahead log): reads the frames of one file in order, up to the first bad one. Then
+/// [`end`](Self::end) decides whether that is a torn tail or corruption.
 ///
 /// The whole file must be in memory, or mapped into it: [`Bytes::from_owner`] accepts a mapping.
+#[doc(alias("Reader", "replay"))]
 #[derive(Clone, Debug)]
 pub struct Scan {
     file: Bytes,
@@ -34,7 +35,7 @@ pub struct End {
     pub torn: Option<Torn>,
 }
 
-/// The remains of a write that a crash interrupted.
+/// A torn write: the remains of a write that a crash interrupted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Torn {
     /// Its offset, in bytes from the start of the file.
@@ -46,8 +47,8 @@ pub struct Torn {
 }
 
 impl Scan {
-    /// Starts to read `file`. `None` if it holds only a part of a header or only zeros: a crash came before anything
-    /// was synced, so write the file anew.
+    /// Starts to read `file`. `None` if it holds only an incomplete header or only zeros, after a crash
+    /// before anything was synced. Recreate the file in that case.
     ///
     /// `synced_floor` is the highest sequence number that the caller knows to be synced, from a later file or a marker.
     /// A file that ends before it is corrupt.
@@ -97,7 +98,8 @@ impl Scan {
         Ok(End { sequence_next: sequence, valid_length: offset, torn })
     }
 
-    /// The valid frames that were not read yet, at any offset. After [`end`](Self::end), those behind the bad frame.
+    /// The valid frames that were not read yet, at any offset. After [`end`](Self::end), those after the bad
+    /// frame.
     pub fn salvage(&self) -> Salvage {
         Salvage::new(self.file.clone(), &self.header, self.at as u64)
     }

@@ -8,8 +8,9 @@ use crate::{
     encode::{self, EncodeError},
 };
 
-/// Writes the frames of one file. It appends them to a buffer; the caller writes the buffer to the file, in order, and
-/// syncs it when it likes.
+/// Writes the frames of one journal (write-ahead log) file. It appends them to a buffer; the caller writes
+/// the buffer to the file, in order, and decides when to sync.
+#[doc(alias = "WAL")]
 #[derive(Clone, Debug)]
 pub struct Writer {
     checksum: Checksum,
@@ -27,8 +28,8 @@ impl Writer {
         Self::at(header, header.first(), synced, body_bytes_max)
     }
 
-    /// A writer that continues a file after a scan. Truncate the file to `end.valid_length` and sync it first: the
-    /// writer marks all frames before as synced, and frames of a tail that is still there could come back.
+    /// A writer that continues a file after a scan. Truncate the file to `end.valid_length` and sync it
+    /// first: the writer marks all earlier frames as synced, and frames of a leftover tail could reappear.
     pub fn resume(header: &Header, end: &End, body_bytes_max: u32) -> Self {
         Self::at(header, end.sequence_next, u64::MAX, body_bytes_max)
     }
@@ -49,9 +50,9 @@ impl Writer {
         self.synced
     }
 
-    /// Tells the writer that all frames up to `sequence` are on stable storage. The frames written from now on say so,
-    /// which makes it possible to recognise the loss of an earlier one as corruption. Numbers that are outdated or too
-    /// high do no harm.
+    /// Records that all frames up to `sequence` are on stable storage. Later frames carry that number, so
+    /// that the loss of an earlier one is detected as corruption. Numbers that are stale or too high are
+    /// harmless.
     pub fn mark_synced(&mut self, sequence: u64) {
         self.synced = self.synced.max(sequence.min(self.next - 1));
     }

@@ -1,5 +1,5 @@
-//! The applier's part of snapshot streams. A failure of an outgoing one ends only that stream: otherwise one follower that lags could stop
-//! one leader after the other.
+//! The applier's side of snapshot streams. A failure of an outgoing one ends only that stream: otherwise one
+//! lagging follower could stop one leader after the other.
 
 use alloc::{boxed::Box, format, vec::Vec};
 
@@ -63,7 +63,7 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
             Ok(items) => items.concat(),
             Err(why) => return self.fail_streams(|_| Err(why.clone())),
         };
-        self.make_room(bytes.len() as u64);
+        self.free_backlog_space(bytes.len() as u64);
         self.fail_streams(|outgoing| {
             outgoing.backlog_bytes += bytes.len() as u64;
             outgoing.backlog.push(&bytes)
@@ -71,7 +71,7 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
     }
 
     /// Ends the streams with the longest backlogs until the others can grow by this much.
-    fn make_room(&mut self, bytes: u64) {
+    fn free_backlog_space(&mut self, bytes: u64) {
         let max = self.settings.backlog_bytes_max;
         while self.outgoing.values().map(|it| it.backlog_bytes + bytes).sum::<u64>() > max {
             let Some((&stream, _)) = self.outgoing.iter().max_by_key(|(_, it)| it.backlog_bytes) else {
@@ -101,7 +101,7 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
         let received = self.sink.consume(chunk, self.database.state_mut())?;
         // The staging area may be in the database, which should not collect gigabytes for one sync.
         self.is_dirty = true;
-        // Raft may have delivered entries during the transfer, and the state must never go back.
+        // Raft may have delivered entries during the transfer, and the state must never regress.
         if let Some(staged) = received.snapshot.filter(|staged| staged.last.index > self.applied()) {
             self.install(staged)?;
         }

@@ -1,4 +1,4 @@
-//! What a node holds in memory at most, and what it says when that is not enough.
+//! Memory limits, backpressure, and when to take a snapshot.
 
 use crate::{
     event::Refusal,
@@ -8,18 +8,22 @@ use crate::{
 };
 
 impl Raft {
-    /// Whether the log is full, and this node has refused a proposal or ignored entries for that reason. Only a snapshot makes room: pass the
-    /// application's state to [`Command::Compact`](crate::Command::Compact) once it has applied everything that was delivered.
+    /// Whether the log is full, and this node has rejected a proposal or ignored entries for that reason.
+    /// Only log compaction frees space: pass the application's state to
+    /// [`Command::Compact`](crate::Command::Compact) once it has applied everything that was delivered.
     pub fn needs_snapshot(&self) -> bool {
         // A leader waits until all of its log is delivered, so that one snapshot can include all.
         let waits = matches!(self.state, State::Leader(_)) && self.delivered < self.log.last_index();
         self.capacity.is_exhausted(&self.log) && !waits
     }
 
-    /// Whether to pass the application's state to [`Command::Compact`](crate::Command::Compact) now. Ask after you have applied what was delivered.
+    /// Whether to pass the application's state to [`Command::Compact`](crate::Command::Compact) now. Call it
+    /// after you have applied what was delivered.
     ///
-    /// A snapshot costs as much as the state is large. So this waits for as much delivered log as the latest snapshot has, for 64 MiB at least, and for half of
-    /// `log_bytes_max` at most. Nodes with other ids wait a little shorter, so that not all write their snapshots at the same time.
+    /// The cost of a snapshot is proportional to the state. So this waits until the delivered log is as large
+    /// as the latest snapshot, but at least 64 MiB and at most half of `log_bytes_max`. Depending on its id,
+    /// a node compacts a little earlier, so that not all write their snapshots at the same time.
+    #[doc(alias = "SnapshotPolicy")]
     pub fn should_compact(&self) -> bool {
         let last = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
         let is_replaying = self.delivered < self.committed.min(self.disk.log);
@@ -29,8 +33,9 @@ impl Raft {
             && (is_long || (self.needs_snapshot() && !is_replaying))
     }
 
-    /// Whether this node needs the snapshot of its leader, and that is larger than `snapshot_parts_max` × `snapshot_part_bytes_max` allow.
-    /// The refusal has the size so far and the limit. The node gets no further entries until it is restarted with higher limits.
+    /// Reports that this node needs its leader's snapshot, but the snapshot exceeds `snapshot_parts_max` ×
+    /// `snapshot_part_bytes_max`. The result has the size so far and the limit. The node receives no further
+    /// entries until it is restarted with higher limits.
     pub fn refuses_snapshot(&self) -> Option<Refusal> {
         let (_, held) = self.partial.as_ref().filter(|_| self.leader.is_some())?;
         let (bytes, max) =
@@ -39,7 +44,7 @@ impl Raft {
     }
 
     #[inline]
-    pub(crate) fn has_room_for(&mut self, bytes: usize) -> Result<(), Refusal> {
+    pub(crate) fn check_capacity(&mut self, bytes: usize) -> Result<(), Refusal> {
         match self.capacity.admit(&self.log, self.proposals.queued.bytes(), bytes) {
             Ok(()) if self.outstanding() < self.config.outstanding_max => Ok(()),
             Ok(()) | Err(NoCapacity::Full) => Err(Refusal::Busy),

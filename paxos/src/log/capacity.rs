@@ -1,4 +1,4 @@
-//! What a node holds in memory at most, and what it says when that is not enough.
+//! Memory limits, backpressure, and when to take a snapshot.
 
 use super::{
     event::Refusal,
@@ -8,21 +8,25 @@ use super::{
 use crate::shared::capacity::{Capacity, NoCapacity};
 
 impl Log {
-    /// Whether the log is full, and this node has refused a proposal or ignored entries for that reason. Only a snapshot makes room: pass the
-    /// application's state to [`Command::Compact`](super::Command::Compact) once it has applied everything that was delivered.
-    /// False while that snapshot is being written.
+    /// Whether the log is full, and this node has rejected a proposal or ignored entries for that reason.
+    /// Only log compaction frees space: pass the application's state to
+    /// [`Command::Compact`](super::Command::Compact) once it has applied everything that was delivered. False
+    /// while that snapshot is being written.
     pub fn needs_snapshot(&self) -> bool {
-        // One snapshot should include all. So a leader waits until its whole log is delivered, and others until a replay has ended.
+        // One snapshot should cover everything. So a leader waits until its whole log is delivered, and other
+        // nodes until a replay has ended.
         let leads = matches!(self.state, State::Leader(_));
         let waits =
             self.delivered < if leads { self.slots.last_index() } else { self.committed.min(self.disk.log) };
         self.capacity.is_exhausted(&self.slots) && !waits && self.compaction.is_none()
     }
 
-    /// Whether to pass the application's state to [`Command::Compact`](super::Command::Compact) now. Ask after you have applied what was delivered.
+    /// Whether to pass the application's state to [`Command::Compact`](super::Command::Compact) now. Call it
+    /// after you have applied what was delivered.
     ///
-    /// A snapshot costs as much as the state is large. So this waits for as much delivered log as the latest snapshot has, for 64 MiB at least, and for half of
-    /// `log_bytes_max` at most. Nodes with other ids wait a little shorter, so that not all write their snapshots at the same time.
+    /// The cost of a snapshot is proportional to the state. So this waits until the delivered log is as large
+    /// as the latest snapshot, but at least 64 MiB and at most half of `log_bytes_max`. Depending on its id,
+    /// a node compacts a little earlier, so that not all write their snapshots at the same time.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -46,8 +50,9 @@ impl Log {
         self.compaction.is_none() && last < self.delivered && (is_long || self.needs_snapshot())
     }
 
-    /// Whether this node needs a snapshot that is larger than `snapshot_parts_max` × `snapshot_part_bytes_max` allow. The refusal has the size so
-    /// far and the limit. The node gets no further entries until it is restarted with higher limits.
+    /// Reports that this node needs a snapshot that exceeds `snapshot_parts_max` × `snapshot_part_bytes_max`.
+    /// The result has the size so far and the limit. The node receives no further entries until it is
+    /// restarted with higher limits.
     pub fn refuses_snapshot(&self) -> Option<Refusal> {
         let held = &self.partial.as_ref()?.held;
         let (bytes, max) =
@@ -56,7 +61,7 @@ impl Log {
     }
 
     #[inline]
-    pub(crate) fn has_room_for(&mut self, bytes: usize) -> Result<(), Refusal> {
+    pub(crate) fn check_capacity(&mut self, bytes: usize) -> Result<(), Refusal> {
         match self.capacity.admit(&self.slots, self.proposals.queued.bytes(), bytes) {
             Ok(()) if self.outstanding() < self.config.outstanding_max => Ok(()),
             Ok(()) | Err(NoCapacity::Full) => Err(Refusal::Busy),
