@@ -1,7 +1,6 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![no_std]
 #![forbid(unsafe_code)]
-#![doc = include_str!("links.md")]
 #![doc = include_str!("../README.md")]
 
 extern crate alloc;

@@ -1,6 +1,8 @@
-// The hidden part of the guide's examples: nodes in one thread, with a clock that only `run` advances.
+// For the guide's examples: nodes in one thread, with a clock that only `run` advances.
 
 include!("node.rs");
+
+use quorate_paxos::Voters;
 
 pub struct Cluster {
     pub nodes: std::collections::BTreeMap<NodeId, Node>,
@@ -8,7 +10,7 @@ pub struct Cluster {
 }
 
 pub fn config(id: u64) -> Config {
-    Config::new(NodeId(id), quorate_paxos::Voters::majority([1, 2, 3].map(NodeId)).unwrap())
+    Config::new(NodeId(id), Voters::majority([1, 2, 3].map(NodeId)).unwrap())
 }
 
 impl Cluster {

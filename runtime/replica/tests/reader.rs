@@ -38,7 +38,7 @@ fn a_length_beyond_the_end_is_an_error_that_reads_nothing() {
     for length in [6, usize::MAX] {
         assert_eq!(
             from.take(length).unwrap_err().to_string(),
-            format!("{length} bytes are to be read, 5 are left")
+            format!("unexpected end: {length} bytes are needed, 5 are left")
         );
     }
     assert_eq!([3, 0, 2].map(|length| from.take(length).unwrap()), [&b"bcd"[..], b"", b"ef"]);

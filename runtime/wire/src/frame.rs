@@ -12,6 +12,27 @@
 //! Integers are little-endian. Every later version keeps these thirteen bytes.
 //!
 //! The header has a checksum of its own, so that a length is trusted only after it was verified.
+//!
+//! ```
+//! use bytes::BytesMut;
+//! use quorate_wire::{Codec as _, Postcard, frame};
+//!
+//! const LIMIT: u32 = 1 << 20;
+//! let mut sent = Vec::new();
+//! for term in [7_u64, 8] {
+//!     frame::encode(LIMIT, &mut sent, |body| Postcard::encode(&(term, "vote".to_owned()), body))?;
+//! }
+//!
+//! let (mut received, mut messages) = (BytesMut::new(), Vec::<(u64, String)>::new());
+//! for chunk in sent.chunks(5) { // the network may split the stream anywhere
+//!     received.extend_from_slice(chunk);
+//!     while let Some(body) = frame::decode(LIMIT, &mut received)? {
+//!         messages.push(Postcard::decode(&body)?);
+//!     }
+//! }
+//! assert_eq!(messages, [(7, "vote".to_owned()), (8, "vote".to_owned())]);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 use alloc::vec::Vec;
 

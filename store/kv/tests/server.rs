@@ -509,7 +509,7 @@ pub(crate) async fn members_are_shown_and_changed_by_a_hidden_command() {
         ),
         (
             "REMOVE 1",
-            "a cluster has 1 to 64 members, old and new ones together, with addresses of at most 255 bytes",
+            "a cluster has 1 to 64 voters, old and new ones together, with addresses of at most 255 bytes",
         ),
     ] {
         let sent = format!("QUORATE MEMBERS {wrong}\r\n");

@@ -1,4 +1,4 @@
-//! The register from the README of `quorate_machine`, correct or with one seeded bug, and its invariants.
+//! The example `register` of `quorate_machine`, correct or with one seeded bug, and its invariants.
 
 use core::time::Duration;
 
