@@ -5,6 +5,7 @@
 //! for the directory.
 
 mod edit;
+pub(crate) mod pending;
 mod plan;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,6 +3,7 @@
 
 mod commit;
 mod duties;
+mod export;
 mod leader;
 mod log;
 mod rest;
@@ -21,6 +22,7 @@ use self::{leader::Leader, rest::Pace};
 use crate::{
     content::{Content, Entry},
     directory::{Directory, Table},
+    export::Export,
     id::{CallId, DIRECTORY, GroupId, Member},
     machine::view::View,
     request::{Answer, Request},
@@ -68,6 +70,8 @@ pub(crate) enum Event {
     Answer(CallId, Answer),
     /// The group is about to quiesce, and first wants to drop the replies to old requests.
     Untidy,
+    /// A quorum has confirmed that this replica leads.
+    Export(Export),
     Broken(Unreadable),
 }
 

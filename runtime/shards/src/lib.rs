@@ -3,12 +3,15 @@
 #![doc = include_str!("links.md")]
 #![doc = include_str!("../README.md")]
 
+mod backup;
 mod content;
 mod directory;
 mod error;
+mod export;
 mod group;
 mod id;
 pub mod machine;
+pub mod operations;
 mod part;
 mod request;
 mod running;
@@ -21,6 +24,8 @@ pub use quorate_replica::{SnapshotReader, SnapshotWriter, StateMachine, Unreadab
 pub use quorate_service::block_on;
 
 pub use crate::{
+    backup::{Backup, BackupError, Loss, Rescue},
+    directory::pending::{Operation, Pending},
     error::{Broken, Error},
     machine::status::{PartStatus, Status},
     part::{Key, Part},

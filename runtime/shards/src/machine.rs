@@ -9,10 +9,12 @@ mod calls;
 mod command;
 mod config;
 mod copies;
+mod exports;
 mod message;
 mod node;
 mod peers;
 mod record;
+mod restore;
 mod route;
 pub(crate) mod status;
 mod throttle;
@@ -27,4 +29,6 @@ pub use self::{
     message::Message,
     node::Node,
     record::{Image, Record},
+    restore::restore,
 };
+pub use crate::backup::take::backup;

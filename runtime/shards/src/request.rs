@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Error,
     content::{Fetch, Piece},
+    export::Export,
     id::{CallId, GroupId},
 };
 
@@ -39,6 +40,8 @@ pub(crate) enum Request {
     Fetch(Fetch),
     /// The response to [`Request::Fetch`].
     Load(Piece),
+    /// From an operator. Older nodes cannot decode it, and drop the message.
+    Export(Export),
 }
 
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
@@ -81,7 +84,12 @@ impl Request {
         match self {
             Self::Read(Read { call, .. }) | Self::Write(Share { call, .. }) => Some(*call),
             Self::Transact(shares) => shares.first().map(|(_, share)| share.call),
-            Self::Commit(..) | Self::Over(..) | Self::Report(_) | Self::Fetch(_) | Self::Load(_) => None,
+            Self::Export(_)
+            | Self::Commit(..)
+            | Self::Over(..)
+            | Self::Report(_)
+            | Self::Fetch(_)
+            | Self::Load(_) => None,
         }
     }
 }

@@ -1,16 +1,25 @@
 //! A node on its own thread, with sockets and a data directory.
 #![allow(clippy::disallowed_types, reason = "this module runs a machine, so it needs random seeds")]
 
+mod backup;
 mod callers;
 mod config;
+mod events;
+mod metrics;
 mod start;
 
-use std::{fmt, marker::PhantomData};
+use std::{
+    fmt,
+    hash::{BuildHasher as _, RandomState},
+    marker::PhantomData,
+    panic::AssertUnwindSafe,
+    sync::Arc,
+};
 
-use quorate_host::{Address, Handle};
+use quorate_host::{Address, Handle, Metrics};
 use quorate_machine::NodeId;
 use serde::de::DeserializeOwned;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Mutex, oneshot, watch};
 
 use self::callers::Callers;
 pub use self::{
@@ -18,7 +27,8 @@ pub use self::{
     start::{Ended, StartError},
 };
 use crate::{
-    Error, Key as _, Part, Status,
+    BackupError, Error, Key as _, Part, PartStatus, Status,
+    export::Query,
     machine::{self, Command, Node, Reply},
 };
 
@@ -31,7 +41,11 @@ use crate::{
 #[derive(Clone)]
 pub struct Shards<S> {
     id: u64,
+    cluster: Arc<str>,
     handle: Handle<Callers>,
+    host: Arc<Metrics>,
+    /// Locked during a backup, because a later one of the same node would replace its copies.
+    backups: Arc<AssertUnwindSafe<Mutex<()>>>,
     ended: watch::Receiver<Option<Ended>>,
     part: PhantomData<fn() -> S>,
 }
@@ -42,9 +56,21 @@ impl<S: Part> Shards<S> {
     /// # Errors
     /// [`StartError`]
     pub fn start(config: Config) -> Result<Self, StartError> {
-        let id = config.id;
-        let (handle, ended) = start::start(config, machine::Config::new::<S>(id, []))?;
-        Ok(Self { id: id.0, handle, ended, part: PhantomData })
+        if quorate_journal::restore::is_interrupted(&config.data) {
+            return Err(BackupError::Interrupted { path: config.data }.into());
+        }
+        Self::start_after(config, |_, _| Ok(()))
+    }
+
+    /// Calls `prepare` once the configuration is known to be valid, before the data directory is opened.
+    fn start_after(
+        config: Config,
+        prepare: impl FnOnce(&Config, &machine::Config) -> Result<(), BackupError>,
+    ) -> Result<Self, StartError> {
+        let (id, cluster) = (config.id, config.cluster.as_str().into());
+        let start::Started { handle, host, ended } =
+            start::start(&config, machine::Config::new::<S>(id, []), Box::new(prepare))?;
+        Ok(Self { id: id.0, cluster, handle, host, backups: Arc::default(), ended, part: PhantomData })
     }
 
     /// Validates a change, applies it once, and returns its reply.
@@ -113,6 +139,7 @@ impl<S: Part> Shards<S> {
 
     /// Waits until no node is being added or removed, and no shard has to move or split. That takes forever
     /// if a node that should get replicas is not running.
+    /// [`Status::pending`] names the nodes that it waits for.
     ///
     /// # Errors
     /// If a majority of the nodes does not respond, a node belongs to another cluster, or this node is
@@ -132,6 +159,32 @@ impl<S: Part> Shards<S> {
     /// [`Error::Stopped`]
     pub async fn status(&self) -> Result<Status, Error> {
         self.handle.inspect(|node, _| node.status()).await.map_err(|_| Error::Stopped)
+    }
+
+    /// The status of a shard as its leader sees it. Unlike [`status`](Self::status), this has the leader and
+    /// the size of a shard that has no replica on this node.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if the shard has no leader, and [`Error::Invalid`] if there is no such shard.
+    #[doc(alias = "shard_status")]
+    pub async fn part_status(&self, part: u32) -> Result<PartStatus, Error> {
+        let seen = self.describe(part, Query::Status).await?;
+        let local =
+            self.status().await?.parts.into_iter().find(|it| it.id == part).ok_or(Error::Unavailable)?;
+        let (leader, applied, bytes) = (Some(seen.leader.0), Some(seen.applied), Some(seen.bytes));
+        Ok(PartStatus { leader, applied, bytes, has_locks: seen.has_locks, is_resting: false, ..local })
+    }
+
+    /// The node's metrics in the Prometheus text format, including those of `quorate-host`. The
+    /// [operations guide](crate::operations) lists them.
+    ///
+    /// # Errors
+    /// [`Error::Stopped`]
+    #[doc(alias = "prometheus")]
+    pub async fn metrics(&self) -> Result<String, Error> {
+        let seen = self.handle.inspect(|node, callers| (node.status(), callers.failures)).await;
+        let (status, failures) = seen.map_err(|_| Error::Stopped)?;
+        Ok(metrics::page(self.id, &status, &failures) + &self.host.prometheus())
     }
 
     /// The id of the shard that owns this key, as in [`Status::parts`].
@@ -167,10 +220,7 @@ impl<S: Part> Shards<S> {
 
     /// Returns `lost` if the node stops before the call completes.
     async fn call(&self, command: Command, lost: Error) -> Result<Vec<Reply>, Error> {
-        let (caller, result) = oneshot::channel();
-        let entered = self.handle.enter(|callers, commands| commands.submit(callers.expect(caller), command));
-        entered.await.map_err(|_| Error::Stopped)?;
-        let result = result.await.unwrap_or(Err(lost));
+        let result = self.submit(command).await.await.unwrap_or(Err(lost));
         if result != Err(Error::Unavailable) {
             return result;
         }
@@ -179,6 +229,28 @@ impl<S: Part> Shards<S> {
             error = self.other_cluster().await? => Err(error),
             () = std::future::ready(()) => result,
         }
+    }
+
+    async fn submit(&self, command: Command) -> oneshot::Receiver<Result<Vec<Reply>, Error>> {
+        let (caller, result) = oneshot::channel();
+        let entered = self.handle.enter(|callers, commands| commands.submit(callers.expect(caller), command));
+        if entered.await.is_ok() {
+            return result;
+        }
+        let (caller, result) = oneshot::channel();
+        let _ = caller.send(Err(Error::Stopped)); // the receiver is alive
+        result
+    }
+
+    /// A status that lists this shard. Asks the directory only if this node does not know the shard yet.
+    async fn status_with(&self, part: u32) -> Result<Status, Error> {
+        let has_part = |status: &Status| status.parts.iter().any(|it| it.id == part);
+        let mut status = self.status().await?;
+        if !has_part(&status) {
+            self.call(Command::refresh(), Error::Stopped).await?;
+            status = self.status().await?;
+        }
+        if has_part(&status) { Ok(status) } else { Err(Error::Invalid(format!("there is no shard {part}"))) }
     }
 
     /// A future that is ready once a node turns out to belong to another cluster.
@@ -193,6 +265,10 @@ impl<S: Part> Shards<S> {
         let _ = self.handle.enter(|callers, _| callers.watch(Box::new(holds), caller)).await;
         result.await.unwrap_or(Err(Error::Stopped)).map(drop)
     }
+}
+
+pub(crate) fn random() -> u64 {
+    RandomState::new().hash_one(0)
 }
 
 fn only<T: DeserializeOwned>(replies: &[Reply]) -> Result<T, Error> {

@@ -1,10 +1,12 @@
 //! All tests that share a process.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
+mod backup;
 mod bank;
 mod calls;
 mod cluster;
 mod lab;
+mod operator;
 mod placement;
 mod races;
 mod resting;

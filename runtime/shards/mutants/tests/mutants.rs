@@ -4,6 +4,8 @@
 // The same source with its mistakes takes the place of the crate, also in the modules below.
 extern crate quorate_shards_mutants as quorate_shards;
 
+#[path = "../../tests/backup.rs"]
+mod backup;
 #[path = "../../tests/bank.rs"]
 mod bank;
 #[path = "../../tests/cluster/mod.rs"]

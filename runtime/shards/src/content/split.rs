@@ -49,6 +49,15 @@ pub(crate) struct Piece {
 }
 
 impl Range {
+    pub(crate) const fn end(&self) -> Option<&Bytes> {
+        self.end.as_ref()
+    }
+
+    /// For a shard that starts from a backup.
+    pub(crate) fn restore_up_to(&mut self, end: Option<Bytes>) {
+        (self.end, self.is_loaded) = (end, true);
+    }
+
     pub(crate) fn has(&self, key: &Bytes) -> bool {
         self.end.as_ref().is_none_or(|end| key < end)
     }

@@ -15,6 +15,7 @@ use super::{Event, Group, Out, commit::Transactions, duties::Schedule};
 use crate::{
     Settings,
     content::{Applied, Entry, Verdict},
+    export::Export,
     id::{CallId, DIRECTORY},
     request::{Answer, Read, Request, Share},
     state::encode,
@@ -34,6 +35,7 @@ pub(super) struct Work {
     proposed: VecDeque<Bytes>,
     /// Reads that wait until a majority has confirmed this leader.
     reads: BTreeMap<Tag, Read>,
+    pub(super) exports: BTreeMap<Tag, Export>,
     /// Confirmed reads, and changes, that wait for a lock.
     blocked_reads: Vec<Read>,
     pub(super) blocked: Vec<(Option<Txn>, Share)>,
@@ -94,6 +96,10 @@ impl Group {
     }
 
     pub(super) fn on_request(&mut self, request: Request, out: &mut Out) -> Result<(), Unreadable> {
+        if let Request::Export(export) = request {
+            self.confirm_export(export);
+            return Ok(());
+        }
         let Settings { calls_max, piece_bytes, .. } = self.view.config.settings;
         let Some(work) = self.leader.as_mut().map(|leader| &mut leader.work) else { return Ok(()) };
         // While Raft accepts no entries, no new work starts.
@@ -118,7 +124,7 @@ impl Group {
                 }
             }
             Request::Load(piece) if self.content.range.lacks(&piece) => self.propose(&Entry::Load(piece)),
-            Request::Report(_) | Request::Load(_) => {}
+            Request::Report(_) | Request::Load(_) | Request::Export(_) => {}
         }
         Ok(())
     }
@@ -200,7 +206,7 @@ impl Group {
         match self.work().and_then(|work| work.reads.remove(&tag)) {
             Some(read) if is_confirmed => self.read(read, out),
             Some(read) => self.answer(read.call, Answer::Again, out),
-            None => {}
+            None => self.on_export_ended(tag, is_confirmed, out),
         }
     }
 

@@ -15,6 +15,7 @@ use super::{Event, Node, Reply, command::Call, turns::Turns, view::View};
 use crate::{
     Error, Settings,
     directory::Table,
+    export::Export,
     id::{CallId, DIRECTORY, GroupId},
     request::{Answer, Change, Outcome, Read, Request, Share},
     state::decode,
@@ -191,6 +192,7 @@ impl Waiting {
         let read = |key, query| Request::Read(Read { call, key, query });
         Some(match self.call.clone() {
             Call::Read { key, query } => (table.part_of(&key)?, read(key, query)),
+            Call::Export(part, step) => (part, Request::Export(Export { call, step })),
             Call::Refresh => (DIRECTORY, read(Bytes::new(), Bytes::new())),
             Call::Edit(encoded) => {
                 (DIRECTORY, Request::Write(share(vec![Change { index: 0, key: Bytes::new(), encoded }])))

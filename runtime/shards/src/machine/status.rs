@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::NodeId;
 
 use super::Node;
-use crate::{Key, Layout, Part, group::Group};
+use crate::{Key, Layout, Part, Pending, group::Group};
 
 /// One node's view of its cluster. It may be stale.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +21,10 @@ pub struct Status {
     pub parts: Vec<PartStatus>,
     /// Whether no node is being added or removed, and no shard has to move or split.
     pub is_settled: bool,
+    /// The changes that are not complete, and the nodes that they wait for. Look here if
+    /// [`remove`](crate::Shards::remove), [`split`](crate::Shards::split) or
+    /// [`settled`](crate::Shards::settled) does not return.
+    pub pending: Vec<Pending>,
     /// How many calls are pending on this node.
     pub waiting: usize,
 }
@@ -39,10 +43,12 @@ pub struct PartStatus {
     pub nodes: Vec<u64>,
     /// Whether it is moving.
     pub is_moving: bool,
-    /// Its leader. Only nodes with a replica know it.
+    /// Its leader. Only nodes with a replica know it; [`part_status`](crate::Shards::part_status) works on any.
     pub leader: Option<u64>,
     /// The index of the last log entry that this node has applied; `None` if it has no replica.
     pub applied: Option<u64>,
+    /// The size of this node's replica: its latest snapshot and the log after it. `None` if it has no replica.
+    pub bytes: Option<u64>,
     /// Whether this node's replica is quiescent: it is idle, and sends no messages.
     #[doc(alias = "is_quiescent")]
     pub is_resting: bool,
@@ -64,6 +70,7 @@ impl Node {
                 is_moving: part.outgoing.is_some(),
                 leader: copy.and_then(Group::led_by).map(|node| node.0),
                 applied: copy.map(|copy| copy.applied.0),
+                bytes: copy.map(Group::bytes),
                 is_resting: copy.is_some_and(Group::is_resting),
                 has_locks: copy.is_some_and(|copy| !copy.content.locks.is_empty()),
             }
@@ -79,6 +86,7 @@ impl Node {
                 .collect(),
             parts: parts.collect(),
             is_settled: self.is_settled(),
+            pending: table.pending(self.expected().into_iter().collect(), &|node| self.view.reaches(node)),
             waiting: self.calls.len(),
         }
     }
@@ -116,6 +124,10 @@ impl Node {
 
     pub(crate) fn is_settled(&self) -> bool {
         self.view.table.is_settled()
+    }
+
+    pub(crate) fn has_part(&self, part: u32) -> bool {
+        self.view.table.parts.contains_key(&part)
     }
 
     pub(crate) fn has_range_at(&self, first: &[u8]) -> bool {

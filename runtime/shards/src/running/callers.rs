@@ -7,6 +7,7 @@ use quorate_host::{Application, Commands, Postcard, Roster};
 use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 use tokio::sync::oneshot;
 
+use super::{events::Events, metrics::Failures};
 use crate::{
     Broken, Error,
     machine::{Command, Event, Node, Reply},
@@ -21,6 +22,9 @@ type Caller = oneshot::Sender<Result<Vec<Reply>, Error>>;
 type Condition = Box<dyn Fn(&Node) -> bool + Send>;
 
 pub(super) struct Callers {
+    id: u64,
+    events: Events,
+    pub(super) failures: Failures,
     waiting: BTreeMap<Tag, Caller>,
     watching: Vec<(Condition, Caller)>,
     last_tag: u64,
@@ -33,9 +37,22 @@ pub(super) struct Callers {
 }
 
 impl Callers {
-    pub(super) fn new(roster: Roster, breaks: oneshot::Sender<Broken>) -> Self {
+    pub(super) fn new(id: u64, roster: Roster, breaks: oneshot::Sender<Broken>) -> Self {
         let (waiting, watching, last_tag, members, looks_at, is_handing_over) = Default::default();
-        Self { waiting, watching, last_tag, roster, members, looks_at, is_handing_over, breaks: Some(breaks) }
+        let (events, failures) = Default::default();
+        Self {
+            id,
+            events,
+            failures,
+            waiting,
+            watching,
+            last_tag,
+            roster,
+            members,
+            looks_at,
+            is_handing_over,
+            breaks: Some(breaks),
+        }
     }
 
     /// Returns the tag for this caller's command.
@@ -70,8 +87,16 @@ impl Application for Callers {
 
     fn on_event(&mut self, _: Time, event: Event, _: &mut Commands<Command>) {
         match event {
-            Event::Done { tag, result } => drop(self.waiting.remove(&tag).map(|caller| caller.send(result))),
-            Event::Broken(why) => drop(self.breaks.take().map(|breaks| breaks.send(why))),
+            Event::Done { tag, result } => {
+                self.failures.timeouts +=
+                    u64::from(matches!(result, Err(Error::Unknown | Error::Unavailable)));
+                self.failures.busy += u64::from(matches!(result, Err(Error::Busy)));
+                drop(self.waiting.remove(&tag).map(|caller| caller.send(result)));
+            }
+            Event::Broken(why) => {
+                tracing::error!(node = self.id, shard = why.part, "{why}");
+                drop(self.breaks.take().map(|breaks| breaks.send(why)));
+            }
         }
     }
 
@@ -87,6 +112,7 @@ impl Application for Callers {
         }
         self.looks_at = now + LOOK_EVERY;
         self.connect(now, node, commands);
+        self.events.on_turn(now, self.id, node);
         if self.is_handing_over {
             node.hand_over();
             self.is_handing_over = !node.has_handed_over();

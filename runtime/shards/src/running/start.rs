@@ -2,19 +2,20 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt,
-    hash::{BuildHasher as _, RandomState},
-    io,
+    fmt, io,
     sync::Arc,
     thread,
 };
 
-use quorate_host::{AddressError, Folder, Handle, Host, Identity, Network, OpenError, Roster, RunError};
+use quorate_host::{
+    AddressError, Folder, Handle, Host, Identity, Metrics, Network, OpenError, Roster, RunError,
+};
+use quorate_journal::restore;
 use tokio::sync::{oneshot, watch};
 
-use super::{Callers, Config};
+use super::{Callers, Config, random};
 use crate::{
-    Broken,
+    BackupError, Broken,
     machine::{self, RecoverError},
 };
 
@@ -38,6 +39,9 @@ pub enum StartError {
     /// The operating system could not create the node's thread or event queue.
     #[error("the node's thread cannot be started: {0}")]
     Thread(#[from] io::Error),
+    /// The node cannot start from a backup, or an earlier restore did not finish.
+    #[error(transparent)]
+    Backup(#[from] BackupError),
 }
 
 /// Why a node stopped. `{:?}` prints the message, like [`StartError`].
@@ -58,14 +62,26 @@ pub enum Ended {
     Panicked,
 }
 
-type Started = (Handle<Callers>, watch::Receiver<Option<Ended>>);
+pub(super) struct Started {
+    pub(super) handle: Handle<Callers>,
+    pub(super) host: Arc<Metrics>,
+    pub(super) ended: watch::Receiver<Option<Ended>>,
+}
 
-pub(super) fn start(config: Config, mut machine: machine::Config) -> Result<Started, StartError> {
+type Prepare<'a> = Box<dyn FnOnce(&Config, &machine::Config) -> Result<(), BackupError> + 'a>;
+
+pub(super) fn start(
+    config: &Config,
+    mut machine: machine::Config,
+    prepare: Prepare<'_>,
+) -> Result<Started, StartError> {
     let listen = config.to_listen();
-    let Config { cluster, id, data, nodes, is_joining, certificates, settings, host: limits, .. } = config;
+    let Config { cluster, id, data, nodes, is_joining, certificates, settings, host: limits, .. } =
+        config.clone();
     let given = || nodes.keys().copied().filter(|node| !is_joining || *node != id).collect();
     // The stored list takes precedence: with a shorter one, a node could bootstrap a cluster of its own.
-    let founders: BTreeSet<_> = Folder::founders(&data).map_err(OpenError::Folder)?.unwrap_or_else(given);
+    let stored = Folder::founders(&data).map_err(OpenError::Folder)?;
+    let founders: BTreeSet<_> = stored.filter(|_| !restore::is_interrupted(&data)).unwrap_or_else(given);
     if founders.is_empty() {
         return Err(RecoverError::Config("a joining node must list at least one member").into());
     }
@@ -84,11 +100,15 @@ pub(super) fn start(config: Config, mut machine: machine::Config) -> Result<Star
         .into_iter()
         .fold(Network::new(nodes).with_founders(founders), Network::with_certificates);
     let listener = network.listen(listen)?;
-    let (identity, seed) = (Identity { cluster, node: id }, RandomState::new().hash_one(id));
+    prepare(config, &machine)?;
+    let slow_sync = machine.settings.election_timeout / 3;
+    let (identity, seed) = (Identity { cluster, node: id }, random());
     let config = quorate_host::Config { identity, data, peers: BTreeMap::new(), seed, limits };
     let (breaks, broken) = oneshot::channel();
-    let host = Host::open_on(&network, config, listener, machine, Callers::new(roster, breaks))?;
-    Ok((host.handle(), spawn(format!("quorate-{}", id.0), host, broken)?))
+    let host = Host::open_on(&network, config, listener, machine, Callers::new(id.0, roster, breaks))?;
+    host.warn_of_syncs_above(slow_sync);
+    let (handle, metrics) = (host.handle(), host.metrics());
+    Ok(Started { handle, host: metrics, ended: spawn(format!("quorate-{}", id.0), host, broken)? })
 }
 
 fn spawn(

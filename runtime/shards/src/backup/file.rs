@@ -1,0 +1,218 @@
+//! The format of a backup: [`MAGIC`], then frames of `quorate-wire`. A [`Head`] is followed by the shards in
+//! key order, each as [`Item::Data`] frames and an [`Item::End`].
+
+use std::{
+    convert::Infallible,
+    fmt,
+    io::{Read, Write},
+};
+
+use bytes::{Bytes, BytesMut};
+use quorate_wire::frame;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use super::BackupError;
+use crate::{
+    Layout, Part,
+    directory::HASHING,
+    request::BYTES_MAX,
+    settings::PARTS_MAX,
+    state::{decode, decode_state, encode},
+};
+
+/// A later format gets another number.
+const MAGIC: &[u8] = b"quorate shards backup 1\n";
+const FRAME_BYTES_MAX: u32 = 2 << 20;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Head {
+    pub(super) cluster: String,
+    /// Random, so that clusters that start from different backups get different ids, even with equal data.
+    pub(super) id: u64,
+    pub(super) layout: Layout,
+    pub(super) parts: u32,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Item {
+    /// The next bytes of the shard's encoded snapshot.
+    Data(Bytes),
+    End {
+        /// The first key after the shard's range.
+        end: Option<Bytes>,
+        /// Covers all earlier frames, so that none can be missing, swapped or from another backup.
+        digest: u64,
+    },
+}
+
+fn chained(digest: u64, frame: &Bytes) -> u64 {
+    HASHING.key(&encode(&(digest, HASHING.key(frame).get()))).get()
+}
+
+pub(super) struct Writer<W> {
+    to: W,
+    digest: u64,
+}
+
+impl<W: Write> Writer<W> {
+    pub(super) fn new(mut to: W, head: &Head) -> Result<Self, BackupError> {
+        to.write_all(MAGIC).map_err(BackupError::Output)?;
+        let mut writer = Self { to, digest: 0 };
+        writer.frame(head)?;
+        Ok(writer)
+    }
+
+    pub(super) fn data(&mut self, bytes: &Bytes) -> Result<(), BackupError> {
+        bytes.chunks(BYTES_MAX).try_for_each(|chunk| self.frame(&Item::Data(bytes.slice_ref(chunk))))
+    }
+
+    pub(super) fn end_shard(&mut self, end: Option<Bytes>) -> Result<(), BackupError> {
+        self.frame(&Item::End { end, digest: self.digest })?;
+        self.to.flush().map_err(BackupError::Output)
+    }
+
+    fn frame(&mut self, value: &impl Serialize) -> Result<(), BackupError> {
+        let (body, mut bytes) = (encode(value), Vec::new());
+        self.digest = chained(self.digest, &body);
+        let copy = |to: &mut Vec<u8>| {
+            to.extend_from_slice(&body);
+            Ok::<_, Infallible>(())
+        };
+        let framed = frame::encode(FRAME_BYTES_MAX, &mut bytes, copy).map_err(std::io::Error::other);
+        framed.and_then(|()| self.to.write_all(&bytes)).map_err(BackupError::Output)
+    }
+}
+
+/// Reads a backup that [`Shards::backup`](crate::Shards::backup) or a [`Rescue`](crate::Rescue) has written.
+///
+/// Pass it to [`Shards::start_from`](crate::Shards::start_from) to restore it, or call
+/// [`next_part`](Self::next_part) to export its data. Only one shard is in memory at a time.
+#[doc(alias("restore", "export", "dump"))]
+pub struct Backup<R> {
+    frames: Frames<R>,
+    head: Head,
+    /// How many shards have been read. `None` after an error.
+    read: Option<u32>,
+    /// The end of the previous range.
+    end: Bytes,
+}
+
+struct Frames<R> {
+    from: R,
+    buffer: BytesMut,
+    digest: u64,
+}
+
+pub(crate) struct Shard<S> {
+    pub(crate) id: u32,
+    pub(crate) state: S,
+    pub(crate) end: Option<Bytes>,
+}
+
+impl<R: Read> Backup<R> {
+    /// Reads the header of a backup. The shards are read and verified later.
+    ///
+    /// # Errors
+    /// If the input cannot be read, is not a backup, or its header is corrupt.
+    pub fn read_from(mut from: R) -> Result<Self, BackupError> {
+        let mut magic = Vec::new();
+        from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic).map_err(BackupError::Io)?;
+        if magic != MAGIC {
+            return Err(if MAGIC.starts_with(&magic) {
+                BackupError::Damaged
+            } else {
+                BackupError::NotABackup
+            });
+        }
+        let mut frames = Frames { from, buffer: BytesMut::new(), digest: 0 };
+        let head: Head = frames.next()?;
+        let fits = head.layout == Layout::Ranges || head.layout == Layout::Hash(head.parts);
+        if !fits || !(1..=PARTS_MAX).contains(&head.parts) {
+            return Err(BackupError::Damaged);
+        }
+        Ok(Self { frames, head, read: Some(0), end: Bytes::new() })
+    }
+
+    /// The name of the cluster that the backup was taken from.
+    pub fn cluster(&self) -> &str {
+        &self.head.cluster
+    }
+
+    /// How the keys are partitioned.
+    pub const fn layout(&self) -> Layout {
+        self.head.layout
+    }
+
+    /// Reads and verifies the next shard. Returns `None` after the last one. Ranges come in key order.
+    ///
+    /// # Errors
+    /// If the input cannot be read, is corrupt or truncated, or has states of another type. Later calls then
+    /// fail, too.
+    pub fn next_part<S: Part>(&mut self) -> Result<Option<S>, BackupError> {
+        Ok(self.next_shard()?.map(|shard| shard.state))
+    }
+
+    pub(crate) fn next_shard<S: Part>(&mut self) -> Result<Option<Shard<S>>, BackupError> {
+        if self.read == Some(self.head.parts) {
+            return Ok(None);
+        }
+        let id = self.read.take().ok_or(BackupError::Damaged)? + 1;
+        let mut bytes = Vec::new();
+        let end = loop {
+            let before = self.frames.digest;
+            match self.frames.next()? {
+                Item::Data(data) => bytes.extend_from_slice(&data),
+                Item::End { end, digest } if digest == before => break end,
+                Item::End { .. } => return Err(BackupError::Damaged),
+            }
+        };
+        let is_last = id == self.head.parts;
+        let is_open = is_last || self.head.layout != Layout::Ranges;
+        let is_ordered = end.as_ref().map_or(is_open, |end| !is_open && *end > self.end);
+        if !is_ordered || (is_last && (!self.frames.buffer.is_empty() || self.frames.fill()?)) {
+            return Err(BackupError::Damaged);
+        }
+        let state = decode_state(&bytes).map_err(BackupError::state::<S>(id))?;
+        (self.read, self.end) = (Some(id), end.clone().unwrap_or_default());
+        Ok(Some(Shard { id, state, end }))
+    }
+
+    /// How many shards there are, or `None` if some were read already.
+    pub(crate) fn unread_parts(&self) -> Option<u32> {
+        (self.read == Some(0)).then_some(self.head.parts)
+    }
+
+    /// A hash of everything that was read so far.
+    pub(crate) const fn digest(&self) -> u64 {
+        self.frames.digest
+    }
+}
+
+impl<R: Read> Frames<R> {
+    fn next<T: DeserializeOwned>(&mut self) -> Result<T, BackupError> {
+        loop {
+            match frame::decode(FRAME_BYTES_MAX, &mut self.buffer) {
+                Ok(Some(body)) => {
+                    self.digest = chained(self.digest, &body);
+                    return decode(&body).map_err(|_| BackupError::Damaged);
+                }
+                Ok(None) if self.fill()? => {}
+                Ok(None) | Err(_) => return Err(BackupError::Damaged),
+            }
+        }
+    }
+
+    /// Returns `false` at the end of the input.
+    fn fill(&mut self) -> Result<bool, BackupError> {
+        let mut more = Vec::new();
+        self.from.by_ref().take(64 << 10).read_to_end(&mut more).map_err(BackupError::Io)?;
+        self.buffer.extend_from_slice(&more);
+        Ok(!more.is_empty())
+    }
+}
+
+impl<R> fmt::Debug for Backup<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Backup").field("head", &self.head).finish_non_exhaustive()
+    }
+}

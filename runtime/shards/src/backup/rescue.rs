@@ -1,0 +1,319 @@
+//! Builds a backup from the data directories of stopped nodes.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt, fs,
+    io::Write,
+    path::Path,
+};
+
+use bytes::Bytes;
+use quorate_journal::{ReadOnlyFolder, restore};
+use quorate_machine::NodeId;
+use quorate_raft::{Index, Payload, Term};
+use quorate_replica::Unreadable;
+use quorate_txn::commit::{Outcome, Record, Txn};
+use quorate_wire::Postcard;
+
+use super::{
+    BackupError,
+    file::{Head, Writer},
+};
+use crate::{
+    Layout, Part,
+    content::{Content, Entry},
+    directory::{Directory, Placement, Table},
+    id::{DIRECTORY, GroupId},
+    machine::{Image, Node},
+    request::BYTES_MAX,
+    state::{self, State, decode, encode},
+};
+
+/// What is left of a cluster in which a shard has permanently lost its majority (disaster recovery).
+///
+/// Stop all remaining nodes, and bring their data directories to one host. Check [`losses`](Self::losses),
+/// then [write](Self::write_to) a backup and [start a new cluster](crate::Shards::start_from) from it. All
+/// data is held in memory.
+///
+/// - A shard that is not among the losses has all its acknowledged writes. A transaction that uses only such
+///   shards is applied completely or not at all.
+/// - **A shard among the losses can lack acknowledged writes**, including its branch of a transaction that
+///   the other shards have applied.
+#[doc(alias("force_new_cluster", "unsafe_recovery"))]
+pub struct Rescue {
+    cluster: String,
+    layout: Layout,
+    shards: Vec<Encoded>,
+    losses: Vec<Loss>,
+}
+
+struct Encoded {
+    state: Bytes,
+    end: Option<Bytes>,
+}
+
+/// A shard of a [`Rescue`] that may lack acknowledged writes, because too few of its replicas were found.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Loss {
+    /// The shard's id in the backup, and in a cluster that starts from it. Ranges are numbered in key order.
+    pub part: u32,
+    /// The bytes of its first key. `None` if keys are hashed.
+    pub first: Option<Vec<u8>>,
+    /// Whether no replica was found, so that the shard is empty in the backup.
+    pub is_total: bool,
+}
+
+/// The most up-to-date log of each group among some nodes.
+#[derive(Default)]
+struct Logs {
+    nodes: BTreeSet<NodeId>,
+    best: BTreeMap<GroupId, quorate_raft::Image>,
+}
+
+impl Rescue {
+    /// Reads the data directories of all nodes that are left. They are opened read-only. A torn end of a
+    /// write-ahead log (WAL) is left out, and logged as a warning.
+    ///
+    /// # Errors
+    /// If a node is running, a directory is corrupt or belongs to another cluster, or `S` cannot read a shard.
+    pub fn from_directories<S: Part>(
+        directories: impl IntoIterator<Item = impl AsRef<Path>>,
+    ) -> Result<Self, BackupError> {
+        let (mut logs, mut cluster, mut locks) = (Logs::default(), None, Vec::new());
+        for directory in directories {
+            let path = directory.as_ref().to_owned();
+            let folder = ReadOnlyFolder::open(&path)?;
+            if restore::is_interrupted(&path) {
+                return Err(BackupError::Interrupted { path });
+            }
+            let Some(folder) = folder else { return Err(BackupError::NoNode { path }) };
+            // A restored cluster may have the name of the original, but not its id.
+            let found = (folder.identity().cluster.clone(), fs::read(path.join("CLUSTER")).ok());
+            if *cluster.get_or_insert_with(|| found.clone()) != found {
+                return Err(BackupError::OtherCluster { path });
+            }
+            let (image, dropped_tail) = folder.read_image::<Node, Postcard>()?;
+            if let Some(dropped) = dropped_tail {
+                tracing::warn!("{dropped}");
+            }
+            logs.add(folder.identity().node, image);
+            locks.push(folder);
+        }
+        let rescue = logs.rescue::<S>(cluster.ok_or(BackupError::NoCluster)?.0)?;
+        for loss in &rescue.losses {
+            tracing::warn!(shard = loss.part, "{loss}");
+        }
+        Ok(rescue)
+    }
+
+    /// The same for nodes that run on your own driver.
+    ///
+    /// # Errors
+    /// If `S` cannot read a shard, or no node has been part of a cluster.
+    pub fn from_images<S: Part>(
+        cluster: &str,
+        images: impl IntoIterator<Item = (NodeId, Image)>,
+    ) -> Result<Self, BackupError> {
+        let mut logs = Logs::default();
+        for (node, image) in images {
+            logs.add(node, image);
+        }
+        logs.rescue::<S>(cluster.to_owned())
+    }
+
+    /// The shards that may lack acknowledged writes. If there are none, the backup is complete and consistent.
+    pub fn losses(&self) -> &[Loss] {
+        &self.losses
+    }
+
+    /// Writes the result as a [`Backup`](crate::Backup), and so accepts the [`losses`](Self::losses).
+    ///
+    /// # Errors
+    /// [`BackupError::Output`]
+    pub fn write_to(&self, to: impl Write) -> Result<(), BackupError> {
+        let parts = self.shards.len().try_into().unwrap_or(u32::MAX);
+        let (cluster, layout) = (self.cluster.clone(), self.layout);
+        let mut writer = Writer::new(to, &Head { cluster, id: crate::running::random(), layout, parts })?;
+        for Encoded { state, end } in &self.shards {
+            writer.data(state)?;
+            writer.end_shard(end.clone())?;
+        }
+        Ok(())
+    }
+
+    /// Adds the next shard. `None` stands for one of which nothing is left.
+    fn push<S: Part>(&mut self, found: Option<Found>, end: Option<Bytes>) -> Result<(), BackupError> {
+        let part = u32::try_from(self.shards.len() + 1).unwrap_or(u32::MAX);
+        if found.as_ref().is_none_or(|found| !found.is_complete) {
+            let first = self.shards.last().and_then(|before| before.end.as_deref()).unwrap_or_default();
+            let first = (self.layout == Layout::Ranges).then(|| first.to_vec());
+            self.losses.push(Loss { part, first, is_total: found.is_none() });
+        }
+        let mut state = found.map_or_else(state::empty::<S>, |found| found.content.state);
+        let state = encode(&state.snapshot().map_err(BackupError::state::<S>(part))?);
+        self.shards.push(Encoded { state, end });
+        Ok(())
+    }
+
+    /// The ranges come from the shards themselves, because the directory may be stale.
+    fn push_ranges<S: Part>(&mut self, ranges: BTreeMap<Bytes, Found>) -> Result<(), BackupError> {
+        let mut ranges = ranges.into_iter().peekable();
+        let mut covered = Some(Bytes::new());
+        while let Some((first, mut found)) = ranges.next() {
+            if covered.as_ref() != Some(&first) {
+                self.push::<S>(None, Some(first))?;
+            }
+            covered = found.content.range.end().cloned();
+            // A stale replica has missed a split. The newer shard has the current data of these keys.
+            if let Some((next, _)) = ranges.peek().filter(|(next, _)| found.content.range.has(next)) {
+                found.content.state.split_off(next).map_err(BackupError::state::<S>(found.id))?;
+                covered = Some(next.clone());
+            }
+            self.push::<S>(Some(found), covered.clone())?;
+        }
+        if covered.is_some() { self.push::<S>(None, None) } else { Ok(()) }
+    }
+}
+
+struct Found {
+    id: GroupId,
+    content: Content,
+    /// Whether it has all committed entries.
+    is_complete: bool,
+}
+
+impl Logs {
+    fn add(&mut self, node: NodeId, image: Image) {
+        self.nodes.insert(node);
+        for (group, log) in image.into_logs() {
+            if self.best.get(&group).is_none_or(|best| last(best) < last(&log)) {
+                self.best.insert(group, log);
+            }
+        }
+    }
+
+    fn rescue<S: Part>(mut self, cluster: String) -> Result<Rescue, BackupError> {
+        let log = self.best.remove(&DIRECTORY).ok_or(BackupError::NoCluster)?;
+        let directory = replay(state::empty::<Directory>(), &log);
+        let directory = directory.map_err(BackupError::state::<Directory>(DIRECTORY))?;
+        let Directory(table) = directory.state.as_any().downcast_ref().ok_or(BackupError::NoCluster)?;
+        let layout = table.layout.ok_or(BackupError::NoCluster)?;
+        let mut contents = BTreeMap::new();
+        for (id, log) in std::mem::take(&mut self.best) {
+            contents.insert(id, replay(state::empty::<S>(), &log).map_err(BackupError::state::<S>(id))?);
+        }
+        resolve_transactions::<S>(&mut contents)?;
+        complete_splits::<S>(table, &mut contents)?;
+        let mut found = |id: GroupId| {
+            let (content, placement) = (contents.remove(&id)?, table.parts.get(&id)?);
+            Some(Found { id, is_complete: self.has_all_committed(&content, placement), content })
+        };
+        let mut rescue = Rescue { cluster, layout, shards: Vec::new(), losses: Vec::new() };
+        match layout {
+            Layout::Hash(parts) => (1..=parts).try_for_each(|id| rescue.push::<S>(found(id), None))?,
+            Layout::Ranges => {
+                let ranges = firsts(table).into_iter().filter_map(|(id, first)| Some((first, found(id)?)));
+                rescue.push_ranges::<S>(ranges.collect())?;
+            }
+        }
+        Ok(rescue)
+    }
+
+    /// Whether every quorum of the shard includes one of the nodes. Several sets of voters may have committed
+    /// entries during a move, so that takes all of them.
+    fn has_all_committed(&self, content: &Content, placement: &Placement) -> bool {
+        let missing = placement.copies().filter(|copy| !self.nodes.contains(&copy.node)).count();
+        let tolerated = if placement.outgoing.is_some() { 0 } else { placement.target.len() / 2 };
+        missing <= tolerated && content.target.0 <= placement.generation
+    }
+}
+
+/// Of the logs of a majority, the one with the highest value has all committed entries (Raft §5.4.1).
+fn last(log: &quorate_raft::Image) -> (Term, Index) {
+    (log.entries.back().map_or(log.base.term, |entry| entry.term), log.last())
+}
+
+/// Applies the whole log, as a replica would that wins the next election.
+fn replay(state: Box<dyn State>, log: &quorate_raft::Image) -> Result<Content, Unreadable> {
+    let (mut content, mut covered) = (Content::new(state), log.base.index);
+    if let Some(snapshot) = &log.snapshot {
+        content.restore(&snapshot.parts().concat())?;
+        covered = snapshot.last.index;
+    }
+    for entry in log.entries.iter().skip(covered.distance_from(log.base.index).try_into()?) {
+        if let Some(data) = entry.payload.data() {
+            content.apply(decode(data)?, &mut Vec::new())?;
+        } else if entry.payload == Payload::Noop {
+            content.begin_term()?;
+        }
+    }
+    content.begin_term()?;
+    Ok(content)
+}
+
+/// Commits each prepared transaction whose commit any shard has recorded, and aborts the others.
+fn resolve_transactions<S>(contents: &mut BTreeMap<GroupId, Content>) -> Result<(), BackupError> {
+    let mut committed = BTreeSet::new();
+    for (id, Content { commits, .. }) in &*contents {
+        committed.extend(commits.committed.keys().map(|&number| Txn { node: NodeId((*id).into()), number }));
+        committed.extend(commits.ended.iter().filter(|(_, it)| **it == Outcome::Commit).map(|(txn, _)| *txn));
+    }
+    for (id, content) in contents {
+        for txn in content.commits.held.keys().copied().collect::<Vec<_>>() {
+            let outcome = if committed.contains(&txn) { Outcome::Commit } else { Outcome::Abort };
+            let finished = Entry::Commit(Record::Finished { txn, outcome });
+            content.apply(finished, &mut Vec::new()).map_err(BackupError::state::<S>(*id))?;
+        }
+    }
+    Ok(())
+}
+
+/// Loads each new shard that lacks its keys from the shard that has set them aside. Removes it if none has.
+fn complete_splits<S: Part>(
+    table: &Table,
+    contents: &mut BTreeMap<GroupId, Content>,
+) -> Result<(), BackupError> {
+    for (id, first) in firsts(table).into_iter().filter(|(_, first)| !first.is_empty()) {
+        let mut new = contents.remove(&id).unwrap_or_else(|| Content::new(state::empty::<S>()));
+        while let Some(fetch) = new.range.fetch(id, &first) {
+            let Some(piece) = contents.values().find_map(|it| it.range.piece(&fetch, BYTES_MAX)) else {
+                break;
+            };
+            new.apply(Entry::Load(piece), &mut Vec::new()).map_err(BackupError::state::<S>(id))?;
+        }
+        if new.range.fetch(id, &first).is_none() {
+            contents.insert(id, new);
+        }
+    }
+    Ok(())
+}
+
+/// The first key of each range, including those that a split is creating.
+fn firsts(table: &Table) -> BTreeMap<GroupId, Bytes> {
+    let new = table.parts.iter().filter_map(|(id, part)| Some((*id, part.source.clone()?.1)));
+    table.ranges.iter().map(|(first, id)| (*id, first.clone())).chain(new).collect()
+}
+
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "shard {}", self.part)?;
+        if let Some(first) = &self.first {
+            write!(f, " (from key \"{}\")", first.escape_ascii())?;
+        }
+        f.write_str(if self.is_total {
+            " is empty: none of its replicas was found"
+        } else {
+            " may lack acknowledged writes: too few of its replicas were found"
+        })
+    }
+}
+
+impl fmt::Debug for Rescue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Rescue")
+            .field("cluster", &self.cluster)
+            .field("losses", &self.losses)
+            .finish_non_exhaustive()
+    }
+}

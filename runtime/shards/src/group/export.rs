@@ -1,0 +1,31 @@
+//! A leader confirms an [`Export`] as it confirms a read (ReadIndex). The node does the rest.
+
+use quorate_machine::Tag;
+
+use super::{Event, Group, Out};
+use crate::export::Export;
+
+impl Group {
+    /// The size of the latest snapshot and of the log after it.
+    pub(crate) const fn bytes(&self) -> u64 {
+        (self.snapshot_bytes + self.log_bytes) as u64
+    }
+
+    /// This does not count as work, or an idle leader would append an entry after each export.
+    pub(super) fn confirm_export(&mut self, export: Export) {
+        self.reads += 1;
+        let tag = Tag(self.reads);
+        let Some(leader) = &mut self.leader else { return };
+        self.pace.resume();
+        if self.raft.read(self.pace.now(), tag).is_ok() {
+            leader.work.exports.insert(tag, export);
+        }
+    }
+
+    pub(super) fn on_export_ended(&mut self, tag: Tag, is_confirmed: bool, out: &mut Out) {
+        if let Some(export) = self.work().and_then(|work| work.exports.remove(&tag)).filter(|_| is_confirmed)
+        {
+            out.emit(Event::Export(export));
+        }
+    }
+}

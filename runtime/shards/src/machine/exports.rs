@@ -1,0 +1,222 @@
+//! Serves [`Export`] requests: copies the state of shards, and pauses writes for a backup.
+//!
+//! None of this is stored, and no safety property depends on the pause. It only lets the shards come to rest,
+//! so that the backup finds the same applied indexes twice.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use bytes::Bytes;
+use quorate_machine::{NodeId, OutboxOf, Time};
+
+use super::{Node, message::Item};
+use crate::{
+    Error, Layout,
+    directory::HASHING,
+    export::{Action, Chunk, Description, Export, Query, Step},
+    id::{CallId, DIRECTORY, GroupId},
+    request::{Answer, Outcome, Request},
+    state::{State, encode},
+};
+
+/// How long a node keeps the copies for a backup that does not ask for them.
+const BACKUP_IDLE_MAX: Duration = Duration::from_secs(3_600);
+/// How many copies of single shards a node keeps. More requests wait.
+const READS_MAX: usize = 16;
+
+#[derive(Clone, Default)]
+pub(super) struct Exports {
+    /// The latest backup that each node has started.
+    backups: BTreeMap<NodeId, Backup>,
+    /// The copies for [`Query::Copy`].
+    reads: BTreeMap<CallId, Read>,
+}
+
+#[derive(Clone)]
+struct Backup {
+    session: CallId,
+    /// `None` once the backup has resumed writes. After that, its copies do not change.
+    paused_until: Option<Time>,
+    used_at: Time,
+    copies: BTreeMap<GroupId, Copy>,
+}
+
+#[derive(Clone)]
+struct Read {
+    used_at: Time,
+    description: Description,
+    copy: Copy,
+}
+
+#[derive(Clone)]
+struct Copy {
+    applied: u64,
+    data: Data,
+}
+
+/// A copy is encoded when it is first fetched, so that writes do not wait for that.
+#[derive(Clone)]
+enum Data {
+    State(Box<dyn State>),
+    Encoded { hash: u64, bytes: Bytes },
+}
+
+impl Exports {
+    /// Returns `None` if a later backup has replaced this one.
+    fn backup(&mut self, now: Time, session: CallId, pause: Duration) -> Option<&mut Backup> {
+        let new = Backup { session, paused_until: Some(now + pause), used_at: now, copies: BTreeMap::new() };
+        if self.backups.get(&session.node).is_none_or(|known| known.session < session) {
+            self.backups.insert(session.node, new);
+        }
+        let backup = self.backups.get_mut(&session.node).filter(|known| known.session == session)?;
+        backup.used_at = now;
+        Some(backup)
+    }
+
+    fn act(
+        &mut self,
+        now: Time,
+        part: GroupId,
+        session: CallId,
+        action: Action,
+        bytes_max: usize,
+    ) -> Outcome {
+        match action {
+            Action::Fetch { offset } => return self.fetch(now, part, session, offset, bytes_max),
+            Action::EndRead => drop(self.reads.remove(&session)),
+            // Even if the backup is not known yet, so that a delayed capture starts no pause.
+            Action::Resume | Action::EndBackup => {
+                if let Some(backup) = self.backup(now, session, Duration::ZERO) {
+                    backup.paused_until = None;
+                    backup.copies.retain(|_, _| action == Action::Resume);
+                }
+            }
+        }
+        Ok(Bytes::new())
+    }
+
+    fn fetch(&mut self, now: Time, part: GroupId, session: CallId, offset: usize, max: usize) -> Outcome {
+        let copy = if let Some(read) = self.reads.get_mut(&session) {
+            read.used_at = now;
+            Some(&mut read.copy)
+        } else {
+            self.backups.get_mut(&session.node).filter(|it| it.session == session).and_then(|backup| {
+                backup.used_at = now;
+                backup.copies.get_mut(&part)
+            })
+        };
+        Ok(encode(&copy.map(|copy| copy.chunk(offset, max)).transpose()?))
+    }
+}
+
+impl Backup {
+    fn is_paused(&self, now: Time) -> bool {
+        self.paused_until.is_some_and(|until| now < until)
+    }
+}
+
+impl Copy {
+    fn chunk(&mut self, offset: usize, bytes_max: usize) -> Result<Chunk, Error> {
+        let (hash, all) = match &mut self.data {
+            Data::Encoded { hash, bytes } => (*hash, bytes.clone()),
+            Data::State(state) => {
+                let bytes = encode(&state.snapshot().map_err(|why| Error::NoReply(why.to_string()))?);
+                (HASHING.key(&bytes).get(), bytes)
+            }
+        };
+        let end = all.len().min(offset.saturating_add(bytes_max));
+        let (bytes, is_last) = (all.slice(offset.min(end)..end), end == all.len());
+        self.data = Data::Encoded { hash, bytes: all };
+        Ok(Chunk { applied: self.applied, hash, bytes, is_last })
+    }
+}
+
+impl Node {
+    /// Whether a request is not for the leader of its group: it is for the holder of a copy, or a write that
+    /// is dropped during a pause. Its caller retransmits such a write.
+    pub(super) fn intercept(&mut self, part: GroupId, request: &Request, out: &mut OutboxOf<Self>) -> bool {
+        let now = self.clock.latest();
+        let &Request::Export(Export { call, step: Step::Holder { node, session, action } }) = request else {
+            let pauses = |it: &Backup| it.is_paused(now) && self.view.reaches(it.session.node);
+            let is_write = matches!(request, Request::Write(_) | Request::Transact(_)) && part != DIRECTORY;
+            return is_write && self.exports.backups.values().any(pauses);
+        };
+        if node != self.id {
+            self.peers.send(node, Item::Request { group: part, hops: 1, request: request.clone() }, out);
+        } else {
+            let outcome = self.exports.act(now, part, session, action, self.view.config.settings.piece_bytes);
+            self.reply(call, Answer::Outcome(0, outcome), out);
+        }
+        true
+    }
+
+    /// A quorum has confirmed that this node leads the shard.
+    pub(super) fn on_export(&mut self, part: GroupId, export: &Export, out: &mut OutboxOf<Self>) {
+        let Step::Leader(query) = export.step else { return };
+        let description = self.describe(part, export.call, query);
+        self.reply(
+            export.call,
+            description.map_or(Answer::Again, |it| Answer::Outcome(0, Ok(encode(&it)))),
+            out,
+        );
+    }
+
+    /// Returns `None` if the caller must retry.
+    fn describe(&mut self, part: GroupId, call: CallId, query: Query) -> Option<Description> {
+        let (now, table, group) = (self.clock.latest(), &self.view.table, self.groups.get(&part)?);
+        let (applied, end) = (group.applied.0, group.content.range.end().cloned());
+        let next = match table.layout? {
+            Layout::Hash(parts) => (part < parts).then(|| part + 1),
+            Layout::Ranges => end.as_ref().and_then(|end| table.ranges.get(end).copied()),
+        };
+        // Until a split is complete, some keys are in neither of its two shards, or in both.
+        let is_splitting = (end.is_some() && next.is_none()) || table.parts.get(&part)?.source.is_some();
+        let has_locks = !group.content.locks.is_empty();
+        let (leader, bytes) = (self.id, group.bytes());
+        let mut description =
+            Description { call, leader, applied, bytes, has_locks, end, next, is_paused: false };
+        let copy = || Copy { applied, data: Data::State(group.content.state.clone()) };
+        match query {
+            Query::Status => {}
+            _ if is_splitting => return None,
+            Query::Describe => {}
+            Query::Copy => {
+                let reads = &mut self.exports.reads;
+                if reads.len() >= READS_MAX && !reads.contains_key(&call) {
+                    return None;
+                }
+                let read =
+                    reads.entry(call).or_insert_with(|| Read { used_at: now, description, copy: copy() });
+                return Some(read.description.clone());
+            }
+            Query::Capture { session, at } => {
+                let pause = self.view.config.settings.call_timeout / 2;
+                let backup =
+                    self.exports.backup(now, session, pause).filter(|it| it.paused_until.is_some())?;
+                // The transaction that holds a lock may already be applied in another shard.
+                if has_locks {
+                    return None;
+                }
+                if at == Some(applied) && backup.copies.get(&part).is_none_or(|it| it.applied != applied) {
+                    backup.copies.insert(part, copy());
+                }
+                description.is_paused = backup.is_paused(now);
+            }
+        }
+        Some(description)
+    }
+
+    /// Drops the copies whose callers have gone away.
+    pub(super) fn expire_exports(&mut self, now: Time) {
+        let timeout = self.view.config.settings.call_timeout;
+        self.exports.reads.retain(|_, read| now.since(read.used_at) < timeout);
+        self.exports.backups.retain(|_, backup| now.since(backup.used_at) < BACKUP_IDLE_MAX);
+    }
+
+    fn reply(&mut self, call: CallId, answer: Answer, out: &mut OutboxOf<Self>) {
+        if call.node == self.id {
+            self.local.push_back(Item::Answer(call, answer));
+        } else {
+            self.peers.send(call.node, Item::Answer(call, answer), out);
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! The records of a node whose cluster starts from a backup. The log of each group starts with a snapshot.
+
+use std::{io::Read, sync::Arc};
+
+use bytes::Bytes;
+use quorate_raft::{Index, LogId, Term};
+use quorate_replica::{StateMachine, Unreadable, snapshot_records};
+
+use super::{Config, Image, Record, record::Stored};
+use crate::{
+    Backup, BackupError, Layout, Part, Settings,
+    backup::Shard,
+    content::Content,
+    directory::{Directory, Table},
+    id::{DIRECTORY, GroupId},
+    state::{State, encode},
+};
+
+/// The entry that the snapshots stand for.
+const FIRST: LogId = LogId { term: Term(1), index: Index(1) };
+
+/// Restores a backup for your own driver, as [`Shards::start_from`](crate::Shards::start_from) does.
+///
+/// Passes the first records of an initial member of a new cluster to `write`. Start the node only if this
+/// succeeds and all of them are durable. Returns a fingerprint of the backup and the placement of its shards.
+/// Nodes with different fingerprints, and the nodes of the old cluster, must never exchange messages.
+///
+/// # Errors
+/// If the backup cannot be read, or was partly read before, or `write` fails.
+pub fn restore<S: Part>(
+    mut backup: Backup<impl Read>,
+    config: &Config,
+    mut write: impl FnMut(Record) -> std::io::Result<()>,
+) -> Result<Vec<u8>, BackupError> {
+    let parts = backup.unread_parts().ok_or(BackupError::PartlyRead)?;
+    let mut table = placed(backup.layout(), parts, config);
+    let mut write_group = |group, founders, state, end| {
+        let records = records(group, founders, state, end, config).map_err(BackupError::state::<S>(group))?;
+        records.map(Record).try_for_each(&mut write).map_err(BackupError::Write)
+    };
+    while let Some(Shard { id, state, end }) = backup.next_shard::<S>()? {
+        table.ranges.extend(end.clone().map(|end| (end, id + 1)));
+        if let Some(placement) = table.parts.get(&id).filter(|it| it.copy_on(config.id).is_some()) {
+            write_group(id, placement.founders.clone(), Box::new(state) as Box<dyn State>, end)?;
+        }
+    }
+    let fingerprint = encode(&(backup.digest(), &table)).to_vec();
+    write_group(
+        DIRECTORY,
+        config.nodes.keys().copied().collect(),
+        Box::new(Directory(Arc::new(table))),
+        None,
+    )?;
+    Ok(fingerprint)
+}
+
+/// The directory of a new cluster with this many shards. Of the ranges it has only the first.
+fn placed(layout: Layout, parts: u32, config: &Config) -> Table {
+    let settings = Settings { layout: Layout::Hash(parts), ..config.settings.clone() };
+    let mut directory = Directory::default();
+    if let Some(bootstrap) = directory.0.plan(&settings, &config.nodes) {
+        StateMachine::apply(&mut directory, (Vec::new(), bootstrap));
+    }
+    let mut table = Arc::unwrap_or_clone(directory.0);
+    table.layout = Some(layout);
+    table.ranges.extend((layout == Layout::Ranges).then_some((Bytes::new(), 1)));
+    table
+}
+
+fn records(
+    group: GroupId,
+    founders: Vec<super::NodeId>,
+    state: Box<dyn State>,
+    end: Option<Bytes>,
+    config: &Config,
+) -> Result<impl Iterator<Item = Stored>, Unreadable> {
+    let mut content = Content::new(state);
+    content.range.restore_up_to(end);
+    let all = content.snapshot()?;
+    let chunks = all.chunks(config.settings.piece_bytes).map(|chunk| all.slice_ref(chunk)).collect();
+    let vote = quorate_raft::Record::Vote { term: FIRST.term, vote: None };
+    let log =
+        [vote].into_iter().chain(snapshot_records(FIRST, chunks)).map(move |it| Stored::Raft(group, it));
+    Ok([Stored::Created { group, generation: 0, founders }].into_iter().chain(log))
+}
+
+impl Image {
+    /// The Raft log of each replica.
+    pub(crate) fn into_logs(self) -> impl Iterator<Item = (GroupId, quorate_raft::Image)> {
+        self.copies.into_iter().map(|(group, (_, _, log))| (group, log))
+    }
+}

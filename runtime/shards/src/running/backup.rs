@@ -1,0 +1,154 @@
+//! Reads whole shards, and takes and restores backups.
+
+use std::{
+    collections::BTreeSet,
+    io::{self, Read, Write},
+    sync::Arc,
+};
+
+use quorate_host::{Durable as _, Folder, Identity, Postcard, Ticket, Time, begin_from};
+use quorate_journal::{Journal, restore};
+
+use super::{Config, Shards, StartError, only, random};
+use crate::{
+    Backup, BackupError, Error, Part,
+    backup::take::Fetch,
+    export::{Action, Description, Query, Step},
+    machine::{self, Command, Node, Reply},
+    state::decode_state,
+};
+
+impl<S: Part> Shards<S> {
+    /// Copies the state of one shard, and returns it with the id of the next shard. Writes continue meanwhile.
+    ///
+    /// The state includes every write and transaction that returned before this call. To scan all keys, start
+    /// with shard 1 and follow the ids: that visits each key once, even during splits and moves, and visits
+    /// ranges in key order. [`part_of`](Self::part_of) gives the shard at which a range scan starts.
+    ///
+    /// **Each shard is read at a different moment**, so a scan can see a transaction in one shard and miss it
+    /// in another. For a consistent view, read a [`backup`](Self::backup).
+    ///
+    /// ```no_run
+    /// # async fn scan<S: quorate_shards::Part>(shards: quorate_shards::Shards<S>) -> Result<(), quorate_shards::Error> {
+    /// let mut next = Some(1);
+    /// while let Some(part) = next {
+    ///     let state: S;
+    ///     (state, next) = shards.read_part(part).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if the shard has no leader, or is splitting for longer than the call timeout.
+    /// [`Error::Invalid`] if there is no such shard.
+    #[doc(alias("scan", "export", "read_shard"))]
+    pub async fn read_part(&self, part: u32) -> Result<(S, Option<u32>), Error> {
+        let copy = self.describe(part, Query::Copy).await?;
+        let (mut fetch, mut bytes) = (Fetch::new(part, copy.call, &copy), Vec::new());
+        while let Some(chunk) = fetch.next(&mut |commands| self.call_all(commands)).await? {
+            bytes.extend_from_slice(&chunk);
+        }
+        // If this fails, the copy expires.
+        let _ = self.call(fetch.command(Action::EndRead), Error::Stopped).await;
+        Ok((decode_state(&bytes).map_err(|why| Error::NoReply(why.to_string()))?, copy.next))
+    }
+
+    /// Writes a backup of the whole cluster: the state of all shards **at one moment** during this call.
+    ///
+    /// It has every write that returned before this call, and each transaction completely or not at all.
+    /// Splits and moves may be in progress. All shards must be available.
+    ///
+    /// Writes pause until running transactions have finished and each leader has cloned its shards, for at
+    /// most half of [`call_timeout`](crate::Settings::call_timeout). Reads continue. The leaders keep the clones
+    /// in memory while this node streams them to `to`, which blocks the calling task. Sync the file afterwards.
+    ///
+    /// ```no_run
+    /// # use quorate_shards::{Backup, Config, Part, Shards, block_on};
+    /// # fn example<S: Part>(shards: Shards<S>, config: Config) -> Result<(), Box<dyn std::error::Error>> {
+    /// let file = std::fs::File::create_new("friday.backup")?;
+    /// block_on(shards.backup(&file))?;
+    /// file.sync_all()?;
+    /// // Later, on each node of a new cluster:
+    /// let backup = Backup::read_from(std::fs::File::open("friday.backup")?)?;
+    /// let shards = Shards::<S>::start_from(backup, config)?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// [`BackupError`]. What was written is then incomplete, and [`Backup`] rejects it.
+    pub async fn backup(&self, to: impl Write) -> Result<(), BackupError> {
+        let _only_one = self.backups.lock().await;
+        let status = self.status_with(1).await.map_err(|source| BackupError::Node { part: 1, source })?;
+        let result = machine::backup(&self.cluster, random(), &status, |it| self.call_all(it), to).await;
+        match &result {
+            Ok(()) => tracing::info!(node = self.id, "backup written"),
+            Err(error) => tracing::warn!(node = self.id, %error, "backup failed"),
+        }
+        result
+    }
+
+    /// Restores a backup into an empty data directory, and starts an initial member of a new cluster from it.
+    ///
+    /// Start all initial members with the same backup, list of nodes and [`copies`](crate::Settings::copies):
+    /// they reject each other otherwise, as they reject the nodes of the old cluster. The number of nodes may
+    /// differ from that of the old cluster. The layout comes from the backup.
+    ///
+    /// Once this has returned a node, use [`start`](Self::start). After an error or a crash, call this again;
+    /// [`BackupError::NotNew`] then means that the restore was complete. If you restore one backup twice, give
+    /// each cluster its own name.
+    ///
+    /// # Errors
+    /// [`StartError::Backup`], and those of [`start`](Self::start). Existing data is never overwritten.
+    #[doc(alias = "restore")]
+    pub fn start_from(backup: Backup<impl Read>, config: Config) -> Result<Self, StartError> {
+        Self::start_after(config, |config, machine| write_directory::<S>(backup, config, machine))
+    }
+
+    pub(super) async fn describe(&self, part: u32, query: Query) -> Result<Description, Error> {
+        let has_part = || self.handle.inspect(move |node, _| node.has_part(part));
+        if has_part().await != Ok(true) {
+            self.status_with(part).await?;
+        }
+        only(&self.call(Command::export(part, Step::Leader(query)), Error::Stopped).await?)
+    }
+
+    /// Submits all commands before it waits for the first result.
+    async fn call_all(&self, commands: Vec<Command>) -> Vec<Result<Vec<Reply>, Error>> {
+        let (mut calls, mut results) = (Vec::new(), Vec::new());
+        for command in commands {
+            calls.push(self.submit(command).await);
+        }
+        for call in calls {
+            results.push(call.await.unwrap_or(Err(Error::Stopped)));
+        }
+        results
+    }
+}
+
+fn write_directory<S: Part>(
+    backup: Backup<impl Read>,
+    config: &Config,
+    machine: &machine::Config,
+) -> Result<(), BackupError> {
+    backup.unread_parts().ok_or(BackupError::PartlyRead)?;
+    if config.is_joining || !restore::begin::<BackupError>(&config.data)? {
+        return Err(BackupError::NotNew { path: config.data.clone() });
+    }
+    let founders: BTreeSet<_> = machine.nodes.keys().copied().collect();
+    let identity = Identity { cluster: config.cluster.clone(), node: config.id };
+    let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
+    let recover = |image| Node::recover(machine.clone(), image, 0, Time::ZERO);
+    let limits = quorate_journal::Limits::default();
+    let (_, mut journal, _) = Journal::open::<Node, Postcard>(Arc::clone(&folder), limits, recover, |_| {})?;
+    let mut tickets = (1..).map(Ticket);
+    let write = |record| journal.persist::<_, Postcard>(tickets.next(), record).map_err(io::Error::other);
+    let restored = machine::restore::<S>(backup, machine, write);
+    // Also after an error, so that the directory is unlocked for the next attempt.
+    let finished = journal.finish().map_err(io::Error::other);
+    begin_from(&folder, &founders, [&restored?[..]])?;
+    finished.and_then(|()| restore::finish(&folder))?;
+    tracing::info!(node = config.id.0, "backup restored");
+    Ok(())
+}

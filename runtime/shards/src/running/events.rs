@@ -1,0 +1,93 @@
+//! Emits `tracing` events. The state machine does no I/O, so they come from comparing its status over time.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use quorate_machine::Time;
+use tracing::{debug, info, warn};
+
+use crate::{Operation, PartStatus, Status, machine::Node};
+
+const COMPARE_EVERY: Duration = Duration::from_secs(1);
+/// How often a warning is repeated while its cause lasts.
+const REMIND_EVERY: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+pub(super) struct Events {
+    before: Option<Status>,
+    compares_at: Time,
+    reminds_at: Time,
+}
+
+impl Events {
+    pub(super) fn on_turn(&mut self, now: Time, id: u64, node: &Node) {
+        if now < self.compares_at {
+            return;
+        }
+        self.compares_at = now + COMPARE_EVERY;
+        let mut status = node.status();
+        let Some(before) = self.before.take() else {
+            status.unreachable.clear(); // no heartbeat can have arrived yet
+            self.before = Some(status);
+            return;
+        };
+        compare_nodes(id, &before, &status);
+        compare_shards(id, &before, &status);
+        if status.is_settled && !before.is_settled {
+            info!(node = id, "the cluster is settled");
+        }
+        if self.reminds_at <= now && warn_of_stalls(id, &before, &status) {
+            self.reminds_at = now + REMIND_EVERY;
+        }
+        self.before = Some(status);
+    }
+}
+
+fn compare_nodes(node: u64, before: &Status, now: &Status) {
+    let only_in = |these: &[u64], others: &[u64]| -> Vec<u64> {
+        these.iter().copied().filter(|peer| !others.contains(peer)).collect()
+    };
+    if before.nodes != now.nodes {
+        info!(node, members = ?now.nodes, "membership changed");
+    }
+    for peer in only_in(&now.unreachable, &before.unreachable) {
+        warn!(node, peer, "node is unreachable");
+    }
+    for peer in only_in(&before.unreachable, &now.unreachable).into_iter().filter(|it| now.nodes.contains(it))
+    {
+        info!(node, peer, "node is reachable again");
+    }
+}
+
+fn compare_shards(node: u64, before: &Status, now: &Status) {
+    let before: BTreeMap<_, _> = before.parts.iter().map(|part| (part.id, part)).collect();
+    for part @ PartStatus { id: shard, .. } in now.parts.iter().filter(|_| !before.is_empty()) {
+        let old = before.get(shard);
+        if part.first.is_some() && old.is_none_or(|old| old.first.is_none()) {
+            info!(node, shard, "split complete");
+        }
+        let Some(old) = old else { continue };
+        match (old.applied, part.applied) {
+            (None, Some(_)) => info!(node, shard, "replica created"),
+            (Some(_), None) => info!(node, shard, "replica deleted"),
+            _ if old.leader != part.leader => debug!(node, shard, leader = part.leader, "leader changed"),
+            _ => {}
+        }
+    }
+}
+
+/// Returns whether there was anything to warn of. There can be thousands of moves, so only one is named.
+fn warn_of_stalls(node: u64, before: &Status, now: &Status) -> bool {
+    let blocked = || now.pending.iter().filter(|pending| pending.is_blocked);
+    let (moves, others): (Vec<_>, Vec<_>) =
+        blocked().partition(|it| matches!(it.operation, Operation::Move(_)));
+    for pending in others.iter().take(8).chain(moves.first()) {
+        warn!(node, blocked = moves.len() + others.len(), "{pending}");
+    }
+    let is_leaderless = |part: &PartStatus| part.applied.is_some() && part.leader.is_none();
+    let both = before.parts.iter().zip(&now.parts);
+    let leaderless: Vec<_> = both.filter(|(old, new)| is_leaderless(old) && is_leaderless(new)).collect();
+    if let Some((first, _)) = leaderless.first() {
+        warn!(node, shards = leaderless.len(), first = first.id, "shards have no leader");
+    }
+    blocked().next().is_some() || !leaderless.is_empty()
+}

@@ -1,0 +1,54 @@
+//! The node's metrics in the Prometheus text format. `docs/operations.md` lists them.
+
+use std::fmt::Write as _;
+
+use quorate_host::Sample;
+
+use crate::{PartStatus, Status};
+
+pub(super) fn page(id: u64, status: &Status, failures: &Failures) -> String {
+    let gauge = |family, help, count: usize| Sample::new(family, "gauge", help, count as u64);
+    let replicas = || status.parts.iter().filter(|part| part.applied.is_some());
+    let count = |holds: &dyn Fn(&PartStatus) -> bool| replicas().filter(|part| holds(part)).count();
+    let blocked = status.pending.iter().filter(|pending| pending.is_blocked).count();
+    let failed = |labels, value| Sample {
+        labels,
+        ..Sample::new("quorate_calls_failed_total", "counter", "Calls on this node that failed.", value)
+    };
+    let mut page = Sample::page([
+        gauge("quorate_nodes", "Nodes in the cluster.", status.nodes.len()),
+        gauge("quorate_nodes_unreachable", "Nodes that this node cannot reach.", status.unreachable.len()),
+        gauge("quorate_shards", "Shards in the cluster.", status.parts.len()),
+        gauge("quorate_replicas", "Replicas on this node.", replicas().count()),
+        gauge("quorate_replicas_leading", "Replicas that lead.", count(&|part| part.leader == Some(id))),
+        gauge(
+            "quorate_replicas_leaderless",
+            "Replicas that know no leader.",
+            count(&|it| it.leader.is_none()),
+        ),
+        gauge("quorate_replicas_quiescent", "Replicas that are quiescent.", count(&|part| part.is_resting)),
+        gauge("quorate_replicas_locked", "Replicas with locked keys.", count(&|part| part.has_locks)),
+        gauge("quorate_changes_pending", "Membership changes, splits and moves.", status.pending.len()),
+        gauge("quorate_changes_blocked", "Pending changes that need an unreachable node.", blocked),
+        gauge("quorate_commands_waiting", "Calls that are pending on this node.", status.waiting),
+        failed(r#"{reason="timeout"}"#, failures.timeouts),
+        failed(r#"{reason="busy"}"#, failures.busy),
+    ]);
+    let mut per_shard = |family, kind, help, value: fn(&PartStatus) -> Option<u64>| {
+        // Writing to a string cannot fail.
+        let _ = writeln!(page, "# HELP {family} {help}\n# TYPE {family} {kind}");
+        for part in replicas() {
+            let _ = writeln!(page, "{family}{{shard=\"{}\"}} {}", part.id, value(part).unwrap_or(0));
+        }
+    };
+    per_shard("quorate_shard_bytes", "gauge", "The size of the replica's snapshot and log.", |it| it.bytes);
+    per_shard("quorate_shard_leader", "gauge", "The node that leads, 0 if unknown.", |it| it.leader);
+    per_shard("quorate_shard_applied_index", "counter", "The last applied log entry.", |it| it.applied);
+    page
+}
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Failures {
+    pub(super) timeouts: u64,
+    pub(super) busy: u64,
+}

@@ -1,0 +1,309 @@
+//! What an operator sees of a cluster, and how data gets out of real nodes and into new ones.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    net::TcpListener,
+    path::Path,
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, Ordering},
+        mpsc,
+    },
+    time::Duration,
+};
+
+use quorate_shards::{
+    Backup, BackupError, Config, Error, Layout, Operation, Part, Rescue, Shards, SnapshotReader,
+    SnapshotWriter, StartError, StateMachine, Unreadable, block_on,
+    machine::{Command, NodeId},
+};
+
+use crate::{bank::Bank, lab::Cluster};
+
+/// The configurations of nodes 1 to `N`, with free ports and their data in this directory.
+fn configs<const N: usize>(data: &Path) -> [Config; N] {
+    let free = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let addresses = free.map(|listener| listener.local_addr().unwrap().to_string());
+    std::array::from_fn(|slot| config(data, slot as u64 + 1, &addresses))
+}
+
+fn config(data: &Path, id: u64, addresses: &[String]) -> Config {
+    let nodes = (1..).zip(addresses.iter().map(String::as_str));
+    let mut config = Config::new("bank", id, data.join(id.to_string()), nodes).unwrap();
+    config.settings.layout = Layout::Ranges;
+    config.settings.call_timeout = Duration::from_secs(120);
+    config.settings.piece_bytes = 64;
+    config
+}
+
+fn start(config: Config) -> Shards<Bank> {
+    Shards::start(config).unwrap()
+}
+
+fn start_from(file: &[u8], config: Config) -> Result<Shards<Bank>, StartError> {
+    Shards::start_from(Backup::read_from(file)?, config)
+}
+
+fn stop<'a>(nodes: impl IntoIterator<Item = &'a Shards<Bank>>) {
+    nodes.into_iter().for_each(|node| block_on(node.stop()).unwrap());
+}
+
+fn backup(node: &Shards<Bank>) -> Vec<u8> {
+    fn sendable<F: Send>(future: F) -> F {
+        future
+    }
+    let mut file = Vec::new();
+    block_on(sendable(node.backup(&mut file))).unwrap();
+    file
+}
+
+fn scan(node: &Shards<Bank>) -> Vec<(u64, i64)> {
+    let (mut all, mut next) = (Vec::new(), Some(1));
+    while let Some(part) = next {
+        let state;
+        (state, next) = block_on(node.read_part(part)).unwrap();
+        all.extend(state.0);
+    }
+    all
+}
+
+#[track_caller]
+fn assert_whole(accounts: &[(u64, i64)]) {
+    assert!(accounts.iter().map(|(account, _)| *account).eq(0..40), "{accounts:?}");
+    assert_eq!(accounts.iter().map(|(_, balance)| balance).sum::<i64>(), 40_000);
+}
+
+#[test]
+fn a_busy_cluster_is_scanned_backed_up_and_rescued() {
+    let data = tempfile::tempdir().unwrap();
+    let old = configs::<3>(&data.path().join("old")).map(start);
+    block_on(old[0].transact((0..40).map(|account| (account, 1_000)))).unwrap();
+    block_on(old[0].split(20)).unwrap();
+    let is_done = AtomicBool::new(false);
+    let file = std::thread::scope(|scope| {
+        let splits = scope.spawn(|| [10, 30].map(|at| block_on(old[2].split(at))));
+        scope.spawn(|| {
+            for from in (0..40).cycle().take(10_000).take_while(|_| !is_done.load(Ordering::Relaxed)) {
+                block_on(old[1].transact([(from, -1), ((from + 17) % 40, 1)])).unwrap();
+            }
+        });
+        let mut files = vec![backup(&old[0])];
+        while !splits.is_finished() {
+            assert!(scan(&old[0]).iter().map(|(account, _)| *account).eq(0..40));
+        }
+        files.push(backup(&old[0]));
+        is_done.store(true, Ordering::Relaxed);
+        files
+    });
+    let last = scan(&old[1]);
+    assert_whole(&last);
+    let directory = |id: u64| data.path().join("old").join(id.to_string());
+    assert!(matches!(Rescue::from_directories::<Bank>([directory(1)]), Err(BackupError::Folder(_))));
+    stop(&old);
+
+    for (nth, file) in file.iter().enumerate() {
+        let new = configs::<2>(&data.path().join(nth.to_string())).map(|it| start_from(file, it).unwrap());
+        assert_whole(&scan(&new[1]));
+        block_on(new[0].transact([(0, -1), (39, 1)])).unwrap();
+        stop(&new);
+    }
+    let mixed = Rescue::from_directories::<Bank>([directory(1), data.path().join("0/2")]);
+    assert!(matches!(mixed, Err(BackupError::OtherCluster { .. })), "{mixed:?}");
+    let missing = Rescue::from_directories::<Bank>([directory(1), directory(4)]);
+    assert!(matches!(missing, Err(BackupError::NoNode { .. })), "{missing:?}");
+    assert_eq!(Rescue::from_directories::<Bank>([directory(2)]).unwrap().losses().len(), 4);
+
+    let (rescue, mut file) = (Rescue::from_directories::<Bank>([1, 3].map(directory)).unwrap(), Vec::new());
+    assert_eq!(rescue.losses(), []);
+    rescue.write_to(&mut file).unwrap();
+    let [config] = configs(&data.path().join("rescued"));
+    stop([&start_from(&file, config.clone()).unwrap()]);
+    let rescued = start(config);
+    assert_eq!(scan(&rescued), last);
+    stop([&rescued]);
+}
+
+#[derive(Clone, Default)]
+struct Names(BTreeMap<String, String>);
+
+impl StateMachine for Names {
+    type Command = (String, ());
+    type Reply = ();
+
+    fn apply(&mut self, _: (String, ())) {}
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
+impl Part for Names {
+    type Key = String;
+    type Change = ();
+    type Query = ();
+    type Answer = ();
+
+    fn read(&self, _: &String, (): ()) {}
+}
+
+fn files_in(directory: &Path) -> BTreeMap<std::ffi::OsString, Vec<u8>> {
+    let entries = fs::read_dir(directory).unwrap().map(Result::unwrap);
+    entries.map(|entry| (entry.file_name(), fs::read(entry.path()).unwrap())).collect()
+}
+
+#[test]
+fn a_restore_overwrites_nothing_and_a_failed_one_starts_no_node() {
+    let data = tempfile::tempdir().unwrap();
+    let ([old], [new]) = (configs(&data.path().join("old")), configs(&data.path().join("new")));
+    let node = start(old.clone());
+    block_on(node.write(100, 7)).unwrap();
+    let file = backup(&node);
+    stop([&node]);
+    let error = |result: Result<Shards<Bank>, StartError>| result.unwrap_err().to_string();
+
+    let before = files_in(&data.path().join("old/1"));
+    assert!(error(start_from(&file, old)).starts_with("only an initial member with an empty data directory"));
+    assert_eq!(files_in(&data.path().join("old/1")), before);
+    let member = TcpListener::bind("127.0.0.1:0").unwrap();
+    let member = member.local_addr().unwrap().to_string();
+    let nodes = [(1, member.as_str()), (2, "127.0.0.1:0")];
+    let joining = Config::joining("bank", 2, data.path().join("joining"), nodes).unwrap();
+    assert!(error(start_from(&file, joining)).starts_with("only an initial member"));
+    let mut partly_read = Backup::read_from(&file[..]).unwrap();
+    partly_read.next_part::<Bank>().unwrap();
+    assert!(error(Shards::start_from(partly_read, new.clone())).contains("read already"));
+    assert!(!data.path().join("joining").exists() && !data.path().join("new").exists());
+
+    assert_eq!(error(start_from(&file[..file.len() - 1], new.clone())), "the backup is corrupt or truncated");
+    assert!(error(Shards::start(new.clone())).ends_with("did not finish: start from the backup again"));
+    let foreign =
+        Shards::<Names>::start_from(Backup::read_from(&file[..]).unwrap(), new.clone()).unwrap_err();
+    assert!(foreign.to_string().starts_with("shard 1 cannot be read as all::operator::Names"), "{foreign}");
+    let node = start_from(&file, new).unwrap();
+    assert_eq!(block_on(node.read(100, ())), Ok(7));
+    stop([&node]);
+}
+
+/// The same name, ids and addresses, and no data that could differ.
+#[test]
+fn nodes_of_the_old_cluster_or_of_another_backup_are_rejected() {
+    let data = tempfile::tempdir().unwrap();
+    let free = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let addresses = free.map(|listener| listener.local_addr().unwrap().to_string());
+    let config = |cluster: &str, id| config(&data.path().join(cluster), id, &addresses);
+    let old = [1, 2, 3].map(|id| start(config("old", id)));
+    let files = [backup(&old[0]), backup(&old[0])];
+    stop(&old);
+    let mut impatient = config("new", 1);
+    impatient.settings.call_timeout = Duration::from_millis(200);
+    let new = start_from(&files[0], impatient).unwrap();
+    for stranger in [start(config("old", 2)), start_from(&files[1], config("other", 3)).unwrap()] {
+        let mut results = (0..300).map(|_| block_on(new.read(0, ())));
+        let result = results.find(|result| *result != Err(Error::Unavailable));
+        assert!(matches!(result, Some(Err(Error::OtherCluster(2 | 3)))), "{result:?}");
+        stop([&stranger]);
+    }
+    stop([&new]);
+}
+
+#[test]
+fn the_status_names_the_node_that_a_change_waits_for() {
+    let mut cluster = Cluster::new(4, Layout::Hash(8));
+    let pending = |cluster: &Cluster, operation: Operation| {
+        cluster.status(1).pending.into_iter().find(|it| it.operation == operation).unwrap().to_string()
+    };
+    assert_eq!(cluster.status(1).pending, []);
+    cluster.lab.crash(NodeId(4));
+    cluster.call(1, Command::remove(NodeId(3))).unwrap();
+    cluster.call(1, Command::add(NodeId(9), "")).unwrap();
+    cluster.run(10_000);
+    assert_eq!(
+        pending(&cluster, Operation::Remove(3)),
+        "the removal of node 3 waits for the unreachable nodes [4]"
+    );
+    assert_eq!(
+        pending(&cluster, Operation::Add(9)),
+        "the addition of node 9 waits for the unreachable nodes [9]"
+    );
+    cluster.start(4);
+    cluster.start(9);
+    let mut was_receiving = false;
+    cluster.settle_with(1, |cluster| {
+        let pending = cluster.status(1).pending;
+        assert_ne!(pending, [], "it is not settled");
+        was_receiving |= pending.iter().any(|it| !it.is_blocked && it.waits_for == [9]);
+    });
+    assert!(was_receiving);
+    assert_eq!(cluster.status(1).pending, []);
+}
+
+#[test]
+fn the_status_names_the_nodes_that_a_split_or_the_bootstrap_waits_for() {
+    let mut cluster = Cluster::unstarted(5, |settings| settings.layout = Layout::Ranges);
+    (1..=2).for_each(|id| cluster.start(id));
+    cluster.run(2_000);
+    let expected = "the bootstrap of the cluster waits for the unreachable nodes [3, 4, 5]";
+    assert_eq!(cluster.status(1).pending[0].to_string(), expected);
+    (3..=5).for_each(|id| cluster.start(id));
+    cluster.settle(1);
+    let mut lost = cluster.status(1).parts[0].nodes[..2].to_vec();
+    lost.sort_unstable();
+    lost.iter().for_each(|id| cluster.lab.crash(NodeId(*id)));
+    let on = (1..=5).find(|id| !lost.contains(id)).unwrap();
+    cluster.call(on, Command::split::<Bank>(&7)).unwrap();
+    cluster.run(3_000);
+    let split = &cluster.status(on).pending[0];
+    assert_eq!(split.operation, Operation::Split(7_u64.to_be_bytes().to_vec()));
+    assert_eq!((split.is_blocked, &split.waits_for), (true, &lost));
+}
+
+/// Sends each line that is logged to a channel.
+struct Lines(mpsc::Sender<String>);
+
+impl std::io::Write for Lines {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        let _ = self.0.send(String::from_utf8_lossy(bytes).into_owned()); // fails once the test is over
+        Ok(bytes.len())
+    }
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn every_node_reports_sizes_leaders_metrics_and_blocked_changes() {
+    let (log, lines) = mpsc::channel();
+    tracing_subscriber::fmt().with_ansi(false).with_writer(Mutex::new(Lines(log))).init();
+    let data = tempfile::tempdir().unwrap();
+    let nodes = configs::<2>(data.path()).map(|mut config| {
+        config.settings.copies = 1;
+        start(config)
+    });
+    block_on(nodes[0].transact((0..500).map(|account| (account, 1)))).unwrap();
+    let [one, two] = [0, 1].map(|slot| block_on(nodes[slot].part_status(1)).unwrap());
+    assert_eq!((one.leader, two.leader), (Some(one.nodes[0]), Some(one.nodes[0])));
+    assert!(one.bytes > Some(1_000) && two.bytes > Some(1_000), "{one:?} {two:?}");
+    assert_eq!(block_on(nodes[0].part_status(2)), Err(Error::Invalid("there is no shard 2".into())));
+
+    let leader = &nodes[usize::from(one.leader == Some(2))];
+    let mute = TcpListener::bind("127.0.0.1:0").unwrap();
+    block_on(leader.add(4_711, mute.local_addr().unwrap().to_string().parse().unwrap())).unwrap();
+    let mut lines = std::iter::from_fn(|| lines.recv_timeout(Duration::from_secs(120)).ok());
+    assert!(
+        lines.any(|line| line.contains("the addition of node 4711 waits for the unreachable nodes [4711]"))
+    );
+    let page = block_on(leader.metrics()).unwrap();
+    let leads = format!("quorate_shard_leader{{shard=\"1\"}} {}", one.nodes[0]);
+    for line in ["quorate_replicas_leading 1", "quorate_changes_blocked 1", "quorate_nodes 3", &leads] {
+        assert!(page.lines().any(|it| it == line), "{line} is not in {page}");
+    }
+    let (own, host) = page.split_once("# HELP quorate_messages_total").unwrap();
+    assert!(host.contains("quorate_journal_syncs_total"));
+    for family in own.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()) {
+        assert!(include_str!("../docs/operations.md").contains(&format!("`{family}`")), "{family}");
+    }
+    stop(&nodes);
+}
