@@ -203,9 +203,9 @@ fn mistakes_are_told_with_their_place() {
     }
     fs::write(file, "1\n").unwrap();
     for (arguments, what) in [
-        (&["read", file, "--window", "0"][..], "a window has from 1 to 4096 samples"),
-        (&["read", file, "--min-deviation", "0ms"], "the least deviation is above zero"),
-        (&["read", file, "--interval", "0ms"], "the first interval is above zero"),
+        (&["read", file, "--window", "0"][..], "a window must have 1 to 4096 samples"),
+        (&["read", file, "--min-deviation", "0ms"], "the minimum deviation must be above zero"),
+        (&["read", file, "--interval", "0ms"], "the first interval must be above zero"),
         (&["read", file, "--every", "0ms"], "--every needs a span above zero"),
         (&["read", "/nowhere/beats"], &format!("/nowhere/beats: {NOT_FOUND}")),
         (&["ping", "udp:127.0.0.1:0", "--interval", "0ms"], "above zero"),

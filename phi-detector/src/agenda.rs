@@ -1,17 +1,17 @@
-//! An agenda of deadlines, at most one per number.
+//! A timer queue with at most one deadline per peer number.
 
 use alloc::{boxed::Box, vec, vec::Vec};
 
 /// A priority queue of instants with at most one entry per number.
 ///
-/// The next entries are in a small heap. All later ones are in the buckets of a hierarchical timing wheel (Varghese and Lauck
-/// 1987, §6.2), linked by their numbers. When the heap is empty, the first bucket of the wheel moves into it, so the first
-/// instant is exact whatever the width of the buckets. Inserting takes O(1), and an entry moves down at most [`Agenda::LEVELS`]
-/// times. The heap holds the entries of one bucket of the finest level, about a millisecond, and entries that were added before
-/// that.
+/// The next entries are in a small heap. All later ones are in the buckets of a hierarchical timing wheel
+/// (Varghese and Lauck 1987, §6.2), linked by their numbers. When the heap is empty, the first bucket of the
+/// wheel moves into it, so the first instant is exact whatever the width of the buckets. Inserting takes
+/// O(1), and an entry moves down at most [`Agenda::LEVELS`] times. The heap holds the entries of one bucket
+/// of the finest level, about a millisecond, and entries that were added before that.
 ///
-/// Entries may be outdated, but never too late. Most deadlines are postponed many times before they come. So an entry is
-/// corrected only when it reaches the front ([`Agenda::settle`]), not each time.
+/// An entry may be outdated, but is never later than the real deadline. Most deadlines are postponed many
+/// times before they expire, so an entry is corrected lazily, when it reaches the front ([`Agenda::settle`]).
 #[derive(Clone, Debug)]
 pub(crate) struct Agenda {
     entries: Vec<Entry>,
@@ -20,8 +20,8 @@ pub(crate) struct Agenda {
     heads: Box<[u32]>,
     /// The non-empty buckets of each level.
     occupied: [u64; Agenda::LEVELS],
-    /// The position of the wheel. No entry of the wheel is earlier, and the heap holds all entries up to and including the finest
-    /// bucket around it.
+    /// The position of the wheel. No entry of the wheel is earlier, and the heap holds all entries up to and
+    /// including the finest bucket around it.
     cursor: u64,
     /// A lower bound for all entries of the wheel; `u64::MAX` if it is empty.
     far_start: u64,
@@ -122,8 +122,9 @@ impl Agenda {
         }
     }
 
-    /// Corrects entries from the front until the first one is up to date, and returns it. `truth` returns the real deadline of a
-    /// number, if any. Each corrected or moved entry takes one from the budget; returns `None` if the budget runs out.
+    /// Corrects entries from the front until the first one is up to date, and returns it. `truth` returns the
+    /// real deadline of a number, if any. Each corrected or moved entry uses one unit of `budget`; returns
+    /// `None` if that runs out.
     pub(crate) fn settle(
         &mut self,
         budget: &mut usize,
@@ -132,7 +133,8 @@ impl Agenda {
         self.is_settled = false;
         loop {
             let number = match self.near.first() {
-                // Equal instants are ordered by number, so move all entries that may be equal into the heap first.
+                // Equal instants are ordered by number, so move all entries that may be equal into the heap
+                // first.
                 Some(&(at, number)) if at < self.far_start => {
                     if truth(number) == Some(at) {
                         self.is_settled = true;
@@ -167,7 +169,8 @@ impl Agenda {
             let ahead = u64::from(slots.rotate_right(u32::try_from(here).unwrap_or(0)).trailing_zeros());
             let bucket = bucket(level, (here + ahead) & SLOT_MASK);
             let start = self.start(bucket);
-            // The first entry of a bucket that the wheel has entered is unknown, so it takes precedence over finer buckets.
+            // The entries of a bucket that the wheel has entered may be due at any time, so it takes
+            // precedence over finer buckets.
             if first.is_none_or(|(other, _)| start <= other) {
                 first = Some((start, bucket));
             }

@@ -1,8 +1,8 @@
-//! Measures whether φ is accurate: how often heartbeats come later than a threshold allows, compared with how often they
-//! should.
+//! Measures the real false-positive rate of a threshold, for comparison with the rate that its φ predicts.
 //!
-//! A threshold φ claims that one heartbeat in 10^φ comes later than it allows, provided that the model fits. Real heartbeats
-//! deviate from the model. Because every received heartbeat is a trial, the deviation is easy to measure.
+//! A threshold φ predicts that one heartbeat in 10^φ arrives after the deadline, provided that the model
+//! fits. Real heartbeats deviate from the model. Every received heartbeat is a trial, so the deviation is
+//! easy to measure.
 
 mod limits;
 
@@ -16,13 +16,15 @@ use crate::{Beat, Detector, Model, Stamp, Threshold};
 
 /// Counts the heartbeats that came later than each of several thresholds allowed.
 ///
-/// Use it beside one [`Detector`] or many, in tests or in production. It needs no information that a service does not have,
-/// because the sender of a heartbeat was alive. For the same reason it says nothing about peers that never came back. Each
-/// heartbeat takes one computation of φ and a comparison per threshold. Nothing is allocated after construction.
+/// Use it with one [`Detector`] or many, in tests or in production. It needs no record of real crashes,
+/// because every heartbeat proves that its sender was alive. For the same reason it says nothing about peers
+/// that never came back. Each heartbeat costs one computation of φ and a comparison per threshold. Nothing is
+/// allocated after construction.
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{Time, Detector, Threshold, calibration::Calibration, memory::Window, model::Normal};
+/// use quorate_phi_detector::{Detector, Threshold, Time, calibration::Calibration};
+/// use quorate_phi_detector::{memory::Window, model::Normal};
 ///
 /// let ms = Duration::from_millis;
 /// let mut peer = Detector::new(Normal::new(Window::new(100, ms(10_000))?, ms(50), ms(1_000))?);
@@ -34,7 +36,7 @@ use crate::{Beat, Detector, Model, Stamp, Threshold};
 /// assert_eq!((one.claimed(), one.heartbeats(), one.late()), (1.0, 1_000, 0));
 /// assert_eq!(eight.measured(), None); // none of a thousand was late
 /// let limits = eight.limits(0.95);
-/// assert!(limits.low > 2.4 && limits.high.is_none()); // more is not known about the true φ
+/// assert!(limits.low > 2.4 && limits.high.is_none()); // only a lower limit is known
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, PartialEq)]
@@ -60,19 +62,19 @@ impl Calibration {
 
     /// Passes a heartbeat without a stamp to the detector, and records φ just before it.
     pub fn heartbeat<M: Model>(&mut self, detector: &mut Detector<M>, now: Time) -> Beat {
-        self.hear(detector, now, None)
+        self.on_heartbeat(detector, now, None)
     }
 
     /// Like [`Calibration::heartbeat`], for a heartbeat with a stamp.
     pub fn stamped<M: Model>(&mut self, detector: &mut Detector<M>, now: Time, stamp: Stamp) -> Beat {
-        self.hear(detector, now, Some(stamp))
+        self.on_heartbeat(detector, now, Some(stamp))
     }
 
     fn hear<M: Model>(&mut self, detector: &mut Detector<M>, now: Time, stamp: Option<Stamp>) -> Beat {
         let last = detector.last();
         // A heartbeat exactly at the horizon is not late, so use φ one nanosecond earlier.
         let before = Time::from_nanos(now.as_nanos().saturating_sub(1));
-        let thought = detector.phi(before);
+        let phi = detector.phi(before);
         let beat = match stamp {
             None => detector.heartbeat(now),
             Some(stamp) => detector.stamped(now, stamp),
@@ -80,13 +82,14 @@ impl Calibration {
         // If the clock went backwards, the interval is unknown and does not count.
         let measured = last.is_some_and(|last| last <= now);
         match beat {
-            Beat::Next { .. } if measured => self.count(if last == Some(now) { 0.0 } else { thought }),
+            Beat::Next { .. } if measured => self.count(if last == Some(now) { 0.0 } else { phi }),
             Beat::Next { .. } | Beat::First | Beat::Restarted | Beat::Stale => {}
         }
         beat
     }
 
-    /// Counts a heartbeat with this φ just before it. Use this for other kinds of detectors. NaN counts as not late.
+    /// Counts a heartbeat, given the value of φ just before it arrived. Use this to calibrate other kinds of
+    /// detectors. NaN counts as not late.
     pub fn count(&mut self, phi: f64) {
         for level in &mut self.levels {
             level.heartbeats = level.heartbeats.saturating_add(1);
@@ -135,25 +138,25 @@ impl Lateness {
         self.heartbeats
     }
 
-    /// The number of late heartbeats. A detector with this threshold would have been wrong each time.
+    /// The number of late heartbeats. Each would have been a false positive at this threshold.
     pub const fn late(&self) -> u64 {
         self.late
     }
 
-    /// `−log₁₀` of the late share, which is the true φ of the threshold. `None` if no heartbeat was late; see
-    /// [`Lateness::limits`] for what is known then.
+    /// The measured φ: `−log₁₀` of the fraction of late heartbeats. `None` if no heartbeat was late;
+    /// [`Lateness::limits`] still gives a lower limit then.
     pub fn measured(&self) -> Option<f64> {
         (self.late > 0).then(|| libm::log10(float(self.heartbeats) / float(self.late)))
     }
 
-    /// Confidence limits for the true φ, provided that heartbeats are late independently. Takes a few milliseconds at most. See
-    /// [`Limits`].
+    /// The confidence interval for the true φ, provided that heartbeats are late independently of each other.
+    /// See [`Limits`].
     pub fn limits(&self, confidence: f64) -> Limits {
         Limits::of(self.late, self.heartbeats, confidence)
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a figure to be looked at")]
+#[expect(clippy::cast_precision_loss, reason = "only used for statistics")]
 const fn float(count: u64) -> f64 {
     count as f64
 }
@@ -163,12 +166,12 @@ const fn float(count: u64) -> f64 {
 #[non_exhaustive]
 pub enum CalibrationError {
     /// There are no thresholds, or too many.
-    #[error("a calibration looks at 1 to {} thresholds, not {levels}", Calibration::LEVELS_MAX)]
+    #[error("a calibration must have 1 to {} thresholds, not {levels}", Calibration::LEVELS_MAX)]
     Levels {
         /// The number of thresholds.
         levels: usize,
     },
     /// The two calibrations have different thresholds.
-    #[error("the other calibration looked at other thresholds")]
+    #[error("cannot merge calibrations with different thresholds")]
     Others,
 }

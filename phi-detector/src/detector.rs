@@ -11,9 +11,10 @@ use crate::{
 
 /// A φ accrual failure detector for one peer.
 ///
-/// [`Detector::is_available`] says whether to trust the peer, and [`Detector::phi`] how suspicious the time since its last
-/// heartbeat is. [`Detector::deadline`] returns the instant at which φ will reach a threshold unless a heartbeat comes
-/// first, so there is no need to poll. Nothing is allocated after construction.
+/// [`Detector::is_available`] says whether to trust the peer, and [`Detector::phi`] returns the suspicion
+/// level for the time since its last heartbeat (the *silence*). [`Detector::deadline`] returns the instant at
+/// which φ will reach a threshold unless a heartbeat comes first, so there is no need to poll. Nothing is
+/// allocated after construction.
 ///
 /// ```
 /// use std::time::Duration;
@@ -28,18 +29,19 @@ use crate::{
 /// assert!(!peer.is_available(at(65_000), &Threshold::default()));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("PhiAccrualFailureDetector", "FailureDetector"))]
 #[derive(Clone, PartialEq)]
 pub struct Detector<M: Model = Normal> {
     model: M,
     stats: M::Stats,
     ring: Box<[u32]>,
     pulse: Pulse,
-    /// Whether the silence began without a heartbeat, so that the time until the next heartbeat is not an interval.
+    /// Whether the silence began with `excuse`, so that the time until the next heartbeat is not a sample.
     excused: bool,
     counts: Counts,
 }
 
-/// Without the samples.
+/// Omits the samples.
 impl<M: Model> fmt::Debug for Detector<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Detector")
@@ -52,7 +54,7 @@ impl<M: Model> fmt::Debug for Detector<M> {
     }
 }
 
-/// Counts of events that a detector did not learn from.
+/// Counts the heartbeats that a detector ignored, or whose interval it did not learn unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Ignored heartbeats: see [`Beat::Stale`].
@@ -66,8 +68,8 @@ pub struct Counts {
 }
 
 impl Detector {
-    /// A detector for a peer that sends a heartbeat every `interval`. It tolerates three lost heartbeats in a row; see
-    /// [`Normal::for_interval`] for its settings.
+    /// A detector for a peer that sends a heartbeat every `interval`. It tolerates three lost heartbeats in a
+    /// row; see [`Normal::for_interval`] for its settings.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -91,13 +93,14 @@ impl<M: Model> Detector<M> {
         Self { model, stats, ring, pulse: Pulse::default(), excused: false, counts: Counts::default() }
     }
 
-    /// Records a heartbeat without a number.
+    /// Records a heartbeat without a sequence number.
+    #[doc(alias("report", "report_heartbeat"))]
     pub fn heartbeat(&mut self, now: Time) -> Beat {
-        self.hear(now, None)
+        self.on_heartbeat(now, None)
     }
 
-    /// Records a heartbeat with a stamp. A stamp that is not greater than all before it gives [`Beat::Stale`] and changes
-    /// nothing.
+    /// Records a heartbeat with a generation and sequence number. If the stamp is not greater than all
+    /// earlier ones, this returns [`Beat::Stale`] and ignores the heartbeat.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -111,11 +114,13 @@ impl<M: Model> Detector<M> {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn stamped(&mut self, now: Time, stamp: Stamp) -> Beat {
-        self.hear(now, Some(stamp))
+        self.on_heartbeat(now, Some(stamp))
     }
 
-    /// Restarts the silence without a heartbeat, and does not learn the present interval. Use this after a pause of the local
-    /// node, or after asking the peer for a sign of life. A detector without any heartbeat yet starts to wait now.
+    /// Resets the timer without a heartbeat, and does not learn the current interval. Use this after a pause
+    /// of the local node, or after probing the peer. A detector that has had no heartbeat yet starts to
+    /// expect one now.
+    #[doc(alias("reset", "reset_timer"))]
     pub fn excuse(&mut self, now: Time) {
         self.pulse.last = self.pulse.last.max(now.as_nanos());
         self.excused = true;
@@ -124,9 +129,9 @@ impl<M: Model> Detector<M> {
         }
     }
 
-    fn hear(&mut self, now: Time, stamp: Option<Stamp>) -> Beat {
+    fn on_heartbeat(&mut self, now: Time, stamp: Option<Stamp>) -> Beat {
         let behind = now.as_nanos() < self.pulse.last;
-        let (beat, interval) = self.pulse.hear(now, stamp);
+        let (beat, interval) = self.pulse.on_heartbeat(now, stamp);
         if beat == Beat::Stale {
             self.counts.stale += 1;
             return beat;
@@ -135,7 +140,7 @@ impl<M: Model> Detector<M> {
         match beat {
             Beat::First | Beat::Stale => {}
             Beat::Restarted => self.stats = self.model.start(&mut self.ring),
-            // An interval that the clock did not measure is not learned.
+            // The clock went backwards, so the interval is unknown.
             Beat::Next { .. } if behind => self.counts.backwards += 1,
             Beat::Next { .. } if excused => {}
             Beat::Next { missed } => self.learn(Sample { interval, missed }),
@@ -172,7 +177,8 @@ impl<M: Model> Detector<M> {
         self.deadline(threshold).is_none_or(|deadline| now < deadline)
     }
 
-    /// The suspicion of the present silence: see [`Model::phi`]. 0 if there was no heartbeat yet.
+    /// The current suspicion level; see [`Model::phi`]. It is 0 until the first heartbeat or
+    /// [`excuse`](Self::excuse).
     ///
     /// ```
     /// # use std::time::Duration;
@@ -190,8 +196,8 @@ impl<M: Model> Detector<M> {
         }
     }
 
-    /// The instant at which φ reaches the threshold if no heartbeat comes first. `None` if there was no heartbeat yet, or if the
-    /// instant cannot be represented.
+    /// The instant at which φ reaches the threshold if no heartbeat comes first. `None` if there was no
+    /// heartbeat yet, or if the instant cannot be represented.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -214,7 +220,8 @@ impl<M: Model> Detector<M> {
         }
     }
 
-    /// The time of the last heartbeat or [`excuse`](Self::excuse); `None` before the first of them.
+    /// The time of the last heartbeat or [`excuse`](Self::excuse), or `None` if there was neither.
+    #[doc(alias("is_monitoring", "last_heartbeat"))]
     pub fn last(&self) -> Option<Time> {
         (self.pulse.heard != Heard::Never).then_some(Time::from_nanos(self.pulse.last))
     }
@@ -234,7 +241,7 @@ impl<M: Model> Detector<M> {
         &self.stats
     }
 
-    /// Counts of events that the detector did not learn from.
+    /// Counts of the heartbeats that were ignored, or whose interval was not learned unchanged.
     pub const fn counts(&self) -> Counts {
         self.counts
     }

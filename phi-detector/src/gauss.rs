@@ -1,15 +1,15 @@
-//! The upper tail of the normal distribution as a decimal logarithm, accurate far beyond the point where the probability itself
-//! underflows.
+//! The upper tail of the normal distribution as a decimal logarithm, accurate far beyond the point where the
+//! probability itself underflows.
 
 use core::f64::consts::{FRAC_1_SQRT_2, LOG10_E, PI, SQRT_2};
 
 use libm::{erfc, exp, fma, log1p, log10, nextafter, sqrt};
 
-/// φ of a heartbeat that is `y` standard deviations late: `−log₁₀ Q(y)`, where Q is the upper tail of the normal
-/// distribution (Hayashibara et al. 2004, §4.3).
+/// φ of a heartbeat that is `y` standard deviations late: `−log₁₀ Q(y)`, where Q is the upper tail of the
+/// normal distribution (Hayashibara et al. 2004, §4.3).
 ///
-/// The result is never negative, is finite for every finite `y`, and differs from the exact value by a few units in the last
-/// place. It is 0 below −37 deviations and for NaN.
+/// The result is never negative, is finite forevery finite `y`, and differs from the exact value by a few
+/// units in the last place. It is 0 below −37 deviations and for NaN.
 ///
 /// ```
 /// use quorate_phi_detector::gauss;
@@ -32,9 +32,10 @@ pub fn phi(y: f64) -> f64 {
     0.0
 }
 
-/// The number of standard deviations at which [`phi`] reaches `target`: the least such `y`.
+/// The inverse of [`phi`]: the smallest number of standard deviations at which it reaches `target`.
 ///
-/// Uses Newton's method on a convex function. Call it once per threshold. `target` must be positive and finite.
+/// Uses Newton's method on a convex function. Call it once per threshold. `target` must be positive and
+/// finite.
 pub fn quantile(target: f64) -> f64 {
     let mut y = if target < 0.301 { -1.0 } else { sqrt(2.0 * target / LOG10_E) };
     for _ in 0..NEWTON_MAX {
@@ -47,7 +48,7 @@ pub fn quantile(target: f64) -> f64 {
     least_reaching(y, target)
 }
 
-/// Steps over the last few representable numbers, where Newton's method only rounds.
+/// Adjusts `y` by the last few representable numbers, which Newton's method cannot resolve.
 fn least_reaching(mut y: f64, target: f64) -> f64 {
     for _ in 0..ROUNDING_MAX {
         if phi(y) >= target {
@@ -73,7 +74,8 @@ fn hazard(y: f64) -> f64 {
     density / (0.5 * erfc(y * FRAC_1_SQRT_2))
 }
 
-/// `erfc(y/√2)` for `y ≥ 0`. Corrects for the rounding of `y/√2`, which would cost many digits where the function is steep.
+/// `erfc(y/√2)` for `y ≥ 0`. Corrects for the rounding of `y/√2`, which would cost many digits where the
+/// function is steep.
 fn erfc_of_halves(y: f64) -> f64 {
     let x = y * FRAC_1_SQRT_2;
     let lost = fma(y, FRAC_1_SQRT_2, -x) + y * FRAC_1_SQRT_2_LOW;
@@ -82,8 +84,8 @@ fn erfc_of_halves(y: f64) -> f64 {
     erfc(x) * (1.0 - steepness * lost)
 }
 
-/// `e^(x²)·erfc(x)` for `x` above 26, by its asymptotic series (Abramowitz and Stegun, 7.1.23). The omitted terms are below the
-/// last digit.
+/// `e^(x²)·erfc(x)` for `x` above 26, by its asymptotic series (Abramowitz and Stegun, 7.1.23). The omitted
+/// terms are below the last digit.
 fn erfcx_far(x: f64) -> f64 {
     let t = 0.5 / (x * x);
     let series = 1.0 - t * (1.0 - 3.0 * t * (1.0 - 5.0 * t * (1.0 - 7.0 * t * (1.0 - 9.0 * t))));

@@ -1,8 +1,8 @@
-//! The resolution of silences.
+//! The resolution at which models measure the time since the last heartbeat (the *silence*).
 //!
-//! A nanosecond up to 2⁴⁴ nanoseconds (almost five hours), and one part in 2⁴⁴ beyond. Two silences that differ at this
-//! resolution differ by far more than the rounding error of floats. So every function that increases with the silence still
-//! does so after rounding.
+//! The resolution is one nanosecond up to 2⁴⁴ ns (almost five hours), and one part in 2⁴⁴ beyond. Two
+//! silences that differ at this resolution differ by far more than the rounding error of floats, so φ stays
+//! monotonic despite rounding.
 
 /// Rounds a silence down to the resolution.
 pub const fn coarse(silence: u64) -> u64 {
@@ -15,15 +15,11 @@ pub const fn grain(silence: u64) -> u64 {
     1 << bits.saturating_sub(FINE_BITS)
 }
 
-/// The least silence for which `reaches` is true, given a guess that is correct except for rounding. `reaches` must stay true
-/// for all longer silences.
+/// The least silence for which `reaches` is true, given a guess that is correct except for rounding.
+/// `reaches` must stay true for all longer silences.
 pub(crate) fn least(guess: f64, reaches: impl Fn(u64) -> bool) -> u64 {
     // Casts of floats saturate, and NaN becomes 0.
-    #[expect(
-        clippy::cast_possible_truncation,
-        clippy::cast_sign_loss,
-        reason = "saturation is what is wanted"
-    )]
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
     let mut silence = coarse(guess as u64);
     for _ in 0..ROUNDING_MAX {
         let shorter = coarse(silence.saturating_sub(1));

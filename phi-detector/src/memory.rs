@@ -1,4 +1,4 @@
-//! Memories: how many past intervals count, and with which weight.
+//! Heartbeat histories: a sliding [`Window`], or an exponentially weighted moving average ([`Decay`]).
 
 mod decay;
 mod window;
@@ -12,9 +12,11 @@ pub use self::{
 };
 use crate::model::Learned;
 
-/// Stores numbers and returns their mean and standard deviation. All operations take O(1) and allocate nothing.
+/// A history of heartbeat intervals, with their mean and standard deviation. All operations take O(1) and
+/// allocate nothing.
+#[doc(alias = "HeartbeatHistory")]
 pub trait Memory: Clone + Debug {
-    /// The data of one peer, besides its ring buffer.
+    /// The per-peer state other than the ring buffer.
     type Stats: Copy + Debug + Default + PartialEq + Eq + Hash;
 
     /// The length of a peer's ring buffer.

@@ -1,4 +1,4 @@
-//! The interface of models, and the models themselves.
+//! Models of heartbeat arrival, which turn the time since the last heartbeat (the *silence*) into φ.
 
 mod any;
 mod chen;
@@ -29,24 +29,25 @@ pub struct Sample {
     pub missed: u32,
 }
 
-/// Computes how unlikely a silence is if the peer is alive.
+/// Computes φ: how unlikely a silence (the time since the last heartbeat) is if the peer is alive.
 ///
-/// `Model` holds the settings that all peers share. Each peer has small `Stats` and a ring buffer of [`Model::slots`] numbers
-/// that its owner provides, so a monitor can keep all buffers in one allocation. Every method takes O(1) and allocates nothing.
-/// Silences and intervals are in nanoseconds.
+/// `Model` holds the settings that all peers share. Each peer has small `Stats` and a ring buffer of
+/// [`Model::slots`] numbers that its owner provides, so a monitor can keep all buffers in one allocation.
+/// Every method takes O(1) and allocates nothing. Silences and intervals are in nanoseconds.
 ///
-/// # Laws
+/// # Required properties
 /// - φ is finite, never negative, and never decreases during a silence.
 /// - `phi(horizon(t)) ≥ t.phi() > phi(horizon(t) − 1)`, at the [resolution](crate::grain) of silences.
 /// - Equal samples in the same order give equal statistics.
 pub trait Model: Clone + Debug {
-    /// The statistics of one peer, besides its ring buffer. Floats are stored as bits.
+    /// The per-peer statistics other than the ring buffer. Floats are stored as bits.
     type Stats: Copy + Debug + PartialEq + Eq + Hash;
 
     /// The length of a peer's ring buffer.
     fn slots(&self) -> usize;
 
-    /// The initial statistics of a peer, according to the model's assumptions. Overwrites the ring buffer as far as necessary.
+    /// The initial statistics of a peer, according to the model's assumptions. Overwrites the ring buffer as
+    /// far as necessary.
     fn start(&self, ring: &mut [u32]) -> Self::Stats;
 
     /// Learns an interval.
@@ -55,7 +56,9 @@ pub trait Model: Clone + Debug {
     /// φ after a silence of this length.
     fn phi(&self, stats: &Self::Stats, silence: u64) -> f64;
 
-    /// The shortest silence at which φ reaches the threshold; `u64::MAX` if there is none.
+    /// The timeout for a threshold: the shortest silence at which φ reaches it, or `u64::MAX` if it never
+    /// does.
+    #[doc(alias = "timeout")]
     fn horizon(&self, stats: &Self::Stats, threshold: &Threshold) -> u64;
 
     /// The expected time between heartbeats, in nanoseconds.

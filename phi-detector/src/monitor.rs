@@ -1,35 +1,40 @@
-//! Watches many peers as a sans-IO [machine](quorate_machine::Machine): it sends and receives heartbeats, and reports when the
-//! silence of a peer reaches a level of suspicion, and when it ends.
+//! A sans-IO [state machine](quorate_machine::Machine) that watches many peers. It sends and receives
+//! heartbeats, and reports when a peer reaches a suspicion level and when it is trusted again.
 //!
 //! # How it works
-//! - The silence of a peer begins when you start to watch it ([`Command::Watch`]), so a peer that never was there is suspected as
-//!   well. A peer that stays silent reaches every level once, exactly when φ does.
-//! - There is a single [deadline](quorate_machine::Machine::deadline): the exact instant at which the next level of any peer is
-//!   reached or the next heartbeats are due. There is no polling. A heartbeat only stores the new deadline of its peer, in a few
-//!   cache lines. The agenda of deadlines is updated when the old deadline would come first.
-//! - Heartbeats leave in batches ([`Config::batch`]) at fixed times of each interval. So many peers cause no bursts, and
-//!   additional peers do not shift the heartbeats of others.
-//! - Each start of a node is a new generation, with a number greater than all before it. The number is written to disk before any
-//!   heartbeat is sent. When a peer restarts, what was learned about it is discarded ([`Event::Restarted`]), and late heartbeats
-//!   of the old generation are ignored.
-//! - If a step comes later than the deadline by more than [`Config::stall`], this node itself was paused and could not receive
-//!   heartbeats. Silences are measured on the monitor's own clock, which is set back by the length of the pause plus one stall.
-//!   During that stall the backlog is read before any peer is suspected. Intervals that include the pause are not learned. This
-//!   takes no work per peer. If the caller knows of a pause, [`Command::Paused`] has the same effect.
+//! - A peer's *silence* is the time since its last heartbeat, or since [`Command::Watch`], so a peer that
+//!   never comes up is suspected too. An unresponsive peer reaches every level once, exactly when φ does.
+//! - There is no polling. The single [deadline](quorate_machine::Machine::deadline) is the instant at which
+//!   any peer reaches its next level or the next heartbeats are due. A heartbeat only stores the new deadline
+//!   of its peer; the timer queue is corrected when the old deadline reaches its front.
+//! - Heartbeats are sent in batches ([`Config::batch`]) at fixed offsets in each interval. This avoids
+//!   bursts, and adding a peer does not shift the heartbeats of others.
+//! - Each start of a node has a new, greater generation number. A monitor that was started with
+//!   `Durable::recover` persists it before sending any heartbeat. When a peer restarts, its statistics are
+//!   discarded ([`Event::Restarted`]), and late heartbeats of the old generation are ignored.
+//! - If a step is more than [`Config::stall`] past the deadline, the monitor concludes that this node was
+//!   paused (by a suspend or swapping, for example) and could not receive heartbeats. It measures silences on
+//!   its own clock, and sets that back by the pause plus `stall`. This leaves time to read the backlog before
+//!   any peer is suspected, and takes no work per peer. Intervals that include the pause are not learned. A
+//!   caller that knows of a pause can report it with [`Command::Paused`] instead.
 //!
 //! # Limits
-//! - The list of watched peers is not persisted; submit it again after a restart. A node that has lost its disk starts at
-//!   generation 1 again, and peers that know its later generations ignore it until they forget it.
-//! - A clock that jumps forward by more than a stall looks like a pause. One that jumps back delays all deadlines until it has
-//!   caught up. Use a monotonic clock.
-//! - A pause counts from the instant at which the machine should have been woken. The silence between the last heartbeat and that
-//!   instant still counts.
-//! - Stamps are trusted. If [`Command::Heard`] passes on a stamp that the peer has not sent yet, its real heartbeats are ignored
-//!   until it has.
-//! - Levels are reported only by wakes. The driver must wake the machine at its deadlines.
-//! - One step sends [`Config::batch`] heartbeats, reports [`Config::fires_max`] levels, and corrects sixteen times as many
-//!   entries of its agenda. If the deadlines of more peers have moved within the same few milliseconds, the machine is woken
-//!   again at once, without an event to report.
+//! - The list of watched peers is not persisted; submit it again after a restart. A node that has lost its
+//!   disk starts at generation 1 again, and peers that know a later generation ignore it until they forget
+//!   it.
+//! - A clock that jumps forward by more than `stall` looks like a pause. One that jumps back delays all
+//!   deadlines until it has caught up. Use a monotonic clock.
+//! - A pause counts from the instant at which the monitor should have been woken; the silence before that
+//!   instant still counts. A pause that ends before anything is due goes unnoticed, and the intervals of its
+//!   backlog are learned.
+//! - Stamps are trusted. If [`Command::Heard`] passes on a stamp that the peer has not sent yet, its real
+//!   heartbeats are ignored until they pass that stamp.
+//! - Levels are reported only when the driver wakes the monitor, so it must do so at each deadline. A level
+//!   that is due but not yet reported is dropped if a heartbeat of that peer arrives first.
+//! - One step sends at most [`Config::batch`] heartbeats, reports [`Config::fires_max`] levels, and corrects
+//!   sixteen times as many timers. If more deadlines have moved within the same few milliseconds, the monitor
+//!   asks to be woken again immediately, without an event to report.
+//! - The memory of forgotten peers is kept for new ones, and each batch of heartbeats also scans it.
 //!
 //! ```
 //! use std::time::Duration;
@@ -51,14 +56,14 @@
 //! }
 //! lab.run(ms(60_500));
 //! lab.crash(NodeId(2));
-//! let mut told = vec![];
+//! let mut reached = vec![];
 //! while let Some((_, event)) = lab.next_event(ms(60_000)) {
 //!     if let Event::Reached { peer, level, .. } = event {
-//!         told.push((peer, level));
+//!         reached.push((peer, level));
 //!         assert!(ms(61_000) < lab.now().since(Time::ZERO) && lab.now().since(Time::ZERO) < ms(62_000));
 //!     }
 //! }
-//! assert_eq!(told, [(NodeId(2), 0), (NodeId(2), 1)]);
+//! assert_eq!(reached, [(NodeId(2), 0), (NodeId(2), 1)]);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
@@ -67,10 +72,10 @@ mod config;
 mod durable;
 mod event;
 mod fire;
-mod hear;
 mod message;
 mod pause;
 mod peers;
+mod receive;
 mod record;
 mod state;
 mod status;

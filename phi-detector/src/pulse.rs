@@ -2,18 +2,19 @@ use quorate_machine::Time;
 
 /// Identifies a heartbeat: the sender's generation and a sequence number.
 ///
-/// A relayed, repeated or late heartbeat does not show that its sender is still alive. With stamps such heartbeats are
-/// recognized: only one with a greater stamp than all before it counts.
+/// A duplicate or delayed heartbeat does not show that its sender is still alive. Stamps make such heartbeats
+/// recognizable: only one with a greater stamp than all earlier ones counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Stamp {
-    /// The number of the sender's start. It increases with each restart.
+    /// The sender's incarnation. It increases with each restart.
+    #[doc(alias = "incarnation")]
     pub generation: u64,
     /// The number of the heartbeat within that generation. It increases by one each time.
     pub sequence: u64,
 }
 
-/// The kind of a heartbeat.
+/// How a detector classified a heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Beat {
     /// The first heartbeat of this sender.
@@ -25,20 +26,20 @@ pub enum Beat {
     },
     /// The first heartbeat of a new generation. What was learned before is discarded.
     Restarted,
-    /// A repeated, late or relayed heartbeat, or one of an old generation. It is ignored.
+    /// A duplicate or reordered heartbeat, or one of an old generation. It is ignored.
     Stale,
 }
 
 /// The time and stamp of a peer's last heartbeat.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Pulse {
-    /// The start of the present silence, on the caller's clock.
+    /// The start of the current silence, on the caller's clock.
     pub(crate) last: u64,
     pub(crate) stamp: Stamp,
     pub(crate) heard: Heard,
 }
 
-/// The heartbeats so far.
+/// Which kinds of heartbeats have been received.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Heard {
     /// None.
@@ -52,7 +53,7 @@ pub(crate) enum Heard {
 
 impl Pulse {
     /// Records a heartbeat. Returns its kind and the length of the silence before it.
-    pub(crate) fn hear(&mut self, now: Time, stamp: Option<Stamp>) -> (Beat, u64) {
+    pub(crate) fn on_heartbeat(&mut self, now: Time, stamp: Option<Stamp>) -> (Beat, u64) {
         let beat = self.judge(stamp);
         if beat == Beat::Stale {
             return (beat, 0);
@@ -82,7 +83,7 @@ impl Pulse {
         Beat::Next { missed: u32::try_from(missed).unwrap_or(u32::MAX) }
     }
 
-    /// The length of the present silence.
+    /// The length of the current silence.
     pub(crate) const fn silence(&self, now: Time) -> u64 {
         now.as_nanos().saturating_sub(self.last)
     }

@@ -1,8 +1,8 @@
 //! The quality of service of a failure detector (Chen, Toueg and Aguilera 2002, §2).
 //!
-//! The input is the output of a detector: when it starts to suspect (an S-transition), and when it trusts again (a
-//! T-transition). The detection time is meaningless without the mistake rate, and vice versa. Compare detection times at equal
-//! mistake rates.
+//! The input is the output of a detector: when it starts to suspect (an S-transition), and when it trusts
+//! again (a T-transition). As in the paper, a *mistake* is a false positive: a live peer is suspected.
+//! Detection time can always be traded for mistakes, so compare detection times at equal mistake rates.
 
 mod spans;
 
@@ -14,9 +14,10 @@ pub use self::spans::Spans;
 
 /// Measures one detector of one peer at one threshold.
 ///
-/// Report each transition of the detector in order, and the crash of the peer if there is one. Earlier times than the last one
-/// count as equal to it, and repeated reports count once. If a peer comes back after a crash, start a new run, and add the
-/// results with [`Quality::merge`]. It takes 432 bytes; each call takes O(1) and allocates nothing.
+/// Report each transition of the detector in order, and the crash of the peer if there is one. Earlier times
+/// than the last one count as equal to it, and repeated reports count once. If a peer comes back after a
+/// crash, start a new run, and add the results with [`Quality::merge`]. It takes 432 bytes; each call takes
+/// O(1) and allocates nothing.
 ///
 /// ```
 /// use core::time::Duration;
@@ -41,12 +42,12 @@ pub struct Qos {
     began: u64,
     now: u64,
     crashed: Option<u64>,
-    /// The start of the present suspicion, if any.
+    /// The start of the current suspicion, if any.
     suspected: Option<u64>,
     /// The start of the last mistake, and its end.
     mistake: Option<u64>,
     trusted: Option<u64>,
-    /// The results so far, without the present period.
+    /// The results so far, without the current period.
     quality: Quality,
 }
 
@@ -130,7 +131,8 @@ impl Qos {
 
 /// The quality of a detector over one run or several. Values that were not observed are `None`, never NaN.
 ///
-/// All times are sums of whole nanoseconds and therefore exact. Sums saturate after more than 2⁶⁴ runs of 584 years.
+/// All times are sums of whole nanoseconds and therefore exact. Sums saturate after more than 2⁶⁴ runs of 584
+/// years.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Quality {
     runs: u64,
@@ -166,8 +168,8 @@ impl Quality {
         self.up
     }
 
-    /// `T_D`: the time from a crash to the final suspicion; zero if the peer was already suspected (§2.2). Contains one duration
-    /// for each run in which a crash was detected.
+    /// `T_D`: the time from a crash to the final suspicion; zero if the peer was already suspected (§2.2).
+    /// Contains one duration for each run in which a crash was detected.
     pub const fn detection_time(&self) -> &Spans {
         &self.detection
     }
@@ -177,19 +179,20 @@ impl Quality {
         self.undetected
     }
 
-    /// The number of times that a live peer was suspected.
+    /// The number of false positives: times that a live peer was suspected.
+    #[doc(alias = "false_positives")]
     pub const fn mistakes(&self) -> u64 {
         self.mistaken.count().saturating_add(self.cut.count())
     }
 
-    /// `T_M`: the duration of mistakes that the detector corrected itself (§2.2). Mistakes that ended with a crash or with the
-    /// run count as mistakes, but their duration is unknown.
+    /// `T_M`: the duration of mistakes that the detector corrected itself (§2.2). Mistakes that ended with a
+    /// crash or with the run count as mistakes, but their duration is unknown.
     pub const fn mistake_duration(&self) -> &Spans {
         &self.mistaken
     }
 
-    /// The total duration of all mistakes while the peer was alive and watched, in nanoseconds. Includes mistakes whose end was
-    /// not seen.
+    /// The total duration of all mistakes while the peer was alive and watched, in nanoseconds. Includes
+    /// mistakes whose end was not seen.
     pub const fn mistaken(&self) -> u128 {
         self.mistaken.total().saturating_add(self.cut.total())
     }
@@ -204,8 +207,9 @@ impl Quality {
         &self.good
     }
 
-    /// `λ_M`: mistakes per second of watching a live peer (§2.3). If there were none it is 0; then consider [`Quality::up`] as
-    /// well: after t seconds without a mistake, the rate is below 3 / t with 95 % confidence. `None` if no time was watched.
+    /// `λ_M`: mistakes per second of watching a live peer (§2.3). If there were none it is 0; then consider
+    /// [`Quality::up`] as well: after t seconds without a mistake, the rate is below 3 / t with 95 %
+    /// confidence. `None` if no time was watched.
     pub fn mistake_rate(&self) -> Option<f64> {
         (self.up > 0).then(|| float(u128::from(self.mistakes())) / (float(self.up) / NANOS))
     }
@@ -215,15 +219,15 @@ impl Quality {
         (self.up > 0).then(|| float(self.up.saturating_sub(self.mistaken())) / float(self.up))
     }
 
-    /// `E(T_FG)`: the mean time until the next mistake, starting at a random instant at which the peer is trusted (§2.3). It is
-    /// `E(T_G²) ⁄ 2E(T_G)`, because a random instant is more likely to fall into a long period. `None` if there is no good
-    /// period between two mistakes.
+    /// `E(T_FG)`: the mean time until the next mistake, starting at a random instant at which the peer is
+    /// trusted (§2.3). It is `E(T_G²) ⁄ 2E(T_G)`, because a random instant is more likely to fall into a long
+    /// period. `None` if there is no good period between two mistakes.
     pub fn forward_good_period(&self) -> Option<Duration> {
         self.good.mean_residue()
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a figure to be looked at")]
+#[expect(clippy::cast_precision_loss, reason = "only used for statistics")]
 const fn float(count: u128) -> f64 {
     count as f64
 }

@@ -1,4 +1,4 @@
-//! `serde` for settings. Values are validated as their constructors do it.
+//! `serde` support for settings. Deserialization validates values as the constructors do.
 
 mod compatible;
 mod models;

@@ -4,14 +4,14 @@ use thiserror::Error;
 
 use crate::gauss;
 
-/// A value of φ that triggers an action. It stores precomputed values, so that models can compute a deadline without special
-/// functions. Create it once and share it between peers.
+/// A value of φ that triggers an action. It stores precomputed values, so that models can compute a deadline
+/// without special functions. Create it once and share it between peers.
 ///
 /// ```
 /// use quorate_phi_detector::Threshold;
 ///
 /// let suspect = Threshold::new(8.0)?;
-/// assert!((suspect.deviations() - 5.612).abs() < 1e-3); // standard deviations beyond the mean, in the normal model
+/// assert!((suspect.deviations() - 5.612).abs() < 1e-3); // standard deviations, in the normal model
 /// assert!((suspect.nats() - 18.42).abs() < 1e-2); // mean intervals, in the exponential model
 /// assert!(Threshold::new(0.0).is_err());
 /// # Ok::<(), quorate_phi_detector::ThresholdError>(())
@@ -50,14 +50,16 @@ impl Threshold {
         self.deviations
     }
 
-    /// The same probability as a natural logarithm, `−ln`: the number of means after which the exponential model reaches this φ.
+    /// The same probability as a natural logarithm, `−ln`: the number of means after which the exponential
+    /// model reaches this φ.
     pub const fn nats(&self) -> f64 {
         self.nats
     }
 }
 
 impl Default for Threshold {
-    /// φ = 8, the usual threshold for treating a peer as failed. It is a constant, so it costs nothing to create.
+    /// φ = 8, the usual threshold for treating a peer as failed. It is a constant, so it costs nothing to
+    /// create.
     ///
     /// ```
     /// use quorate_phi_detector::Threshold;
@@ -69,10 +71,10 @@ impl Default for Threshold {
     }
 }
 
-/// The number cannot be a threshold.
+/// The threshold is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Error)]
-#[error("a threshold is a number from {} to {}, and {phi} is not", Threshold::PHI_MIN, Threshold::PHI_MAX)]
+#[error("a threshold must be from {} to {}, not {phi}", Threshold::PHI_MIN, Threshold::PHI_MAX)]
 pub struct ThresholdError {
-    /// The refused number.
+    /// The rejected number.
     pub phi: f64,
 }

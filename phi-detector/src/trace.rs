@@ -1,4 +1,5 @@
-//! Synthetic heartbeats, generated from a seed: for tests, for comparisons, and to try thresholds before a network exists.
+//! Synthetic heartbeats, generated from a seed: for tests, for comparing models, and for trying out
+//! thresholds without a network.
 
 mod config;
 mod spread;
@@ -24,23 +25,25 @@ pub struct Arrival {
     pub stamp: Stamp,
 }
 
-/// Generates the heartbeats of one sender in the order of their arrival. Equal configurations and seeds give equal heartbeats
-/// on every platform.
+/// Generates the heartbeats of one sender in the order of their arrival. Equal configurations and seeds give
+/// equal heartbeats on every platform.
 ///
 /// With new random numbers `u`, `v` … for each heartbeat, the k-th one is
 /// - *due* one interval after the previous one was due ([`Pace::Ticks`]) or sent ([`Pace::Sleeps`]),
-/// - *sent* at `due + slack(u) + stall(v)`, but never before the previous one. Stalls happen at random, and ticks that pass
-///   during a stall are skipped,
-/// - *lost* with probability `loss.begins` if the previous one was not lost, and `loss.goes_on` if it was (Gilbert 1960),
-/// - *received* at `sent · (1 + drift) + transit + jitter(w)`, where the present regime determines the jitter. A regime
-///   lasts for an exponentially distributed time, and the next one is selected at random.
+/// - *sent* at `due + slack(u) + stall(v)`, but never before the previous one. Stalls happen at random, and
+///   ticks that pass during a stall are skipped,
+/// - *lost* with probability `loss.begins` if the previous one was not lost, and `loss.goes_on` if it was
+///   (Gilbert 1960),
+/// - *received* at `sent · (1 + drift) + transit + jitter(w)`, where the current regime determines the
+///   jitter. A regime lasts for an exponentially distributed time, and the next one is selected at random.
 ///
-/// Heartbeats may overtake each other. After the crash none is sent, but those on their way still arrive. The trace ends after
-/// that. It also ends if 2¹⁶ heartbeats in a row are lost, and at the end of representable time; otherwise it is infinite.
+/// Heartbeats may overtake each other. After the crash none is sent, but those in flight still arrive. The
+/// trace ends after that. It also ends if 2¹⁶ heartbeats in a row are lost, and at the end of representable
+/// time; otherwise it is infinite.
 ///
-/// Slack, stalls, losses, regimes and jitter have separate random generators, so changing one does not affect the others. A
-/// heartbeat takes one random number for its loss, one for its stall, and at most two for each [`Spread`]; the named traces
-/// take 6 or 7. At most 64 heartbeats are stored on their way.
+/// Slack, stalls, losses, regimes and jitter have separate random generators, so changing one does not affect
+/// the others. A heartbeat takes one random number for its loss, one for its stall, and at most two for each
+/// [`Spread`]; the named traces take 6 or 7. At most 64 heartbeats are stored in flight.
 ///
 /// ```
 /// use core::time::Duration;
@@ -76,7 +79,7 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// The maximum number of heartbeats on their way. If there are more, the first one counts as arrived.
+    /// The maximum number of heartbeats in flight. If there are more, the first one counts as arrived.
     pub const PENDING_MAX: usize = 64;
 
     /// Starts the trace for this configuration and seed.

@@ -68,8 +68,8 @@ fn a_detector_reserves_nothing() {
     assert_eq!(bytes, 0);
 }
 
-/// Peers come and go, are heard, restart and fall silent. Nothing is allocated after there was room for all of them
-/// once; with reserved memory, not even the first time.
+/// Peers are added and removed, send heartbeats, restart and become unresponsive. Nothing is allocated once
+/// the capacity has grown to hold all of them; with reserved memory, not even the first time.
 fn a_monitor_reserves_nothing(reserved: usize) -> u64 {
     let config = Config { peers_reserved: reserved, ..Config::new(NodeId(0), model(), thresholds()) };
     let region = Region::new(ALLOCATOR);

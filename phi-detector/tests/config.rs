@@ -86,10 +86,10 @@ fn missing_fields_get_their_defaults() {
 
 #[test]
 fn invalid_settings_are_rejected() {
-    rejects::<Threshold>(json!(0), "a threshold is a number from");
+    rejects::<Threshold>(json!(0), "a threshold must be from");
     rejects::<Window>(json!({"samples": 5000, "longest": secs(1)}), "5000");
     rejects::<Akka>(json!({"min_std_deviation": secs(0)}), "deviation");
-    rejects::<Cassandra>(json!({"phi_convict_threshold": -1}), "a threshold is a number from");
+    rejects::<Cassandra>(json!({"phi_convict_threshold": -1}), "a threshold must be from");
     rejects::<Chitchat>(json!({"phi": 8}), "unknown field `phi`");
     rejects::<Config<AnyModel>>(monitor("levels", json!([8, 1])), "level 1 is not above");
     rejects::<Config<AnyModel>>(

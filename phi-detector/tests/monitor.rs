@@ -14,7 +14,7 @@ use quorate_sim::{depth, replay_corpus, sweep};
 
 quorate_sim::machine_laws!(@scaled monitor, Cluster::default());
 
-/// Plans that once found a bug.
+/// Fault schedules that once found a bug.
 #[test]
 fn the_corpus_passes() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/corpus");

@@ -4,12 +4,12 @@ use libm::{exp, expm1, log, log1p};
 
 use super::float;
 
-/// Confidence limits for the `−log₁₀` of a probability, given a number of hits in a number of trials.
+/// A confidence interval for the `−log₁₀` of a probability, given a number of hits in a number of trials.
 ///
-/// These are the limits of Clopper and Pearson (1934). At the upper limit of the probability, as few hits or fewer have a
-/// chance of half the remaining risk; at the lower limit, as many or more have. So the limits are wrong at most as often as
-/// stated, for every probability, provided that trials are independent. Heartbeats are not independent if one delay affects the
-/// next; then the limits are too narrow.
+/// This is the exact binomial interval of Clopper and Pearson (1934), with half of the risk (1 − confidence)
+/// on each side. It covers the true value at least as often as stated, forevery probability, provided that
+/// trials are independent. Heartbeats are not independent if one delay affects the next; then the interval is
+/// too narrow.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Limits {
     /// The lower limit; 0 if nothing is known.
@@ -19,8 +19,8 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The limits for `hits` in `trials` at this confidence. The confidence is clamped to the range from 0.5 to 1 − 10⁻¹²; NaN
-    /// counts as 95 %. Takes about a millisecond for large counts.
+    /// The limits for `hits` in `trials` at this confidence. The confidence is clamped to the range from 0.5
+    /// to 1 − 10⁻¹²; NaN counts as 95 %. This is a numerical search, so keep it off the hot path.
     pub fn of(hits: u64, trials: u64, confidence: f64) -> Self {
         let confidence = if confidence.is_nan() { 0.95 } else { confidence.clamp(0.5, 1.0 - 1e-12) };
         let risk = (1.0 - confidence) / 2.0;
@@ -38,7 +38,7 @@ impl Limits {
     }
 }
 
-/// The boundary of a condition that holds for small numbers only, approached from both sides.
+/// Brackets the boundary of a condition that is true below it and false above it.
 fn bisect(holds: impl Fn(f64) -> bool) -> (f64, f64) {
     let (mut low, mut high) = (0.0, DECADES_MAX);
     for _ in 0..HALVINGS {
@@ -81,8 +81,9 @@ impl Binomial {
         self.fewer >= 0.0 || self.tail(risk, ratio)
     }
 
-    /// Whether the terms from the present one on add up to the risk. Each term is `ratio` times the previous one, and the ratios
-    /// decrease from below 1. If the sum is cut off, the rest is overestimated, so the limits are never too narrow.
+    /// Whether the terms from the current one on add up to the risk. Each term is `ratio` times the previous
+    /// one, and the ratios decrease from below 1. If the sum is cut off, the rest is overestimated, so the
+    /// limits are never too narrow.
     fn tail(&self, risk: f64, ratio: impl Fn(f64) -> f64) -> bool {
         let mut term = exp(self.log_chance());
         let (mut sum, mut index) = (term, 0.0);
@@ -98,8 +99,8 @@ impl Binomial {
         sum + term * ratio / (1.0 - ratio) >= risk
     }
 
-    /// The logarithm of the chance of exactly this number of hits, by deviance and Stirling's series (Loader 2000). Factorials of
-    /// large numbers would cancel.
+    /// The logarithm of the chance of exactly this number of hits, by deviance and Stirling's series (Loader
+    /// 2000). Factorials of large numbers would cancel.
     fn log_chance(&self) -> f64 {
         let Self { hits, misses, event, complement, fewer } = *self;
         let trials = hits + misses;
@@ -130,7 +131,8 @@ fn beyond_stirling(count: f64) -> f64 {
     log(factorial) - (count + 0.5) * log(count) + count - 0.5 * log(2.0 * PI)
 }
 
-/// A probability of 10⁻⁴⁰ cannot be excluded even after 2⁶⁴ trials, at any permitted risk.
+/// The end of the search range. No number of trials up to 2⁶⁴ puts a limit beyond 10⁻⁴⁰, at any permitted
+/// risk.
 const DECADES_MAX: f64 = 40.0;
 const HALVINGS: usize = 52;
 const TERMS_MAX: usize = 4096;

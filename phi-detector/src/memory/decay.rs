@@ -5,11 +5,13 @@ use thiserror::Error;
 
 use crate::{memory::Memory, model::Learned};
 
-/// An exponentially weighted average of all intervals. Takes 16 bytes per peer, and no ring buffer.
+/// An exponentially weighted moving average (EWMA) of all intervals. It needs 24 bytes per peer and no ring
+/// buffer.
 ///
-/// The n-th interval moves the mean by `1/n` of the distance, until that is below the configured share; from then on every
-/// interval moves it by that share. The variance follows accordingly (West 1979; Finch 2009, §9). So the first interval has no
-/// extra weight, unlike in an average that starts at it.
+/// The n-th interval has weight `1/n` until n reaches `samples`, and `1/samples` from then on. So the first
+/// interval does not dominate, as it would in an average that is initialized with it. The variance is updated
+/// likewise (West 1979; Finch 2009, §9).
+#[doc(alias = "EWMA")]
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Decay {
     samples: u16,
@@ -18,10 +20,12 @@ pub struct Decay {
 }
 
 impl Decay {
-    /// Each interval moves the average by `1 / samples`. Intervals longer than `longest` are not learned.
+    /// Creates an average in which each new interval has weight `1 / samples`. Intervals longer than
+    /// `longest` are not learned.
     ///
     /// # Errors
-    /// `samples` is 0, or `longest` is zero or longer than [`Window::LONGEST_MAX`](crate::memory::Window::LONGEST_MAX).
+    /// `samples` is 0, or `longest` is zero or longer than
+    /// [`Window::LONGEST_MAX`](crate::memory::Window::LONGEST_MAX).
     pub fn new(samples: u16, longest: Duration) -> Result<Self, DecayError> {
         if samples == 0 {
             return Err(DecayError::Samples);
@@ -96,12 +100,12 @@ impl Memory for Decay {
 #[non_exhaustive]
 pub enum DecayError {
     /// `samples` is 0.
-    #[error("a decaying memory of 0 samples remembers nothing")]
+    #[error("the number of samples must be at least 1")]
     Samples,
     /// The longest interval is zero or above the limit.
-    #[error("the longest interval is above zero and at most a day, not {longest:?}")]
+    #[error("the longest interval must be above zero and at most a day, not {longest:?}")]
     Longest {
-        /// The refused value.
+        /// The rejected value.
         longest: Duration,
     },
 }

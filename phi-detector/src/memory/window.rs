@@ -5,11 +5,12 @@ use thiserror::Error;
 
 use crate::{memory::Memory, model::Learned};
 
-/// The most recent intervals, with equal weights.
+/// A sliding window of the most recent intervals, with equal weights.
 ///
-/// Intervals are stored as multiples of a unit. This is the smallest power of two, in nanoseconds, with which the longest
-/// interval fits into 26 bits: 1 ns up to 67 ms, 16 ns up to a second, 256 ns up to 17 s. All sums are integers, so they never
-/// drift.
+/// Intervals are stored as multiples of a unit. This is the smallest power of two, in nanoseconds, with which
+/// the longest interval fits into 26 bits: 1 ns up to 67 ms, 16 ns up to a second, 256 ns up to 17 s. All
+/// sums are integers, so they never drift.
+#[doc(alias("SamplingWindow", "ArrivalWindow"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
     samples: u16,
@@ -22,7 +23,7 @@ pub struct Window {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
 pub enum Beyond {
-    /// Do not learn them. The sender was away.
+    /// Ignore them, assuming that they were outages of the sender.
     #[default]
     Drop,
     /// Learn them as the maximum.
@@ -94,13 +95,14 @@ impl Window {
     }
 }
 
-/// The data that [`Window`] keeps for one peer: sums over the intervals, and the write position in the ring buffer.
+/// The data that [`Window`] keeps for one peer: sums over the intervals, and the write position in the ring
+/// buffer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct WindowStats {
     sum: u64,
     squares: u64,
-    // Both fields are as wide as a register. Otherwise loading both at once, after storing each separately, would stall the
-    // processor.
+    // Both fields are as wide as a register. Otherwise loading both at once, after storing each separately,
+    // would stall the processor.
     len: u32,
     next: u32,
 }
@@ -168,7 +170,8 @@ impl Memory for Window {
     }
 }
 
-/// The standard deviation of `len` numbers, given their sum and the sum of their squares; 0 if there are none.
+/// The standard deviation of `len` numbers, given their sum and the sum of their squares; 0 if there are
+/// none.
 pub(crate) fn deviation(len: u32, sum: u64, squares: u64) -> f64 {
     let len = len.max(1);
     // n²σ² = n·Σx² − (Σx)² in integers, so no digits cancel.
@@ -181,7 +184,7 @@ pub(crate) const fn square(value: u32) -> u64 {
     value as u64 * value as u64
 }
 
-/// Converts to a float, accurate to the last digit. Much faster than a correctly rounded conversion.
+/// Converts to a float without rounding correctly in the last digit, which is much faster.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
@@ -202,15 +205,15 @@ const VALUE_MAX: u32 = (1 << VALUE_BITS) - 1;
 #[non_exhaustive]
 pub enum WindowError {
     /// `samples` is 0 or above the limit.
-    #[error("a window has from 1 to {} samples, not {samples}", Window::SAMPLES_MAX)]
+    #[error("a window must have 1 to {} samples, not {samples}", Window::SAMPLES_MAX)]
     Samples {
-        /// The refused value.
+        /// The rejected value.
         samples: u16,
     },
     /// The longest interval is zero or above the limit.
-    #[error("the longest interval is above zero and at most {:?}, not {longest:?}", Window::LONGEST_MAX)]
+    #[error("the longest interval must be above zero and at most {:?}, not {longest:?}", Window::LONGEST_MAX)]
     Longest {
-        /// The refused value.
+        /// The rejected value.
         longest: Duration,
     },
 }

@@ -4,11 +4,12 @@ use crate::{
     model::{Chen, ChenStats, Exponential, Learned, Model, Normal, Sample, Tail, TailStats, Timeout},
 };
 
-/// A model that is selected at run time, for example from a file or the command line, so that callers need no generics.
+/// A model that is selected at run time, for example from a file or the command line, so that callers need no
+/// generics.
 ///
-/// It behaves like the selected model, at the cost of a branch. The statistics of a peer take as much memory as those of the
-/// largest model. The statistics of one model are useless to another: with a mismatch φ is 0, there is no horizon, and nothing
-/// is learned.
+/// It behaves like the selected model, at the cost of a branch. The statistics of a peer take as much memory
+/// as those of the largest model. Given the statistics of a different model, it returns a φ of 0 and no
+/// horizon, and learns nothing.
 ///
 /// ```
 /// use core::time::Duration;

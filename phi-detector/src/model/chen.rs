@@ -1,4 +1,4 @@
-//! Expected arrivals of numbered heartbeats, and a configuration from requirements.
+//! Chen's estimator of heartbeat arrival times, and its configuration from QoS requirements.
 
 mod configure;
 
@@ -15,18 +15,19 @@ use crate::{
     nanos::{nanos, to_float},
 };
 
-/// Expects the next heartbeat at a time computed from the numbers and arrival times of the last ones: NFD-E of Chen, Toueg and
-/// Aguilera (2002, §6).
+/// Estimates the arrival of the next heartbeat from the sequence numbers and arrival times of recent ones:
+/// NFD-E of Chen, Toueg and Aguilera (2002, §6).
 ///
-/// Sender and detector agree on the interval Δ, and heartbeats are numbered ([`Detector::stamped`](crate::Detector::stamped)),
-/// so a lost heartbeat does not affect the next expectation. Given the last n arrival times A and numbers s, heartbeat k is
-/// expected at `Δ·k` plus the mean of `A − Δ·s`. φ is the lateness divided by the safety margin, so a threshold Φ corresponds
-/// to the paper's α = Φ · margin. It is *not* a probability. It is 0 just after a heartbeat, even if the next one should
-/// already have arrived.
+/// Sender and detector agree on the interval Δ, and heartbeats are numbered
+/// ([`Detector::stamped`](crate::Detector::stamped)), so a lost heartbeat does not affect the next
+/// expectation. Given the last n arrival times A and numbers s, heartbeat k is expected at `Δ·k` plus the
+/// mean of `A − Δ·s`. φ is the lateness divided by the safety margin, so a threshold Φ corresponds to the
+/// paper's α = Φ · margin. It is *not* a probability. It is 0 just after a heartbeat, even if the next one
+/// should already have arrived.
 ///
-/// Choose it if heartbeats get lost, the interval is known, and you want to bound the detection time: it is at most Δ + α plus
-/// the usual delay of a heartbeat. If the clocks differ by one part in d, the expectation is off by n·Δ / 2d. Keep that far
-/// below the margin.
+/// Choose it if heartbeats get lost, the interval is known, and you want to bound the detection time: it is
+/// at most Δ + α plus the usual delay of a heartbeat. If the clocks differ by one part in d, the expectation
+/// is off by n·Δ / 2d. Keep that far below the margin.
 ///
 /// ```
 /// use core::time::Duration;
@@ -56,11 +57,12 @@ impl Chen {
     /// The default of [`Chen::with_shift`], in intervals.
     pub const SHIFT_INTERVALS: u32 = 16;
 
-    /// Expects a heartbeat every `interval`, based on the last `samples` arrivals. φ increases by 1 for every `margin` of
-    /// lateness.
+    /// Expects a heartbeat every `interval`, based on the last `samples` arrivals. φ increases by 1 forevery
+    /// `margin` of lateness.
     ///
     /// # Errors
-    /// `samples` is 0 or above [`Window::SAMPLES_MAX`], or a duration is zero or longer than [`Window::LONGEST_MAX`].
+    /// `samples` is 0 or above [`Window::SAMPLES_MAX`], or a duration is zero or longer than
+    /// [`Window::LONGEST_MAX`].
     pub fn new(samples: u16, interval: Duration, margin: Duration) -> Result<Self, ChenError> {
         if samples == 0 || samples > Window::SAMPLES_MAX {
             return Err(ChenError::Samples { samples });
@@ -84,13 +86,14 @@ impl Chen {
         Ok(model.shifted_by(nanos(shift)))
     }
 
-    /// Sets the greatest lateness that counts as such. If a heartbeat deviates by more than `shift` from the time that the
-    /// previous one predicts, the sender's schedule has moved, and all earlier arrivals are moved with it. This happens if a
-    /// process was stopped and resumed. Without this rule it would be suspected until its old schedule has left the window.
+    /// Sets the largest deviation that still counts as jitter. If a heartbeat deviates by more than `shift`
+    /// from the time that the previous one predicts, the model assumes that the sender's schedule has moved,
+    /// and moves all earlier arrivals with it. This happens if a process was stopped and resumed. Without
+    /// this rule, the sender would be suspected until its old schedule has left the window.
     ///
-    /// Errors are stored as multiples of a unit: the smallest power of two, in nanoseconds, with which `shift` fits into 31 bits.
-    /// That is one nanosecond up to 2.1 s. Rounding errors are carried over, so an expectation is never off by more than one
-    /// unit.
+    /// Errors are stored as multiples of a unit: the smallest power of two, in nanoseconds, with which
+    /// `shift` fits into 31 bits. That is one nanosecond up to 2.1 s. Rounding errors are carried over, so an
+    /// expectation is never off by more than one unit.
     ///
     /// # Errors
     /// The shift is zero or longer than [`Window::LONGEST_MAX`].
@@ -101,21 +104,22 @@ impl Chen {
         Ok(self.shifted_by(nanos(shift)))
     }
 
-    /// Expects the later of two times: one predicted by the last arrival alone, the other by all of them. This two-window
-    /// detector (Tomsic et al. 2015) adapts at once when heartbeats slow down.
+    /// Expects the later of two times: one predicted by the last arrival alone, the other by all of them.
+    /// This two-window detector (2W-FD, Tomsic et al. 2015) adapts immediately when heartbeats slow down.
     #[must_use]
     pub const fn two_windows(self) -> Self {
         Self { two_windows: true, ..self }
     }
 
-    /// For heartbeats without numbers: assigns each one to the nearest expected time. A heartbeat that is more than half an
-    /// interval late is taken for the next one; the expectation after it is then too late, never too early.
+    /// For heartbeats without sequence numbers: assigns each one to the nearest expected time. A heartbeat
+    /// that is more than half an interval late is treated as the next one, so the following estimate may be
+    /// too late, but never too early.
     #[must_use]
     pub const fn unnumbered(self) -> Self {
         Self { numbered: false, ..self }
     }
 
-    /// The interval that the sender must keep.
+    /// The interval at which the sender must send heartbeats.
     pub const fn interval(&self) -> Duration {
         Duration::from_nanos(self.interval)
     }
@@ -167,7 +171,8 @@ pub struct ChenStats {
 }
 
 impl ChenStats {
-    /// The lateness of the last arrival relative to the prediction of each arrival in the window, summed up, in units.
+    /// The lateness of the last arrival relative to the prediction of each arrival in the window, summed up,
+    /// in units.
     pub const fn errors(&self) -> i64 {
         self.errors
     }
@@ -179,8 +184,8 @@ impl ChenStats {
 
     /// Removes the oldest error.
     ///
-    /// The k-th oldest arrival includes the errors of all later arrivals, so the k-th oldest error counts k times. Without the
-    /// oldest arrival each error counts once less.
+    /// The k-th oldest arrival includes the errors of all later arrivals, so the k-th oldest error counts k
+    /// times. Without the oldest arrival each error counts once less.
     fn forget(&mut self, oldest: i64) {
         self.errors = self.errors.saturating_sub(self.total);
         self.total = self.total.saturating_sub(oldest);
@@ -262,25 +267,25 @@ pub enum ChenError {
     /// `samples` is 0 or above the limit.
     #[error("there must be 1 to {} samples, not {samples}", Window::SAMPLES_MAX)]
     Samples {
-        /// The refused value.
+        /// The rejected value.
         samples: u16,
     },
     /// The interval is zero or above the limit.
     #[error("the interval must be above zero and at most a day, not {interval:?}")]
     Interval {
-        /// The refused value.
+        /// The rejected value.
         interval: Duration,
     },
     /// The margin is zero or above the limit.
     #[error("the margin must be above zero and at most a day, not {margin:?}")]
     Margin {
-        /// The refused value.
+        /// The rejected value.
         margin: Duration,
     },
     /// The shift is zero or above the limit.
     #[error("the shift must be above zero and at most a day, not {shift:?}")]
     Shift {
-        /// The refused value.
+        /// The rejected value.
         shift: Duration,
     },
 }

@@ -1,7 +1,7 @@
-//! The settings of other detectors, with their names, defaults and units of φ.
+//! The settings of Akka's, Cassandra's and chitchat's detectors, with their names, defaults and units of φ.
 //!
-//! Each type returns an equivalent model and threshold. If another detector approximates φ or uses another unit, the threshold
-//! is converted, so that φ has the same meaning in all models.
+//! Each type returns an equivalent model and threshold. If another detector approximates φ or uses another
+//! unit, the threshold is converted, so that φ has the same meaning in all models.
 
 use core::{f64::consts::LN_10, time::Duration};
 
@@ -16,10 +16,11 @@ use crate::{
 
 /// The accrual failure detector of Akka and Pekko, with the settings of their clusters.
 ///
-/// Akka approximates the normal distribution by a logistic function, which overestimates φ: a φ of 8 is really 7.06. The
-/// threshold is converted, so a peer is suspected at the same instant to within about a nanosecond. Akka does not learn an
-/// interval during which the peer was suspected. This model does not learn intervals that are longer than the time after which
-/// a new peer is suspected. Both rules are the same if heartbeats come about as often as `first_heartbeat_estimate` says.
+/// Akka approximates the normal distribution by a logistic function, which overestimates φ: a φ of 8 is
+/// really 7.06. The threshold is converted, so a peer is suspected at the same instant to within about a
+/// nanosecond. Akka does not learn an interval during which the peer was suspected. This model does not learn
+/// intervals that are longer than the time after which a new peer is suspected. Both rules are the same if
+/// heartbeats come about as often as `first_heartbeat_estimate` says.
 ///
 /// ```
 /// use quorate_phi_detector::model::compatible::Akka;
@@ -80,8 +81,8 @@ impl Akka {
         Threshold::new(gauss::phi(self.deviations()))
     }
 
-    /// The number of standard deviations at the threshold, according to the approximation: 1 − CDF(y) is 1 / (1 + e^l), with l =
-    /// y · (1.5976 + 0.070566 · y²).
+    /// The number of standard deviations at the threshold, according to the approximation: 1 − CDF(y) is 1 /
+    /// (1 + e^l), with l = y · (1.5976 + 0.070566 · y²).
     fn deviations(&self) -> f64 {
         // For a given φ, l is ln(10^φ − 1). Long before the power overflows, that equals φ · ln 10.
         let nats = self.threshold * LN_10;
@@ -98,8 +99,8 @@ impl Akka {
 
 /// The failure detector of Cassandra. φ has the same unit.
 ///
-/// Cassandra also suspends all convictions after a pause of its own. In this crate, [`Monitor`](crate::monitor) handles pauses
-/// for every model.
+/// Cassandra also suspends all convictions after a local pause. In this crate, a [`Monitor`](crate::monitor)
+/// handles local pauses forevery model.
 ///
 /// ```
 /// use quorate_phi_detector::model::compatible::Cassandra;
@@ -117,7 +118,8 @@ pub struct Cassandra {
     pub sample_size: u16,
     /// The interval that is assumed at first. Default: 2 s.
     pub initial_value: Duration,
-    /// The longest interval that is learned. Default: 2 s, as in versions that compare it in the correct unit.
+    /// The longest interval that is learned. Default: 2 s, as in versions that compare it in the correct
+    /// unit.
     pub max_interval: Duration,
 }
 
@@ -151,10 +153,10 @@ impl Cassandra {
     }
 }
 
-/// The failure detector of chitchat. Its φ is the silence divided by the mean interval, without conversion to decades: a φ of 8
-/// is 3.47 in this crate.
+/// The failure detector of chitchat. Its φ is the silence divided by the mean interval, without the factor
+/// `log₁₀ e`, so its φ of 8 is 3.47 in this crate.
 ///
-/// chitchat does not judge a peer after a single heartbeat. This model uses the initial interval for it.
+/// chitchat does not compute φ after a single heartbeat. This model uses the initial interval in that case.
 ///
 /// ```
 /// use quorate_phi_detector::model::compatible::Chitchat;
@@ -174,8 +176,8 @@ pub struct Chitchat {
     pub max_interval: Duration,
     /// The interval that is assumed at first. Default: 5 s.
     pub initial_interval: Duration,
-    /// The permanent weight of the initial interval, as a number of intervals. Default: 5. Use 0 for versions without this prior:
-    /// then the initial interval counts once and leaves the window.
+    /// The permanent weight of the initial interval, as a number of intervals. Default: 5. Use 0 for versions
+    /// without this prior: then the initial interval counts once and leaves the window.
     pub prior_weight: u16,
 }
 
@@ -201,7 +203,7 @@ impl Chitchat {
         Ok(Exponential::new(window, self.initial_interval)?.with_weight(self.prior_weight))
     }
 
-    /// The threshold in decades.
+    /// The threshold, converted to this crate's unit of φ.
     ///
     /// # Errors
     /// The threshold is out of the range of [`Threshold`].

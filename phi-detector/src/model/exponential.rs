@@ -10,11 +10,13 @@ use crate::{
     nanos::{nanos, to_float},
 };
 
-/// Assumes exponentially distributed intervals: φ is the silence divided by the mean, in decades, as in Cassandra.
+/// Assumes exponentially distributed intervals, as Cassandra does: φ is `log₁₀ e` times the silence, divided
+/// by the mean interval.
 ///
-/// φ increases by 1 for every 2.3 mean intervals, however regular the heartbeats are: with a threshold of 8, a peer is
-/// suspected after 18.4 intervals. Choose it if heartbeats come by gossip or over many hops, or if losses make finer models
-/// inaccurate. It is slow and hardly ever wrong. It needs only the mean, for which a few intervals are enough.
+/// φ increases by 1 forevery 2.3 mean intervals, however regular the heartbeats are: with a threshold of 8,
+/// a peer is suspected after 18.4 intervals. Choose it if heartbeats come by gossip or over many hops, or if
+/// losses make finer models inaccurate. It is slow, and has few false positives. It needs only the mean, for
+/// which a few intervals are enough.
 ///
 /// ```
 /// use core::time::Duration;
@@ -23,7 +25,7 @@ use crate::{
 /// let model = Exponential::new(Window::new(1000, Duration::from_secs(10))?, Duration::from_secs(2))?;
 /// let mut peer = Detector::new(model);
 /// peer.heartbeat(Time::ZERO);
-/// let at = peer.deadline(&Threshold::new(8.0)?).expect("it was heard");
+/// let at = peer.deadline(&Threshold::new(8.0)?).expect("there was a heartbeat");
 /// assert_eq!(at.as_nanos(), 36_841_361_488); // 2 s · 8 · ln 10
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
@@ -37,8 +39,8 @@ pub struct Exponential<H = Window> {
 impl<H: Memory> Exponential<H> {
     /// Before the first interval, the model assumes intervals of `first`.
     ///
-    /// This initial interval is stored like a real one, until it leaves the memory. Make it rather too long than too short,
-    /// because it determines when a peer is suspected after its first heartbeat.
+    /// This initial interval is stored like a real one, until it leaves the memory. It determines when a peer
+    /// is suspected after its first heartbeat, so err on the long side.
     ///
     /// # Errors
     /// `first` is zero, or longer than the memory can store.
@@ -49,8 +51,9 @@ impl<H: Memory> Exponential<H> {
         Ok(Self { memory, first: nanos(first), weight: 0 })
     }
 
-    /// Gives the initial interval a permanent weight, as a number of intervals in addition to the stored ones. This is additive
-    /// smoothing as in chitchat. With 0 it counts once and leaves the memory, as in [`Exponential::new`].
+    /// Gives the initial interval a permanent weight, as a number of intervals in addition to the stored
+    /// ones. This is additive smoothing as in chitchat. With 0 it counts once and leaves the memory, as in
+    /// [`Exponential::new`].
     #[must_use]
     pub fn with_weight(self, weight: u16) -> Self {
         Self { weight, ..self }
@@ -116,11 +119,11 @@ impl<H: Memory> Model for Exponential<H> {
     }
 }
 
-/// The initial interval is out of range. It must not be zero, because a peer would be suspected directly after its first
-/// heartbeat.
+/// The initial interval is out of range. It must not be zero, because a peer would be suspected directly
+/// after its first heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the first interval is above zero and can be learned; {first:?} is not")]
+#[error("the first interval must be above zero and at most the longest interval, not {first:?}")]
 pub struct ExponentialError {
-    /// The refused value.
+    /// The rejected value.
     pub first: Duration,
 }

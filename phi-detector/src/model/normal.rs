@@ -10,12 +10,14 @@ use crate::{
     nanos::{nanos, to_float},
 };
 
-/// Assumes normally distributed intervals: the φ accrual detector as defined by Hayashibara et al. (2004, §4.3).
+/// Assumes normally distributed intervals: the φ accrual detector as defined by Hayashibara et al. (2004,
+/// §4.3).
 ///
-/// With a pause it works like Akka's detector but computes φ exactly: a heartbeat may exceed the mean by the pause before it
-/// counts as late. Choose it if heartbeats are hardly ever lost and jitter is what delays them. After one lost heartbeat the
-/// next one is a whole interval late. With little jitter that is so many standard deviations that no threshold can distinguish
-/// it from a crash; a pause of one interval solves this.
+/// With a pause it works like Akka's detector but computes φ exactly: a heartbeat may exceed the mean by the
+/// pause before it counts as late. Choose it if heartbeats are hardly ever lost and jitter is what delays
+/// them. After one lost heartbeat the next one is a whole interval late. With little jitter that is so many
+/// standard deviations that no threshold can distinguish it from a crash; a pause of one interval solves
+/// this.
 ///
 /// ```
 /// use std::time::Duration;
@@ -41,14 +43,16 @@ pub struct Normal<H = Window> {
 }
 
 impl Normal {
-    /// The model for heartbeats that are sent every `interval`: Akka's default settings, scaled from one second.
+    /// The model for heartbeats that are sent every `interval`: Akka's default settings, scaled from one
+    /// second.
     ///
-    /// It learns from the last 1,000 intervals, assumes a standard deviation of at least a tenth of `interval`, and tolerates a
-    /// pause of three intervals. With the default [`Threshold`], a steady peer is suspected after 4.6 intervals, and a new one
-    /// after 5.4. Intervals more than 5.3 times as long are not learned, so a peer that keeps sending that slowly is suspected
-    /// before each heartbeat.
+    /// It learns from the last 1,000 intervals, assumes a standard deviation of at least a tenth of
+    /// `interval`, and tolerates a pause of three intervals. With the default [`Threshold`], a steady peer is
+    /// suspected after 4.6 intervals, and a new one after 5.4. Intervals more than 5.3 times as long are not
+    /// learned, so a peer that keeps sending that slowly is suspected before each heartbeat.
     ///
-    /// In a monitor, set [`beat`](crate::monitor::Config::beat) to `interval` and [`stall`](crate::monitor::Config::stall) to twice that.
+    /// In a monitor, set [`beat`](crate::monitor::Config::beat) to `interval` and
+    /// [`stall`](crate::monitor::Config::stall) to twice that.
     ///
     /// # Errors
     /// The interval is below a microsecond or above four hours.
@@ -71,11 +75,11 @@ impl<H: Memory> Normal<H> {
     /// The smallest permitted `deviation_min`: silences are measured in nanoseconds.
     pub const DEVIATION_MIN: Duration = Duration::from_nanos(1);
 
-    /// Before the first interval, the model assumes intervals of `first`. The standard deviation is always taken to be at least
-    /// `deviation_min`.
+    /// Before the first interval, the model assumes intervals of `first`. The standard deviation is always
+    /// taken to be at least `deviation_min`.
     ///
-    /// Like Akka, it starts with two assumed intervals, a quarter shorter and a quarter longer than `first`. They leave the
-    /// memory like any others.
+    /// Like Akka, it starts with two assumed intervals, a quarter shorter and a quarter longer than `first`.
+    /// They leave the memory like any others.
     ///
     /// # Errors
     /// `deviation_min` is zero or longer than a day, or `first` is zero or too long for the memory.
@@ -107,7 +111,7 @@ impl<H: Memory> Normal<H> {
         &self.memory
     }
 
-    /// The centre of the distribution, and the inverse of its width.
+    /// The mean (including the pause) and the standard deviation.
     fn shape(&self, stats: &H::Stats) -> (f64, f64) {
         let deviation = self.memory.deviation(stats).max(self.deviation_min);
         (self.memory.mean(stats) + self.pause, deviation)
@@ -161,22 +165,24 @@ impl<H: Memory> Model for Normal<H> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum NormalError {
-    /// The minimum deviation is out of range. If it were zero, heartbeats without jitter would have no deviation.
-    #[error("the least deviation is above zero and at most a day, not {deviation_min:?}")]
+    /// The minimum deviation is out of range. If it were zero, heartbeats without jitter would have no
+    /// deviation.
+    #[error("the minimum deviation must be above zero and at most a day, not {deviation_min:?}")]
     DeviationMin {
-        /// The refused value.
+        /// The rejected value.
         deviation_min: Duration,
     },
-    /// The initial interval is out of range. If it were zero, a peer would be suspected directly after its first heartbeat.
-    #[error("the first interval is above zero, and a quarter more than it can be learned; {first:?} is not")]
+    /// The initial interval is out of range. If it were zero, a peer would be suspected directly after its
+    /// first heartbeat.
+    #[error("the first interval must be above zero and at most 80% of the longest interval, not {first:?}")]
     First {
-        /// The refused value.
+        /// The rejected value.
         first: Duration,
     },
     /// The pause is too long.
     #[error("a pause must be at most a day, not {pause:?}")]
     Pause {
-        /// The refused value.
+        /// The rejected value.
         pause: Duration,
     },
 }

@@ -21,26 +21,33 @@ use crate::{
     nanos::{nanos, to_float},
 };
 
-/// Assumes normally distributed intervals, and models outliers and losses separately. So outliers do not distort the normal
-/// intervals, and their real frequency limits φ.
+/// Assumes normally distributed intervals, and models outliers and losses separately. Outliers therefore do
+/// not distort the mean and deviation, and their observed frequency limits φ.
 ///
-/// An interval is an outlier if it exceeds the mean of the normal intervals by more than four standard deviations when it
-/// arrives. φ is the lower of two values: that of the normal distribution, and that of a longer outlier, where the excess over
-/// this limit is exponentially distributed (peaks over threshold: Pickands 1975). If heartbeats are numbered
-/// ([`Detector::stamped`](crate::Detector::stamped)), lost ones do not count as delay. A run of losses begins with one
-/// probability and continues with another (Gilbert 1960), and φ allows for as many whole intervals as such a run is likely to
-/// take. The probabilities of a long run and of a delay after it are added, so φ is up to log₁₀ 2 too high if both are equal.
+/// An interval is an outlier if, on arrival, it exceeds the mean of the normal intervals by more than four
+/// standard deviations. The excess over this limit is assumed to be exponentially distributed (peaks over
+/// threshold: Pickands 1975). φ is the lower of the values that the normal distribution and the outlier
+/// distribution give.
 ///
-/// No event is considered impossible because it has not been seen yet. The model adds one outlier to those in the window, a
-/// whole interval beyond the limit (Laplace's rule of succession). So n intervals support a φ of about log₁₀ n, and each
-/// further unit takes 2.3 mean excesses, as in [`Exponential`](crate::model::Exponential). Losses count as soon as there is one
-/// in the window.
+/// If heartbeats are numbered ([`Detector::stamped`](crate::Detector::stamped)), lost ones do not count as
+/// delay. A burst of losses begins with one probability and continues with another (Gilbert 1960), and φ
+/// allows for as many whole intervals as such a burst is likely to take. The model uses the greater of the
+/// probabilities of a long burst and of a delay, not their sum, so φ is up to log₁₀ 2 too high if both are
+/// equal.
 ///
-/// At most an eighth of the window are outliers. Further long intervals count as normal, so the model adapts to a sender that
-/// becomes slower. It adapts to a much faster one as old intervals leave the window.
+/// No event is considered impossible because it has not been seen yet. The model adds one outlier to those in
+/// the window, a whole interval beyond the limit (Laplace's rule of succession). So n intervals support a φ
+/// of about log₁₀ n, and each further unit takes 2.3 mean excesses, as in
+/// [`Exponential`](crate::model::Exponential). Losses count as soon as there is one in the window.
 ///
-/// Choose it if φ must be accurate despite losses and stalls. It detects crashes more slowly than models that do not expect
-/// such events, mainly at thresholds above log₁₀ n.
+/// At most an eighth of the intervals in the window are outliers. Further long intervals count as normal, so
+/// the model adapts to a sender that becomes slower. It adapts to a much faster one as old intervals leave
+/// the window.
+///
+/// Choose it if φ must be close to the real false-positive rate despite losses and stalls. That holds up to
+/// about log₁₀ n. Higher thresholds are extrapolated and can err either way: they are far too optimistic if
+/// the window has not seen the worst bursts of losses, or if the network changes. The model detects crashes
+/// more slowly than the others, mainly at those thresholds.
 ///
 /// ```
 /// use core::time::Duration;
@@ -54,11 +61,11 @@ use crate::{
 ///     now = now + ms(100);
 ///     peer.heartbeat(now);
 /// }
-/// // After a thousand heartbeats without an outlier, φ reaches 3 at the limit for outliers: 4 deviations of 1 ms.
+/// // After 1,000 heartbeats without an outlier, φ reaches 3 at the outlier limit: 4 deviations of 1 ms.
 /// let [suspect, evict] = [Threshold::new(3.0)?, Threshold::new(6.0)?];
 /// let after = |threshold| peer.deadline(threshold).map(|at| at.since(now).as_millis());
 /// assert_eq!(after(&suspect), Some(103));
-/// // They say nothing about one in a million, so the model allows for seven more intervals.
+/// // That says nothing about one in a million, so the model allows for seven more intervals.
 /// assert_eq!(after(&evict), Some(794));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
@@ -73,15 +80,16 @@ impl Tail {
     /// The minimum size of the window. Fewer intervals cannot contain outliers.
     pub const SAMPLES_MIN: u16 = 16;
 
-    /// Uses the size and limits of `window`. Before the first interval, the model assumes intervals of `first`. The standard
-    /// deviation is always taken to be at least `deviation_min`.
+    /// Uses the size and limits of `window`. Before the first interval, the model assumes intervals of
+    /// `first`. The standard deviation is always taken to be at least `deviation_min`.
     ///
-    /// It starts with two assumed intervals, a quarter shorter and a quarter longer than `first`, which leave the window like any
-    /// others. Intervals above the window's maximum are handled as the window says, including their losses.
+    /// It starts with two assumed intervals, a quarter shorter and a quarter longer than `first`, which leave
+    /// the window like any others. Intervals above the window's maximum are handled as the window says,
+    /// including their losses.
     ///
     /// # Errors
-    /// The window has fewer than [`Tail::SAMPLES_MIN`] samples, `deviation_min` is zero or longer than a day, or `first` is zero
-    /// or, with a quarter added, longer than the window's maximum.
+    /// The window has fewer than [`Tail::SAMPLES_MIN`] samples, `deviation_min` is zero or longer than a day,
+    /// or `first` is zero or, with a quarter added, longer than the window's maximum.
     pub fn new(window: Window, deviation_min: Duration, first: Duration) -> Result<Self, TailError> {
         if window.samples() < Self::SAMPLES_MIN {
             return Err(TailError::Samples { samples: window.samples() });
@@ -123,11 +131,12 @@ impl Tail {
         Shape::new(mean, deviation, outliers, losses)
     }
 
-    /// Whether an interval is an outlier. It is not if there are already as many outliers as the window may have.
+    /// Whether an interval is an outlier. It is not if there are already as many outliers as the window may
+    /// have.
     fn is_outlier(&self, stats: &TailStats, value: u32) -> bool {
-        let room = (u32::from(stats.outliers) + 1) * OUTLIERS_PART <= stats.len() + 1;
+        let may_be_outlier = (u32::from(stats.outliers) + 1) * OUTLIERS_PART <= stats.len() + 1;
         let (mean, deviation) = self.body(stats);
-        room && f64::from(value) * self.window.scale() > limit(mean, deviation)
+        may_be_outlier && f64::from(value) * self.window.scale() > limit(mean, deviation)
     }
 
     fn remember(&self, stats: &mut TailStats, ring: &mut [u32], interval: u64, lost: u32) -> bool {
@@ -152,7 +161,8 @@ const fn float_of(sum: u64) -> f64 {
     sum as f64
 }
 
-/// The data that [`Tail`] keeps for one peer: sums over the window, and the write position in the ring buffer.
+/// The data that [`Tail`] keeps for one peer: sums over the window, and the write position in the ring
+/// buffer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TailStats {
     sum: u64,
@@ -247,7 +257,7 @@ impl Model for Tail {
                 Beyond::Clamp => learned = Learned::Clamped,
             }
         }
-        // Lost heartbeats are no delay, so divide the interval by the number of heartbeats that were sent.
+        // Lost heartbeats do not count as delay, so divide the interval by the number of heartbeats sent.
         let interval = (sample.interval / (u64::from(sample.missed) + 1)).min(longest);
         if self.remember(stats, ring, interval, sample.missed) { learned } else { Learned::Dropped }
     }
@@ -272,19 +282,21 @@ pub enum TailError {
     /// The window is too small to contain outliers.
     #[error("the window needs at least {} samples to contain outliers, not {samples}", Tail::SAMPLES_MIN)]
     Samples {
-        /// The refused size.
+        /// The rejected size.
         samples: u16,
     },
-    /// The minimum deviation is out of range. If it were zero, heartbeats without jitter would have no deviation.
-    #[error("the least deviation is above zero and at most a day, not {deviation_min:?}")]
+    /// The minimum deviation is out of range. If it were zero, heartbeats without jitter would have no
+    /// deviation.
+    #[error("the minimum deviation must be above zero and at most a day, not {deviation_min:?}")]
     DeviationMin {
-        /// The refused value.
+        /// The rejected value.
         deviation_min: Duration,
     },
-    /// The initial interval is out of range. If it were zero, a peer would be suspected directly after its first heartbeat.
-    #[error("the first interval is above zero, and a quarter more than it can be learned; {first:?} is not")]
+    /// The initial interval is out of range. If it were zero, a peer would be suspected directly after its
+    /// first heartbeat.
+    #[error("the first interval must be above zero and at most 80% of the longest interval, not {first:?}")]
     First {
-        /// The refused value.
+        /// The rejected value.
         first: Duration,
     },
 }

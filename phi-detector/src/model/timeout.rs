@@ -12,9 +12,10 @@ use crate::{
 
 /// Suspects a peer after a fixed time. This is the baseline for all other models.
 ///
-/// It learns nothing and stores nothing. φ is the silence divided by the timeout, so a threshold of 1 is the timeout itself,
-/// and 2.5 is two and a half timeouts. It is *not* a probability, and says nothing about how often a suspicion is wrong. Choose
-/// it if a duration is agreed, as for a lease or a session, or if you want the simplest behaviour.
+/// It learns nothing and stores nothing. φ is the silence divided by the timeout, so a threshold of 1 is the
+/// timeout itself, and 2.5 is two and a half timeouts. It is *not* a probability, and says nothing about how
+/// often a suspicion is wrong. Choose it if a duration is agreed, as for a lease or a session, or if you want
+/// the simplest behaviour.
 ///
 /// ```
 /// use core::time::Duration;
@@ -72,10 +73,10 @@ impl Model for Timeout {
     }
 }
 
-/// The duration cannot be a timeout.
+/// The timeout is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a timeout must be above zero and at most a day, not {timeout:?}")]
 pub struct TimeoutError {
-    /// The refused value.
+    /// The rejected value.
     pub timeout: Duration,
 }

@@ -1,6 +1,4 @@
-//! Sends heartbeats in batches, spread over the interval, and at the same time of each interval for each peer.
-//!
-//! The places in a round are fixed (0, ½, ¼, ¾ of it and so on), so no peer's place moves when another one joins.
+//! Sends heartbeats in batches that are spread over the interval. Each peer keeps its offset.
 
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -12,16 +10,17 @@ use crate::{Model, Stamp};
 
 /// The schedule of heartbeats.
 ///
-/// Peers are assigned to slots by their number, `batch` peers to each. The times of the slots are 0, ½, ¼, ¾, ⅛ … of a round
-/// (van der Corput's sequence). So any number of slots is spread evenly, and no slot moves when another is added; otherwise a
-/// peer would suspect this node because its heartbeats shift. The number of the round is the sequence number of its heartbeats.
+/// Peers are assigned to slots by their number, `batch` peers to each. The times of the slots are 0, ½, ¼, ¾,
+/// ⅛ … of a round (van der Corput's sequence). So any number of slots is spread evenly, and no slot moves
+/// when another is added; otherwise a peer would suspect this node because its heartbeats shift. The number
+/// of the round is the sequence number of its heartbeats.
 #[derive(Clone, Debug)]
 pub(super) struct Beats {
     interval: u64,
     batch: u32,
     /// The number of peers in each slot that get heartbeats.
     slots: Vec<u32>,
-    /// The start of the present round.
+    /// The start of the current round.
     begun: Time,
     round: u64,
     /// The last slot of this round that has been handled.
@@ -81,7 +80,8 @@ impl Beats {
         self.next = self.next.map(|next| next.min((is_over, part)));
     }
 
-    /// Starts the next round if this one is over and has no slot left. Then the times of all slots are unambiguous.
+    /// Starts the next round if this one is over and has no slot left, so that the times of all slots are
+    /// unambiguous.
     fn roll(&mut self, now: Time) {
         let Some((true, part)) = self.next else { return };
         let begun = self.begun.as_nanos().saturating_add(self.interval);
@@ -127,8 +127,8 @@ impl Beats {
         Time::from_nanos(begun.saturating_add(u64::try_from(offset).unwrap_or(u64::MAX)))
     }
 
-    /// Takes the slot that is due. Rounds that were missed completely are skipped, because their heartbeats would all say the
-    /// same.
+    /// Takes the slot that is due. Rounds that were missed completely are skipped, because their heartbeats
+    /// would be redundant.
     fn take(&mut self, now: Time) -> Option<u32> {
         let at = self.deadline().filter(|at| *at <= now)?;
         let (is_of_next_round, part) = self.next?;

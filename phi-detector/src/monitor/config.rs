@@ -10,9 +10,10 @@ use crate::{Model, Threshold};
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{NodeId, Time, Threshold, model::Timeout, monitor::{Config, ConfigError, Monitor}};
+/// use quorate_phi_detector::{NodeId, Time, Threshold, model::Timeout};
+/// use quorate_phi_detector::monitor::{Config, ConfigError, Monitor};
 ///
-/// // Heartbeats every 200 ms. A peer is suspected after a second of silence, and given up after five.
+/// // Heartbeats every 200 ms. A peer is suspected after a second of silence, and evicted after five.
 /// let ms = Duration::from_millis;
 /// let levels = vec![Threshold::new(1.0)?, Threshold::new(5.0)?];
 /// let config = Config {
@@ -31,26 +32,29 @@ pub struct Config<M> {
     pub id: NodeId,
     /// The model for all peers.
     pub model: M,
-    /// The values of φ to report, in ascending order: for example 1 to reroute requests, 3 to ask other nodes, 8 to give up.
+    /// The thresholds to report, in ascending order: for example 1 to reroute requests, 3 to ask other nodes,
+    /// 8 to evict the peer.
     pub levels: Vec<Threshold>,
     /// The interval between heartbeats to each peer. `None` if this node only listens.
+    #[doc(alias = "heartbeat_interval")]
     pub beat: Option<Duration>,
-    /// The number of heartbeats that are sent at once. More peers are spread over the interval.
+    /// The number of heartbeats that one step sends. Further batches are spread over the interval.
     pub batch: usize,
-    /// How late a step may be before the whole node counts as paused. The monitor's clock is then set back by the delay plus this
-    /// time, during which the backlog is read. `None` disables the detection of pauses. Choose it well above the delays of a busy
-    /// scheduler, and below the time in which the levels are reached.
+    /// How late a step may be before the monitor assumes a local pause. Its clock is then set back by the
+    /// delay plus this time, which allows it to read the backlog. `None` disables pause detection. Choose it
+    /// well above the delays of a busy scheduler, and below the time in which the levels are reached.
+    #[doc(alias = "max_local_pause")]
     pub stall: Option<Duration>,
-    /// Do not learn an interval if this level, counted from 0, was reached during it, because the peer was away. If it happens
-    /// twice in a row, the peer has become slower, and the second interval is learned. (Akka learns none of them, and suspects
-    /// such a peer for ever.) `None` learns all intervals.
+    /// Treats an interval during which this level (counted from 0) was reached as an outage, and does not
+    /// learn it. If that happens twice in a row, the peer has become slower, and the second interval is
+    /// learned. (Akka learns none of them, and keeps suspecting such a peer.) `None` learns all intervals.
     pub unlearned: Option<u8>,
     /// The maximum number of watched peers.
     pub peers_max: usize,
     /// The number of peers for which memory is allocated at the start. More memory is allocated when needed.
     pub peers_reserved: usize,
-    /// The maximum number of levels that one step reports. The rest follows in the next step, 1 ns later. One step can postpone
-    /// the deadlines of sixteen times as many peers.
+    /// The maximum number of levels that one step reports. The remaining ones follow in the next step, 1 ns
+    /// later. One step can postpone the deadlines of sixteen times as many peers.
     pub fires_max: usize,
 }
 
@@ -62,7 +66,8 @@ impl<M> Config<M> {
     /// The maximum of `beat` and `stall`.
     pub const SPAN_MAX: Duration = Duration::from_secs(24 * 3600);
 
-    /// The default settings: a heartbeat per second in batches of 64, and a node counts as paused if a step is a second late.
+    /// The default settings: a heartbeat per second in batches of 64, and a node counts as paused if a step
+    /// is a second late.
     pub const fn new(id: NodeId, model: M, levels: Vec<Threshold>) -> Self {
         Self {
             id,
@@ -135,28 +140,28 @@ pub enum ConfigError {
     /// The interval between heartbeats is zero or above the limit.
     #[error("the interval between heartbeats must be above zero and at most {:?}, not {beat:?}", Config::<()>::SPAN_MAX)]
     Beat {
-        /// The refused value.
+        /// The rejected value.
         beat: Duration,
     },
     /// The stall is zero or above the limit.
     #[error("the stall must be above zero and at most {:?}, not {stall:?}", Config::<()>::SPAN_MAX)]
     Stall {
-        /// The refused value.
+        /// The rejected value.
         stall: Duration,
     },
     /// `unlearned` names a level that does not exist.
     #[error("there is no level {unlearned} for `unlearned`: there are {levels}, counted from 0")]
     Unlearned {
-        /// The refused level.
+        /// The rejected level.
         unlearned: u8,
         /// The number of levels.
         levels: usize,
     },
     /// `batch` or `fires_max` is 0.
-    #[error("a batch, and the peers that one step looks at, are at least one")]
+    #[error("`batch` and `fires_max` must be at least 1")]
     NothingAtOnce,
     /// `peers_max` is 0 or above the limit, or below `peers_reserved`.
-    #[error("from 1 to {} peers, and room for them at most, not {peers} and {reserved}", Config::<()>::PEERS_MAX)]
+    #[error("`peers_max` must be 1 to {} and at least `peers_reserved` ({reserved}), not {peers}", Config::<()>::PEERS_MAX)]
     Peers {
         /// The value of `peers_max`.
         peers: usize,

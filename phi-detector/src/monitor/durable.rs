@@ -36,7 +36,7 @@ impl<M: Model> Durable for Monitor<M> {
 
     fn recover(config: Config<M>, image: Image, _seed: u64, now: Time) -> Result<Self, RecoverError> {
         let generation = image.generation.checked_add(1).ok_or(RecoverError::NoMoreLives)?;
-        Ok(Self::unborn(config, generation, image.generation, true, now)?)
+        Ok(Self::create(config, generation, image.generation, true, now)?)
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
@@ -47,7 +47,8 @@ impl<M: Model> Durable for Monitor<M> {
 }
 
 impl<M: Model> Monitor<M> {
-    /// Persists the generation of this start, if that has not happened yet. No heartbeat is sent before it is durable.
+    /// Persists the generation of this start, if that has not happened yet. No heartbeat is sent before it is
+    /// durable.
     pub(super) fn begin(&mut self, now: Time, out: &mut OutboxOf<Self>) -> bool {
         let Birth::Unborn { is_recorded, .. } = self.birth else { return false };
         if is_recorded {

@@ -8,7 +8,7 @@ use crate::Stamp;
 /// Commands from the local caller. Each one leads to one [`Event::Done`] or [`Event::Refused`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Command {
-    /// Watch a peer, or change how it is watched. The silence of a peer without heartbeats starts now.
+    /// Start to watch a peer, or change its [`Duty`]. The wait for its first heartbeat starts now.
     Watch {
         /// The peer.
         peer: NodeId,
@@ -16,26 +16,29 @@ pub enum Command {
         duty: Duty,
     },
     /// Stop watching a peer. There will be no more events about it.
+    #[doc(alias("unwatch", "remove"))]
     Forget {
         /// The peer.
         peer: NodeId,
     },
-    /// Record a sign of life that came in another way: by a message of another protocol, or through another node.
+    /// Record a heartbeat that arrived out of band: a message of another protocol, or one relayed by another
+    /// node.
+    #[doc(alias = "heartbeat")]
     Heard {
         /// The peer.
         peer: NodeId,
         /// The stamp of the heartbeat, if it has one.
         stamp: Option<Stamp>,
     },
-    /// The whole node was paused until now and received nothing. Do not use it with [`stall`](super::Config::stall), which
-    /// detects pauses automatically; the pause would count twice.
+    /// The whole node was paused until now and received nothing. Do not use it with
+    /// [`stall`](super::Config::stall), which detects pauses automatically; the pause would count twice.
     Paused {
         /// The length of the pause.
         span: Duration,
     },
 }
 
-/// What the monitor does for a peer.
+/// Whether the monitor sends heartbeats to a peer, expects them from it, or both.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Duty {
     /// Send heartbeats to it, and expect heartbeats from it.
@@ -48,7 +51,7 @@ pub enum Duty {
 }
 
 impl Duty {
-    pub(super) const fn hears(self) -> bool {
+    pub(super) const fn expects_heartbeats(self) -> bool {
         matches!(self, Self::Both | Self::Hear)
     }
 
@@ -60,7 +63,8 @@ impl Duty {
 /// Events for the local caller. A peer reaches levels 0, 1 and so on, and is then trusted again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Event {
-    /// φ of a peer has reached a level.
+    /// A peer is suspected: its φ has reached a level.
+    #[doc(alias("suspected", "unreachable"))]
     Reached {
         /// The peer.
         peer: NodeId,
@@ -69,7 +73,8 @@ pub enum Event {
         /// The length of the silence when the level was reached, without pauses of this node.
         silence: Duration,
     },
-    /// There was a heartbeat from a peer that had reached a level.
+    /// A peer that had reached a level has sent a heartbeat, and is no longer suspected.
+    #[doc(alias = "reachable")]
     Trusted {
         /// The peer.
         peer: NodeId,
@@ -78,7 +83,8 @@ pub enum Event {
         /// The length of its silence, without pauses of this node.
         silence: Duration,
     },
-    /// A peer has restarted. It may have lost its state, and the monitor has discarded what it had learned about it.
+    /// A peer has restarted. It may have lost its state, and the monitor has discarded what it had learned
+    /// about it.
     Restarted {
         /// The peer.
         peer: NodeId,
@@ -95,18 +101,18 @@ pub enum Event {
         /// The tag of the command.
         tag: Tag,
     },
-    /// A command was refused; nothing has changed.
+    /// A command was rejected; nothing has changed.
     Refused {
         /// The tag of the command.
         tag: Tag,
-        /// The refused command.
+        /// The rejected command.
         command: Command,
         /// The reason.
         refusal: Refusal,
     },
 }
 
-/// Why a command is refused.
+/// Why a command is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum Refusal {
@@ -134,7 +140,7 @@ pub enum Refusal {
     /// The pause is longer than the node has run.
     #[error("a pause of {span:?} is longer than the {max:?} that the node has run")]
     TooLong {
-        /// The refused length.
+        /// The rejected length.
         span: Duration,
         /// The time that the node has run, without pauses.
         max: Duration,

@@ -2,7 +2,7 @@ use core::time::Duration;
 
 use quorate_machine::{OutboxOf, Time};
 
-use super::{event::Event, hear::due, peers::Peer, state::Monitor};
+use super::{event::Event, peers::Peer, receive::due, state::Monitor};
 use crate::Model;
 
 impl<M: Model> Monitor<M> {

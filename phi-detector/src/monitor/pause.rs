@@ -1,5 +1,5 @@
-//! The monitor's own clock, which stops while the whole node is paused, because silences during a pause say nothing about
-//! peers.
+//! The monitor's own clock, which stops while the whole node is paused, because silences during a pause say
+//! nothing about peers.
 
 use core::time::Duration;
 
@@ -7,23 +7,24 @@ use quorate_machine::{Clock, Time};
 
 use crate::nanos::nanos;
 
-/// A clock that each pause sets back. It starts at [`EPOCH`] nanoseconds, so that a pause longer than its running time does not
-/// make it negative.
+/// A clock that each pause sets back. It starts at [`EPOCH`] nanoseconds, so that a pause longer than its
+/// running time does not make it negative.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OwnClock {
     clock: Clock,
     started: Time,
-    /// The present time.
+    /// The current time.
     latest: u64,
-    /// The difference to the driver's clock.
+    /// The total time by which the clock has been set back.
     behind: u64,
-    /// The end of the latest pause, including the time to read its backlog. Intervals that began earlier are not learned.
-    whole_since: u64,
+    /// The end of the latest pause, including the time to read its backlog. Intervals that began earlier are
+    /// not learned.
+    pause_end: u64,
 }
 
 impl OwnClock {
     pub(super) const fn starting(now: Time) -> Self {
-        Self { clock: Clock::starting(now), started: now, latest: EPOCH, behind: 0, whole_since: 0 }
+        Self { clock: Clock::starting(now), started: now, latest: EPOCH, behind: 0, pause_end: 0 }
     }
 
     /// Advances to `now`, or to the latest instant so far if that is later.
@@ -38,7 +39,7 @@ impl OwnClock {
         self.clock.latest()
     }
 
-    /// The present time.
+    /// The current time.
     pub(super) const fn latest(&self) -> u64 {
         self.latest
     }
@@ -68,13 +69,13 @@ impl OwnClock {
         self.behind = self.behind.saturating_add(nanos(span)).saturating_add(nanos(grace));
         // Heartbeats that were received before this call may have a later time than the clock has now.
         let end = self.at(now + grace).max(self.latest.saturating_add(1));
-        self.whole_since = self.whole_since.max(end);
+        self.pause_end = self.pause_end.max(end);
         self.latest = self.at(now);
     }
 
     /// Whether there was no pause since this instant.
-    pub(super) fn is_whole_since(&self, own: u64) -> bool {
-        own >= self.whole_since
+    pub(super) fn no_pause_since(&self, own: u64) -> bool {
+        own >= self.pause_end
     }
 }
 

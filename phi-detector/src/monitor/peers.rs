@@ -1,4 +1,5 @@
-//! The peers, indexed by number. The data that every heartbeat needs is in one array, and all ring buffers are in another.
+//! The peers, indexed by number. The data that every heartbeat needs is in one array, and all ring buffers
+//! are in another.
 
 use alloc::{vec, vec::Vec};
 use core::hash::{BuildHasher, Hasher};
@@ -13,19 +14,21 @@ use crate::{
     pulse::{Heard, Pulse},
 };
 
-/// The data that every heartbeat needs. Fits into a cache line with the statistics of a window or a decaying memory.
+/// The data that every heartbeat needs. Fits into a cache line with the statistics of a window or a decaying
+/// memory.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Peer<S> {
-    /// The start of the present silence on the monitor's clock.
+    /// The start of the current silence on the monitor's clock.
     pub(super) last: u64,
     stamp: Stamp,
-    /// The instant of the next level on the monitor's clock, unless there is a heartbeat; `u64::MAX` if there is none.
+    /// The instant of the next level on the monitor's clock, unless there is a heartbeat; `u64::MAX` if there
+    /// is none.
     pub(super) due: u64,
     pub(super) stats: S,
     /// The number of levels that it has reached.
     pub(super) level: u8,
     heard: Heard,
-    /// Whether the last interval was not learned because the peer was away.
+    /// Whether the last interval was treated as an outage and not learned.
     pub(super) was_away: bool,
     /// `None` if the place is free.
     pub(super) duty: Option<Duty>,
@@ -41,9 +44,9 @@ impl<S> Peer<S> {
     }
 
     /// Records a heartbeat. Returns its kind and the length of the silence before it.
-    pub(super) fn hear(&mut self, own: u64, stamp: Option<Stamp>) -> (Beat, u64) {
+    pub(super) fn on_heartbeat(&mut self, own: u64, stamp: Option<Stamp>) -> (Beat, u64) {
         let mut pulse = Pulse { last: self.last, stamp: self.stamp, heard: self.heard };
-        let heard = pulse.hear(quorate_machine::Time::from_nanos(own), stamp);
+        let heard = pulse.on_heartbeat(quorate_machine::Time::from_nanos(own), stamp);
         Pulse { last: self.last, stamp: self.stamp, heard: self.heard } = pulse;
         heard
     }
@@ -61,8 +64,8 @@ impl<S> Peer<S> {
         self.heard != Heard::Never
     }
 
-    pub(super) fn hears(&self) -> bool {
-        self.duty.is_some_and(Duty::hears)
+    pub(super) fn expects_heartbeats(&self) -> bool {
+        self.duty.is_some_and(Duty::expects_heartbeats)
     }
 
     pub(super) fn beats(&self) -> bool {
@@ -126,7 +129,8 @@ impl<M: Model> Peers<M> {
         Some((peer, ring))
     }
 
-    /// Adds a new peer without a duty, and returns its number. A reused place was already cleared when it became free.
+    /// Adds a new peer without a duty, and returns its number. A reused place was already cleared when it
+    /// became free.
     pub(super) fn insert(&mut self, id: NodeId, model: &M, own: u64) -> Option<u32> {
         let number = match self.free.pop() {
             Some(number) => number,
@@ -192,7 +196,8 @@ impl Hasher for Mixer {
         }
     }
 
-    /// XOR of both halves of a product with the golden ratio. Every bit of the id affects the lowest and the highest bits.
+    /// XOR of both halves of a product with the golden ratio. Every bit of the id affects the lowest and the
+    /// highest bits.
     #[expect(clippy::cast_possible_truncation, reason = "the two halves")]
     fn write_u64(&mut self, word: u64) {
         let product = u128::from((self.0 ^ word).wrapping_add(OFFSET)) * u128::from(GOLDEN);
@@ -215,12 +220,13 @@ mod tests {
 
     use super::*;
 
-    /// Ids that differ in a few bits only, wherever these are, meet about as often as any.
+    /// Ids that differ in only a few bits, at any position, collide about as often as random ones.
     #[test]
     fn ids_are_spread() {
         for shift in (0..=56).step_by(4) {
             let hashes: Vec<u64> = (0..256_u64).map(|id| Mix.hash_one(NodeId(id << shift))).collect();
-            // What a table finds its place by, and what it tells entries apart by: 162 of 256, and 111 of 128 by chance.
+            // The table uses the low bits for the bucket and the high bits as a tag. Random hashes would give
+            // 162 of 256 and 111 of 128 distinct values.
             let low: BTreeSet<_> = hashes.iter().map(|hash| hash & 0xff).collect();
             let high: BTreeSet<_> = hashes.iter().map(|hash| hash >> 57).collect();
             assert!(low.len() > 130 && high.len() > 85, "shift {shift}: {} and {}", low.len(), high.len());

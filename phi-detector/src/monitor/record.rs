@@ -1,6 +1,6 @@
 use thiserror::Error;
 
-/// Records for stable storage.
+/// Records for the write-ahead log (WAL).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
@@ -11,8 +11,8 @@ pub enum Record {
     },
 }
 
-/// The state that the records add up to. It does not include the list of watched peers, which the caller submits again after a
-/// restart.
+/// The persistent state, rebuilt from the records. It does not include the list of watched peers, which the
+/// caller submits again after a restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Image {
@@ -35,11 +35,11 @@ impl Image {
     }
 }
 
-/// A record cannot follow the previous ones, so the journal is damaged.
+/// A record cannot follow the previous ones, so the log is corrupt.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RecordError {
-    /// The generation is not above the previous one.
+    /// The generation is 0, or below the previous one.
     #[error("generation {generation} follows generation {before}")]
     Younger {
         /// The generation in the record.

@@ -11,11 +11,13 @@ use super::{
 };
 use crate::{Model, agenda::Agenda, nanos::nanos};
 
-/// Watches many peers. See the [module documentation](super), and the [guide](crate::guide) for an event loop.
+/// A failure detector for many peers that also sends the heartbeats. See the [module documentation](super),
+/// and the [guide](crate::guide) for an event loop.
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{Effect, NodeId, Stepper, Threshold, Time, model::Timeout, monitor::{Command, Config, Duty, Event, Monitor}};
+/// use quorate_phi_detector::{Effect, NodeId, Stepper, Threshold, Time, model::Timeout};
+/// use quorate_phi_detector::monitor::{Command, Config, Duty, Event, Monitor};
 ///
 /// let second = Duration::from_secs(1);
 /// let levels = vec![Threshold::new(1.0)?, Threshold::new(3.0)?];
@@ -25,7 +27,7 @@ use crate::{Model, agenda::Agenda, nanos::nanos};
 /// assert_eq!(node.poll(Time::ZERO), Some(Effect::Emit(Event::Done { tag })));
 /// assert_eq!(node.poll(Time::ZERO), None);
 ///
-/// // A peer that never sends a heartbeat is suspected as well. There is no need to poll before the timeout.
+/// // A peer that never sends a heartbeat is suspected too. There is no need to poll before the timeout.
 /// assert_eq!(node.timeout(Time::ZERO), second);
 /// let reached = Event::Reached { peer: NodeId(2), level: 0, silence: second };
 /// assert_eq!(node.poll(Time::ZERO + second), Some(Effect::Emit(reached)));
@@ -35,7 +37,7 @@ use crate::{Model, agenda::Agenda, nanos::nanos};
 pub struct Monitor<M: Model> {
     pub(super) config: Config<M>,
     pub(super) clock: OwnClock,
-    /// The delay, in nanoseconds, from which on the node counts as paused.
+    /// The delay, in nanoseconds, beyond which the node counts as paused.
     pub(super) stall: u64,
     pub(super) peers: Peers<M>,
     pub(super) agenda: Agenda,
@@ -50,7 +52,7 @@ pub struct Monitor<M: Model> {
     pub(super) counts: Aside<Counts>,
 }
 
-/// Without the samples and timers. [`Monitor::peers`] has the state of each peer.
+/// Omits the samples and timers. [`Monitor::peers`] has the state of each peer.
 impl<M: Model> fmt::Debug for Monitor<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Monitor")
@@ -74,16 +76,16 @@ pub(super) enum Birth {
 }
 
 impl<M: Model> Monitor<M> {
-    /// A monitor for a driver without a disk. It writes no records. The caller must pass a `generation` greater than those of all
-    /// previous starts; the wall-clock time of the start is suitable.
+    /// A monitor for a driver without a disk. It writes no records. The caller must pass a `generation`
+    /// greater than those of all previous starts; the wall-clock time of the start is suitable.
     ///
     /// # Errors
     /// The configuration is invalid.
     pub fn new(config: Config<M>, generation: u64, now: Time) -> Result<Self, ConfigError> {
-        Self::unborn(config, generation, 0, false, now)
+        Self::create(config, generation, 0, false, now)
     }
 
-    pub(super) fn unborn(
+    pub(super) fn create(
         config: Config<M>,
         generation: u64,
         recorded: u64,

@@ -14,7 +14,7 @@ pub struct Status<S> {
     pub duty: Duty,
     /// The highest level that its silence has reached, counted from 0. `None` if it is trusted.
     pub level: Option<u8>,
-    /// Whether there was a heartbeat since it is watched.
+    /// Whether a heartbeat has arrived since the monitor began to watch it.
     pub was_heard: bool,
     /// Its latest stamp, if its heartbeats have any.
     pub stamp: Option<Stamp>,
@@ -27,11 +27,11 @@ pub struct Status<S> {
 pub struct Counts {
     /// Heartbeats that were not stale.
     pub heard: u64,
-    /// Heartbeats that were repeated, out of order, relayed, or from an old generation.
+    /// Heartbeats that were ignored as duplicates, out of order, or from an old generation.
     pub stale: u64,
     /// Heartbeats from nodes that are not watched for heartbeats.
     pub strangers: u64,
-    /// Intervals that were not learned because this node was paused or the peer was away.
+    /// Intervals that were not learned because of a local pause or an outage of the peer.
     pub unlearned: u64,
     /// Intervals that were too long to be learned.
     pub dropped: u64,
@@ -49,19 +49,19 @@ pub struct Counts {
     pub backwards: u64,
     /// Wakes at or after the deadline.
     pub wakes: u64,
-    /// Wakes of these without anything to do. They happen if the deadlines of more peers move at once than one step can correct.
+    /// Those of `wakes` that had nothing to do. They happen if more deadlines move than one step can correct.
     pub idle: u64,
 }
 
 impl<M: Model> Monitor<M> {
-    /// The suspicion of the peer's silence: see [`Model::phi`]. `None` if no heartbeats are expected from it.
+    /// The peer's current suspicion level; see [`Model::phi`]. `None` if no heartbeats are expected from it.
     pub fn phi(&self, peer: NodeId, now: Time) -> Option<f64> {
-        let peer = self.peers.get(self.peers.number(peer)?).filter(|peer| peer.hears())?;
+        let peer = self.peers.get(self.peers.number(peer)?).filter(|peer| peer.expects_heartbeats())?;
         Some(self.config.model.phi(&peer.stats, self.clock.at(now).saturating_sub(peer.last)))
     }
 
-    /// The instant of the peer's next level, unless there is a heartbeat or a pause of this node first. `None` if no heartbeats
-    /// are expected from it or all levels are reached.
+    /// The instant of the peer's next level, unless there is a heartbeat or a pause of this node first.
+    /// `None` if no heartbeats are expected from it or all levels are reached.
     pub fn due(&self, peer: NodeId) -> Option<Time> {
         let peer = self.peers.get(self.peers.number(peer)?)?;
         self.clock.world(peer.due()?)
@@ -72,7 +72,8 @@ impl<M: Model> Monitor<M> {
         status(peer, self.peers.get(self.peers.number(peer)?)?)
     }
 
-    /// The states of all peers. Their order depends only on the sequence of commands that watched and forgot them.
+    /// The states of all peers. Their order depends only on the sequence of commands that watched and forgot
+    /// them.
     pub fn peers(&self) -> impl Iterator<Item = Status<M::Stats>> {
         self.peers.iter().filter_map(|(id, peer, _)| status(id, peer))
     }

@@ -75,7 +75,7 @@ impl<M: Model> Monitor<M> {
     fn on_message(&mut self, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
         let Message::Heartbeat(stamp) = message;
         // The error says that the sender is not watched, or not for heartbeats.
-        if self.hear(from, Some(stamp), out).is_err() {
+        if self.on_heartbeat(from, Some(stamp), out).is_err() {
             self.counts.strangers += 1;
         }
     }

@@ -6,7 +6,7 @@ use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 
 use super::{
     event::{Command, Duty, Event, Refusal},
-    hear::due,
+    receive::due,
     state::Monitor,
 };
 use crate::Model;
@@ -16,7 +16,7 @@ impl<M: Model> Monitor<M> {
         let done = match command {
             Command::Watch { peer, duty } => self.watch(now, peer, duty),
             Command::Forget { peer } => self.forget(peer),
-            Command::Heard { peer, stamp } => self.hear(peer, stamp, out),
+            Command::Heard { peer, stamp } => self.on_heartbeat(peer, stamp, out),
             Command::Paused { span } => self.paused(now, span),
         };
         out.emit(match done {
@@ -42,22 +42,22 @@ impl<M: Model> Monitor<M> {
                 number.ok_or(Refusal::TooMany { max })?
             }
         };
-        self.charge(now, number, Some(duty));
+        self.set_duty(now, number, Some(duty));
         Ok(())
     }
 
     /// Changes the duty of a peer.
-    fn charge(&mut self, now: Time, number: u32, duty: Option<Duty>) {
+    fn set_duty(&mut self, now: Time, number: u32, duty: Option<Duty>) {
         let Some((peer, _)) = self.peers.get_mut(number) else { return };
         let before = core::mem::replace(&mut peer.duty, duty);
-        if peer.hears() != before.is_some_and(Duty::hears) {
-            // The monitor starts or stops to expect heartbeats.
+        if peer.expects_heartbeats() != before.is_some_and(Duty::expects_heartbeats) {
+            // The monitor starts or stops expecting heartbeats.
             let before = peer.due;
             self.peers.renew(number, &self.config.model, self.clock.latest());
             if let Some((peer, _)) = self.peers.get_mut(number) {
                 peer.due = due(&self.config.model, &self.config.levels, peer);
             }
-            self.put_off(number, before);
+            self.reschedule(number, before);
         }
         let (beats, beaten) = (duty.is_some_and(Duty::beats), before.is_some_and(Duty::beats));
         match &mut self.beats {
@@ -69,7 +69,7 @@ impl<M: Model> Monitor<M> {
 
     fn forget(&mut self, peer: NodeId) -> Result<(), Refusal> {
         let number = self.peers.number(peer).ok_or(Refusal::NotWatched { peer })?;
-        self.charge(Time::ZERO, number, None);
+        self.set_duty(Time::ZERO, number, None);
         self.agenda.remove(number);
         self.peers.remove(peer);
         self.settle();

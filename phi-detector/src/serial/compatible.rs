@@ -43,7 +43,8 @@ macro_rules! validated {
             }
         }
 
-        /// Missing fields get their defaults. Rejects unknown fields, and settings without a model or a threshold.
+        /// Missing fields get their defaults. Rejects unknown fields, and settings without a model or a
+        /// threshold.
         impl<'de> Deserialize<'de> for $settings {
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
                 let settings = $fields::deserialize(deserializer)?;

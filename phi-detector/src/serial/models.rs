@@ -1,4 +1,5 @@
-//! Thresholds, memories and models are written as the arguments of their constructors, and read through these.
+//! Thresholds, memories and models are serialized as the arguments of their constructors, and deserialized by
+//! calling those.
 
 use alloc::boxed::Box;
 use core::{error::Error, time::Duration};

@@ -47,8 +47,8 @@ impl<M: Serialize> Serialize for Config<M> {
     }
 }
 
-/// Only `id`, `model` and `levels` are required. Rejects unknown fields and invalid settings. In human-readable formats, a `beat`
-/// or `stall` of `None` is `"off"`.
+/// Only `id`, `model` and `levels` are required. Rejects unknown fields and invalid settings. In
+/// human-readable formats, a `beat` or `stall` of `None` is `"off"`.
 impl<'de, M: Model + Deserialize<'de>> Deserialize<'de> for Config<M> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let config = Fields::deserialize(deserializer)?;

@@ -8,12 +8,13 @@ use super::Spread;
 
 /// Describes how heartbeats are sent and delivered. [`Trace`](super::Trace) defines the effect of each field.
 ///
-/// By default there is a heartbeat each second, which arrives at once.
+/// By default there is a heartbeat each second, which arrives without delay.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TraceConfig {
-    /// The minimum time between two heartbeats. It may be zero if the sender uses [`Pace::Sleeps`] and has slack.
+    /// The minimum time between two heartbeats. It may be zero if the sender uses [`Pace::Sleeps`] and has
+    /// slack.
     pub interval: Duration,
-    /// The start of the interval.
+    /// The instant from which each interval is measured.
     pub pace: Pace,
     /// The distribution of the sender's delay.
     pub slack: Spread,
@@ -27,14 +28,14 @@ pub struct TraceConfig {
     pub jitter: Vec<Spread>,
     /// The mean duration of a regime.
     pub regime: Duration,
-    /// The speed of the receiver's clock relative to the sender's, in parts per million. Negative if it is slower. At most
-    /// 100,000 in either direction.
+    /// The speed of the receiver's clock relative to the sender's, in parts per million. Negative if it is
+    /// slower. At most 100,000 in either direction.
     pub drift_ppm: i32,
-    /// The time at which the sender stops for good, on the receiver's clock.
+    /// The time at which the sender stops permanently, on the receiver's clock.
     pub crash: Option<Time>,
 }
 
-/// The start of the interval between two heartbeats.
+/// The instant from which the sender measures the interval to its next heartbeat.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Pace {
     /// The time at which the last one was due. A single delay does not affect later heartbeats.
@@ -53,8 +54,8 @@ pub struct Stalls {
     pub length: Spread,
 }
 
-/// Losses in bursts (Gilbert 1960). A share of `begins ⁄ (begins + 1 − goes_on)` of all heartbeats is lost, on average
-/// `1 ⁄ (1 − goes_on)` in a row.
+/// Losses in bursts (Gilbert 1960). A share of `begins ⁄ (begins + 1 − goes_on)` of all heartbeats is lost,
+/// on average `1 ⁄ (1 − goes_on)` in a row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Loss {
     /// The probability of a loss after a heartbeat that was not lost.
@@ -86,7 +87,8 @@ impl TraceConfig {
     /// The maximum drift of clocks, in parts per million.
     pub const DRIFT_PPM_MAX: i32 = 100_000;
 
-    /// A local network: ten heartbeats per second, a jitter of 0.1 ms (log-normal, σ 0.5), and a loss of one in 100,000.
+    /// A local network: ten heartbeats per second, a jitter of 0.1 ms (log-normal, σ 0.5), and a loss of one
+    /// in 100,000.
     pub fn lan() -> Self {
         let us = Duration::from_micros;
         Self {
@@ -99,8 +101,8 @@ impl TraceConfig {
         }
     }
 
-    /// A network between two continents: ten heartbeats per second, a jitter of 2 ms (log-normal, σ 0.8), and a loss of 0.4 %, on
-    /// average five in a row.
+    /// A network between two continents: ten heartbeats per second, a jitter of 2 ms (log-normal, σ 0.8), and
+    /// a loss of 0.4 %, on average five in a row.
     pub fn wan() -> Self {
         let us = Duration::from_micros;
         Self {
@@ -113,8 +115,9 @@ impl TraceConfig {
         }
     }
 
-    /// Shared virtual machines: one heartbeat per second, a jitter of 0.5 ms (log-normal, σ 0.7), and a slack of 1 ms
-    /// (exponential). 0.2 % of the heartbeats come after a stall of 0.8 s (exponential), and 1 % are lost.
+    /// Shared virtual machines: one heartbeat per second, a jitter of 0.5 ms (log-normal, σ 0.7), and a slack
+    /// of 1 ms (exponential). 0.2 % of the heartbeats come after a stall of 0.8 s (exponential), and 1 % are
+    /// lost.
     pub fn cloud() -> Self {
         let us = Duration::from_micros;
         Self {
@@ -128,8 +131,8 @@ impl TraceConfig {
         }
     }
 
-    /// A changing route: ten heartbeats per second, and a jitter of 1, 5, 20 or 60 ms (log-normal, σ 0.5) that changes after a
-    /// minute on average (exponential). One in 10,000 is lost.
+    /// A changing route: ten heartbeats per second, and a jitter of 1, 5, 20 or 60 ms (log-normal, σ 0.5)
+    /// that changes after a minute on average (exponential). One in 10,000 is lost.
     pub fn shifting() -> Self {
         let us = Duration::from_micros;
         let jitter = |median| Spread::LogNormal { median: us(median), sigma: 0.5 };
@@ -174,13 +177,13 @@ pub enum TraceError {
     /// A duration is above the limit.
     #[error("a duration must be at most {:?}, not {span:?}", Spread::LONGEST)]
     Span {
-        /// The refused duration.
+        /// The rejected duration.
         span: Duration,
     },
     /// A parameter of a distribution is out of range.
     #[error("the parameter {shape} is out of range for this distribution")]
     Shape {
-        /// The refused parameter.
+        /// The rejected parameter.
         shape: f64,
     },
     /// There are no regimes, or too many.
@@ -192,7 +195,7 @@ pub enum TraceError {
     /// The drift is above the limit.
     #[error("the drift must be at most {} parts per million, not {ppm}", TraceConfig::DRIFT_PPM_MAX)]
     Drift {
-        /// The refused drift.
+        /// The rejected drift.
         ppm: i32,
     },
 }

@@ -19,8 +19,8 @@ pub enum Spread {
         /// The maximum.
         width: Duration,
     },
-    /// `deviation · (6 + √(−2 ln u) · cos 2πv)`, clamped at zero (Box and Muller 1958). The mean is six deviations above
-    /// zero.
+    /// `deviation · (6 + √(−2 ln u) · cos 2πv)`, clamped at zero (Box and Muller 1958). The mean is six
+    /// deviations above zero.
     Normal {
         /// The standard deviation.
         deviation: Duration,
@@ -75,11 +75,7 @@ impl Spread {
             Self::LogNormal { median, sigma } => scale(median) * exp(sigma * normal(rng)),
             Self::Pareto { scale: of, shape } => scale(of) * (pow(uniform(rng), -1.0 / shape) - 1.0),
         };
-        #[expect(
-            clippy::cast_possible_truncation,
-            clippy::cast_sign_loss,
-            reason = "what is negative is 0, and what is too long is the longest"
-        )]
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
         let drawn = span as u64;
         drawn.min(nanos(Self::LONGEST))
     }

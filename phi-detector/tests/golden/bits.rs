@@ -35,8 +35,8 @@ fn text() -> Result<String, String> {
     Ok(text)
 }
 
-/// Compares with the golden file. The present text is written next to the other test output, in case a change is
-/// intended.
+/// Compares with the golden file. The current text is written next to the other test output, in case a change
+/// is intended.
 pub(crate) fn phi_is_the_same_to_the_bit() -> Result<String, String> {
     let (is, was) = (text()?, include_str!("phi.txt"));
     if is == was {

@@ -57,8 +57,8 @@ pub(crate) fn perfect_heartbeats_are_never_suspected() -> Result<String, String>
     Ok(format!("{heartbeats} heartbeats for each of {models} models"))
 }
 
-/// phi-accrual 0.1 computes the inverse of the mean, returns NaN after a single heartbeat, and overflows if the clock
-/// goes backwards.
+/// phi-accrual 0.1 computes the inverse of the mean, returns NaN after a single heartbeat, and overflows if
+/// the clock goes backwards.
 pub(crate) fn the_mean_is_time_per_heartbeat() -> Result<String, String> {
     for (name, model) in all() {
         let mut peer = Detector::new(model);
@@ -81,8 +81,8 @@ pub(crate) fn the_mean_is_time_per_heartbeat() -> Result<String, String> {
     Ok(format!("{} models after one heartbeat; a mean of {mean} ns", all().len()))
 }
 
-/// phi-detector 0.4 reports a mean of 878 ms after twenty thousand intervals of a second, and never forgets the first
-/// value.
+/// phi-detector 0.4 reports a mean of 878 ms after twenty thousand intervals of a second, and never forgets
+/// the first value.
 pub(crate) fn the_window_forgets() -> Result<String, String> {
     let (window, mut ring) = (window(1000, ms(10_000)), vec![0; 1000]);
     let mut stats = WindowStats::default();
@@ -117,7 +117,8 @@ pub(crate) fn the_window_forgets() -> Result<String, String> {
     }
 }
 
-/// Akka's formula is infinite from 21.6 deviations on, and returns a sixtieth of the right value below the mean.
+/// Akka's formula is infinite from 21.6 deviations on, and returns a sixtieth of the right value below the
+/// mean.
 pub(crate) fn phi_has_no_end_and_no_noise() -> Result<String, String> {
     let mut peer = Peer::new(normal().into());
     for _ in 0..1_000 {
@@ -138,8 +139,8 @@ pub(crate) fn phi_has_no_end_and_no_noise() -> Result<String, String> {
     Ok(format!("φ is {before:e} after 10⁹ deviations, {early:e} before the mean"))
 }
 
-/// With a pause, Akka's φ changes little below the threshold, so lower thresholds are useless. Here thresholds are as
-/// far apart as without a pause.
+/// With a pause, Akka's φ changes little below the threshold, so lower thresholds are useless. Here
+/// thresholds are as far apart as without a pause.
 pub(crate) fn a_pause_keeps_the_levels_apart() -> Result<String, String> {
     let paused = normal().with_pause(ms(3_000)).map_err(|error| error.to_string())?;
     let [mut plain, mut paused] = [normal().into(), paused.into()].map(Peer::new);
@@ -190,8 +191,8 @@ pub(crate) fn an_excuse_is_for_one_peer() -> Result<String, String> {
     Ok("nothing was learned of what was excused".into())
 }
 
-/// The exponential model takes 18.4 intervals to suspect a peer, even if heartbeats are regular. The other models are
-/// faster.
+/// The exponential model takes 18.4 intervals to suspect a peer, even if heartbeats are regular. The other
+/// models are faster.
 pub(crate) fn regular_heartbeats_are_missed_soon() -> Result<String, String> {
     let window = window(1000, ms(10_000));
     let exponential = Exponential::new(window, ms(1_000)).map_err(|error| error.to_string())?;

@@ -5,7 +5,7 @@ use quorate_phi_detector::{Beat, Detector, Model as _, Stamp, Threshold, model::
 
 use super::kinds::{all, thresholds};
 
-/// A simple model of what has been heard.
+/// A reference model of the heartbeats received so far.
 #[derive(Default)]
 struct Heard {
     last: Option<u64>,
@@ -33,7 +33,8 @@ fn said(peer: &Detector<AnyModel>, now: Time, thresholds: &[Threshold]) -> (u64,
     (peer.phi(now).to_bits(), thresholds.iter().map(|threshold| peer.deadline(threshold)).collect())
 }
 
-/// Heartbeats as a network delivers them: in order, repeated, late, or from old generations, with clocks that jump.
+/// Heartbeats as a network delivers them: in order, repeated, late, or from old generations, with clocks that
+/// jump.
 fn deliveries(
     seed: u64,
     mut each: impl FnMut(&mut Detector<AnyModel>, Time, Stamp, &mut Rng) -> Result<(), String>,

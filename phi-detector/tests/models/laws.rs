@@ -1,12 +1,12 @@
-//! The laws of every model, whatever it has learned.
+//! Properties of every model, whatever it has learned.
 
 use quorate_machine::Rng;
 use quorate_phi_detector::{Model as _, grain};
 
 use super::kinds::{self, Peer, Trace, all, thresholds};
 
-/// Runs a check for peers of every kind of model, after traces of every kind. Their lengths range from zero to more
-/// than the windows hold.
+/// Runs a check for peers of every kind of model, after traces of every kind. Their lengths range from zero
+/// to more than the windows hold.
 fn peers(mut check: impl FnMut(&str, &Peer, &mut Rng) -> Result<(), String>) -> Result<u32, String> {
     const LENGTHS: [usize; 6] = [0, 1, 2, 10, 100, 1_500];
     let (mut rng, mut met) = (Rng::new(7), 0);

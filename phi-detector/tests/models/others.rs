@@ -227,7 +227,7 @@ pub(crate) fn chitchat_cases() -> Result<String, String> {
     Ok("with and without a prior".into())
 }
 
-/// Invalid settings are refused, not adjusted.
+/// Invalid settings are rejected, not adjusted.
 pub(crate) fn settings_beyond_our_limits_are_refused() -> Result<String, String> {
     let day = Window::LONGEST_MAX;
     holds("no samples", Akka { max_sample_size: 0, ..Akka::default() }.model().is_err())?;

@@ -12,7 +12,7 @@ use quorate_sim::depth;
 
 use super::kinds::{Trace, ms, window};
 
-/// The sums and deviations of a window equal those of its intervals, computed anew.
+/// The sums and deviations of a window equal those of its intervals, recomputed.
 #[allow(clippy::cast_precision_loss, reason = "the oracle is compared with a bound on that")]
 pub(crate) fn windows_are_what_went_in() -> Result<String, String> {
     let pushes: usize = depth::scaled(1_000_000);
@@ -179,7 +179,7 @@ pub(crate) fn spans_may_be_of_any_scale() -> Result<String, String> {
     Ok(format!("{compared} silences, the same to the bit but for losses"))
 }
 
-/// Invalid models are refused with the reason, not adjusted.
+/// Invalid models are rejected with the reason, not adjusted.
 pub(crate) fn models_that_cannot_be_are_refused() -> Result<String, String> {
     let (day, zero) = (Window::LONGEST_MAX, Duration::ZERO);
     let (longer, second) = (day + Duration::from_nanos(1), ms(1_000));

@@ -1,4 +1,5 @@
-//! The requirements of Chen's configurator, compared with measurements on networks that are as bad as assumed.
+//! The requirements of Chen's configurator, compared with measurements on networks that are as bad as
+//! assumed.
 
 use quorate_machine::{Rng, Time};
 use quorate_phi_detector::{
@@ -13,8 +14,8 @@ use super::kinds::ms;
 #[derive(Clone, Copy, Debug)]
 enum Delays {
     Exponential,
-    /// Mostly a little less than the mean; one in a hundred is ten deviations longer. This nearly reaches the bound
-    /// of Cantelli's inequality.
+    /// Mostly a little less than the mean; one in a hundred is ten deviations longer. This nearly reaches the
+    /// bound of Cantelli's inequality.
     RarelyLong,
 }
 

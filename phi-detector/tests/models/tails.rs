@@ -19,7 +19,7 @@ fn threshold(phi: f64) -> Threshold {
     Threshold::new(phi).expect("a threshold")
 }
 
-/// The statistics of a window, computed anew from its ring buffer.
+/// The statistics of a window, recomputed from its ring buffer.
 #[derive(Default)]
 struct Recounted {
     usual: Vec<i128>,

@@ -13,7 +13,7 @@ use agenda::Agenda;
 
 const NUMBERS: u64 = 40;
 
-/// An agenda, the real deadlines, and the deadlines that it was told.
+/// An agenda, the real deadlines, and the deadlines that it was given.
 struct Both {
     agenda: Agenda,
     truth: BTreeMap<u32, u64>,
@@ -45,7 +45,8 @@ impl Both {
         due.first().copied()
     }
 
-    /// Settles the agenda in steps of at most `length` moves. Returns the first entry and the number of steps.
+    /// Settles the agenda in steps of at most `length` moves. Returns the first entry and the number of
+    /// steps.
     fn settle(&mut self, length: usize) -> Result<(Option<(u64, u32)>, u64), String> {
         for steps in 1..10_000 {
             let mut budget = length;
@@ -78,9 +79,9 @@ fn some_instant(rng: &mut Rng, now: u64) -> u64 {
     }
 }
 
-/// The first entry of the agenda is that of an ordered set, after any sequence of operations: setting, removing,
-/// moving forward, and postponing without telling the agenda. Instants may be any distance apart, and settling may
-/// take many short steps.
+/// The first entry of the agenda is that of an ordered set, after any sequence of operations: setting,
+/// removing, moving forward, and postponing without updating the agenda. Instants may be any distance apart,
+/// and settling may take many short steps.
 pub(crate) fn the_agenda_is_an_ordered_set() -> Result<String, String> {
     let (mut settled, mut steps_max, mut fired) = (0_u64, 0, 0_u64);
     for seed in 0..depth::scaled(400) {
@@ -93,7 +94,7 @@ pub(crate) fn the_agenda_is_an_ordered_set() -> Result<String, String> {
             match rng.below(10) {
                 0..4 => both.set(number, some_instant(&mut rng, now)),
                 4..7 => {
-                    // Postpone the deadline without telling the agenda.
+                    // Postpone the deadline without updating the agenda.
                     if let Some(at) = both.truth.get_mut(&number) {
                         let bits = rng.below(50);
                         *at = at.saturating_add(rng.below(1 << bits)).min(u64::MAX - 1);

@@ -64,8 +64,8 @@ fn holds(level: &Lateness, confidence: f64) -> bool {
     limits.low <= level.claimed() && limits.high.is_none_or(|high| level.claimed() <= high)
 }
 
-/// With a correct model, a single seed fails with probability 1 / 10,000 per level, and all seeds together with 1 /
-/// 1,000. So one in a hundred sets of seeds would fail.
+/// With a correct model, a single seed fails with probability 1 / 10,000 per level, and all seeds together
+/// with 1 / 1,000. So one in a hundred sets of seeds would fail.
 fn is_calibrated(name: &str, model: AnyModel, heartbeats: &TraceConfig) -> Result<String, String> {
     let mut all: Option<Calibration> = None;
     for seed in 0..depth::scaled(SEEDS) {
@@ -93,8 +93,8 @@ pub(crate) fn models_that_fit_are_calibrated() -> Result<String, String> {
     Ok(format!("{normal}; {exponential}"))
 }
 
-/// One seed is enough. If intervals are exponential, a normal model is wrong 17 times as often as it claims at φ 3.
-/// If they are normal, an exponential model is never wrong.
+/// One seed is enough. If intervals are exponential, a normal model is wrong 17 times as often as it claims
+/// at φ 3. If they are normal, an exponential model is never wrong.
 pub(crate) fn models_that_do_not_fit_are_found_out() -> Result<String, String> {
     let rash = calibrate(normal()?, exponential_intervals(), 1)?;
     let slow = calibrate(exponential()?, normal_intervals(), 1)?;

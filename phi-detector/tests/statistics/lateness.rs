@@ -58,8 +58,8 @@ pub(crate) fn heartbeats_are_late_where_the_horizon_was() -> Result<String, Stri
     Ok(format!("{trials} heartbeats, of which {counted:?} were late"))
 }
 
-/// Stale heartbeats do not count, nor does the first of a generation, nor one whose interval is unknown because the
-/// clock went back.
+/// Stale heartbeats do not count, nor does the first of a generation, nor one whose interval is unknown
+/// because the clock went back.
 pub(crate) fn stale_heartbeats_are_no_trials() -> Result<String, String> {
     let mut calibration = Calibration::new(&thresholds(&[1.0])).map_err(|error| error.to_string())?;
     let mut detector = Detector::new(normal(20));

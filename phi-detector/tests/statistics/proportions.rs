@@ -93,7 +93,8 @@ pub(crate) fn limits_of_great_numbers_are_those_of_others() -> Result<String, St
             return Err(format!("{limits:?} after {hits} of {trials}, and not {low} and {high:?}"));
         }
     }
-    // If there are too many terms to add, the limits are still on both sides of the estimate, and close to it.
+    // If there are too many terms to add, the limits are still on both sides of the estimate, and close to
+    // it.
     let mut widest = 0.0_f64;
     for bits in 20..63 {
         let (hits, trials) = (1_u64 << bits, u64::MAX);

@@ -87,7 +87,8 @@ pub(crate) fn traces_are_distributed_as_they_say() -> Result<String, String> {
     Ok(format!("{} distributions of {BEATS} heartbeats", spreads.len()))
 }
 
-/// A sender sends its heartbeats in order and never two at once, however late it is and however short its sleep.
+/// A sender sends its heartbeats in order and never two at once, however late it is and however short its
+/// sleep.
 pub(crate) fn heartbeats_leave_in_order() -> Result<String, String> {
     let mut closest = vec![];
     for (pace, interval, width) in [
@@ -118,8 +119,8 @@ pub(crate) fn losses_and_stalls_are_as_frequent_as_they_say() -> Result<String, 
         .filter_map(|pair| if let [one, other] = pair { Some(other - one - 1) } else { None })
         .filter(|&gap| gap > 0)
         .collect();
-    // A burst of losses follows one in twenty received heartbeats, and has a mean length of 4: 1,000 ± 31 · 5, and 4
-    // ± 0.11 · 5.
+    // A burst of losses follows one in twenty received heartbeats, and has a mean length of 4: 1,000 ± 31 ·
+    // 5, and 4 ± 0.11 · 5.
     let lost: u64 = gaps.iter().sum();
     let bursts = gaps.len() as u64;
     if !(845..=1_155).contains(&bursts) || lost * 100 < bursts * 345 || lost * 100 > bursts * 455 {
@@ -135,8 +136,8 @@ pub(crate) fn losses_and_stalls_are_as_frequent_as_they_say() -> Result<String, 
             stalled.iter().zip(1..).all(|(heartbeat, number)| heartbeat.stamp.sequence == number);
         let took =
             stalled.last().map_or(Duration::ZERO, |heartbeat| heartbeat.at.since(Time::ZERO)).as_secs();
-        // With `Ticks`, a stall of x seconds costs ⌊x⌋ ticks, 2 on average; with `Sleeps`, 2.5 seconds. Each ± 5
-        // deviations, of 1.6 s and √1,800 of them.
+        // With `Ticks`, a stall of x seconds costs ⌊x⌋ ticks, 2 on average; with `Sleeps`, 2.5 seconds. Each
+        // ± 5 deviations, of 1.6 s and √1,800 of them.
         let costs = if pace == Pace::Ticks { 4_000 } else { 5_000 };
         if !is_numbered || took.abs_diff(20_000 + costs) > 340 {
             return Err(format!("{pace:?}: numbered: {is_numbered}, {took} seconds"));
@@ -184,7 +185,7 @@ pub(crate) fn crashes_drift_and_nonsense_are_met() -> Result<String, String> {
     if all.contains(&false) {
         return Err(format!("what was refused: {all:?}"));
     }
-    // Every configuration that is not refused generates heartbeats in order.
+    // Every configuration that is not rejected generates heartbeats in order.
     let mut rng = Rng::new(6);
     for seed in 0..200 {
         let mut any = |bits: u64| Duration::from_nanos(rng.draw() >> (18 + rng.below(bits)));

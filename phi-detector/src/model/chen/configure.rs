@@ -7,15 +7,15 @@ use thiserror::Error;
 
 use super::{Chen, ChenError};
 
-/// Requirements for a detector (Chen et al. 2002, §2).
+/// Quality-of-service (QoS) requirements for a detector (Chen et al. 2002, §2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Requirements {
-    /// The maximum time to detect a crash, in addition to the mean delay of a heartbeat. If the last heartbeat arrived after the
-    /// next one was due, the crash is detected one margin after it.
+    /// The maximum time to detect a crash, in addition to the mean delay of a heartbeat. If the last
+    /// heartbeat arrived after the next one was due, the crash is detected one margin after it.
     pub detection: Duration,
-    /// The minimum mean time between the starts of two mistakes.
+    /// The minimum mean time between the starts of two false positives (mistake recurrence time).
     pub recurrence: Duration,
-    /// The maximum mean duration of a mistake.
+    /// The maximum mean duration of a false positive (mistake duration).
     pub duration: Duration,
 }
 
@@ -29,13 +29,14 @@ pub struct Network {
 }
 
 impl Chen {
-    /// Creates a model that meets the requirements on such a network, with the longest possible interval to within a hundredth.
-    /// This is the paper's configurator for unknown delays (2002, §6). Configure the sender with [`Chen::interval`], and use a
-    /// threshold of 1. Call it once: it takes up to 700,000 logarithms.
+    /// Creates a model that meets the requirements on the given network, with the longest possible interval
+    /// to within 1 %. This is the paper's configurator for unknown delays (2002, §6). Configure the sender
+    /// with [`Chen::interval`], and use a threshold of 1. Call it once: it computes up to 700,000 logarithms.
     ///
-    /// Only the deviation of delays is known, so their tail is bounded by the one-sided Chebyshev inequality. On most networks
-    /// mistakes are therefore far rarer than required. Losses are assumed to be independent. If they come in runs, mistakes are
-    /// as frequent as runs that are longer than the detection time.
+    /// Only the standard deviation of delays is known, so their tail is bounded by the one-sided Chebyshev
+    /// inequality. On most networks, false positives are therefore far rarer than required. Losses are
+    /// assumed to be independent. If they come in bursts, every burst longer than the detection time causes a
+    /// false positive.
     ///
     /// ```
     /// use core::time::Duration;
@@ -54,8 +55,8 @@ impl Chen {
     /// ```
     ///
     /// # Errors
-    /// A number is invalid, or the requirements would take more than [`Chen::HEARTBEATS_MAX`] heartbeats within the detection
-    /// time.
+    /// A number is invalid, or the requirements would take more than [`Chen::HEARTBEATS_MAX`] heartbeats
+    /// within the detection time.
     pub fn for_requirements(
         samples: u16,
         requirements: &Requirements,
@@ -64,7 +65,7 @@ impl Chen {
         if !(0.0..1.0).contains(&network.loss) {
             return Err(ConfigureError::Loss { loss: network.loss });
         }
-        let asked = Asked::new(requirements, network);
+        let asked = Targets::new(requirements, network);
         let interval = asked.longest_interval().ok_or(ConfigureError::Unreachable)?;
         let interval = Duration::try_from_secs_f64(interval).map_err(|_| ConfigureError::Unreachable)?;
         let margin = requirements.detection.saturating_sub(interval);
@@ -76,7 +77,7 @@ impl Chen {
 }
 
 /// The requirements in seconds.
-struct Asked {
+struct Targets {
     detection: f64,
     recurrence: f64,
     duration: f64,
@@ -84,7 +85,7 @@ struct Asked {
     variance: f64,
 }
 
-impl Asked {
+impl Targets {
     fn new(requirements: &Requirements, network: &Network) -> Self {
         let deviation = network.deviation.as_secs_f64();
         Self {
@@ -96,14 +97,15 @@ impl Asked {
         }
     }
 
-    /// An upper bound for the probability that a heartbeat has not arrived `late` after its expected arrival, because it is lost
-    /// or delayed for longer (Cantelli's inequality).
+    /// An upper bound for the probability that a heartbeat has not arrived `late` after its expected arrival,
+    /// because it is lost or delayed for longer (Cantelli's inequality).
     fn missing(&self, late: f64) -> f64 {
         let square = late * late;
         (self.variance + self.loss * square) / (self.variance + square)
     }
 
-    /// Whether mistakes are rare enough. A mistake begins when a heartbeat is late and none of the later ones has arrived either.
+    /// Whether false positives are rare enough. One begins when a heartbeat is late and none of the later
+    /// ones has arrived either.
     fn is_rare(&self, interval: f64) -> bool {
         let mut rarity = log(interval);
         for sent in 1..Chen::HEARTBEATS_MAX {
@@ -118,7 +120,7 @@ impl Asked {
 
     /// The longest interval that meets all requirements, to within about a hundredth.
     fn longest_interval(&self) -> Option<f64> {
-        // A mistake lasts until a heartbeat arrives in time; each one does with this probability.
+        // A false positive lasts until a heartbeat arrives in time; each one does with this probability.
         let in_time = 1.0 - self.missing(self.detection);
         let longest = (in_time * self.duration).min(self.detection * LONGEST_PART);
         let shortest = self.detection / f64::from(Chen::HEARTBEATS_MAX);
@@ -147,10 +149,10 @@ const STEPS_MAX: usize = 700;
 #[derive(Clone, Copy, Debug, PartialEq, Error)]
 #[non_exhaustive]
 pub enum ConfigureError {
-    /// The loss is not from 0 to below 1.
-    #[error("the probability of a loss must be from 0 to below 1, not {loss}")]
+    /// The loss probability is not in `0.0..1.0`.
+    #[error("the loss probability must be at least 0 and below 1, not {loss}")]
     Loss {
-        /// The refused value.
+        /// The rejected value.
         loss: f64,
     },
     /// Heartbeats would have to be sent too often.

@@ -1,8 +1,9 @@
-//! Runs of lost heartbeats.
+//! Runs (bursts) of lost heartbeats.
 
 use libm::{ceil, log10};
 
-/// The distribution of runs of losses: a run begins with one probability and continues with another (Gilbert 1960).
+/// The distribution of runs of losses: a run begins with one probability and continues with another (Gilbert
+/// 1960).
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Losses {
     /// `−log₁₀` of the probability that a run begins.
@@ -12,8 +13,8 @@ pub(super) struct Losses {
 }
 
 impl Losses {
-    /// Estimates both probabilities from the number of heartbeats, runs and losses. Uses Laplace's rule of succession, so neither
-    /// is 0 or 1.
+    /// Estimates both probabilities from the number of heartbeats, runs and losses. Uses Laplace's rule of
+    /// succession, so neither is 0 or 1.
     pub(super) fn new(heartbeats: u32, runs: u32, lost: u32) -> Self {
         let probability = |times: u32, of: u32| (f64::from(times) + 1.0) / (f64::from(of) + 2.0);
         Self {
@@ -23,18 +24,14 @@ impl Losses {
     }
 
     /// φ of a run of more than `lost` heartbeats.
-    #[expect(clippy::cast_precision_loss, reason = "there are fewer than 2⁵³ heartbeats in all of time")]
+    #[expect(clippy::cast_precision_loss, reason = "exact up to 2⁵³ heartbeats")]
     pub(super) fn phi(&self, lost: u64) -> f64 {
         self.begins + lost as f64 * self.goes_on
     }
 
     /// The shortest run whose φ is at least `phi`. The detector must wait for as many intervals.
     pub(super) fn least(&self, phi: f64) -> u64 {
-        #[expect(
-            clippy::cast_possible_truncation,
-            clippy::cast_sign_loss,
-            reason = "saturation is what is wanted"
-        )]
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
         let mut lost = ceil((phi - self.begins) / self.goes_on) as u64;
         for _ in 0..ROUNDING_MAX {
             if lost == 0 || self.phi(lost - 1) < phi {

@@ -62,8 +62,8 @@ impl Shape {
         (to_float(coarse(silence)) - self.mean) * self.narrowness
     }
 
-    /// φ according to the outliers. At least that of being an outlier at all, because the exact end of the normal intervals is
-    /// unknown.
+    /// φ according to the outlier distribution. It is never below the φ of being an outlier at all, because
+    /// the exact end of the normal intervals is unknown.
     fn outlying(&self, silence: u64) -> f64 {
         let beyond = (to_float(coarse(silence)) - self.limit()).max(0.0);
         beyond * self.steepness + self.rarity * LOG10_E
@@ -76,11 +76,7 @@ impl Shape {
 
     /// The duration of one lost heartbeat.
     fn beat(&self) -> u64 {
-        #[expect(
-            clippy::cast_possible_truncation,
-            clippy::cast_sign_loss,
-            reason = "saturation is what is wanted"
-        )]
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
         let beat = self.mean as u64;
         beat.max(1)
     }
@@ -92,9 +88,10 @@ impl Shape {
 
     /// φ after a silence of this length: the greatest value whose horizon has been reached.
     ///
-    /// The horizon of Φ consists of its horizon without losses, and of the shortest run of losses that is as improbable as Φ. So
-    /// φ is the maximum of `min(φ without j beats, φ of more than j losses)` over all j. The first value decreases with
-    /// j and the second increases, so the maximum is where they meet, or one before.
+    /// The horizon of Φ consists of its horizon without losses, and of the shortest run of losses that is as
+    /// improbable as Φ. So φ is the maximum of `min(φ without j beats, φ of more than j losses)` over all j.
+    /// The first value decreases with j and the second increases, so the maximum is where they meet, or one
+    /// before.
     pub(super) fn phi(&self, silence: u64) -> f64 {
         let delayed = self.delayed(silence);
         let Some(losses) = self.losses.filter(|losses| losses.phi(0) < delayed) else { return delayed };

@@ -1,4 +1,4 @@
-//! Packs a heartbeat into 32 bits, with everything that is needed to undo it when it leaves the window.
+//! Packs a heartbeat into 32 bits, with everything needed to subtract it when it leaves the window.
 
 use crate::memory::VALUE_BITS;
 
@@ -27,7 +27,8 @@ impl Slot {
     }
 }
 
-/// Rounds the number of lost heartbeats for storage: exact below 16, then the nearest power of two, at most 2¹⁹.
+/// Rounds the number of lost heartbeats for storage: exact below 16, then the nearest power of two, at most
+/// 2¹⁹.
 pub(super) const fn run(lost: u32) -> u32 {
     length(code(lost))
 }

@@ -10,8 +10,8 @@ use super::{
 use crate::{Beat, Learned, Model, Sample, Stamp, Threshold, agenda::Agenda};
 
 impl<M: Model> Monitor<M> {
-    /// Records a sign of life.
-    pub(super) fn hear(
+    /// Records a heartbeat.
+    pub(super) fn on_heartbeat(
         &mut self,
         from: NodeId,
         stamp: Option<Stamp>,
@@ -20,11 +20,11 @@ impl<M: Model> Monitor<M> {
         let own = self.clock.latest();
         let number = self.peers.number(from).ok_or(Refusal::NotWatched { peer: from })?;
         let (peer, ring) = self.peers.get_mut(number).ok_or(Refusal::NotWatched { peer: from })?;
-        if !peer.hears() {
+        if !peer.expects_heartbeats() {
             return Err(Refusal::NotHeard { peer: from });
         }
         let began = peer.last;
-        let (beat, silence) = peer.hear(own, stamp);
+        let (beat, silence) = peer.on_heartbeat(own, stamp);
         match beat {
             Beat::Stale => {
                 self.counts.stale += 1;
@@ -39,7 +39,7 @@ impl<M: Model> Monitor<M> {
             Beat::Next { missed } => {
                 let is_away = self.config.unlearned.is_some_and(|level| peer.level > level);
                 peer.was_away = is_away && !peer.was_away;
-                if peer.was_away || !self.clock.is_whole_since(began) {
+                if peer.was_away || !self.clock.no_pause_since(began) {
                     self.counts.unlearned += 1;
                 } else {
                     let sample = Sample { interval: silence, missed };
@@ -60,13 +60,13 @@ impl<M: Model> Monitor<M> {
         peer.due = due(&self.config.model, &self.config.levels, peer);
         let is_earlier = peer.due < before && before < u64::MAX;
         self.counts.advanced += u64::from(is_earlier);
-        self.put_off(number, before);
+        self.reschedule(number, before);
         Ok(())
     }
 
-    /// Call this after the deadline of a peer has changed. Usually it is later, and the agenda is not updated unless this peer is
-    /// its first entry.
-    pub(super) fn put_off(&mut self, number: u32, before: u64) {
+    /// Call this after the deadline of a peer has changed. Usually it is later, and the agenda is not updated
+    /// unless this peer is its first entry.
+    pub(super) fn reschedule(&mut self, number: u32, before: u64) {
         let Some(peer) = self.peers.get(number) else { return };
         if peer.due < before || before == u64::MAX {
             if let Some(due) = peer.due().filter(|due| !self.agenda.comes_by(number, *due)) {
@@ -78,7 +78,8 @@ impl<M: Model> Monitor<M> {
         }
     }
 
-    /// The maximum number of agenda entries that one step corrects or moves. This is enough to move one entry through all levels.
+    /// The maximum number of agenda entries that one step corrects or moves. This is enough to move one entry
+    /// through all levels.
     pub(super) fn moves_max(&self) -> usize {
         self.config.fires_max.saturating_mul(2 * Agenda::LEVELS)
     }
@@ -93,7 +94,7 @@ impl<M: Model> Monitor<M> {
 
 /// The instant of the peer's next level on the monitor's clock; `u64::MAX` if there is none.
 pub(super) fn due<M: Model>(model: &M, levels: &[Threshold], peer: &Peer<M::Stats>) -> u64 {
-    if !peer.hears() {
+    if !peer.expects_heartbeats() {
         return u64::MAX;
     }
     let Some(level) = levels.get(usize::from(peer.level)) else { return u64::MAX };
