@@ -1,12 +1,13 @@
-//! A member of a group over UDP, which prints who joins and who fails. Run each line in a terminal of its own, then kill a process:
+//! A cluster member over UDP that prints joins and failures. Run each line in its own terminal, then kill a
+//! process:
 //!
 //! ```sh
 //! cargo run -p quorate-gossip --example gossip_udp -- 1 127.0.0.1:7001
 //! cargo run -p quorate-gossip --example gossip_udp -- 2 127.0.0.1:7002 127.0.0.1:7001
 //! ```
 //!
-//! The arguments are the id, the address at which others reach this process, and the addresses of any members to join.
-//! Datagrams are not authenticated: see `quorate_gossip::guide::security`.
+//! The arguments are the id, the address at which others reach this process, and the addresses of any members
+//! to join. Datagrams are not authenticated: see `quorate_gossip::guide::security`.
 #![expect(clippy::disallowed_types, clippy::print_stdout, reason = "a program reads the clock and prints")]
 
 use std::hash::{BuildHasher, RandomState};
@@ -37,7 +38,8 @@ pub(crate) fn main() -> Result<(), Box<dyn Error>> {
                     return Err(format!("{event:?}").into());
                 }
             } else if let Effect::Send { to, message } = effect {
-                // The label tells this group's datagrams from stray ones. A failed send is like a lost datagram.
+                // The label distinguishes this group's datagrams from stray ones. A failed send counts as a
+                // lost datagram.
                 let datagram = postcard::to_allocvec(&("example", message))?;
                 let address = String::from_utf8_lossy(&routes[&to]).parse::<SocketAddr>();
                 _ = address.map(|address| socket.send_to(&datagram, address));

@@ -1,27 +1,28 @@
-//! SWIM on a few pages, after A. Das, I. Gupta and A. Motivala, *SWIM: Scalable Weakly-consistent Infection-style Process
-//! Group Membership Protocol*. `cargo run -p quorate-gossip --example swim` tells a story.
+//! SWIM in one file, following A. Das, I. Gupta and A. Motivala, *SWIM: Scalable Weakly-consistent
+//! Infection-style Process Group Membership Protocol*. `cargo run -p quorate-gossip --example swim` shows a
+//! crash and a restart.
 //!
-//! Here all members are known from the start. In `src`, `join.rs` and `leave.rs` let them come and go, `probe.rs` and
-//! `suspicion.rs` blame fewer healthy members (Lifeguard), `rumours.rs` limits what is told, and `keys.rs` and `tell.rs`
-//! carry data.
-#![allow(clippy::print_stdout, missing_docs, reason = "it tells a story, with the names of the paper")]
+//! Here all members are known from the start. The crate adds joining and leaving (`join.rs`, `leave.rs`),
+//! Lifeguard (`probe.rs`, `suspicion.rs`), a retransmission limit (`dissemination.rs`), metadata (`keys.rs`)
+//! and broadcasts (`broadcast.rs`).
+#![allow(clippy::print_stdout, missing_docs, reason = "a demo that uses the paper's names")]
 
 use std::{collections::BTreeMap, convert::Infallible, hash, time::Duration};
 
 use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Time};
 
 const PROTOCOL_PERIOD: Duration = Duration::from_secs(1);
-/// How long a direct answer may take, before others are asked to try.
+/// How long to wait for a direct ack before probing indirectly.
 const TIMEOUT: Duration = Duration::from_millis(200);
-/// How many are asked, the paper's *k*.
+/// The number of indirect probes, the paper's *k*.
 const HELPERS: usize = 2;
-/// How long a suspected member has to refute.
+/// How long a suspected member has to refute the suspicion.
 const SUSPICION: Duration = Duration::from_secs(5);
-/// How many members one message tells of.
-const NEWS: usize = 6;
+/// The number of updates that are piggybacked on one message.
+const UPDATES: usize = 6;
 
-/// What a member is said to be, and in which incarnation. The greater claim is believed: that of the higher incarnation,
-/// and within one incarnation the worse. In the paper the dead stay dead; here they can refute, too.
+/// A member's incarnation and state. The greater claim wins: the higher incarnation, and within one
+/// incarnation the worse state. In the paper a death is final; here it can be refuted too.
 pub type Claim = (u64, State);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,7 +32,7 @@ pub enum State {
     Dead,
 }
 
-/// Each travels with the number of the origin's period, and with news about members.
+/// Each message also carries the origin's protocol period and piggybacked updates.
 #[derive(Clone, Copy, Debug)]
 pub enum Probe {
     Ping { origin: NodeId },
@@ -42,12 +43,12 @@ pub enum Probe {
 #[derive(Clone, Debug)]
 pub struct Member {
     id: NodeId,
-    /// All members, with this one.
+    /// All members, including this one.
     pub members: BTreeMap<NodeId, Known>,
     period: u64,
-    /// The member that this one probes, until it answers.
+    /// The target of the current probe, until it acks.
     probed: Option<NodeId>,
-    /// Whether others were asked to probe it, too.
+    /// Whether indirect probes have been sent in this period.
     is_indirect: bool,
     due: Time,
     rng: Rng,
@@ -57,8 +58,8 @@ pub struct Member {
 pub struct Known {
     pub claim: Claim,
     since: Time,
-    /// How many messages have told of it.
-    told: u64,
+    /// How often this update has been sent.
+    sent: u64,
 }
 
 impl Machine for Member {
@@ -69,9 +70,9 @@ impl Machine for Member {
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match input {
-            Input::Receive { from, message: (probe, period, news) } => {
-                for (id, claim) in news {
-                    self.hear(now, id, claim, out);
+            Input::Receive { from, message: (probe, period, updates) } => {
+                for (id, claim) in updates {
+                    self.apply(now, id, claim, out);
                 }
                 match probe {
                     Probe::Ping { origin } => self.send(from, Probe::Ack { origin }, period, out),
@@ -101,16 +102,16 @@ impl Machine for Member {
 
 impl Member {
     fn begin_period(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        // Who has answered neither this member nor the others is suspected.
+        // Suspect a member that has acked neither the direct nor an indirect probe.
         if let Some(silent) = self.probed.take() {
-            self.hear(now, silent, (self.members[&silent].claim.0, State::Suspect), out);
+            self.apply(now, silent, (self.members[&silent].claim.0, State::Suspect), out);
         }
         for (id, known) in self.members.clone() {
             if known.claim.1 == State::Suspect && now.since(known.since) >= SUSPICION {
-                self.hear(now, id, (known.claim.0, State::Dead), out);
+                self.apply(now, id, (known.claim.0, State::Dead), out);
             }
         }
-        // The dead are probed as well. They may have restarted, or the network was down.
+        // Dead members are probed too: they may have restarted, or the network may have been down.
         self.probed = self.some_others(1, self.id).pop();
         (self.period, self.is_indirect, self.due) = (self.period + 1, false, now + TIMEOUT);
         if let Some(target) = self.probed {
@@ -126,8 +127,8 @@ impl Member {
         }
     }
 
-    fn hear(&mut self, now: Time, id: NodeId, mut claim: Claim, out: &mut OutboxOf<Self>) {
-        // Only a member itself raises its incarnation, to refute.
+    fn apply(&mut self, now: Time, id: NodeId, mut claim: Claim, out: &mut OutboxOf<Self>) {
+        // Only a member itself raises its incarnation, to refute a suspicion.
         if id == self.id && claim.1 != State::Alive {
             claim = (claim.0.saturating_add(1), State::Alive);
         }
@@ -135,19 +136,19 @@ impl Member {
         if claim.1 != known.claim.1 {
             out.emit((id, claim.1));
         }
-        *known = Known { claim, since: now, told: 0 };
+        *known = Known { claim, since: now, sent: 0 };
     }
 
-    /// Tells what was told least often, and always what this member believes of itself and of the receiver: one who is taken
-    /// for dead must know it to refute.
+    /// Piggybacks the least often sent updates. The claims about the sender and the receiver are always
+    /// included, since a member that is considered dead must learn of that to refute it.
     fn send(&mut self, to: NodeId, probe: Probe, period: u64, out: &mut OutboxOf<Self>) {
-        let mut news: Vec<_> = self.members.iter_mut().collect();
-        news.sort_by_key(|(id, known)| (**id != self.id && **id != to, known.told));
-        news.truncate(NEWS);
-        for (_, known) in &mut news {
-            known.told += 1;
+        let mut updates: Vec<_> = self.members.iter_mut().collect();
+        updates.sort_by_key(|(id, known)| (**id != self.id && **id != to, known.sent));
+        updates.truncate(UPDATES);
+        for (_, known) in &mut updates {
+            known.sent += 1;
         }
-        out.send(to, (probe, period, news.into_iter().map(|(id, known)| (*id, known.claim)).collect()));
+        out.send(to, (probe, period, updates.into_iter().map(|(id, known)| (*id, known.claim)).collect()));
     }
 
     fn some_others(&mut self, count: usize, except: NodeId) -> Vec<NodeId> {
@@ -169,7 +170,7 @@ impl Durable for Member {
     }
 
     fn recover((id, all): Self::Config, (): (), seed: u64, now: Time) -> Result<Self, Infallible> {
-        let known = Known { claim: (0, State::Alive), since: now, told: 0 };
+        let known = Known { claim: (0, State::Alive), since: now, sent: 0 };
         let members = all.into_iter().map(|id| (id, known)).collect();
         Ok(Self { id, members, period: 0, probed: None, is_indirect: true, due: now, rng: Rng::new(seed) })
     }
@@ -191,6 +192,6 @@ fn main() {
 
 fn watch(lab: &mut Lab<Member>) {
     while let Some((id, (member, state))) = lab.next_event(Duration::from_secs(10)) {
-        println!("After {:?}, {id} takes {member} for {state:?}.", lab.now());
+        println!("After {:?}, {id} considers {member} {state:?}.", lab.now());
     }
 }

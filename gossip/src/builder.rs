@@ -8,10 +8,11 @@ use crate::{
     node::Gossip,
 };
 
-/// Configures and starts a [`Gossip`] node. Begin with the preset for your network, [`lan`](Self::lan) or [`wan`](Self::wan).
+/// Configures and starts a [`Gossip`] node. Begin with the preset for your network, [`lan`](Self::lan) or
+/// [`wan`](Self::wan).
 ///
-/// Give all members the same settings, apart from id and address. The [tuning guide](crate::guide::tuning) says what to change when, and how
-/// to read a builder from a file with the feature `serde`.
+/// Give all members the same settings, apart from id and address. The [tuning guide](crate::guide::tuning)
+/// says what to change when, and how to read a builder from a file with the feature `serde`.
 ///
 /// ```
 /// use std::time::Duration;
@@ -36,7 +37,7 @@ pub struct Builder {
     pub(crate) tuning: Tuning,
 }
 
-/// The settings that are not in [`Config`], which cannot get more fields.
+/// The settings that are not in [`Config`], to which no fields can be added.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Tuning {
     pub(crate) fanout: usize,
@@ -46,10 +47,11 @@ pub(crate) struct Tuning {
 }
 
 impl Builder {
-    /// Settings for a local network, with round trips well below 300 ms: a probe every second, and gossip to 3 members every 200 ms.
+    /// Settings for a local network, with round trips well below 300 ms: a probe every second, and gossip to
+    /// 3 members every 200 ms.
     ///
-    /// `id` must be unique in the group. `address` is where others reach this node, in any form that their drivers understand, in at most
-    /// 260 bytes.
+    /// `id` must be unique in the group. `address` is where others reach this node, in any form that their
+    /// drivers understand, in at most 260 bytes.
     ///
     /// ```
     /// use quorate_gossip::{Builder, NodeId};
@@ -62,8 +64,8 @@ impl Builder {
         Config::new(id, address).into()
     }
 
-    /// Settings for a wide-area network, with round trips well below 2 s: a probe every 5 s, and gossip to 4 members every 500 ms.
-    /// Failure detection takes five times as long as with [`lan`](Self::lan).
+    /// Settings for a wide-area network, with round trips well below 2 s: a probe every 5 s, and gossip to 4
+    /// members every 500 ms. Failure detection takes five times as long as with [`lan`](Self::lan).
     #[doc(alias = "new_wan", alias = "DefaultWANConfig")]
     pub fn wan(id: NodeId, address: impl Into<Bytes>) -> Self {
         Self::lan(id, address).fanout(4).configure(|config| {
@@ -74,19 +76,23 @@ impl Builder {
         })
     }
 
-    /// To how many random members a node sends its updates every [`Config::gossip_every`]: 1 to 64. The default is 3, or 4 for a WAN.
+    /// The fan-out: the number of random members to which a node sends its updates every
+    /// [`Config::gossip_every`]. From 1 to 64; the default is 3, or 4 for a WAN.
     ///
-    /// A higher fan-out spreads an update in fewer rounds, with larger bursts of messages. It costs nothing while there are no updates.
+    /// A higher fan-out spreads an update in fewer rounds, with larger bursts of messages. It costs nothing
+    /// while there are no updates.
     #[doc(alias = "GossipNodes", alias = "gossip_nodes", alias = "num_members")]
     pub const fn fanout(mut self, members: usize) -> Self {
         self.tuning.fanout = members;
         self
     }
 
-    /// How many other members are asked to probe a node that has not responded within [`Config::probe_timeout`]: 0 to 64. The default is 3.
+    /// How many other members are asked to probe a node that has not responded within
+    /// [`Config::probe_timeout`]: 0 to 64. The default is 3.
     ///
-    /// More of them prevent false suspicions on a lossy network, at up to four messages each. With 0, a single broken link causes
-    /// suspicions, and a slow node notices its own slowness only when it is suspected.
+    /// More indirect probes prevent false suspicions on a lossy network, and cost up to four messages each.
+    /// With 0, a single broken link causes suspicions, and a slow node notices its own slowness only when it
+    /// is suspected.
     #[doc(alias = "IndirectChecks", alias = "indirect_checks", alias = "num_indirect_probes")]
     #[doc(alias = "ping-req")]
     pub const fn indirect_probes(mut self, members: usize) -> Self {
@@ -94,27 +100,29 @@ impl Builder {
         self
     }
 
-    /// How long a suspect has to refute the suspicion before it is declared dead, in units of [`Config::probe_every`]: 1 to 64. The default
-    /// is 4.
+    /// The suspicion timeout: how long a suspect has to refute the suspicion before it is declared dead, in
+    /// units of [`Config::probe_every`]. From 1 to 64; the default is 4.
     ///
-    /// That is the shortest timeout in a group of up to 15 members. It grows with the logarithm of the size: it is twice as long with
-    /// 128 members, and three times with 1,024. In a group of 6 or more it starts six times as long, and shrinks as three more members
-    /// confirm the suspicion.
+    /// This gives the minimum timeout in a group of up to 15 members. The minimum grows with the logarithm of
+    /// the size: it is twice as long with 128 members, and three times with 1,024. In a group of 6 or more,
+    /// the timeout starts at six times the minimum, and shrinks to it as three more members confirm the
+    /// suspicion (Lifeguard).
     ///
-    /// A higher multiplier tolerates longer pauses and outages, and detects real failures that much later. The member with the lowest
-    /// one decides for the group.
+    /// A higher multiplier tolerates longer pauses and outages, and detects real failures that much later. If
+    /// members differ, the lowest multiplier takes effect.
     #[doc(alias = "SuspicionMult", alias = "suspicion_mult", alias = "suspect_to_down_after")]
     pub const fn suspicion_multiplier(mut self, probe_intervals: u32) -> Self {
         self.tuning.suspicion_multiplier = probe_intervals;
         self
     }
 
-    /// Lets this node publish short-lived keys forever. When a write would exceed [`Config::state_bytes_max`], the node first drops the
-    /// tombstones of the keys that it deleted at least `ttl` ago. By default tombstones are kept until the process exits.
+    /// Enables garbage collection of tombstones, so that this node can publish short-lived keys indefinitely.
+    /// When a write would exceed [`Config::state_bytes_max`], the node first drops the tombstones of the keys
+    /// that it deleted at least `ttl` ago. By default tombstones are kept until the process exits.
     ///
-    /// Any `ttl` above zero is safe: a member that has missed a dropped tombstone still deletes the key. A shorter one allows more deletions
-    /// per second, and costs more traffic. **Upgrade all members to 0.1.1 first.** The [guide](crate::guide::short_lived_keys) has the
-    /// details.
+    /// Any `ttl` above zero is safe: a member that has missed a dropped tombstone still deletes the key. A
+    /// shorter one allows more deletions per second, and costs more traffic. **Upgrade all members to 0.1.1
+    /// first.** The [guide](crate::guide::short_lived_keys) has the details.
     #[doc(alias = "marked_for_deletion_grace_period", alias = "gc", alias = "garbage_collection")]
     pub const fn tombstone_ttl(mut self, ttl: Duration) -> Self {
         self.tuning.tombstone_ttl = Some(ttl);
@@ -127,15 +135,16 @@ impl Builder {
         self
     }
 
-    /// The id, address, intervals and limits: for instance to bind a socket and size its buffer.
+    /// Returns the id, address, intervals and limits, for instance to bind a socket and size its buffer.
     pub const fn config(&self) -> &Config {
         &self.config
     }
 
-    /// Starts a node that is alone until it gets [`Command::Join`](crate::Command::Join), or another node joins it.
+    /// Starts a node that is alone until it gets [`Command::Join`](crate::Command::Join), or another node
+    /// joins it.
     ///
-    /// **The seed identifies the process, so draw a new random one at every start.** With a constant seed a restart goes unnoticed: the
-    /// others keep the old keys, and discard new broadcasts as duplicates.
+    /// **The seed identifies the process, so draw a new random one at every start.** With a constant seed a
+    /// restart goes unnoticed: the others keep the old keys, and discard new broadcasts as duplicates.
     ///
     /// ```
     /// use std::hash::{BuildHasher, RandomState};
@@ -147,7 +156,7 @@ impl Builder {
     /// ```
     ///
     /// # Errors
-    /// The first rule that the settings break.
+    /// The first invalid setting.
     pub fn start(self, seed: u64, now: Time) -> Result<Gossip, ConfigError> {
         self.config.validate()?;
         self.tuning.validate()?;
@@ -155,7 +164,7 @@ impl Builder {
     }
 }
 
-/// Continues from an existing configuration. The other settings are those of [`Builder::lan`].
+/// Extends an existing configuration. The other settings are those of [`Builder::lan`].
 impl From<Config> for Builder {
     fn from(config: Config) -> Self {
         let tuning = Tuning { fanout: 3, indirect_probes: 3, suspicion_multiplier: 4, tombstone_ttl: None };

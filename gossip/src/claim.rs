@@ -1,53 +1,57 @@
-//! Claims: a node's version and status, as another node knows them, and which of two claims is newer.
+//! Membership updates (claims): a node's version and status, and the order that decides which update wins.
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
 
-/// Orders the claims about one node. Only the node itself raises its version: when it starts, when it publishes something, and when
-/// somebody wrongly takes it for gone.
+/// A node's incarnation, which orders the claims about it. Only the node itself raises its version: when it
+/// starts, publishes a key, or refutes a suspicion.
+#[doc(alias = "Incarnation")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Version {
-    /// Higher in every newer claim.
+    /// The incarnation number.
     pub number: u64,
-    /// Drawn at random by every process, to tell a restarted node from its predecessor.
+    /// A random process id, which distinguishes a restarted node from its predecessor.
     pub life: u32,
 }
 
-/// Whether a node is up. Of two claims with the same version, the one with the later status here wins.
+/// The SWIM state of a node. Of two claims with the same version, the one whose status is listed later wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Status {
-    /// It answers.
+    /// Alive.
+    #[doc(alias = "Alive")]
     Up,
-    /// Somebody got no answer from it. It is down soon, unless it objects.
+    /// It has failed a probe, and will be declared dead unless it refutes the suspicion.
     Suspect,
-    /// It did not object in time.
+    /// Dead: it did not refute a suspicion in time.
+    #[doc(alias = "Dead")]
     Down,
-    /// It has said goodbye.
+    /// It has left gracefully.
     Left,
 }
 
-/// The version, status and address of one node, as the sender of a message knows them.
+/// A membership update: the version, status and address of one node, as known to the sender.
+#[doc(alias = "Update")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Claim {
-    /// Whom it is about.
+    /// The node that this update is about.
     pub node: NodeId,
-    /// How new it is.
+    /// The node's incarnation.
     pub version: Version,
     /// Whether the node is alive.
     pub status: Status,
-    /// The node that gets no answer from it; node 0 if it is up.
+    /// The node that suspects it or has declared it dead; node 0 if it is up.
     pub by: NodeId,
-    /// The version at which the node has changed its published keys last; 0 if it never did.
+    /// The version at which the node last changed its published keys; 0 if it never did.
     pub keys: u64,
-    /// Where others reach the node.
+    /// The node's advertised address.
     pub address: Bytes,
 }
 
 impl Status {
-    /// Whether the node is taken for alive.
+    /// Whether the node is considered alive: up or suspect.
     pub const fn is_live(self) -> bool {
         matches!(self, Self::Up | Self::Suspect)
     }
@@ -59,7 +63,7 @@ impl Claim {
         (self.version, self.status) > (version, status)
     }
 
-    /// The encoded size in bytes, for an encoding of integers as varints.
+    /// The encoded size in bytes, if integers are encoded as varints.
     pub fn bytes(&self) -> usize {
         let numbers = [self.node.0, self.version.number, self.version.life.into(), self.by.0, self.keys];
         1 + numbers.into_iter().map(varint).sum::<usize>() + sized(&self.address)

@@ -4,9 +4,11 @@ use bytes::Bytes;
 use quorate_machine::NodeId;
 use thiserror::Error;
 
-/// The id, address, intervals and limits of a node. Set them with [`Builder::configure`](crate::Builder::configure).
+/// The id, address, intervals and limits of a node. Set them with
+/// [`Builder::configure`](crate::Builder::configure).
 ///
-/// Intervals and limits must be the same on all members. With the feature `serde`, fields other than `id` and `address` may be missing.
+/// Intervals and limits must be the same on all members. With the feature `serde`, fields other than `id` and
+/// `address` may be missing.
 ///
 /// ```
 /// use std::time::Duration;
@@ -21,41 +23,47 @@ use thiserror::Error;
 pub struct Config {
     /// This node's id, unique in the group. The highest 64 ids are reserved.
     pub id: NodeId,
-    /// Where others reach this node. Only the driver reads it.
+    /// The advertised address, at which others reach this node. Only drivers interpret it.
     #[doc(alias = "AdvertiseAddr", alias = "advertise_addr")]
     pub address: Bytes,
-    /// How often this node probes another one. A dead node is suspected after about one and a half times this. Default: 1 s, WAN 5 s.
+    /// The probe interval (SWIM's protocol period). A dead node is suspected after about one and a half
+    /// intervals. Default: 1 s, WAN 5 s.
     #[doc(alias = "ProbeInterval", alias = "probe_interval", alias = "probe_period")]
     pub probe_every: Duration,
-    /// How long an answer may take before others are asked to probe as well. Well above the round-trip time, and at most half of
-    /// `probe_every`. Default: 300 ms, WAN 2 s.
+    /// How long to wait for an ack before probing indirectly. Set it well above the round-trip time, and to
+    /// at most half of `probe_every`. Default: 300 ms, WAN 2 s.
     #[doc(alias = "ProbeTimeout", alias = "probe_rtt")]
     pub probe_timeout: Duration,
     /// How often updates are gossiped, while there are any. Default: 200 ms, WAN 500 ms.
     #[doc(alias = "GossipInterval", alias = "gossip_interval", alias = "periodic_gossip")]
     pub gossip_every: Duration,
-    /// How often this node pings a few of those that are down, and one address of a `Join`, to heal a partition. Default: 10 s, WAN 30 s.
+    /// How often this node pings a few dead members and one seed address, to heal a partition. Default: 10 s,
+    /// WAN 30 s.
     #[doc(alias = "periodic_announce_to_down_members", alias = "reconnect_interval")]
     pub heal_every: Duration,
-    /// How long a node that is down or has left is remembered. Longer than messages can be on their way, and than a node can be
-    /// paused. Default: 24 hours.
+    /// How long a node that is dead or has left is remembered. It should exceed the longest message delay and
+    /// the longest pause of a node. Default: 24 hours.
     #[doc(alias = "remove_down_after", alias = "dead_node_grace_period")]
     pub forget_after: Duration,
-    /// The largest encoded message, in bytes: at least 1,100, which fits into a QUIC datagram. Leave room for the headers of UDP and of the
-    /// driver. Default: 1,350.
+    /// The maximum size of an encoded message in bytes. The lowest allowed value is 1,100, which fits into a
+    /// QUIC datagram. Leave space for the headers of UDP and of the driver. Default: 1,350.
     ///
-    /// A broadcast is sized for its origin. If it is near the limit, a member with a longer id or address exceeds the limit by the difference
-    /// when it forwards it. The driver may drop such a message: the origin retries.
+    /// The size of a broadcast is checked at its origin. A member with a longer id or address may exceed the
+    /// limit by the difference when it forwards one. The driver may drop such a message, since the origin
+    /// retries.
     #[doc(alias = "UDPBufferSize", alias = "max_packet_size", alias = "mtu")]
     pub message_bytes_max: usize,
-    /// The most nodes in the table, including those that are gone but not forgotten. Default: 100,000.
+    /// The maximum number of nodes in the member table, including those that are gone but not forgotten.
+    /// Default: 100,000.
     pub members_max: usize,
-    /// The most bytes of keys and values that one node may publish, including the tombstones of deleted keys. Default: 64 KiB.
+    /// The maximum size in bytes of the keys and values that one node publishes, including the tombstones of
+    /// deleted keys. Default: 64 KiB.
     pub state_bytes_max: usize,
 }
 
 impl Config {
-    /// The settings for a local network. Superseded by [`Builder::lan`](crate::Builder::lan), which has more options.
+    /// The settings for a local network. Superseded by [`Builder::lan`](crate::Builder::lan), which has more
+    /// options.
     pub fn new(id: NodeId, address: impl Into<Bytes>) -> Self {
         Self {
             id,
@@ -74,7 +82,7 @@ impl Config {
     /// Checks that the settings are usable together.
     ///
     /// # Errors
-    /// The first rule that the settings break.
+    /// The first invalid setting.
     pub fn validate(&self) -> Result<(), ConfigError> {
         if self.id.0 >= crate::join::FIRST_CONTACT.0 {
             return Err(ConfigError::ReservedId { id: self.id });
@@ -108,14 +116,15 @@ impl Config {
 /// The longest address, in bytes: enough for a host name and a port.
 pub(crate) const ADDRESS_BYTES_MAX: usize = 260;
 
-/// Enough for a message with two claims, or with the sender's claim and all checksums, even with the longest addresses.
+/// Enough for a message with two claims, or with the sender's claim and all checksums, even with the longest
+/// addresses.
 const MESSAGE_BYTES_MIN: usize = 1_100;
 
 /// Why a configuration is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// The id is one of the highest 64, which stand for addresses whose node is not known yet.
+    /// The id is one of the highest 64, which are placeholders for addresses whose node is not known yet.
     #[error("the id {id} is reserved")]
     ReservedId {
         /// The id.
@@ -129,7 +138,7 @@ pub enum ConfigError {
         /// The limit in bytes.
         max: usize,
     },
-    /// Messages are too small.
+    /// `message_bytes_max` is too low.
     #[error("messages of {bytes} bytes are too small: at least {min} are needed")]
     MessageTooSmall {
         /// The configured size.
@@ -137,7 +146,7 @@ pub enum ConfigError {
         /// The smallest size.
         min: usize,
     },
-    /// There is no time to ask others before the next probe.
+    /// `probe_timeout` leaves no time for indirect probes before the next probe.
     #[error("a probe_timeout of {timeout:?} is more than half of probe_every, {every:?}")]
     ProbeTooShort {
         /// The configured timeout.

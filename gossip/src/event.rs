@@ -4,7 +4,8 @@ use bytes::Bytes;
 use quorate_machine::{NodeId, Tag};
 use thiserror::Error;
 
-/// A command from the local caller. Each ends in exactly one event with its tag: [`Event::Done`] or [`Event::Refused`].
+/// A command from the local caller. Each ends in exactly one event with its tag: [`Event::Done`] or
+/// [`Event::Refused`].
 ///
 /// ```
 /// # use quorate_gossip::{Builder, Command, Effect, Event, NodeId, Refusal, Stepper, Time};
@@ -15,12 +16,13 @@ use thiserror::Error;
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Command {
-    /// Joins the group through these seed addresses, at most 32. They are retried as long as the node runs, so one member that is up suffices.
-    /// The command ends immediately; [`Event::Up`] reports the members.
+    /// Joins the group through at most 32 seed addresses. They are retried as long as the node runs, so one
+    /// live member suffices. The command completes immediately; [`Event::Up`] reports the members.
     #[doc(alias = "announce", alias = "seed_nodes", alias = "bootstrap")]
     Join(Vec<Bytes>),
-    /// Publishes a value under a key of this node; `None` deletes the key. A deletion, or a value no longer than the one it replaces, is never
-    /// rejected for its size. See also [short-lived keys](crate::guide::short_lived_keys).
+    /// Publishes a value under a key of this node; `None` deletes the key. A deletion, or a value no longer
+    /// than the one it replaces, is never rejected for its size. See also [short-lived
+    /// keys](crate::guide::short_lived_keys).
     #[doc(alias = "metadata", alias = "NodeMeta", alias = "tags", alias = "delete")]
     Set {
         /// The key.
@@ -28,8 +30,9 @@ pub enum Command {
         /// The value.
         value: Option<Bytes>,
     },
-    /// Broadcasts a message to every member that this node knows, each once. Ends when all have acknowledged it except those that this node has
-    /// considered gone meanwhile, or when this node leaves. The 64 newest members get it directly, the rest through other members.
+    /// Broadcasts a message reliably, so that every member that this node knows receives it once. The command
+    /// completes when each member has acknowledged it or is gone, or when this node leaves. The 64 newest
+    /// members get it directly, the others through a tree of members.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -53,21 +56,23 @@ pub enum Command {
     /// ```
     #[doc(alias = "broadcast", alias = "add_broadcast", alias = "QueueBroadcast")]
     Tell(Bytes),
-    /// Leaves the group gracefully. Ends when others have acknowledged it, so that the process may exit, or after
-    /// [`Config::probe_every`](crate::Config::probe_every). If no member has received it by then, the others detect a failure instead.
+    /// Leaves the group gracefully. The command completes when up to three members have acknowledged that, or
+    /// after [`Config::probe_every`](crate::Config::probe_every); then the process may exit. If no member has
+    /// received it by then, the others detect a failure instead.
     #[doc(alias = "leave_cluster", alias = "shutdown")]
     Leave,
 }
 
-/// A node that is up.
+/// A live member of the group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Member {
     /// Its id.
     pub id: NodeId,
-    /// Where it is reached.
+    /// Its advertised address.
     pub address: Bytes,
-    /// Tells this process from an earlier one of the same node.
+    /// A random process id, which changes when the node restarts.
+    #[doc(alias = "generation")]
     pub life: u32,
 }
 
@@ -92,16 +97,17 @@ pub struct Member {
 /// lab.submit(two, Command::Leave);
 /// lab.run(Duration::from_secs(1));
 ///
-/// let events: Vec<_> = lab.take_events().into_iter().filter(|(at, _)| *at == one).map(|(_, event)| event).collect();
+/// let events = lab.take_events().into_iter().filter(|(at, _)| *at == one);
+/// let events: Vec<_> = events.map(|(_, event)| event).collect();
 /// assert!(matches!(events[..], [Event::Up(_), Event::Set { .. }, Event::Gone { why: Why::Left, .. }]));
 /// ```
 #[doc(alias = "Notification", alias = "EventDelegate")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Event {
-    /// A node is up. Comes before anything is sent there.
+    /// A node has joined or is alive again. This event precedes any message to that member.
     #[doc(alias = "MemberUp", alias = "NotifyJoin")]
     Up(Member),
-    /// A node that was up is gone, with what it has published.
+    /// A member has failed, left or restarted. Its published keys are gone too.
     #[doc(alias = "MemberDown", alias = "NotifyLeave")]
     Gone {
         /// The node.
@@ -109,45 +115,50 @@ pub enum Event {
         /// Why it is gone.
         why: Why,
     },
-    /// A node that is up has published, changed or deleted a value. A deletion may name a key that this node has never seen.
+    /// A member has published, changed or deleted a value. A deletion may name a key that this node has never
+    /// seen.
     #[doc(alias = "NotifyUpdate", alias = "KeyChangeEvent", alias = "subscribe_event")]
     Set {
         /// The node.
         node: NodeId,
         /// The key.
         key: Bytes,
-        /// The value.
+        /// The value; `None` if the key was deleted.
         value: Option<Bytes>,
     },
-    /// A member has told this to everybody.
+    /// A broadcast was received.
+    #[doc(alias("broadcast", "NotifyMsg"))]
     Told {
-        /// The member that told it.
+        /// The member that sent the broadcast.
         from: NodeId,
         /// The message.
         message: Bytes,
     },
-    /// For the driver: later messages to this id go to this address. It says nothing about membership. Read it with [`route`](Self::route).
+    /// A route for the driver: send later messages for this id to this address. It says nothing about
+    /// membership. Read it with [`route`](Self::route).
     Contact {
         /// The id.
         id: NodeId,
         /// The address.
         address: Bytes,
     },
-    /// Another live process uses this node's id, and has done so for longer, or has replaced this one while it was frozen or isolated. This one sends
-    /// nothing from now on: stop it, or give it an id of its own.
+    /// An id conflict: another live process has used this node's id for longer, or has replaced this one
+    /// while it was frozen or isolated. This process sends nothing from now on. Stop it, or restart it with a
+    /// different id.
     #[doc(alias = "NotifyConflict", alias = "Defunct")]
     Replaced {
-        /// Where the other one is reached.
+        /// The address of the other process.
         by: Bytes,
     },
-    /// The table is full, so that new nodes are ignored.
+    /// The member table has reached [`Config::members_max`](crate::Config::members_max), so new nodes are
+    /// ignored.
     Full,
     /// The command has succeeded.
     Done {
         /// The caller's tag.
         tag: Tag,
     },
-    /// The command had no effect.
+    /// The command was rejected and had no effect.
     Refused {
         /// The caller's tag.
         tag: Tag,
@@ -159,8 +170,8 @@ pub enum Event {
 }
 
 impl Event {
-    /// The address for later messages to an id, if this event reports one. Keep the latest address of each id in one map: then every
-    /// [`Effect::Send`](crate::Effect::Send) finds its receiver there.
+    /// Returns the address for later messages to an id, if this event reports one. If you keep the latest
+    /// address of each id in a map, it contains the receiver of every [`Effect::Send`](crate::Effect::Send).
     ///
     /// ```
     /// use std::collections::HashMap;
@@ -185,14 +196,15 @@ impl Event {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Why {
-    /// It has said goodbye.
+    /// It has left gracefully.
     Left,
-    /// It does not answer.
+    /// It was declared dead because it did not respond.
+    #[doc(alias("Dead", "Failed"))]
     Silent {
-        /// The node that got no answer.
+        /// The node that declared it dead.
         by: NodeId,
     },
-    /// Another process has its place. It is up next.
+    /// A new process has taken over its id. If that one is alive, [`Event::Up`] follows.
     Restarted,
 }
 
@@ -217,17 +229,18 @@ pub enum Refusal {
         /// The limit in bytes.
         max: usize,
     },
-    /// The write would grow this node's state beyond its limit. The tombstones of deleted keys count, until they
-    /// [expire](crate::Builder::tombstone_ttl). A deletion, or a value that is no longer than the one it replaces, is never rejected.
-    #[error("this node publishes as much as it may")]
+    /// The write would grow this node's state beyond its limit. The tombstones of deleted keys count, until
+    /// they [expire](crate::Builder::tombstone_ttl). A deletion, or a value that is no longer than the one it
+    /// replaces, is never rejected.
+    #[error("the published keys would exceed state_bytes_max")]
     Full,
-    /// Too many messages are on their way to everybody. Retry when some have arrived.
-    #[error("too many messages are on their way")]
+    /// Too many broadcasts of this node are in flight. Retry when the oldest has completed.
+    #[error("too many broadcasts are in flight")]
     Busy,
     /// An address in the list is too long, or there are more than 32.
     #[error("at most 32 addresses of at most 260 bytes can be joined")]
     Addresses,
-    /// This node has left, or another one uses its id.
+    /// This node has left, or was replaced by another process with its id.
     #[error("this node has left the group")]
     Gone,
 }

@@ -49,7 +49,7 @@ config_file!(BuilderFile {
     tombstone_ttl: Duration,
 });
 
-/// Where the missing fields come from.
+/// The source of defaults for missing fields.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Preset {

@@ -1,8 +1,10 @@
-//! Heals partitions: a node regularly pings some addresses that it has lost. If one responds, both sides learn each other's members.
+//! Partition healing: a node regularly pings some addresses that it has lost. If one responds, both sides
+//! learn each other's members.
 //!
-//! A node cannot tell an unreachable member from a dead one, and in an old group nearly all are dead. So it ranks the addresses, the most recently lost
-//! first, and pings one from each of the ranges 0, 1..5, 5..21, and so on. How often an address is tried depends only on how many were lost after it, and
-//! the number of pings is logarithmic.
+//! A node cannot distinguish an unreachable member from a dead one, and in an old group nearly all lost
+//! members are dead. So it ranks the addresses, the most recently lost first, and pings one from each of the
+//! ranges 0, 1..5, 5..21, and so on. How often an address is tried depends only on how many were lost after
+//! it, and the number of pings is logarithmic.
 
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -23,11 +25,11 @@ impl Gossip {
     pub(crate) fn on_heal_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.agenda.add(now + self.config.heal_every, Task::Heal);
         self.forget_old(now);
-        self.reach_out(out);
+        self.reconnect(out);
     }
 
-    /// Pings one of the addresses that the caller has given, and a sample of the lost ones.
-    pub(crate) fn reach_out(&mut self, out: &mut OutboxOf<Self>) {
+    /// Pings one seed address and a sample of the lost addresses.
+    pub(crate) fn reconnect(&mut self, out: &mut OutboxOf<Self>) {
         let pick = self.pick(self.contacts.len());
         if let Some(address) = self.contacts.get(pick).cloned() {
             self.ping_at(NodeId(FIRST_CONTACT.0 + pick as u64), address, out);
@@ -42,7 +44,7 @@ impl Gossip {
         }
     }
 
-    /// The nodes that are down, the latest first. Those that have left are not behind a partition.
+    /// The dead nodes, most recent first. Nodes that have left cannot be behind a partition.
     fn down_by_recency(&self) -> Vec<NodeId> {
         let is_down = |id: NodeId| self.table.get(id).is_some_and(|row| row.status == Status::Down);
         let mut down: Vec<_> = self.gone.iter().filter(|(id, _)| is_down(**id)).collect();

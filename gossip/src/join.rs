@@ -1,4 +1,4 @@
-//! Who is in the group: how a new node finds the others, how claims change the table, and when a node that is gone is forgotten.
+//! Membership: joining through seed addresses, applying updates to the table, and forgetting departed nodes.
 
 use alloc::vec::Vec;
 
@@ -13,14 +13,14 @@ use crate::{
     published::Published,
 };
 
-/// The ids from here on stand for addresses whose node is not known yet.
+/// This id and all higher ones are placeholders for addresses whose node is not known yet.
 pub(crate) const FIRST_CONTACT: NodeId = NodeId(u64::MAX - 63);
-/// How many addresses of each kind are kept to find the group again: those that the caller has given, and those of forgotten nodes.
+/// How many seed addresses, and how many addresses of forgotten nodes, are kept for rejoining the group.
 pub(crate) const CONTACTS_MAX: usize = 32;
-/// Higher numbers are nonsense: no node lives long enough to reach them.
+/// Higher version numbers are invalid: no node runs long enough to reach them.
 const NUMBER_MAX: u64 = 1 << 60;
 
-/// Keeps an address as the latest one, if need be instead of a random other one.
+/// Appends an address as the most recent one. If the list is full, a random entry is evicted.
 fn remember(contacts: &mut Vec<Bytes>, address: Bytes, rng: &mut Rng) {
     contacts.retain(|known| *known != address);
     if contacts.len() == CONTACTS_MAX {
@@ -29,11 +29,11 @@ fn remember(contacts: &mut Vec<Bytes>, address: Bytes, rng: &mut Rng) {
     contacts.push(address);
 }
 
-/// A node that is not up any more.
+/// A node that is dead or has left.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Gone {
     pub(crate) since: Time,
-    /// The node that gets no answer from it.
+    /// The node that declared it dead.
     pub(crate) by: NodeId,
 }
 
@@ -52,30 +52,32 @@ impl Gossip {
         Ok(())
     }
 
-    /// Hears a claim from `teller`. News is passed on; what a comparison of tables has shown is not, since others compare, too.
-    pub(crate) fn hear(
+    /// Applies a claim received from `source`. Gossiped updates (`is_update`) are disseminated further.
+    /// Claims from anti-entropy are not, since every node runs its own.
+    pub(crate) fn apply_claim(
         &mut self,
         now: Time,
-        teller: NodeId,
+        source: NodeId,
         mut claim: Claim,
-        is_news: bool,
+        is_update: bool,
         out: &mut OutboxOf<Self>,
     ) {
-        let is_nonsense = claim.node >= FIRST_CONTACT
+        let is_invalid = claim.node >= FIRST_CONTACT
             || claim.version.number >= NUMBER_MAX
             || claim.address.len() > ADDRESS_BYTES_MAX;
-        if is_nonsense {
+        if is_invalid {
             self.counters.nonsense += 1;
             return;
         }
         if claim.node == self.config.id {
-            return self.hear_of_self(now, &claim, out);
+            return self.on_claim_about_self(now, &claim, out);
         }
         let Some(row) = self.table.get(claim.node) else {
-            return self.meet(now, teller, &claim, is_news, out);
+            return self.add_node(now, source, &claim, is_update, out);
         };
         let (version, status) = (row.version, row.status);
-        // A process never changes its address, so another address means another process even if it has reused the seed.
+        // A process never changes its address, so another address means another process even if it has reused
+        // the seed.
         let is_same = version.life == claim.version.life && row.address == claim.address;
         if !claim.replaces(version, status) {
             if claim.version == version && claim.status == Status::Suspect && status == Status::Suspect {
@@ -83,26 +85,35 @@ impl Gossip {
             }
             return;
         }
-        if !is_news && claim.status == Status::Down && status.is_live() {
-            // After a split each side takes the other for down. Who lives shall have the time to say so.
-            (claim.status, claim.by) = (Status::Suspect, teller);
+        if !is_update && claim.status == Status::Down && status.is_live() {
+            // After a partition, each side considers the other dead. Give live nodes time to refute that.
+            (claim.status, claim.by) = (Status::Suspect, source);
             if !claim.replaces(version, status) {
                 return;
             }
         }
         self.table.update(&claim);
         self.on_changed(now, &claim, Some((is_same, status)), out);
-        self.note_news(now, teller, &claim, is_news || claim.status == Status::Suspect, out);
+        self.propagate(now, source, &claim, is_update || claim.status == Status::Suspect, out);
     }
 
-    /// Hears of a node for the first time. If it is gone already, only news of that counts: otherwise every newcomer would remember the dead
-    /// anew, and remind those who had forgotten them. Its address is kept: perhaps it is on the other side of a split.
-    fn meet(&mut self, now: Time, teller: NodeId, claim: &Claim, is_news: bool, out: &mut OutboxOf<Self>) {
-        if !is_news && !claim.status.is_live() {
+    /// Handles the first claim about a node. If the node is already gone, only a gossiped update adds it.
+    /// Otherwise every joining node would learn of all dead ones by anti-entropy, and reintroduce them to
+    /// members that had forgotten them. The address is kept, since the node may be on the other side of a
+    /// partition.
+    fn add_node(
+        &mut self,
+        now: Time,
+        source: NodeId,
+        claim: &Claim,
+        is_update: bool,
+        out: &mut OutboxOf<Self>,
+    ) {
+        if !is_update && !claim.status.is_live() {
             return self.remember_address(claim.status, &claim.address);
         }
         if !claim.status.is_live() && claim.address == self.config.address {
-            return; // no news either: others ping a node that is down until they forget it, and this node has its address now
+            return; // a ping for the dead previous owner of this address
         }
         if self.table.len() >= self.config.members_max && !self.forget_one() {
             if !core::mem::replace(&mut self.is_full, true) {
@@ -113,25 +124,25 @@ impl Gossip {
         self.is_full = false;
         self.table.insert(claim);
         self.on_changed(now, claim, None, out);
-        self.note_news(now, teller, claim, is_news, out);
+        self.propagate(now, source, claim, is_update, out);
     }
 
-    fn note_news(
+    fn propagate(
         &mut self,
         now: Time,
-        teller: NodeId,
+        source: NodeId,
         claim: &Claim,
-        is_news: bool,
+        is_update: bool,
         out: &mut OutboxOf<Self>,
     ) {
-        if is_news {
+        if is_update {
             self.spread(now, claim.node);
         }
-        self.want_keys(now, teller, claim.node, out);
+        self.want_keys(now, source, claim.node, out);
     }
 
-    /// Tells the caller what has changed, and begins or ends what depends on it. `before` says whether the row was about the same process, and
-    /// has its status.
+    /// Reports a change to the caller, and starts or ends the suspicion. `before` says whether the previous
+    /// row was about the same process, and has its status.
     fn on_changed(
         &mut self,
         now: Time,
@@ -191,11 +202,11 @@ impl Gossip {
         oldest.inspect(|id| self.forget(*id)).is_some()
     }
 
-    /// Removes a node that is gone. Its address is kept: perhaps it was only the network that was gone.
+    /// Removes a node that is gone. Its address is kept, since it may only be partitioned away.
     fn forget(&mut self, id: NodeId) {
         self.gone.remove(&id);
-        self.rumours.drop(id);
-        self.heard.remove(&id);
+        self.updates.drop(id);
+        self.received.remove(&id);
         self.published.remove(&id);
         if let Some((status, address)) = self.table.get(id).map(|row| (row.status, row.address.clone())) {
             self.remember_address(status, &address);

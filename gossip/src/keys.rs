@@ -1,4 +1,4 @@
-//! What nodes publish: each changes only its own keys, and others fetch the changes that they lack.
+//! Key-value metadata. Each node writes only its own keys, and the others fetch the changes that they lack.
 
 use alloc::vec::Vec;
 
@@ -28,13 +28,13 @@ impl Gossip {
         let entry = Entry { at, key, value };
         let expires = self.tuning.tombstone_ttl.is_some();
         let reserved = if expires { Page::WATERMARK_BYTES_MAX } else { 0 };
-        let (bytes, max) = (entry.bytes(), self.room_for_entries() - reserved);
+        let (bytes, max) = (entry.bytes(), self.capacity_for_entries() - reserved);
         let published = self.published.entry(self.config.id).or_default();
         let old = published.get(&entry.key);
         if old.is_none() && entry.value.is_none() {
             return Ok(()); // no member has this key, so it needs no tombstone
         }
-        // A higher version may take another byte. That does not count, or a full node could not even overwrite a key.
+        // A higher version may take another byte. Ignore that, or a full node could not even overwrite a key.
         if old.clone().is_none_or(|old| bytes > Entry { at, ..old }.bytes()) {
             if bytes > max {
                 return Err(Refusal::TooLarge { bytes, max });
@@ -70,30 +70,36 @@ impl Gossip {
         true
     }
 
-    fn room_for_entries(&self) -> usize {
-        self.room_for_claims(&Body::Keys { node: NodeId(0), life: 0, after: 0, upto: 0, entries: Vec::new() })
+    fn capacity_for_entries(&self) -> usize {
+        self.capacity_for_claims(&Body::Keys {
+            node: NodeId(0),
+            life: 0,
+            after: 0,
+            upto: 0,
+            entries: Vec::new(),
+        })
     }
 
     fn known_keys(&self, node: NodeId) -> u64 {
         self.published.get(&node).map_or(0, Published::upto)
     }
 
-    /// Asks `teller` for the changes that this node lacks, unless it has asked somebody.
-    pub(crate) fn want_keys(&mut self, now: Time, teller: NodeId, node: NodeId, out: &mut OutboxOf<Self>) {
+    /// Requests the missing changes of `node` from `source`, unless a request is already pending.
+    pub(crate) fn want_keys(&mut self, now: Time, source: NodeId, node: NodeId, out: &mut OutboxOf<Self>) {
         let lacks =
             self.table.get(node).is_some_and(|row| row.status.is_live() && row.keys > self.known_keys(node));
-        if !lacks || node == self.config.id || teller == self.config.id {
+        if !lacks || node == self.config.id || source == self.config.id {
             return;
         }
         let published = self.published.entry(node).or_default();
         if !core::mem::replace(&mut published.is_awaited, true) {
             let after = published.upto();
             self.agenda.add(now + self.config.probe_timeout, Task::Want(node));
-            self.send(teller, Body::Want { node, after }, out);
+            self.send(source, Body::Want { node, after }, out);
         }
     }
 
-    /// The answer is overdue, so another node is asked: the one that has published the keys, or any.
+    /// The response is overdue, so retry with the publisher or a random member.
     pub(crate) fn on_want_due(&mut self, now: Time, node: NodeId, out: &mut OutboxOf<Self>) {
         let Some(published) = self.published.get_mut(&node) else { return };
         published.is_awaited = false;
@@ -107,13 +113,15 @@ impl Gossip {
         let Some(published) = self.published.get(&node).filter(|published| published.upto() > after) else {
             return;
         };
-        // A member that is behind the watermark must know how far it has to catch up, or it would delete keys that are on later pages.
+        // A member that is behind the watermark must know how far it has to catch up, or it would delete keys
+        // that are on later pages.
         let starts_resync = published.watermark() > after && node != self.config.id;
         let claim = self.claim_about(node).filter(|_| starts_resync);
         let mut page = published.page_after(after);
-        let room = self.room_for_entries().saturating_sub(claim.as_ref().map_or(0, Claim::bytes));
-        // An entry that fitted when it was written can exceed the estimate once versions are longer. The estimate has slack for that.
-        page.truncate(room, usize::from(node == self.config.id));
+        let capacity = self.capacity_for_entries().saturating_sub(claim.as_ref().map_or(0, Claim::bytes));
+        // An entry that fitted when it was written can exceed the estimate once versions are longer. The
+        // estimate has slack for that.
+        page.truncate(capacity, usize::from(node == self.config.id));
         let body = Body::Keys { node, life, after: page.after, upto: page.upto, entries: page.encode() };
         match claim {
             Some(claim) => self.send_claims(from, body, alloc::vec![claim], out),

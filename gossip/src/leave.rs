@@ -1,4 +1,4 @@
-//! Saying goodbye, so that others need not find out.
+//! Graceful leave, which spares the others from detecting a failure.
 
 use alloc::vec::Vec;
 
@@ -13,14 +13,14 @@ use crate::{
     task::Task,
 };
 
-/// How many others must confirm the goodbye, if there are as many.
+/// How many members must acknowledge a leave, if the group has that many.
 const WITNESSES: usize = 3;
 
-/// A goodbye that others have not confirmed yet.
+/// A leave that has not been acknowledged yet.
 #[derive(Clone, Debug)]
 pub(crate) struct Leaving {
     tag: Tag,
-    /// The pings that carry it.
+    /// The numbers of the unacknowledged pings that announce it.
     open: Vec<u64>,
 }
 
@@ -57,16 +57,16 @@ impl Gossip {
         }
     }
 
-    /// Ends once all witnesses have answered, or in any case if `is_late`.
+    /// Completes the leave once all witnesses have acknowledged it, or unconditionally if `is_late`.
     pub(crate) fn end_leaving(&mut self, is_late: bool, out: &mut OutboxOf<Self>) {
         let Presence::Leaving(Leaving { tag, open }) = &self.presence else { return };
         if is_late || open.is_empty() {
             out.emit(Event::Done { tag: *tag });
-            self.fall_silent(out);
+            self.shut_down(out);
         }
     }
 
-    pub(crate) fn fall_silent(&mut self, out: &mut OutboxOf<Self>) {
+    pub(crate) fn shut_down(&mut self, out: &mut OutboxOf<Self>) {
         self.presence = Presence::Gone;
         self.end_broadcasts(out);
     }

@@ -1,16 +1,18 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![no_std]
 #![forbid(unsafe_code)]
-// The first definition of a link counts: on docs.rs those of `links.md`, in the repository those of the README.
+// The first definition of a link wins: those of `links.md` on docs.rs, those of the README in the repository.
 #![doc = include_str!("links.md")]
 #![doc = include_str!("../README.md")]
 
 extern crate alloc;
 
+mod anti_entropy;
+mod broadcast;
 mod builder;
 mod claim;
-mod compare;
 mod config;
+mod dissemination;
 mod event;
 #[cfg(feature = "serde")]
 mod file;
@@ -24,14 +26,12 @@ mod message;
 mod node;
 mod probe;
 mod published;
-mod rumours;
 mod status;
 mod step;
 mod succession;
 mod suspicion;
 mod table;
 mod task;
-mod tell;
 mod twin;
 
 // Types of the public interface, so that users depend on this crate alone.
@@ -42,6 +42,7 @@ pub use quorate_machine::{
 };
 
 pub use crate::{
+    broadcast::Errand,
     builder::Builder,
     claim::{Claim, Status, Version},
     config::{Config, ConfigError},
@@ -49,5 +50,4 @@ pub use crate::{
     message::{Body, Entry, Message},
     node::Gossip,
     status::{Counters, Summary},
-    tell::Errand,
 };

@@ -4,23 +4,24 @@ use bytes::Bytes;
 use quorate_machine::NodeId;
 
 use crate::{
+    broadcast::Errand,
     claim::{Claim, sized, varint},
-    tell::Errand,
 };
 
-/// A message between nodes. It fits into one datagram, if integers are encoded as varints, as `postcard` does.
+/// A message between nodes. It fits into one datagram, if integers are encoded as varints, as `postcard`
+/// does.
 ///
 /// A driver encodes and decodes it with the feature `serde`, and reads only `sender.node`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Message {
-    /// What the sender says of itself. Whoever speaks is up.
+    /// The sender's claim about itself. Every message is evidence that its sender is alive.
     pub sender: Claim,
-    /// A checksum of all nodes that the sender takes for alive, and of their versions.
+    /// A checksum of the sender's live members and their versions, for anti-entropy.
     pub sum: u64,
     /// The content.
     pub body: Body,
-    /// News about others.
+    /// Piggybacked updates about other nodes.
     pub claims: Vec<Claim>,
 }
 
@@ -28,57 +29,63 @@ pub struct Message {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Body {
-    /// Only news.
+    /// Gossip: only piggybacked updates.
     News,
-    /// Asks for [`Body::Pong`] with the same number.
+    /// A probe. Requests a [`Body::Pong`] with the same number.
     Ping(u64),
-    /// The answer to a ping, or to [`Body::Relay`] if the target has answered.
+    /// The ack of a ping, or of a [`Body::Relay`] if the target has responded.
+    #[doc(alias = "Ack")]
     Pong(u64),
-    /// Asks the receiver to ping `target`, because the sender gets no answer.
+    /// An indirect probe (SWIM's ping-req): asks the receiver to ping `target`.
+    #[doc(alias = "PingReq")]
     Relay {
-        /// The number for the answer.
+        /// The number to use in the response.
         number: u64,
-        /// Whom to ping.
+        /// The node to ping.
         target: NodeId,
     },
-    /// The answer to [`Body::Relay`] if the target has not answered. It shows that the sender of the request is reachable itself.
+    /// Lifeguard's nack: the response to [`Body::Relay`] if the target has not responded. It shows the
+    /// requester that its own network works.
+    #[doc(alias = "Nack")]
     Silent(u64),
-    /// Asks for the nodes that the sender lacks, by comparing one checksum for each part of the table.
+    /// Starts anti-entropy, with one checksum for each bucket of the sender's member table.
+    #[doc(alias("PushPull", "anti-entropy"))]
     Compare(Vec<u64>),
-    /// The answer to [`Body::Compare`]. The nodes are in the message's claims.
+    /// The response to [`Body::Compare`]. The message's claims hold the nodes of the buckets that differ.
     Compared {
-        /// Whether to compare again for more.
+        /// Whether the response was truncated, so that the receiver should compare again.
         more: bool,
     },
-    /// Asks for the keys that `node` has changed after version `after`.
+    /// Requests the keys that `node` has changed after version `after`.
     Want {
-        /// Whose keys.
+        /// The publisher.
         node: NodeId,
-        /// What the sender has.
+        /// The version up to which the sender has all changes.
         after: u64,
     },
-    /// The answer to [`Body::Want`].
+    /// The response to [`Body::Want`].
     Keys {
-        /// Whose keys.
+        /// The publisher.
         node: NodeId,
-        /// The process that has published them.
+        /// The publisher's process id.
         life: u32,
-        /// The changes are complete after this version.
+        /// The exclusive start of the range of versions that `entries` covers.
         after: u64,
-        /// The changes are complete up to this version.
+        /// The inclusive end of that range.
         upto: u64,
-        /// The changes, oldest first. Once tombstones have expired, they follow a range tombstone: an entry without key and value whose
-        /// version, the watermark, is at most `after`. No change up to the watermark is current any more.
+        /// The changes, oldest first. Once tombstones have expired, they follow a range tombstone: an entry
+        /// without key and value whose version, the watermark, is at most `after`. No change up to the
+        /// watermark is current any more.
         entries: Vec<Entry>,
     },
-    /// A message for all members. The receiver passes it on to its part of them.
+    /// A broadcast. The receiver forwards it to the members in the given range.
     Tell {
-        /// Which message, and for whom.
+        /// The id of the broadcast, and the range of members.
         errand: Errand,
         /// The message.
         message: Bytes,
     },
-    /// The answer to [`Body::Tell`]: all members of that part have the message.
+    /// The ack of [`Body::Tell`]: all members in that range have the message.
     Told(Errand),
 }
 
@@ -90,18 +97,18 @@ pub struct Entry {
     pub at: u64,
     /// The key.
     pub key: Bytes,
-    /// The value; `None` if it was taken back.
+    /// The value; `None` if the key was deleted.
     pub value: Option<Bytes>,
 }
 
 impl Message {
-    /// An upper bound of the encoded size in bytes, for an encoding of integers as varints.
+    /// An upper bound of the encoded size in bytes, if integers are encoded as varints.
     pub fn bytes_bound(&self) -> usize {
         let claims: usize = self.claims.iter().map(Claim::bytes).sum();
         Self::overhead(&self.sender) + self.body.bytes_bound() + claims
     }
 
-    /// What a message takes without its body and claims.
+    /// The encoded size of a message without its body and claims.
     pub(crate) fn overhead(sender: &Claim) -> usize {
         // The checksum, and the number of claims.
         sender.bytes() + 10 + 3

@@ -5,25 +5,25 @@ use bytes::Bytes;
 use quorate_machine::{Agenda, Aside, Clock, Durable, NodeId, OutboxOf, Rng, Time};
 
 use crate::{
+    broadcast::{Broadcast, Errand, Received},
     builder::{Builder, Tuning},
     claim::{Claim, Status, Version},
     config::{Config, ConfigError},
+    dissemination::Updates,
     event::Event,
     join::Gone,
     leave::Leaving,
     message::{Body, Message},
     probe::{IndirectProbe, Probe},
     published::Published,
-    rumours::Rumours,
     status::Counters,
     succession::Predecessor,
     suspicion::Suspicion,
     table::Table,
     task::Task,
-    tell::{Broadcast, Errand, Heard},
 };
 
-/// One member of a group, as a sans-IO state machine. It keeps nothing on disk.
+/// One member of a SWIM cluster, as a sans-IO state machine. It keeps nothing on disk.
 ///
 /// Start it with a [`Builder`], and [drive](crate::guide::driver) it with a [`Stepper`](crate::Stepper).
 ///
@@ -48,54 +48,58 @@ pub struct Gossip {
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
     pub(crate) agenda: Agenda<Task>,
-    /// All that is known of the group, this node included.
+    /// The member table, including this node.
     pub(crate) table: Table,
-    pub(crate) rumours: Rumours,
-    /// Numbers this node's requests and messages.
+    pub(crate) updates: Updates,
+    /// The last sequence number used for a request.
     pub(crate) number: u64,
 
     pub(crate) probe: Option<Probe>,
     /// Probes on behalf of others, by number.
     pub(crate) indirect_probes: BTreeMap<u64, IndirectProbe>,
-    /// Lifeguard's local health: how many of this node's recent probes failed for reasons of its own.
+    /// Lifeguard's local health multiplier. It rises when probe failures suggest that this node itself is
+    /// slow.
     pub(crate) trouble: u32,
     pub(crate) suspicions: BTreeMap<NodeId, Suspicion>,
 
-    /// The addresses that the caller has given, to meet somebody at if everybody is gone.
+    /// The seed addresses, kept for rejoining the group.
     pub(crate) contacts: Vec<Bytes>,
-    /// Those of forgotten nodes that were down, for the same. The latest is at the end.
+    /// The addresses of dead nodes that were forgotten, most recent last. Also kept for rejoining.
     pub(crate) forgotten: Vec<Bytes>,
     /// Nodes that are down or have left.
     pub(crate) gone: BTreeMap<NodeId, Gone>,
-    /// When to compare tables again.
+    /// The earliest time for the next anti-entropy comparison.
     pub(crate) compare_at: Time,
-    /// Whether the table is being fetched from a first contact.
+    /// Whether this node is still joining, that is, has not yet seen a matching checksum.
     pub(crate) is_new: bool,
-    /// A node that may be spoken to in this step although it is not up: its address was given to the driver.
+    /// A node that may be sent to in this step even if it is not up, because the driver was given its
+    /// address.
     pub(crate) contact: Option<NodeId>,
     pub(crate) predecessor: Option<Predecessor>,
-    /// How many more probes must succeed until this process counts as established again, after it was frozen or isolated.
+    /// How many more probes must succeed until this process counts as established again, after it was frozen
+    /// or isolated.
     pub(crate) probation: u32,
-    /// The life of another process with this node's id that wanted to join this one.
+    /// The process id of another process with this node's id that tried to join this one.
     pub(crate) joined_by: Option<u32>,
     pub(crate) presence: Presence,
 
-    /// What each live node has published, this one included. For a node that is gone, only the versions that were known.
+    /// The keys of each live node, including this one. For a node that is gone, only the versions that were
+    /// known.
     pub(crate) published: BTreeMap<NodeId, Published>,
     /// When each of this node's tombstones was written, by version. Empty if they never expire.
     pub(crate) tombstones: BTreeMap<u64, Time>,
-    /// How many messages this node has told everybody.
-    pub(crate) told: u64,
+    /// The number of broadcasts that this node has started.
+    pub(crate) broadcast_number: u64,
     pub(crate) broadcasts: BTreeMap<Errand, Broadcast>,
-    pub(crate) heard: BTreeMap<NodeId, Heard>,
-    /// The live members that came last, the newest at the end.
+    pub(crate) received: BTreeMap<NodeId, Received>,
+    /// The live members that joined most recently, the newest last.
     pub(crate) newest: Vec<NodeId>,
 
     pub(crate) is_full: bool,
     pub(crate) counters: Aside<Counters>,
 }
 
-/// Whether this node takes part.
+/// Whether this node is still a member.
 #[derive(Clone, Debug, Hash)]
 pub(crate) enum Presence {
     Here,
@@ -121,8 +125,8 @@ impl Durable for Gossip {
 }
 
 impl Gossip {
-    /// Starts a node with the settings for a local network: short for [`Builder::lan`] and [`Builder::start`]. Draw a new random `seed` at
-    /// every start.
+    /// Starts a node with the settings for a local network: short for [`Builder::lan`] and
+    /// [`Builder::start`]. Draw a new random `seed` at every start.
     ///
     /// ```
     /// use std::hash::{BuildHasher, RandomState};
@@ -142,7 +146,7 @@ impl Gossip {
     /// The settings must be valid.
     pub(crate) fn start(Builder { config, tuning }: Builder, seed: u64, now: Time) -> Self {
         let mut rng = Rng::new(seed);
-        // Life 0 is nobody's.
+        // Process id 0 is never used.
         let life = u32::try_from(1 + rng.below(u64::from(u32::MAX))).unwrap_or(1);
         let own = Claim {
             node: config.id,
@@ -162,7 +166,7 @@ impl Gossip {
             rng,
             agenda,
             table: Table::new(&own),
-            rumours: Rumours::default(),
+            updates: Updates::default(),
             number: 0,
             probe: None,
             indirect_probes: BTreeMap::new(),
@@ -180,16 +184,16 @@ impl Gossip {
             presence: Presence::Here,
             published: BTreeMap::new(),
             tombstones: BTreeMap::new(),
-            told: 0,
+            broadcast_number: 0,
             broadcasts: BTreeMap::new(),
-            heard: BTreeMap::new(),
+            received: BTreeMap::new(),
             newest: Vec::new(),
             is_full: false,
             counters: Aside::new(Counters::default()),
         }
     }
 
-    /// What this node says of itself.
+    /// This node's claim about itself.
     pub(crate) fn own(&self) -> Claim {
         self.claim_about(self.config.id).unwrap_or_else(|| unreachable!("the table begins with this node"))
     }
@@ -200,7 +204,7 @@ impl Gossip {
         self.table.get(id).map(|row| row.claim(by))
     }
 
-    /// Makes a claim about this node that replaces all with a lower number than `number`, and spreads it.
+    /// Changes this node's own claim, sets its version to `number`, and disseminates it.
     pub(crate) fn renew(&mut self, now: Time, number: u64, change: impl FnOnce(&mut Claim)) {
         let mut own = self.own();
         own.version.number = number;
@@ -214,15 +218,16 @@ impl Gossip {
         self.number
     }
 
-    /// Sends a message, and with it as much news as fits.
+    /// Sends a message with as many piggybacked updates as fit.
     pub(crate) fn send(&mut self, to: NodeId, body: Body, out: &mut OutboxOf<Self>) {
-        let room = self.room_for_claims(&body);
+        let capacity = self.capacity_for_claims(&body);
         let mut claims = Vec::new();
-        // Who is wrongly taken for gone, or for its predecessor, must hear that to object.
+        // A node that is wrongly considered suspect or gone, or confused with its predecessor, must learn of
+        // that to refute it.
         if self.contact == Some(to) || self.table.get(to).is_some_and(|row| row.status != Status::Up) {
-            claims.extend(self.claim_about(to).filter(|claim| claim.bytes() <= room));
+            claims.extend(self.claim_about(to).filter(|claim| claim.bytes() <= capacity));
         }
-        self.take_rumours(room, &mut claims);
+        self.take_updates(capacity, &mut claims);
         self.send_claims(to, body, claims, out);
     }
 
@@ -233,12 +238,13 @@ impl Gossip {
         }
     }
 
-    pub(crate) fn room_for_claims(&self, body: &Body) -> usize {
+    pub(crate) fn capacity_for_claims(&self, body: &Body) -> usize {
         let taken = Message::overhead(&self.own()) + body.bytes_bound();
         self.config.message_bytes_max.saturating_sub(taken)
     }
 
-    /// Sends to an address that may not belong to a live node. The ping carries no updates, since each is sent only a few times.
+    /// Sends to an address that may not belong to a live node. The ping carries no updates, since each is
+    /// sent only a few times.
     pub(crate) fn ping_at(&mut self, id: NodeId, address: Bytes, out: &mut OutboxOf<Self>) {
         self.reach(id, address, out);
         let number = self.next_number();
@@ -246,13 +252,14 @@ impl Gossip {
         self.contact = None;
     }
 
-    /// Has the driver send to this address what this step says to node `id`.
+    /// Routes this step's messages for node `id` to `address`.
     pub(crate) fn reach(&mut self, id: NodeId, address: Bytes, out: &mut OutboxOf<Self>) {
         out.emit(Event::Contact { id, address });
         self.contact = Some(id);
     }
 
-    /// Ends the effect of [`reach`](Self::reach). A driver keeps only the latest address of each id, so a live member gets its own back.
+    /// Ends the effect of [`reach`](Self::reach). A driver keeps only the latest address of each id, so a
+    /// live member gets its own back.
     pub(crate) fn restore_route(&mut self, address: &Bytes, out: &mut OutboxOf<Self>) {
         let row = self.contact.take().and_then(|id| self.table.get(id));
         if let Some(row) = row.filter(|row| row.status.is_live() && row.address != address) {
@@ -260,8 +267,8 @@ impl Gossip {
         }
     }
 
-    /// An interval that grows when this node is in trouble, so that it blames others less.
-    pub(crate) fn patient(&self, span: Duration) -> Duration {
+    /// Scales an interval by the local health multiplier, so that a slow node suspects others less.
+    pub(crate) fn scaled_by_health(&self, span: Duration) -> Duration {
         span.saturating_mul(1 + self.trouble)
     }
 }

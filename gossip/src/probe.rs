@@ -1,7 +1,7 @@
-//! Failure detection: each node pings another one in every period, and asks others to do the same before it suspects it.
+//! Failure detection: each node pings one member per period, and probes it indirectly before suspecting it.
 //!
-//! A node whose own network or processor is slow would suspect everybody. It notices that others do not even answer for themselves,
-//! and becomes more patient (Lifeguard's local health).
+//! A node whose own network or CPU is slow would suspect every member. It notices that its indirect probes
+//! yield neither acks nor nacks, and extends its timeouts (Lifeguard's local health).
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
@@ -12,9 +12,9 @@ use crate::{
     task::Task,
 };
 
-/// How much more patient than usual a node may become.
+/// The maximum of the local health multiplier.
 const TROUBLE_MAX: u32 = 7;
-/// How many probes on behalf of others may be open.
+/// The maximum number of pending probes on behalf of other nodes.
 const INDIRECT_PROBES_MAX: usize = 1_024;
 
 /// The probe of this period.
@@ -22,33 +22,34 @@ const INDIRECT_PROBES_MAX: usize = 1_024;
 pub(crate) struct Probe {
     target: NodeId,
     version: Version,
-    /// The number of the pings to the target. Only the target's response counts, because another member may have its address by now.
+    /// The number of the pings to the target. Only the target's response counts, because another member may
+    /// have its address by now.
     number: u64,
     /// The number of the requests for indirect probes, once they are sent.
     indirect: Option<u64>,
     is_answered: bool,
     /// Whether another member has responded at the target's address.
     is_displaced: bool,
-    /// How many others were asked, and have not said that the target is silent.
+    /// The number of indirect probes that have not been nacked.
     missing: u32,
 }
 
 /// A probe on behalf of another node.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct IndirectProbe {
-    asker: NodeId,
+    requester: NodeId,
     target: NodeId,
-    /// The asker's number for it.
+    /// The number of the requester's message.
     number: u64,
 }
 
 impl Gossip {
     pub(crate) fn on_probe_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.judge_probe(now, out);
-        self.agenda.add(now + self.patient(self.config.probe_every), Task::Probe);
+        self.agenda.add(now + self.scaled_by_health(self.config.probe_every), Task::Probe);
         let Some(target) = self.table.next_to_probe(&mut self.rng) else {
-            self.note_absence(); // nobody is left
-            return self.reach_out(out);
+            self.note_absence(); // no live member is left
+            return self.reconnect(out);
         };
         let version = self.table.get(target).map(|row| row.version).unwrap_or_default();
         let number = self.next_number();
@@ -61,29 +62,31 @@ impl Gossip {
             is_displaced: false,
             missing: 0,
         });
-        self.agenda.add(now + self.patient(self.config.probe_timeout), Task::AskOthers { number });
+        self.agenda
+            .add(now + self.scaled_by_health(self.config.probe_timeout), Task::ProbeTimeout { number });
         self.send(target, Body::Ping(number), out);
     }
 
     fn judge_probe(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let Some(probe) = self.probe.take().filter(|probe| !probe.is_answered) else { return };
-        // If those who were asked do not answer either, the trouble may be here.
-        self.worsen(probe.missing);
+        // Missing nacks suggest that the problem is local.
+        self.worsen_health(probe.missing);
         let Some(row) = self.table.get(probe.target) else { return };
         if row.status.is_live() && row.version == probe.version {
             let suspicion = Claim { status: Status::Suspect, ..row.claim(self.config.id) };
-            self.hear(now, self.config.id, suspicion, true, out);
+            self.apply_claim(now, self.config.id, suspicion, true, out);
         }
     }
 
-    pub(crate) fn worsen(&mut self, by: u32) {
+    pub(crate) fn worsen_health(&mut self, by: u32) {
         self.trouble = (self.trouble + by).min(TROUBLE_MAX);
     }
 
-    /// The target has not answered in time. Perhaps only the link to it is broken.
+    /// Starts indirect probes after a probe timeout, since only the link to the target may be broken.
     ///
-    /// If another member has its address, indirect probes are pointless. Version 0.1.0 would even acknowledge them.
-    pub(crate) fn on_ask_others_due(&mut self, number: u64, out: &mut OutboxOf<Self>) {
+    /// If another member has its address, indirect probes are pointless. Version 0.1.0 would even acknowledge
+    /// them.
+    pub(crate) fn on_probe_timeout(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let indirect = self.next_number();
         let open = |probe: &&mut Probe| probe.number == number && !probe.is_answered && !probe.is_displaced;
         let Some(probe) = self.probe.as_mut().filter(open) else { return };
@@ -100,7 +103,7 @@ impl Gossip {
     pub(crate) fn on_relay(
         &mut self,
         now: Time,
-        asker: NodeId,
+        requester: NodeId,
         (number, target): (u64, NodeId),
         out: &mut OutboxOf<Self>,
     ) {
@@ -111,22 +114,22 @@ impl Gossip {
             return;
         }
         let own = self.next_number();
-        self.indirect_probes.insert(own, IndirectProbe { asker, target, number });
-        // The asker judges after at least another `probe_timeout`.
+        self.indirect_probes.insert(own, IndirectProbe { requester, target, number });
+        // The requester waits for at least another `probe_timeout`.
         self.agenda.add(now + self.config.probe_timeout / 5 * 4, Task::Silent { number: own });
         self.send(target, Body::Ping(own), out);
     }
 
     pub(crate) fn on_silent_due(&mut self, number: u64, out: &mut OutboxOf<Self>) {
-        if let Some(IndirectProbe { asker, number, .. }) = self.indirect_probes.remove(&number) {
-            self.send(asker, Body::Silent(number), out);
+        if let Some(IndirectProbe { requester, number, .. }) = self.indirect_probes.remove(&number) {
+            self.send(requester, Body::Silent(number), out);
         }
     }
 
     pub(crate) fn on_pong(&mut self, from: NodeId, number: u64, out: &mut OutboxOf<Self>) {
         let is_for_other = self.indirect_probes.get(&number).is_some_and(|probe| probe.target == from);
         if let Some(probe) = is_for_other.then(|| self.indirect_probes.remove(&number)).flatten() {
-            return self.send(probe.asker, Body::Pong(probe.number), out);
+            return self.send(probe.requester, Body::Pong(probe.number), out);
         }
         let Some(probe) = self.probe.as_mut().filter(|probe| !probe.is_answered) else { return };
         let is_direct = probe.number == number;

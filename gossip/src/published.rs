@@ -1,11 +1,13 @@
-//! The keys of one node, at that node or at another member: a log of changes, of which only the latest for each key is kept.
+//! The keys of one node, at that node or at another member: a log of changes, of which only the latest for
+//! each key is kept.
 //!
-//! A deleted key leaves a tombstone. To drop tombstones, the publisher raises a *watermark* above them, and writes the values below it again
-//! with new versions. So no change up to the watermark is current, and a member that has missed tombstones needs no list of them: it continues
-//! from the watermark, and then deletes the values that were not written again.
+//! A deleted key leaves a tombstone. To drop tombstones, the publisher raises a *watermark* above them, and
+//! writes the values below it again with new versions. So no change up to the watermark is current, and a
+//! member that has missed tombstones needs no list of them: it continues from the watermark, and then deletes
+//! the values that were not written again.
 //!
-//! A member only ever accepts versions above those that it has. That is why a stale member cannot bring a key back, and why no timing
-//! matters for safety.
+//! A member accepts only versions above those that it has. So a stale member cannot bring a key back, and
+//! safety does not depend on timing.
 
 use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
 
@@ -16,20 +18,23 @@ use crate::message::Entry;
 /// The keys and values of one process.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Published {
-    /// The version and value of each key's latest known change. Only values are ever at or below the watermark: those are outdated, but stay
-    /// visible until their next change arrives or the resync ends.
+    /// The version and value of each key's latest known change. Only values are ever at or below the
+    /// watermark: those are outdated, but stay visible until their next change arrives or the resync ends.
     entries: BTreeMap<Bytes, (u64, Option<Bytes>)>,
-    /// Every key whose latest change is above the watermark and up to this version has its entry. At least the watermark.
+    /// Every key whose latest change is above the watermark and up to this version has its entry. At least
+    /// the watermark.
     upto: u64,
     bytes: usize,
     watermark: u64,
-    /// Set while outdated values may belong to keys whose tombstones were missed: the publisher's version when that was noticed.
+    /// Set while outdated values may belong to keys whose tombstones were missed. Holds the publisher's
+    /// version at the time that was noticed.
     resync_to: Option<u64>,
-    /// The caller sees nothing before `upto` gets here, since an older state may have keys that are known to be deleted.
+    /// The caller sees nothing before `upto` gets here, since an older state may have keys that are known to
+    /// be deleted.
     visible_from: u64,
     /// Set from when the publisher was considered dead until its keys are fetched as far as before.
     former: Option<Box<Former>>,
-    /// Whether changes were requested.
+    /// Whether a request for changes is pending.
     pub(crate) is_awaited: bool,
 }
 
@@ -41,7 +46,8 @@ struct Former {
     versions: Vec<u64>,
 }
 
-/// The content of a [`Body::Keys`](crate::Body::Keys): all current changes with versions in `after + 1..=upto`.
+/// The content of a [`Body::Keys`](crate::Body::Keys): all current changes with versions in
+/// `after + 1..=upto`.
 #[derive(Debug)]
 pub(crate) struct Page {
     /// At most `after`; 0 if no tombstone has expired.
@@ -87,7 +93,7 @@ impl Published {
         visible.filter_map(|(key, (_, value))| Some((key, value.as_ref()?)))
     }
 
-    /// What a member lacks that has all changes up to `after`.
+    /// The changes that a member lacks if it has all changes up to `after`.
     pub(crate) fn page_after(&self, after: u64) -> Page {
         let after = after.max(self.watermark);
         Page { watermark: self.watermark, after, upto: self.upto, entries: self.changes(|at| at > after) }
@@ -155,7 +161,7 @@ impl Published {
     /// The publisher is up at version `current`, and has last changed its keys at `version`.
     pub(crate) fn hide_before(&mut self, version: u64, current: u64) {
         if version < self.visible_from && self.visible_from <= current {
-            *self = Self::default(); // no process undoes a change, so this is a new one that has reused the seed
+            *self = Self::default(); // the version fell, so this is a new process with the same seed
         }
         self.visible_from = self.visible_from.max(version);
     }
@@ -170,8 +176,8 @@ impl Published {
         *self = Self { visible_from, former: Some(former), ..Self::default() };
     }
 
-    /// Whether a value from a stale member is known to be replaced. The key's latest change may be on a page after those that make the keys
-    /// visible, so hiding them is not enough.
+    /// Whether a value from a stale member is known to be replaced. The key's latest change may be on a page
+    /// after those that make the keys visible, so hiding them is not enough.
     fn is_superseded(&self, entry: &Entry) -> bool {
         let lacks = |it: &Former| entry.at <= it.upto && it.versions.binary_search(&entry.at).is_err();
         entry.value.is_some() && self.former.as_deref().is_some_and(lacks)
@@ -182,7 +188,8 @@ impl Published {
         page.after <= self.upto.max(page.watermark) && page.upto > self.upto && page.upto >= page.after
     }
 
-    /// Adds a page that [continues](Self::is_continued_by) this state. `latest` is the version of the publisher's last known change.
+    /// Adds a page that [continues](Self::is_continued_by) this state. `latest` is the version of the
+    /// publisher's last known change.
     pub(crate) fn merge(
         &mut self,
         page: Page,
@@ -208,7 +215,8 @@ impl Published {
         bytes_max: usize,
         notify: Notify<'_>,
     ) -> Result<(), Overflow> {
-        // A resync ends once this member has caught up. If the publisher is always ahead, it ends one page after its original goal.
+        // A resync ends once this member has caught up. If the publisher is always ahead, it ends one page
+        // after its original goal.
         let is_overdue = self.resync_to.is_some_and(|goal| self.upto >= goal);
         if page.watermark > self.upto {
             self.resync_to.get_or_insert(latest);
@@ -268,12 +276,13 @@ impl Page {
         (self.watermark > 0).then_some(watermark).into_iter().chain(self.entries).collect()
     }
 
-    /// Keeps the oldest changes that fit into `room` bytes with the watermark, but at least `min` of them.
-    pub(crate) fn truncate(&mut self, room: usize, min: usize) {
+    /// Keeps the oldest changes that fit into `capacity` bytes with the watermark, but at least `min` of
+    /// them.
+    pub(crate) fn truncate(&mut self, capacity: usize, min: usize) {
         let mut bytes = if self.watermark > 0 { Self::WATERMARK_BYTES_MAX } else { 0 };
         let fits = |entry: &&Entry| {
             bytes += entry.bytes();
-            bytes <= room
+            bytes <= capacity
         };
         let count = self.entries.iter().take_while(fits).count().max(min);
         if count < self.entries.len() {

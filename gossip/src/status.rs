@@ -14,33 +14,36 @@ use crate::{
 pub struct Summary {
     /// The node's id.
     pub id: NodeId,
-    /// Whether it takes part: not any more once it has left, or another process has its id.
+    /// `false` once the node has left, or was replaced by another process with its id.
     pub is_member: bool,
     /// Its version.
     pub version: Version,
-    /// How many others are up or suspect.
+    /// The number of other members that are up or suspect.
     pub live: usize,
-    /// How many are remembered as gone.
+    /// The number of nodes that are dead or have left, and are not forgotten yet.
     pub gone: usize,
-    /// Suspects.
+    /// The number of suspected members.
     pub suspects: usize,
-    /// How much more patient than usual the node is, because its own network or processor seems slow.
+    /// Lifeguard's local health multiplier, from 0 (healthy) to 7. It rises if this node's own network or CPU
+    /// seems slow, and stretches its timeouts by a factor of `1 + trouble`.
+    #[doc(alias("awareness", "health_score"))]
     pub trouble: u32,
     /// A checksum of the live nodes and their versions: equal on nodes that agree.
     pub sum: u64,
-    /// Event counts since this instance was made.
+    /// Event counts since this node started.
     pub counters: Counters,
 }
 
-/// Event counts since the instance was made.
+/// Event counts since the node started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Counters {
-    /// Messages and claims that no correct node sends.
+    /// Invalid messages and claims, which were ignored.
     pub nonsense: u64,
-    /// Times this node was taken for suspect or gone, and objected.
+    /// Refutations: how often this node was considered suspect or gone, and refuted that.
+    #[doc(alias = "refutations")]
     pub objections: u64,
-    /// Times tables were compared.
+    /// Anti-entropy comparisons that this node has requested.
     pub comparisons: u64,
 }
 
@@ -70,7 +73,7 @@ impl Gossip {
         }
     }
 
-    /// All others that are up or suspect, in no particular order.
+    /// All other members that are up or suspect, in no particular order.
     ///
     /// ```
     /// # use std::time::Duration;

@@ -20,7 +20,7 @@ impl Machine for Gossip {
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let now = self.clock.advance(now);
-        // Messages that have queued up can come before the overdue wake.
+        // Queued messages can be delivered before the overdue wake.
         let is_overdue = self.agenda.deadline().is_some_and(|due| now.since(due) >= self.shortest_wait());
         if is_overdue && matches!(input, Input::Receive { .. } | Input::Wake) {
             self.note_absence(); // the process was frozen
@@ -31,7 +31,7 @@ impl Machine for Gossip {
             Input::Persisted(_) => {}
             Input::Wake => {
                 if now == Time::MAX {
-                    return; // nothing could be due later, so that this would never end
+                    return; // no task could be rescheduled later, so the loop would not end
                 }
                 while let Some(task) = self.agenda.pop_due(now) {
                     self.on_due(now, task, out);
@@ -46,12 +46,13 @@ impl Machine for Gossip {
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         self.table.digest(hasher);
-        self.rumours.digest(hasher);
+        self.updates.digest(hasher);
         (&self.probe, &self.indirect_probes, self.trouble, self.number).hash(&mut hasher);
         (&self.contacts, &self.forgotten).hash(&mut hasher);
         (self.is_new, self.probation, self.predecessor, self.joined_by).hash(&mut hasher);
         (&self.presence, self.is_full).hash(&mut hasher);
-        (&self.published, self.told, &self.broadcasts, &self.heard, &self.newest).hash(&mut hasher);
+        (&self.published, self.broadcast_number, &self.broadcasts, &self.received, &self.newest)
+            .hash(&mut hasher);
         for (node, suspicion) in &self.suspicions {
             (node, suspicion.suspected_by()).hash(&mut hasher);
         }
@@ -73,15 +74,16 @@ impl Gossip {
         }
         let is_quiet = claims.is_empty();
         let (version, address) = (sender.version, sender.address.clone());
-        self.hear(now, from, sender, true, out);
+        self.apply_claim(now, from, sender, true, out);
         let is_known = |row: &Row| row.version == version && row.status.is_live();
         if !self.table.get(from).is_none_or(is_known) {
-            // It does not know what others say about it. Perhaps it has restarted, at this address.
+            // The sender does not know the latest claim about itself. It may have restarted, so use its
+            // address.
             self.reach(from, address.clone(), out);
         }
-        let is_news = !matches!(body, Body::Compared { .. });
+        let is_update = !matches!(body, Body::Compared { .. });
         for claim in claims {
-            self.hear(now, from, claim, is_news, out);
+            self.apply_claim(now, from, claim, is_update, out);
         }
         if self.table.get(from).is_some() {
             self.on_body(now, from, body, out);
@@ -118,8 +120,8 @@ impl Gossip {
         let result = match &command {
             Command::Join(addresses) => self.join(addresses, out),
             Command::Set { key, value } => self.set(now, key, value.as_ref()),
-            Command::Tell(message) => match self.tell(now, tag, message.clone(), out) {
-                Ok(()) => return, // others must confirm it first
+            Command::Tell(message) => match self.broadcast(now, tag, message.clone(), out) {
+                Ok(()) => return, // completes once it is acknowledged
                 Err(refusal) => Err(refusal),
             },
             Command::Leave => return self.leave(now, tag, out),
@@ -136,7 +138,7 @@ impl Gossip {
         }
         match task {
             Task::Probe => self.on_probe_due(now, out),
-            Task::AskOthers { number } => self.on_ask_others_due(number, out),
+            Task::ProbeTimeout { number } => self.on_probe_timeout(number, out),
             Task::Silent { number } => self.on_silent_due(number, out),
             Task::Gossip => self.on_gossip_due(now, out),
             Task::Heal => self.on_heal_due(now, out),

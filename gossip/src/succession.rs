@@ -1,10 +1,12 @@
-//! Claims about this node's own id: it refutes suspicions, and decides which of two processes with that id stays.
+//! Claims about this node's own id: refuting suspicions, and resolving id conflicts between two processes.
 //!
-//! Only a node itself raises its version, so its word always outranks what others say about it. A process that learns of another one with a higher version
-//! overtakes it. A dead predecessor does not react. A live one overtakes in turn, and this contest ends when one of them yields:
+//! Only a node itself raises its version, so it can always override what others claim about it. A process
+//! that learns of another one with its id and a higher version overtakes that version. A dead predecessor
+//! does not react. A live one overtakes in turn, and this contest ends when one of them yields:
 //!
 //! - A process that is still joining, or was recently frozen or isolated, yields to the first response.
-//! - An established process yields to the second. So it wins against the former even if no member remembers which of them was declared dead.
+//! - An established process yields to the second. So it wins against the former even if no member remembers
+//!   which of them was declared dead.
 //! - Between equals, the one that began with the lower version yields.
 
 use quorate_machine::{OutboxOf, Time};
@@ -15,22 +17,25 @@ use crate::{
     node::{Gossip, Presence},
 };
 
-/// How far a new process goes above its predecessor's number. Later claims about the predecessor stay below.
+/// How far a new process raises its version above its predecessor's, so that late claims about the
+/// predecessor stay below it.
 const LIVES_APART: u64 = 1 << 20;
-/// How many probes must succeed after an absence. A replacement has that long to notice that this process is back.
+/// How many probes must succeed after an absence. A replacement has that long to notice that this process is
+/// back.
 const PROBATION: u32 = 30;
 
 /// Another process with this node's id, which this one has overtaken.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Predecessor {
     life: u32,
-    /// Until when a response continues the contest. There is none if the others had already declared it dead.
+    /// Until when a response continues the contest. There is no such period if the other process was already
+    /// declared dead.
     until: Time,
     /// Whether this process yields to such a response.
     yields: bool,
 }
 
-/// Without the time, which belongs to one run.
+/// Omits the time, which is specific to one run.
 impl core::hash::Hash for Predecessor {
     fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
         (self.life, self.yields).hash(state);
@@ -38,7 +43,7 @@ impl core::hash::Hash for Predecessor {
 }
 
 impl Gossip {
-    /// This process was out of touch for so long that the others may have declared it dead, and that it may have been replaced.
+    /// Notes that this process was unreachable for so long that it may have been declared dead and replaced.
     pub(crate) const fn note_absence(&mut self) {
         if !self.is_new {
             self.probation = PROBATION;
@@ -46,7 +51,7 @@ impl Gossip {
     }
 
     /// Refutes claims that this node is suspect or gone, and takes over from an earlier process with its id.
-    pub(crate) fn hear_of_self(&mut self, now: Time, claim: &Claim, out: &mut OutboxOf<Self>) {
+    pub(crate) fn on_claim_about_self(&mut self, now: Time, claim: &Claim, out: &mut OutboxOf<Self>) {
         let own = self.own();
         if !claim.replaces(own.version, own.status) || !matches!(self.presence, Presence::Here) {
             return;
@@ -55,18 +60,19 @@ impl Gossip {
         let contest = self.predecessor.filter(|it| it.life == claim.version.life && now < it.until);
         if claim.version.life == own.version.life {
             self.counters.objections += 1;
-            self.worsen(1);
+            self.worsen_health(1);
             self.renew(now, number + 1, |_| {});
         } else if contest.is_some_and(|it| it.yields) {
             out.emit(Event::Replaced { by: claim.address.clone() });
-            self.fall_silent(out);
+            self.shut_down(out);
         } else {
             let is_established = !self.is_new && self.probation == 0;
             self.overtake(now, claim, contest.is_some() || !is_established);
         }
     }
 
-    /// Goes far above the number of another process with this node's id. If that one responds too late, it was frozen, and a new contest begins.
+    /// Raises the version far above that of another process with this node's id. If that one responds too
+    /// late, it was frozen, and a new contest begins.
     fn overtake(&mut self, now: Time, claim: &Claim, yields: bool) {
         let life = claim.version.life;
         let has_responded = self.predecessor.is_some_and(|it| it.life == life);

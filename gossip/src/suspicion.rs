@@ -1,4 +1,5 @@
-//! Decides that a node is dead. A suspect has time to refute the suspicion; the more nodes confirm it, the less time.
+//! Suspicion timeouts. A suspect has time to refute the suspicion before it is declared dead; the more nodes
+//! confirm it, the less time (Lifeguard).
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -12,24 +13,24 @@ use crate::{
     task::Task,
 };
 
-/// How many more nodes must confirm a suspicion for the shortest wait.
+/// The number of confirmations at which the timeout reaches its minimum.
 const CONFIRMATIONS: usize = 3;
-/// How much shorter the wait gets with each, in thousandths of the difference between the longest and the shortest:
-/// ln(n + 1) / ln(4).
+/// The reduction of the timeout after n confirmations, in thousandths of the difference between maximum and
+/// minimum: ln(n + 1) / ln(4).
 const SHORTER: [u32; CONFIRMATIONS + 1] = [0, 500, 792, 1_000];
-/// The longest wait is so many times the shortest.
+/// The maximum timeout as a multiple of the minimum.
 const LONGEST: u32 = 6;
 
-/// How often a suspect is asked directly before it is declared dead.
-const LAST_QUESTIONS: u32 = 2;
+/// How often a suspect is pinged directly before it is declared dead.
+const FINAL_PINGS: u32 = 2;
 
-/// Why a node is suspect.
+/// The state of one suspicion.
 #[derive(Clone, Debug)]
 pub(crate) struct Suspicion {
     since: Time,
-    /// When it is declared dead.
+    /// When the suspect is declared dead.
     due: Time,
-    /// How often it was asked directly.
+    /// How many final pings it was sent.
     asked: u32,
     suspected_by: Vec<NodeId>,
 }
@@ -71,11 +72,11 @@ impl Gossip {
 
     fn schedule_verdict(&mut self, now: Time, node: NodeId) {
         if let Some(due) = self.verdict_at(node) {
-            self.put_off_verdict(node, due.max(now.next()));
+            self.set_verdict_timer(node, due.max(now.next()));
         }
     }
 
-    fn put_off_verdict(&mut self, node: NodeId, due: Time) {
+    fn set_verdict_timer(&mut self, node: NodeId, due: Time) {
         if let Some(suspicion) = self.suspicions.get_mut(&node) {
             self.agenda.cancel(suspicion.due, Task::DeclareDead(node));
             suspicion.due = due;
@@ -83,52 +84,53 @@ impl Gossip {
         }
     }
 
-    /// When a suspect has had enough time to object.
+    /// When the suspicion timeout expires.
     fn verdict_at(&self, node: NodeId) -> Option<Time> {
         let suspicion = self.suspicions.get(&node)?;
-        Some(suspicion.since + suspicion.patience(self.shortest_wait(), self.table.live()))
+        Some(suspicion.since + suspicion.timeout(self.shortest_wait(), self.table.live()))
     }
 
-    /// Grows with the size of the group, as the way of an objection does.
+    /// The minimum suspicion timeout. It grows with the size of the group, as the time to disseminate a
+    /// refutation does.
     pub(crate) fn shortest_wait(&self) -> Duration {
         let nodes = self.table.live() as u64 + 1;
         let quarters = 4.max(5 * nodes.ilog2() / 4) * self.tuning.suspicion_multiplier;
         self.config.probe_every.saturating_mul(quarters) / 4
     }
 
-    /// The longest time that a live node needs to object.
+    /// The maximum suspicion timeout: the longest time that a live node needs to refute.
     pub(crate) fn longest_wait(&self) -> Duration {
         self.shortest_wait().saturating_mul(LONGEST)
     }
 
-    /// Declares a suspect dead, unless this node gets few answers itself. First the suspect is asked directly: its objection may
-    /// have been lost, or have come while this node was paused.
+    /// Declares a suspect dead, or waits longer if this node's own health is poor. The suspect is first
+    /// pinged directly: its refutation may have been lost, or have arrived while this node was paused.
     pub(crate) fn on_suspicion_due(&mut self, now: Time, node: NodeId, out: &mut OutboxOf<Self>) {
         let (due, trouble) = (self.verdict_at(node), self.trouble);
         let Some(suspicion) = self.suspicions.get_mut(&node) else { return };
         let waited = now.since(suspicion.since);
         if due.is_some_and(|due| waited < due.since(suspicion.since).saturating_mul(1 + trouble)) {
-            return self.put_off_verdict(node, now + self.config.probe_every);
+            return self.set_verdict_timer(node, now + self.config.probe_every);
         }
-        if suspicion.asked < LAST_QUESTIONS {
+        if suspicion.asked < FINAL_PINGS {
             suspicion.asked += 1;
-            self.put_off_verdict(node, now + self.config.probe_timeout);
+            self.set_verdict_timer(node, now + self.config.probe_timeout);
             let number = self.next_number();
             return self.send(node, Body::Ping(number), out);
         }
         let by = self.config.id;
         if let Some(row) = self.table.get(node) {
             let verdict = Claim { status: Status::Down, ..row.claim(by) };
-            self.hear(now, by, verdict, true, out);
+            self.apply_claim(now, by, verdict, true, out);
         }
     }
 }
 
 impl Suspicion {
-    /// How long the suspect may take to object, among so many live nodes.
-    fn patience(&self, shortest: Duration, live: usize) -> Duration {
+    /// The suspicion timeout in a group with `live` other members.
+    fn timeout(&self, shortest: Duration, live: usize) -> Duration {
         let longest = shortest.saturating_mul(LONGEST);
-        // Without enough others to confirm it, nobody could shorten the wait.
+        // If there are too few members to confirm the suspicion, use the minimum timeout.
         let confirmations =
             if live < CONFIRMATIONS + 2 { CONFIRMATIONS } else { self.suspected_by.len() - 1 };
         let shorter = SHORTER[confirmations.min(CONFIRMATIONS)];

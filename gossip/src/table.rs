@@ -1,4 +1,4 @@
-//! What this node knows of all others. An update costs the same however many there are.
+//! The member table. An update takes constant time, whatever the number of members.
 
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -13,17 +13,17 @@ use crate::{
     event::Member,
 };
 
-/// Into how many parts two nodes divide their tables to compare them.
-pub(crate) const PARTS: usize = 64;
+/// The number of buckets, each with its own checksum, that anti-entropy compares.
+pub(crate) const BUCKETS: usize = 64;
 
-/// What is known of one node.
+/// The state of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Row {
     pub(crate) id: NodeId,
     pub(crate) version: Version,
     pub(crate) keys: u64,
     pub(crate) address: Bytes,
-    /// Its place in `Table::live`, if it is there.
+    /// Its index in `Table::live`, or `u32::MAX` if it is not there.
     place: u32,
     pub(crate) status: Status,
 }
@@ -37,24 +37,24 @@ pub(crate) struct Table {
     /// The rows of all live nodes but this one. The first `probed` were probed in this round.
     live: Vec<u32>,
     probed: usize,
-    /// For each part of the table a checksum of the live nodes and their versions.
-    sums: [u64; PARTS],
+    /// A checksum of the live nodes and their versions for each bucket.
+    sums: [u64; BUCKETS],
 }
 
-/// Where an id is on the ring of mixed ids. Every id has a position of its own.
+/// The position of an id on the hash ring. Different ids have different positions.
 pub(crate) const fn position(id: NodeId) -> u64 {
-    // Multiplying by an odd number and folding can both be undone, so that no two ids meet.
+    // Multiplying by an odd number and xor-shifting are both invertible, so there are no collisions.
     let mixed = (id.0 ^ (id.0 >> 32)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let mixed = (mixed ^ (mixed >> 29)).wrapping_mul(0xd6e8_feb8_6659_fd93);
     mixed ^ (mixed >> 32)
 }
 
-/// The part of the table at this position.
-const fn part_at(position: u64) -> usize {
+/// The bucket for this position.
+const fn bucket_at(position: u64) -> usize {
     (position >> 58) as usize
 }
 
-/// Makes room for another item. Takes less memory than doubling, of which half would be unused on average.
+/// Reserves capacity for another item. This wastes less memory than doubling.
 fn grow<T>(list: &mut Vec<T>) {
     if list.len() == list.capacity() {
         list.reserve_exact(8 + list.len() / 16);
@@ -67,7 +67,7 @@ impl Row {
         Self { id: node, version, keys, address: address.clone(), place: u32::MAX, status }
     }
 
-    /// What this node tells others about it.
+    /// The claim that this node sends about it.
     pub(crate) fn claim(&self, by: NodeId) -> Claim {
         let Self { id, version, status, keys, ref address, .. } = *self;
         Claim { node: id, version, status, by, keys, address: address.clone() }
@@ -77,7 +77,7 @@ impl Row {
         Member { id: self.id, address: self.address.clone(), life: self.version.life }
     }
 
-    /// What a live node adds to the checksum of its part.
+    /// A live node's contribution to the checksum of its bucket.
     fn sum(&self) -> u64 {
         if !self.status.is_live() {
             return 0;
@@ -93,17 +93,17 @@ impl Table {
     pub(crate) fn new(own: &Claim) -> Self {
         let (rows, live) = (Vec::new(), Vec::new());
         let mut table =
-            Self { own: own.node, rows, index: HashTable::new(), live, probed: 0, sums: [0; PARTS] };
+            Self { own: own.node, rows, index: HashTable::new(), live, probed: 0, sums: [0; BUCKETS] };
         table.insert(own);
         table
     }
 
-    /// How many nodes are known, this one included.
+    /// The number of known nodes, including this one.
     pub(crate) fn len(&self) -> usize {
         self.rows.len()
     }
 
-    /// How many others are live.
+    /// The number of other live nodes.
     pub(crate) fn live(&self) -> usize {
         self.live.len()
     }
@@ -121,7 +121,7 @@ impl Table {
         self.row_of(id).map(|row| &self.rows[row])
     }
 
-    pub(crate) const fn sums(&self) -> &[u64; PARTS] {
+    pub(crate) const fn sums(&self) -> &[u64; BUCKETS] {
         &self.sums
     }
 
@@ -130,14 +130,14 @@ impl Table {
         self.sums.iter().fold(0, |all, sum| all.wrapping_add(*sum))
     }
 
-    /// The rows in the parts for which `is_wanted` is true, beginning anywhere.
-    pub(crate) fn rows_of_parts(
+    /// The rows of the buckets for which `is_wanted` is true, starting at row `begin` and wrapping around.
+    pub(crate) fn rows_of_buckets(
         &self,
         begin: usize,
         is_wanted: impl Fn(usize) -> bool,
     ) -> impl Iterator<Item = &Row> {
         let (end, start) = self.rows.split_at(begin.min(self.rows.len()));
-        start.iter().chain(end).filter(move |row| is_wanted(part_at(position(row.id))))
+        start.iter().chain(end).filter(move |row| is_wanted(bucket_at(position(row.id))))
     }
 
     /// Adds a node that is not in the table.
@@ -150,7 +150,7 @@ impl Table {
         self.settle(row as usize, 0);
     }
 
-    /// Replaces what is known of a node.
+    /// Replaces the state of a node.
     pub(crate) fn update(&mut self, claim: &Claim) {
         let Some(row) = self.row_of(claim.node) else { return };
         let (before, place) = (self.rows[row].sum(), self.rows[row].place);
@@ -182,7 +182,7 @@ impl Table {
     /// Brings the checksum and the list of live nodes up to date with a row.
     fn settle(&mut self, row: usize, before: u64) {
         let it = &self.rows[row];
-        let sum = &mut self.sums[part_at(position(it.id))];
+        let sum = &mut self.sums[bucket_at(position(it.id))];
         *sum = sum.wrapping_sub(before).wrapping_add(it.sum());
         let is_listed = it.place != u32::MAX;
         let is_live = it.status.is_live() && it.id != self.own;

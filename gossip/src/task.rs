@@ -1,26 +1,26 @@
 use quorate_machine::NodeId;
 
-use crate::tell::Errand;
+use crate::broadcast::Errand;
 
-/// A task on the node's agenda. It does nothing if it has become pointless when it is due.
+/// A timer. It does nothing if it has become obsolete by the time it is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Task {
-    /// Judge the last probe, and begin the next one.
+    /// Evaluate the last probe, and start the next one.
     Probe,
-    /// The probed node has not answered in time: ask others to probe it.
-    AskOthers { number: u64 },
-    /// The target of a probe on behalf of another node has not answered.
+    /// A probe has timed out: start indirect probes.
+    ProbeTimeout { number: u64 },
+    /// A probe on behalf of another node has timed out: send a nack.
     Silent { number: u64 },
-    /// Pass on the news.
+    /// Gossip the pending updates.
     Gossip,
-    /// Try a node that is gone, and forget those that are gone for long.
+    /// Ping some lost addresses, and forget nodes that have been gone for long.
     Heal,
-    /// A suspect has not objected in time.
+    /// A suspicion has timed out.
     DeclareDead(NodeId),
-    /// Ask again for the keys of this node.
+    /// Retry the request for this node's keys.
     Want(NodeId),
-    /// Send again what was told and not confirmed.
+    /// Retransmit the unacknowledged shares of a broadcast.
     Tell(Errand),
-    /// Stop waiting for others to hear the goodbye.
+    /// Stop waiting for acknowledgements of the leave.
     Leave,
 }

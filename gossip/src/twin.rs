@@ -1,5 +1,5 @@
-//! Two processes with one id that speak to each other directly. If they share an acquaintance instead, its claims tell them: see
-//! `succession.rs`.
+//! Id conflicts between two processes that talk to each other directly. If they have a member in common
+//! instead, its claims reveal the conflict: see `succession.rs`.
 
 use quorate_machine::OutboxOf;
 
@@ -12,8 +12,9 @@ use crate::{
 };
 
 impl Gossip {
-    /// Another process with this node's id wants to join, or has answered when this node did. Who wanted to join a process that was there gives
-    /// way to it. If both wanted to join each other, the one with the higher random name stays.
+    /// Handles a message from another process with this node's id, which is joining this one or responding to
+    /// its join. The joining process yields. If each was joining the other, the one with the higher process
+    /// id stays.
     pub(crate) fn on_twin(&mut self, twin: &Claim, body: &Body, out: &mut OutboxOf<Self>) {
         let (own, other) = (self.own().version.life, twin.version.life);
         if own == other || !matches!(self.presence, Presence::Here) {
@@ -29,7 +30,7 @@ impl Gossip {
         let was_first = self.joined_by == Some(other) && own > other;
         if matches!(body, Body::Pong(_)) && self.table.live() == 0 && !was_first {
             out.emit(Event::Replaced { by: twin.address.clone() });
-            self.fall_silent(out);
+            self.shut_down(out);
         }
     }
 }

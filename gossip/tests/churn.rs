@@ -15,7 +15,8 @@ fn reuse_an_address(fleet: &mut Fleet) -> Process {
     dead
 }
 
-/// The new owner of an address gets no response from the old one. If it hardly probes, the others must find out by themselves.
+/// The new owner of an address gets no response from the old one. If it hardly probes, the others must find
+/// out by themselves.
 fn successor_is_idle(config: &mut Config) {
     if config.address != config.id.0.to_string() {
         config.probe_every = 1_000 * SECOND;
@@ -31,7 +32,8 @@ pub(crate) fn a_dead_member_is_detected_although_another_id_has_its_address() {
     }
 }
 
-/// The round trip exceeds the probe timeout, so the new owner of the address responds after it was asked for an indirect probe.
+/// The round trip exceeds the probe timeout, so the new owner of the address responds after it was asked for
+/// an indirect probe.
 #[test]
 pub(crate) fn a_late_response_from_a_reused_address_is_not_an_indirect_ack() {
     let mut fleet = Fleet::new(1, 2, successor_is_idle);
@@ -64,7 +66,8 @@ pub(crate) fn an_indirect_probe_of_a_reused_address_is_not_acknowledged() {
     assert_eq!([target, other].map(acknowledges), [true, false]);
 }
 
-/// Members of version 0.1.0 acknowledge an indirect probe whoever answers it, so they must not be asked.
+/// Members of version 0.1.0 acknowledge an indirect probe no matter which node responds, so they must not be
+/// asked.
 #[test]
 pub(crate) fn a_response_from_another_id_fails_the_probe_without_indirect_probes() {
     let mut fleet = Fleet::new(1, 4, |_| {});
@@ -99,7 +102,7 @@ fn partition_heals(fleet: &mut Fleet, count: usize) {
 pub(crate) fn a_partition_heals_quickly_after_many_have_left_or_died() {
     for leave in [true, false] {
         let mut fleet = Fleet::new(1, 6, |_| {});
-        // The address that all have joined does not help.
+        // The common seed address does not help.
         fleet.crash(fleet.members[0]);
         fleet.churn(if depth::is_full() { 60 } else { 12 }, leave);
         for count in [1, 2, 2] {
@@ -214,7 +217,8 @@ pub(crate) fn the_largest_value_can_be_changed_and_fetched_after_many_writes() {
     }
 }
 
-/// The receiver's limit is twice that of the publisher, whose state can exceed its own by the growth of the versions.
+/// The receiver's limit is twice that of the publisher, whose state can exceed its own by the growth of the
+/// versions.
 #[test]
 pub(crate) fn a_full_state_can_be_replaced_as_a_whole() {
     let mut fleet = Fleet::new(1, 2, |config| config.state_bytes_max = 100);
@@ -225,7 +229,8 @@ pub(crate) fn a_full_state_can_be_replaced_as_a_whole() {
     }
 }
 
-/// A member is lost, all others restart, and a replacement runs for `overlap` seconds before the lost process returns.
+/// A member is lost, all others restart, and a replacement runs for `overlap` seconds before the lost process
+/// returns.
 fn zombie_yields(seed: u64, freeze: bool, overlap: u32) {
     let mut fleet = Fleet::new(seed, 3, |_| {});
     let zombie = fleet.members[2];

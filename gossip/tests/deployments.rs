@@ -1,4 +1,5 @@
-//! Random histories of one group: churn, reuse of ids and addresses, partitions, zombies and short-lived keys, in any order.
+//! Random histories of one group: churn, reuse of ids and addresses, partitions, zombies and short-lived
+//! keys, in any order.
 //!
 //! After each incident all views must be right within a time that does not depend on what happened before.
 

@@ -110,7 +110,8 @@ pub(crate) fn a_node_that_leaves_before_its_join_is_answered_says_goodbye() {
     assert_eq!(next_gone(&mut lab), Some(Why::Left));
 }
 
-/// The member restarts at a new address, with the same seed. A delayed message of its earlier process is answered at the old address.
+/// The member restarts at a new address, with the same seed. A delayed message of its earlier process is
+/// answered at the old address.
 #[test]
 pub(crate) fn the_route_of_a_member_survives_a_message_from_its_old_address() {
     let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
@@ -128,7 +129,8 @@ pub(crate) fn the_route_of_a_member_survives_a_message_from_its_old_address() {
     assert_eq!(pongs, ["old", "new", "old", "new"]);
 }
 
-/// Ids, addresses and checksums are as long as they can be, and the receiver is suspect, which a message tells it if there is space.
+/// Ids, addresses and checksums are as long as possible. The receiver is suspect, so messages also carry that
+/// claim if it fits.
 #[test]
 pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
     let (id, address) = (u64::MAX - 100, "x".repeat(260));

@@ -1,4 +1,5 @@
-//! Expiry of tombstones, one rule at a time. The tests decide who fetches which page of keys from whom.
+//! Expiry of tombstones, one rule at a time. The tests control which member fetches which page of keys, and
+//! from where.
 
 use core::time::Duration;
 
@@ -206,7 +207,8 @@ pub(crate) fn a_member_that_missed_a_tombstone_deletes_only_that_key() {
     assert_eq!(member.keys(), ["a", "b", "c"]);
 }
 
-/// The member knows only an old version of the publisher, and the third member has stopped gossiping about the new one.
+/// The member knows only an old version of the publisher, and the third member has stopped gossiping about
+/// the new one.
 #[test]
 pub(crate) fn a_third_member_can_serve_a_resync() {
     let [mut publisher, mut member, mut third] = group_with_three_pages();
@@ -283,7 +285,8 @@ pub(crate) fn a_returning_publisher_is_not_shown_with_deleted_keys() {
     assert_eq!(member.keys(), ["a", "b", "c"]);
 }
 
-/// Even the claims about the publisher's death and return are older than the deletion that the member has seen.
+/// Even the claims about the publisher's death and return are older than the deletion that the member has
+/// seen.
 #[test]
 pub(crate) fn a_member_never_goes_back_to_an_older_state() {
     let [mut publisher, mut member, mut third] = Peer::group(200);
@@ -332,7 +335,7 @@ pub(crate) fn a_deleted_value_does_not_return_while_its_key_is_reused() {
     }
 }
 
-/// The member takes the new process for the old one, whose keys had reached a higher version.
+/// The member confuses the new process with the old one, whose keys had reached a higher version.
 #[test]
 pub(crate) fn keys_are_shown_after_a_restart_with_the_same_seed() {
     let [mut publisher, mut member, mut third] = group_with_three_pages();
@@ -391,7 +394,8 @@ pub(crate) fn the_largest_value_fits_into_a_message_with_the_watermark() {
     }
 }
 
-/// Version 0.1.0 ignores a page whose `after` is above the version that it has, and each entry up to that version.
+/// Version 0.1.0 ignores a page whose `after` is above the version that it has, and each entry up to that
+/// version.
 #[test]
 pub(crate) fn version_0_1_0_cannot_mistake_a_resync_for_a_complete_page() {
     let [mut publisher, mut member, _] = group_with_three_pages();

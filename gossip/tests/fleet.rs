@@ -1,4 +1,5 @@
-//! A group with the default timing whose processes, ids and addresses are independent, so that tests can reuse ids and addresses.
+//! A group with the default timing whose processes, ids and addresses are independent, so that tests can
+//! reuse ids and addresses.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +23,7 @@ pub(crate) struct Network {
     pub(crate) delay: Duration,
     /// The processes that got `Event::Replaced`.
     pub(crate) replaced: Vec<usize>,
-    /// Who has asked for an indirect probe of which member.
+    /// The requester and target of each indirect probe.
     pub(crate) relays: BTreeSet<(usize, NodeId)>,
     /// How many messages went to an address without a listener, and how many claims they carried.
     pub(crate) undelivered: (usize, usize),

@@ -1,4 +1,4 @@
-//! The universal laws of machines.
+//! The properties common to all state machines.
 
 use quorate_subjects::gossip::Group;
 

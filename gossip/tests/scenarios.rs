@@ -1,4 +1,4 @@
-//! Groups in which a test decides who runs, who hears whom, and for how long.
+//! Groups in which the test controls which processes run and which links work.
 
 use core::time::Duration;
 use std::{cell::Cell, collections::BTreeSet, rc::Rc};
@@ -11,7 +11,7 @@ use quorate_subjects::gossip::Driven;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The network between the processes, each of which is reached at its number, and all that they say.
+/// The network between the processes, whose addresses are their numbers, and all their events.
 struct Town {
     /// Whether a message from one process to another one is lost.
     loses: Box<dyn Fn(usize, usize) -> bool>,
@@ -87,7 +87,7 @@ impl Lab {
         self.gossip(process).members().map(|member| member.id).collect()
     }
 
-    /// What a process has said about others that are gone.
+    /// The departures that a process has reported.
     fn gone(&self, process: usize) -> Vec<(u64, Why)> {
         let events = self.0.around.events.iter().filter(|(of, _)| *of == process);
         events
@@ -141,7 +141,7 @@ pub(crate) fn a_quiet_group_only_pings() {
     assert_eq!(lab.0.around.claims, 0, "there is no news");
 }
 
-/// A suspect may have objected during the pause, and what was sent meanwhile is lost.
+/// A suspect may have refuted the suspicion during the pause, and messages sent meanwhile are lost.
 #[test]
 pub(crate) fn a_paused_node_blames_nobody() {
     for seconds in [2, 5, 60] {
@@ -199,7 +199,7 @@ pub(crate) fn a_restarted_node_is_up_at_its_new_address() {
 
 #[test]
 pub(crate) fn the_later_of_two_processes_with_one_id_falls_silent() {
-    // Who gives up must not depend on the random names of the processes.
+    // Which process yields must not depend on the random process ids.
     for id in 1..10 {
         let mut lab = Lab::of(10);
         let double = lab.start(id, |_| {});
@@ -225,7 +225,7 @@ pub(crate) fn whoever_joins_a_lonely_process_with_its_id_falls_silent() {
             lab.start(100, |_| {});
         } // others draw other random names
         let double = lab.start(0, |_| {});
-        // Whether or not it once wanted to join somebody itself.
+        // This holds whether or not it has submitted a `Join` itself.
         let dead = lab.start(101, |_| {});
         lab.0.stop(dead);
         lab.submit(0, Command::Join(vec![dead.to_string().into()]));
@@ -253,7 +253,7 @@ pub(crate) fn one_of_two_processes_with_one_id_that_join_each_other_stays() {
     }
 }
 
-/// The others may have taken the frozen process for dead, or may still wait for it.
+/// The others may have declared the frozen process dead, or may still suspect it.
 #[test]
 pub(crate) fn a_frozen_process_gives_way_to_its_replacement() {
     for (before, after) in [(60, 60), (60, 0), (2, 60)] {
@@ -275,7 +275,7 @@ pub(crate) fn a_frozen_process_gives_way_to_its_replacement() {
     }
 }
 
-/// Which one it is depends on how long the first one was frozen.
+/// Which process yields depends on how long the first one was frozen.
 #[test]
 pub(crate) fn one_of_two_processes_with_one_id_stays() {
     let mut rng = Rng::new(1);
@@ -298,7 +298,7 @@ pub(crate) fn one_of_two_processes_with_one_id_stays() {
     }
 }
 
-/// They are tried again when everybody else is gone.
+/// Seed addresses are retried when all members are gone.
 #[test]
 pub(crate) fn the_addresses_that_a_caller_has_given_outlast_all_others() {
     let mut lab = Lab::of(5);
@@ -323,7 +323,8 @@ pub(crate) fn the_addresses_that_a_caller_has_given_outlast_all_others() {
     assert!(is_tried.get());
 }
 
-/// Otherwise those who join would remember the dead anew, and a group whose members change all the time would never forget anybody.
+/// Otherwise joining nodes would learn of all dead ones, and a group with constant churn would never forget
+/// any.
 #[test]
 pub(crate) fn a_newcomer_learns_of_the_living_only() {
     let mut lab = Lab::of(40);
@@ -415,7 +416,7 @@ pub(crate) fn everybody_is_told_once_without_flooding() {
     assert_eq!(lab.0.around.tells, others, "one message for each member");
 }
 
-/// Node 0 tells ten messages. Returns how often others have heard one when all commands are done.
+/// Node 0 broadcasts ten messages. Returns the number of deliveries when all commands have completed.
 fn tell_ten(lab: &mut Lab) -> usize {
     for number in 0..10 {
         lab.0.submit(0, Tag(1_000_000 + number), Command::Tell(number.to_string().into()));
@@ -445,7 +446,7 @@ pub(crate) fn the_largest_message_to_all_fits_into_a_datagram() {
     assert_eq!(lab.0.around.largest, max);
 }
 
-/// The newcomers do not know the others yet.
+/// The joining nodes do not know the others yet.
 #[test]
 pub(crate) fn old_members_are_told_while_others_join() {
     for (old, new) in [(3, 1), (3, 3), if depth::is_full() { (100, 20) } else { (20, 4) }] {

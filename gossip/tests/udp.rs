@@ -58,7 +58,7 @@ impl Member {
         Ok(member)
     }
 
-    /// Reads lines until each of these has begun one, in any order.
+    /// Reads lines until each of these prefixes has appeared, in any order.
     fn expect(&self, beginnings: &[&str]) -> Result<(), Failed> {
         let mut missing = beginnings.to_vec();
         while !missing.is_empty() {

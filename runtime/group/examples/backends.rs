@@ -1,4 +1,4 @@
-//! A table of live backends, as a load balancer needs it. See the README of this crate.
+//! A table of live backends for a load balancer. See the README of this crate.
 #![allow(
     clippy::print_stdout,
     clippy::wildcard_enum_match_arm,
@@ -13,7 +13,7 @@ use quorate_group::{Config, Event, Member};
 async fn main() -> Result<(), Box<dyn Error>> {
     let args: Vec<String> = env::args().skip(1).collect();
     let [id, listen, url, others @ ..] = &args[..] else {
-        return Err("give an id, an address to listen on, a URL to publish, and addresses of others".into());
+        return Err("arguments: ID LISTEN_ADDRESS URL [SEED_ADDRESS]...".into());
     };
     let config = Config::new(id.parse()?, listen, "a long random text that only the members know");
     let (member, mut events) = Member::start(config).await?;

@@ -1,4 +1,4 @@
-//! Addresses as people write them, and as members tell each other.
+//! Parsing and resolution of addresses.
 
 use std::{
     io::ErrorKind,
@@ -9,12 +9,12 @@ use tokio::net::lookup_host;
 
 use crate::Error;
 
-/// Reads an IP address and a port, which is how members tell each other where they are.
+/// Parses an IP address and a port, the only form that members advertise.
 pub(crate) fn parse(text: &[u8]) -> Option<SocketAddr> {
     std::str::from_utf8(text).ok()?.parse().ok()
 }
 
-/// Checks that this is a host and a port. Whether the host is known can change, so that is not checked.
+/// Checks that this is a host and a port. The host is not resolved, since the result can change.
 pub(crate) fn require(address: &str) -> Result<(), Error> {
     let is_named = |(host, port): (&str, &str)| {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
@@ -27,7 +27,7 @@ pub(crate) fn require(address: &str) -> Result<(), Error> {
     }
 }
 
-/// Finds the address at which others should reach this member, whose socket is bound to `listen`.
+/// Resolves the advertised address of this member, whose socket is bound to `listen`.
 pub(crate) async fn find(address: &str, listen: SocketAddr) -> Result<SocketAddr, Error> {
     require(address)?;
     let unknown = |source| Error::Unknown { address: address.to_owned(), source };

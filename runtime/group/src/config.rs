@@ -6,28 +6,30 @@ use quorate_machine::NodeId;
 #[derive(Clone)]
 pub struct Config {
     pub(crate) listen: String,
-    /// What all members know, and others do not.
+    /// The shared secret that authenticates datagrams.
     pub(crate) secret: String,
     /// Further secrets, for receiving only.
     pub(crate) accepted: Vec<String>,
-    /// Intervals and limits, which must be the same on all members. `gossip.address` is the host and port at which others reach this member;
-    /// if it is empty, that is where it listens.
+    /// Intervals and limits, which must be the same on all members. `gossip.address` is the advertised host
+    /// and port; if it is empty, the listen address is advertised.
     pub gossip: quorate_gossip::Config,
 }
 
 impl Config {
-    /// Member `id` of the group that has this secret. The id must be unique in the group. The member listens at `listen`, a host and a port; if
-    /// the port is 0, the system chooses one.
+    /// Configures member `id` of the group with this shared secret. The id must be unique in the group. The
+    /// member listens on `listen`, a host and a port; if the port is 0, the operating system chooses one.
     ///
-    /// Anyone who knows or guesses the secret can join, so use a long random text.
+    /// Anyone who knows or guesses the secret can join, so use a long random string.
     pub fn new(id: u64, listen: impl Into<String>, secret: impl Into<String>) -> Self {
         let gossip = quorate_gossip::Config::new(NodeId(id), "");
         Self { listen: listen.into(), secret: secret.into(), accepted: Vec::new(), gossip }
     }
 
-    /// Also accepts datagrams that are authenticated with this secret. The member still sends with that of [`new`](Self::new).
+    /// Also accepts datagrams that are authenticated with this secret. The member still sends with the secret
+    /// passed to [`new`](Self::new).
     ///
-    /// To rotate the secret without downtime, restart the members one by one in three rounds, and finish each round before the next:
+    /// To rotate the secret without downtime, restart the members one by one in three rounds, and finish each
+    /// round before the next:
     ///
     /// ```
     /// # use quorate_group::Config;

@@ -1,8 +1,11 @@
-//! A datagram is a tag of 16 bytes, the version, and a message in postcard's format, which begins with the sender's id.
+//! A datagram is a tag of 16 bytes, the version, and a message in postcard's format, which begins with the
+//! sender's id.
 //!
-//! The tag is the SipHash-2-4 of all that follows it. So whoever does not know the secret can neither make a datagram nor change one.
+//! The tag is a MAC: the keyed SipHash-2-4 of all that follows it. Without the secret, a datagram can be
+//! neither forged nor changed.
 //!
-//! A datagram with another tag is answered by [`OTHER_SECRET`], so that a process with a wrong secret can be told why nobody talks to it.
+//! The response to a datagram with a wrong tag is [`OTHER_SECRET`], so that a process with the wrong secret
+//! can report why it cannot join.
 
 use bytes::Bytes;
 use quorate_gossip::{Claim, Message};
@@ -11,20 +14,20 @@ use siphasher::sip128::SipHasher24;
 
 use crate::address;
 
-/// The largest datagram, in bytes. It passes through common tunnels without being divided.
+/// The maximum size of a datagram in bytes. It passes through common tunnels without fragmentation.
 pub(crate) const DATAGRAM_BYTES_MAX: usize = 1_400;
-/// How many of them are left for the message.
+/// The maximum size of the message in a datagram.
 pub(crate) const MESSAGE_BYTES_MAX: usize = DATAGRAM_BYTES_MAX - TAG_BYTES - 1;
 const TAG_BYTES: usize = 16;
 
 /// Each incompatible change increments it.
 const VERSION: u8 = 1;
 
-/// Says that a datagram came from a group with another secret. Anybody can make it, so it counts as a hint. It has a version of its own, and nobody
-/// answers it. Earlier versions count it as one of another version.
+/// Reports that a datagram had the wrong secret. It is not authenticated, so it is only a hint. It has its
+/// own version byte (0) and never gets a response. Older members count it as a wrong version.
 pub(crate) const OTHER_SECRET: &[u8] = &[0; TAG_BYTES + 1];
 
-/// What turns messages into datagrams and back.
+/// The key that signs and verifies datagrams.
 pub(crate) struct Key(SipHasher24);
 
 /// Why a datagram is ignored.
@@ -32,18 +35,19 @@ pub(crate) struct Key(SipHasher24);
 pub(crate) enum Flaw {
     #[error("it is too short or too long")]
     Length,
-    #[error("it has another version, or is not of a group")]
+    #[error("it has an unknown version or protocol")]
     Version,
-    #[error("it comes from a group with another secret, or is damaged")]
+    #[error("authentication failed: it has another secret, or is corrupt")]
     Tag,
-    #[error("it comes from this group, but cannot be understood")]
+    #[error("it is authentic, but cannot be decoded")]
     Message,
-    #[error("a group with another secret has got datagrams from this member")]
+    #[error("its sender reports that it has another secret than this member")]
     OtherSecret,
 }
 
 impl Key {
-    /// The key is the SipHash-2-4 of the secret's text in UTF-8, with 128 bits, under the key `quorate-group/v1`.
+    /// The key is the SipHash-2-4 of the secret's text in UTF-8, with 128 bits, under the key
+    /// `quorate-group/v1`.
     pub(crate) fn new(secret: &str) -> Self {
         let derived = SipHasher24::new_with_key(b"quorate-group/v1").hash(secret.as_bytes());
         Self(SipHasher24::new_with_key(&derived.as_bytes()))
@@ -62,7 +66,7 @@ impl Key {
         true
     }
 
-    /// Allocates nothing before the tag is found right.
+    /// Verifies and decodes a datagram. Allocates nothing before the tag is verified.
     pub(crate) fn open(&self, datagram: &[u8]) -> Result<Message, Flaw> {
         if datagram == OTHER_SECRET {
             return Err(Flaw::OtherSecret);
@@ -85,7 +89,7 @@ impl Key {
         if is_valid { Ok(message) } else { Err(Flaw::Message) }
     }
 
-    /// As a number, because two numbers are compared in constant time.
+    /// Returns the tag as an integer, because integers are compared in constant time.
     fn tag(&self, rest: &[u8]) -> u128 {
         u128::from_le_bytes(self.0.hash(rest).as_bytes())
     }

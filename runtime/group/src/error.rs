@@ -8,7 +8,7 @@ use quorate_gossip::{ConfigError, Refusal};
 
 /// Why a member cannot start, or why a command had no effect.
 ///
-/// `{:?}` prints the message as well, so that a `main` that returns this error ends with a readable line.
+/// `{:?}` prints the message too, so that a `main` that returns this error prints a readable line.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -18,7 +18,7 @@ pub enum Error {
         /// The address as it was given.
         address: String,
     },
-    /// The member cannot listen there, for example because the address is in use.
+    /// The socket cannot be bound, for example because the address is in use.
     #[error("cannot listen on {address}: {source}")]
     Listen {
         /// The address.
@@ -26,15 +26,15 @@ pub enum Error {
         /// The system's error.
         source: io::Error,
     },
-    /// The name in `gossip.address` is not known here.
-    #[error("cannot find {address}, at which others should reach this member: {source}")]
+    /// The host name in `gossip.address` cannot be resolved.
+    #[error("cannot resolve the advertised address {address}: {source}")]
     Unknown {
         /// The address.
         address: String,
         /// The system's error.
         source: io::Error,
     },
-    /// The member listens on all addresses of this machine, and others cannot know which one to use.
+    /// The advertised address is a wildcard address such as `0.0.0.0`, or has port 0.
     #[error("others cannot send to {address}: set `gossip.address` to one at which they reach this member")]
     Unspecified {
         /// The address.
@@ -46,33 +46,34 @@ pub enum Error {
     Family {
         /// The advertised address.
         address: String,
-        /// Where the member listens.
+        /// The listen address.
         listen: SocketAddr,
     },
-    /// A secret is empty, so that anybody could join.
+    /// A secret is empty, which would let anyone join.
     #[error("the group's secret is empty")]
     NoSecret,
-    /// The settings do not fit together.
+    /// The gossip settings are invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// Messages of `message_bytes_max` do not fit into a datagram.
-    #[error("messages of {bytes} bytes do not fit into a datagram, which has room for {max}")]
+    #[error("messages of {bytes} bytes do not fit into a datagram, which holds at most {max}")]
     Datagram {
         /// The configured size.
         bytes: usize,
         /// The largest size.
         max: usize,
     },
-    /// The command had no effect.
+    /// The command was rejected and had no effect.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// Nobody has answered in time. The member goes on trying.
+    /// No member has responded in time. This member keeps trying.
     #[error("no member has answered yet; is one running at these addresses?")]
     NobodyAnswered,
-    /// Only groups with another secret have answered. The member goes on trying, in case that another address is right.
+    /// Only groups with a different secret have responded. This member keeps trying, in case another address
+    /// is right.
     #[error("a group with another secret has answered")]
     OtherSecret,
-    /// The group has a member with this id already, so this one has ended.
+    /// The group already has a member with this id, so this one has stopped.
     #[error("another process is a member with this id")]
     IdInUse,
 }

@@ -4,44 +4,48 @@ use bytes::Bytes;
 use quorate_gossip::Why;
 use quorate_machine::NodeId;
 
-/// What a member learns of the others. It gets no events about itself.
+/// An event about another member. A member gets no membership events about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {
-    /// A member is up.
+    /// A member has joined or is alive again.
+    #[doc(alias("MemberUp", "NotifyJoin"))]
     Up {
         /// The member.
         id: NodeId,
-        /// Where it is reached.
+        /// Its advertised address.
         address: SocketAddr,
     },
-    /// A member that was up is gone, and with it everything that it has published.
+    /// A member has failed, left or restarted. Its published keys are gone too.
+    #[doc(alias("MemberDown", "NotifyLeave"))]
     Gone {
         /// The member.
         id: NodeId,
         /// Why it is gone.
         why: Why,
     },
-    /// A member that is up has published or changed a value, or has taken it back.
+    /// A member has published, changed or deleted a value.
+    #[doc(alias = "NotifyUpdate")]
     Set {
         /// The member.
         id: NodeId,
         /// The key.
         key: Bytes,
-        /// The value; `None` if it was taken back.
+        /// The value; `None` if the key was deleted.
         value: Option<Bytes>,
     },
-    /// A member has told this to everybody.
+    /// A broadcast was received.
+    #[doc(alias = "broadcast")]
     Told {
-        /// The member.
+        /// The member that sent it.
         id: NodeId,
         /// The message.
         message: Bytes,
     },
-    /// Another process uses this member's id, and was first, or has replaced this one while it was frozen. This is the last event: end the process, or
-    /// start again with an id of its own.
+    /// An id conflict: another process has used this member's id for longer, or has replaced this one while
+    /// it was frozen. This is the last event. Exit, or start again with a different id.
     Replaced {
-        /// Where the other one is reached.
+        /// The address of the other process.
         by: SocketAddr,
     },
     /// There are more members than `members_max`, so new ones are ignored.

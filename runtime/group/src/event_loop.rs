@@ -1,7 +1,8 @@
-//! The event loop owns the machine. It feeds it datagrams, commands and the time, and carries out what the machine wants.
+//! The event loop owns the state machine. It feeds it datagrams, commands and the time, and performs its
+//! effects.
 //!
-//! It stops listening while the program has 16,384 events unread, which would otherwise fill the memory. The others repeat what it misses, and take it
-//! for dead if it takes long.
+//! For backpressure, it stops reading the socket while 16,384 events are unread. The other members retransmit
+//! what it misses, and declare it dead if that lasts too long.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -29,12 +30,12 @@ use crate::{
     view::View,
 };
 
-/// How many datagrams are read before the machine's deadline is checked again.
+/// The number of datagrams that are read before the deadline is checked again.
 const BATCH: usize = 64;
-/// How many hosts are looked up at the same time.
+/// The maximum number of concurrent DNS lookups.
 const LOOKUPS_MAX: usize = 32;
 
-/// A command, and who waits for its outcome.
+/// A command, and the channel for its outcome.
 pub(crate) struct Ask {
     pub(crate) command: Command,
     pub(crate) outcome: oneshot::Sender<Result<(), Refusal>>,
@@ -46,14 +47,14 @@ pub(crate) struct EventLoop {
     epoch: Instant,
     post: Post,
     lookups: JoinSet<Lookup>,
-    /// Where the members are that are up.
+    /// The addresses of the live members.
     addresses: BTreeMap<NodeId, SocketAddr>,
     asks: mpsc::Receiver<Ask>,
-    /// Who waits for which command.
+    /// The callers that wait for a pending command.
     callers: BTreeMap<Tag, oneshot::Sender<Result<(), Refusal>>>,
     commands: u64,
     events: mpsc::Sender<Event>,
-    /// Events for which the channel has no room.
+    /// Events that do not fit into the channel.
     unread: VecDeque<Event>,
     view: watch::Sender<View>,
 }
@@ -82,7 +83,7 @@ impl EventLoop {
         }
     }
 
-    /// Runs until this member has left, another one has taken its place, or nobody can give it commands any more.
+    /// Runs until this member has left or was replaced, or all its handles are dropped.
     pub(crate) async fn run(mut self) {
         let mut alarm = pin!(sleep(Duration::ZERO));
         while self.gossip.summary().is_member {
@@ -92,7 +93,7 @@ impl EventLoop {
             }
             let is_read = self.unread.is_empty();
             tokio::select! {
-                // Events that nobody reads must not fill the memory.
+                // Backpressure: unread events must not fill the memory.
                 _ = self.post.socket.readable(), if is_read => self.receive(),
                 () = wait_for_room(&self.events), if !is_read => {}
                 Some(Ok(found)) = self.lookups.join_next() => self.post.send_found(found),
@@ -102,7 +103,7 @@ impl EventLoop {
                 },
                 () = alarm.as_mut(), if due.is_some() => {}
             }
-            // After every batch, so that no flood of datagrams can delay it.
+            // Check the deadline after every batch, so that a flood of datagrams cannot delay timers.
             if self.gossip.deadline().is_some_and(|due| due <= self.now()) {
                 self.step(Input::Wake);
             }
@@ -111,11 +112,11 @@ impl EventLoop {
         }
         let (events, unread) = self.end();
         for event in unread {
-            let _ = events.send(event).await; // fails if nobody wants events
+            let _ = events.send(event).await; // fails if the receiver was dropped
         }
     }
 
-    /// Closes the socket and refuses further commands. Only the last events are left.
+    /// Closes the socket and rejects further commands. Returns the events that are still to be delivered.
     fn end(self) -> (mpsc::Sender<Event>, VecDeque<Event>) {
         (self.events, self.unread)
     }
@@ -149,13 +150,13 @@ impl EventLoop {
                 Effect::Send { to, message } => self.send(to, message, contact.as_ref()),
                 Effect::Emit(quorate_gossip::Event::Contact { id, address }) => contact = Some((id, address)),
                 Effect::Emit(event) => self.on_event(event),
-                Effect::Persist { .. } => {} // this machine keeps nothing
+                Effect::Persist { .. } => {} // gossip persists nothing
             }
         }
         self.out = out;
     }
 
-    /// Sends to the contact that the machine has named in this step, or to a member that is up.
+    /// Sends to the contact that the state machine has named in this step, or to a live member.
     fn send(&mut self, to: NodeId, message: Message, contact: Option<&(NodeId, Bytes)>) {
         let Some((_, contact)) = contact.filter(|(id, _)| *id == to) else {
             if let Some(address) = self.addresses.get(&to) {
@@ -166,7 +167,7 @@ impl EventLoop {
         if let Some(address) = address::parse(contact) {
             self.post.send(&message, address);
         } else if self.lookups.len() < LOOKUPS_MAX {
-            // Every time anew, since the host may have moved.
+            // Resolve the name every time, since the host may have moved.
             let host = String::from_utf8_lossy(contact).into_owned();
             self.lookups.spawn(Lookup::begin(host, message));
         }
@@ -204,7 +205,7 @@ impl EventLoop {
         }
     }
 
-    /// Hands over as many events as there is room for.
+    /// Delivers as many events as the channel can take.
     fn deliver(&mut self) {
         while let Some(event) = self.unread.pop_front() {
             match self.events.try_send(event) {
@@ -226,5 +227,5 @@ impl EventLoop {
 }
 
 async fn wait_for_room(events: &mpsc::Sender<Event>) {
-    let _ = events.reserve().await; // fails if nobody wants events, which `deliver` finds out
+    let _ = events.reserve().await; // fails if the receiver was dropped, which `deliver` handles
 }

@@ -3,7 +3,7 @@
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,
-    reason = "this crate runs a machine, so it needs a clock and random seeds"
+    reason = "this crate runs a state machine, so it needs a clock and random seeds"
 )]
 #![allow(clippy::std_instead_of_core, clippy::std_instead_of_alloc, reason = "all of this crate needs std")]
 

@@ -21,17 +21,19 @@ use crate::{
     post::Post,
 };
 
-/// How many events may wait for the program.
+/// The capacity of the event channel.
 const EVENTS_MAX: usize = 16_384;
-/// How many commands may wait for the member.
+/// The capacity of the command channel.
 const ASKS_MAX: usize = 64;
-/// How many responses of other groups may wait for a join. If it misses one, it only waits longer.
+/// How many wrong-secret hints are buffered for a join. If it misses one, it only waits longer.
 const STRANGERS_MAX: usize = 64;
 
-/// This process as a member of a group. Cheap to clone; all clones are the same member.
+/// A handle to this process's membership in a SWIM cluster. It is cheap to clone; all clones are the same
+/// member.
 ///
-/// It runs as a task of the tokio runtime that has started it, until it [leaves](Self::leave) or all clones are dropped. The others
-/// notice the latter only after a while, as if the process had crashed.
+/// The member runs as a task on the tokio runtime that started it, until it [leaves](Self::leave) or all
+/// clones are dropped. To the others, the latter looks like a crash.
+#[doc(alias("Memberlist", "Cluster", "ChitchatHandle"))]
 #[derive(Clone, Debug)]
 pub struct Member {
     asks: mpsc::Sender<Ask>,
@@ -41,10 +43,10 @@ pub struct Member {
 }
 
 impl Member {
-    /// Starts a member that knows nobody yet, and returns it with the events about others.
+    /// Starts a member that has not joined a group yet, and returns it with the receiver of its events.
     ///
-    /// Read the events, or drop their receiver. If 16,384 of them are unread, the member stops listening until some are read, and the
-    /// others take it for dead.
+    /// Read the events, or drop the receiver. While 16,384 events are unread, the member stops reading its
+    /// socket, and the others eventually declare it dead.
     ///
     /// # Errors
     /// If it cannot listen, or if the configuration is not valid.
@@ -68,10 +70,11 @@ impl Member {
             return Err(Error::Unspecified { address: address.to_string() });
         }
         gossip.address = address.to_string().into();
-        // Until the runtime has seen that the socket is writable, it would refuse to send.
+        // A send would fail until the runtime has seen that the socket is writable.
         socket.writable().await.map_err(failed)?;
 
-        // Random at every start, because the machine tells a restarted member from its predecessor by it.
+        // The seed must differ at every start, because it distinguishes a restarted member from its
+        // predecessor.
         let seed = RandomState::new().build_hasher().finish();
         let gossip = Gossip::recover(gossip, (), seed, Time::ZERO)?;
         let (asks_in, asks) = mpsc::channel(ASKS_MAX);
@@ -85,19 +88,19 @@ impl Member {
         Ok((Self { asks: asks_in, view: view_out, address, strangers }, events_out))
     }
 
-    /// Where others reach this member.
+    /// The advertised address, at which others reach this member.
     pub const fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Meets the members at these addresses, each a host and a port. One that is up is enough, since it knows the others. Returns at once;
-    /// [`Event::Up`] tells who is there.
+    /// Joins the group through these seed addresses, each a host and a port. One live member is enough, since
+    /// it knows the others. Returns immediately; [`Event::Up`] reports the members.
     ///
-    /// The member keeps the addresses, and tries them until one answers and whenever everybody seems gone. It looks up names anew each time,
-    /// and tries all addresses that a name has.
+    /// The member keeps the addresses and retries them periodically. It resolves host names again each time,
+    /// and tries all their addresses.
     ///
     /// # Errors
-    /// If something is not an address, or if there are more than 32.
+    /// If an address is malformed, or if there are more than 32.
     pub async fn join<A: AsRef<str>>(&self, addresses: impl IntoIterator<Item = A>) -> Result<(), Error> {
         let mut list = Vec::new();
         for address in addresses {
@@ -107,13 +110,16 @@ impl Member {
         self.ask(Command::Join(list)).await
     }
 
-    /// The same, but waits until a member answers, at most for this time. Returns how many others are known to be up by then. More may follow in a
-    /// moment, and so may [`Event::Replaced`], if another member has this id.
+    /// Like [`join`](Self::join), but waits at most `patience` for a member to respond. Returns the number of
+    /// other members that are known to be up by then. More may follow shortly, and so may [`Event::Replaced`]
+    /// if another member has this id.
     ///
-    /// A response from a group with another secret ends the wait only if all addresses are IP addresses, and each has responded so.
+    /// Responses from a group with a different secret end the wait early only if all addresses are IP
+    /// addresses and each has responded that way.
     ///
     /// # Errors
-    /// [`Error::NobodyAnswered`], [`Error::OtherSecret`] or [`Error::IdInUse`], besides those of [`join`](Self::join).
+    /// [`Error::NobodyAnswered`], [`Error::OtherSecret`] or [`Error::IdInUse`], besides those of
+    /// [`join`](Self::join).
     pub async fn join_within<A: AsRef<str>>(
         &self,
         patience: Duration,
@@ -146,7 +152,8 @@ impl Member {
         }
     }
 
-    /// Returns once each address has reported another secret. A host name never has, because it can stand for further addresses.
+    /// Returns once each address has reported a wrong secret. That never happens for a host name, because it
+    /// can resolve to further addresses.
     async fn all_are_strangers(&self, addresses: &[String], mut strangers: broadcast::Receiver<SocketAddr>) {
         let parsed = addresses.iter().map(|address| address.parse().ok().map(address::canonical));
         let mut open: Vec<_> =
@@ -161,40 +168,46 @@ impl Member {
         }
     }
 
-    /// Publishes a value under a key of this member. All members get it, also those that join later.
+    /// Publishes a value under a key of this member. All members get it, including those that join later.
     ///
     /// # Errors
-    /// If it does not fit into a datagram, or if this member publishes too much.
+    /// If key and value do not fit into a datagram, or if this member's keys would exceed `state_bytes_max`.
+    #[doc(alias("metadata", "tags"))]
     pub async fn set(&self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> Result<(), Error> {
         self.ask(Command::Set { key: key.into(), value: Some(value.into()) }).await
     }
 
-    /// Takes back what this member has published under a key.
+    /// Deletes a key that this member has published.
     ///
     /// # Errors
     /// If this member has left, or was replaced.
+    #[doc(alias("delete", "remove"))]
     pub async fn unset(&self, key: impl Into<Bytes>) -> Result<(), Error> {
         self.ask(Command::Set { key: key.into(), value: None }).await
     }
 
-    /// Tells every member that is up, each once. Returns when all of them have heard it. A member that has just joined does not know all
-    /// others for a moment, and reaches only those that it knows.
+    /// Broadcasts a message reliably, so that every live member receives it once. Returns when all of them
+    /// have acknowledged it or are gone. Just after joining, a member does not know all others yet, and
+    /// reaches only those that it knows.
     ///
     /// # Errors
-    /// If the message does not fit into a datagram, or if too many are on their way.
+    /// If the message does not fit into a datagram, or if too many broadcasts are in flight.
+    #[doc(alias = "broadcast")]
     pub async fn tell(&self, message: impl Into<Bytes>) -> Result<(), Error> {
         self.ask(Command::Tell(message.into())).await
     }
 
-    /// Says goodbye. Returns when others have heard it, so that the process may end, or after one `probe_every` in any case.
+    /// Leaves the group gracefully. Returns when other members have acknowledged that, or after one
+    /// `probe_every`; then the process may exit.
     ///
     /// # Errors
-    /// If this member has left before.
+    /// If this member has already left.
     pub async fn leave(&self) -> Result<(), Error> {
         self.ask(Command::Leave).await
     }
 
-    /// The state of the group as this member knows it, and counts of datagrams, as they change.
+    /// Subscribes to this member's summary of the group and its datagram counters.
+    #[doc(alias("metrics", "stats"))]
     pub fn watch(&self) -> watch::Receiver<View> {
         self.view.clone()
     }

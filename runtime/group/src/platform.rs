@@ -17,7 +17,8 @@ pub(crate) async fn bind(listen: &str) -> io::Result<UdpSocket> {
     UdpSocket::bind(listen).await
 }
 
-/// The form of `to` that a socket on `local` can send to. Only Linux accepts an IPv4 address for an IPv6 socket.
+/// The form of `to` that a socket on `local` can send to. Only Linux accepts an IPv4 address for an IPv6
+/// socket.
 pub(crate) fn destination(local: SocketAddr, to: SocketAddr) -> SocketAddr {
     match (local, to) {
         (SocketAddr::V6(_), SocketAddr::V4(to)) => (to.ip().to_ipv6_mapped(), to.port()).into(),

@@ -1,6 +1,6 @@
-//! Sends and receives messages over the socket, and looks up hosts that are known by name.
+//! The UDP transport: sends and receives messages, and resolves host names.
 //!
-//! Members tell each other IP addresses, never names. A name is looked up only for addresses that the program itself joins, anew each time, because the
+//! Members advertise IP addresses, never names. Only seed addresses are resolved, on every use, because the
 //! host may have moved.
 
 use std::{
@@ -21,7 +21,7 @@ use crate::{
     view::Datagrams,
 };
 
-/// The shortest pause between two hints to processes with another secret.
+/// The minimum time between two wrong-secret hints.
 const HINT_EVERY: Duration = Duration::from_millis(10);
 
 pub(crate) struct Post {
@@ -30,20 +30,20 @@ pub(crate) struct Post {
     key: Key,
     /// Further keys, for receiving only.
     accepted: Vec<Key>,
-    /// Reports each address that says it has another secret.
+    /// Reports each address that has sent a wrong-secret hint.
     strangers: broadcast::Sender<SocketAddr>,
     datagram: Vec<u8>,
     pub(crate) datagrams: Datagrams,
-    /// When a process with another secret was told so.
+    /// When the last wrong-secret hint was sent.
     hinted: Option<Instant>,
 }
 
-/// What [`Post::receive`] has found.
+/// The result of [`Post::receive`].
 pub(crate) enum Received {
     Message(Message),
     /// A datagram without a message for this member, or an error.
     Nothing,
-    /// No datagram waits.
+    /// No datagram is waiting.
     Empty,
 }
 
@@ -67,10 +67,10 @@ impl Post {
         }
     }
 
-    /// Sends at once or not at all.
+    /// Sends without blocking, or drops the message.
     pub(crate) fn send(&mut self, message: &Message, to: SocketAddr) {
         let is_sealed = self.key.seal(message, &mut self.datagram);
-        debug_assert!(is_sealed, "the machine keeps messages small");
+        debug_assert!(is_sealed, "gossip limits the size of messages");
         match self.socket.try_send_to(&self.datagram, platform::destination(self.local, to)) {
             Ok(_) => self.datagrams.sent += 1,
             Err(error) => {
@@ -85,7 +85,7 @@ impl Post {
         let (length, from) = match self.socket.try_recv_from(&mut datagram) {
             Ok(received) => received,
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Received::Empty,
-            // Some systems report here that an earlier datagram has found nobody.
+            // Some systems report here that an earlier datagram was sent to a closed port.
             Err(_) => return Received::Nothing,
         };
         match self.open(&datagram[..length]) {
@@ -117,7 +117,7 @@ impl Post {
         results.find(|result| !matches!(result, Err(Flaw::Tag))).unwrap_or(Err(Flaw::Tag))
     }
 
-    /// Tells a process that its secret is another one, but not in answer to every datagram of a flood.
+    /// Notifies a process that its secret is wrong. Rate-limited, so that a flood is not reflected.
     fn hint(&mut self, to: SocketAddr) {
         if self.hinted.is_none_or(|last| last.elapsed() >= HINT_EVERY) {
             self.hinted = Some(Instant::now());
@@ -140,7 +140,7 @@ impl Post {
     }
 }
 
-/// Logs only the first of each kind, so that nobody can fill the log.
+/// Logs only the first error of each kind, so that the log cannot be flooded.
 fn count(counter: &mut u64, log: impl FnOnce()) {
     *counter += 1;
     if *counter == 1 {
@@ -148,7 +148,7 @@ fn count(counter: &mut u64, log: impl FnOnce()) {
     }
 }
 
-/// The answer for a host's name, and the message that waits for it.
+/// The result of a DNS lookup, and the message that waits for it.
 pub(crate) struct Lookup {
     host: String,
     message: Message,

@@ -1,6 +1,6 @@
 use quorate_gossip::Summary;
 
-/// What a member knows of its group, and what it has sent and received.
+/// A member's summary of its group, and its datagram counters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct View {
@@ -10,26 +10,27 @@ pub struct View {
     pub datagrams: Datagrams,
 }
 
-/// Counts of datagrams since the member has started.
+/// Datagram counters since the member started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Datagrams {
     /// Sent.
     pub sent: u64,
-    /// Not sent, because the system refused it or had no room. UDP may lose any datagram, so nothing depends on one.
+    /// Not sent, because the operating system rejected it or its buffer was full. The protocol tolerates
+    /// loss.
     pub unsent: u64,
-    /// Not sent, because the host's name was not found.
+    /// Not sent, because the host name could not be resolved.
     pub unknown_host: u64,
-    /// Received and understood.
+    /// Received, authenticated and decoded.
     pub received: u64,
-    /// Ignored: of a length that no datagram of a group has.
+    /// Ignored: too short or too long.
     pub wrong_length: u64,
-    /// Ignored: of another version of the protocol, or not of a group at all.
+    /// Ignored: a different protocol version, or a different protocol altogether.
     pub wrong_version: u64,
-    /// Ignored: from a group with another secret, or damaged.
+    /// Ignored: authentication failed, because of a different secret or corruption.
     pub wrong_tag: u64,
-    /// Ignored: from a member of this group, but without meaning for this version.
+    /// Ignored: authentic, but not decodable by this member.
     pub not_decoded: u64,
-    /// Received: a group with another secret says that it cannot understand this member.
+    /// Hints received that the other side has a different secret.
     pub other_secret: u64,
 }

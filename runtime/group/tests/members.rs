@@ -29,7 +29,7 @@ async fn start(id: u64, secret: &str) -> (Member, Receiver<Event>) {
     Member::start(config(id, secret)).await.unwrap()
 }
 
-/// Two members that have met.
+/// Two members that have joined each other.
 async fn pair() -> [(Member, Receiver<Event>); 2] {
     let (mut one, mut two) = (start(1, "secret").await, start(2, "secret").await);
     two.0.join([one.0.address().to_string()]).await.unwrap();
@@ -117,7 +117,7 @@ async fn who_joins_learns_how_many_there_are_or_why_nobody_answers() {
     let (lonely, _) = start(4, "secret").await;
     let error = lonely.join_within(Duration::from_millis(10), [nobody]).await;
     assert!(matches!(error, Err(Error::NobodyAnswered)), "{error:?}");
-    // Also if the other one knows nobody who could tell.
+    // This holds even if there is no third member to reveal the conflict.
     for (id, at) in [(1, one.address()), (4, lonely.address())] {
         let (double, _) = start(id, "secret").await;
         let error = double.join_within(Duration::from_secs(60), [at.to_string()]).await;
@@ -129,7 +129,7 @@ async fn who_joins_learns_how_many_there_are_or_why_nobody_answers() {
 async fn an_address_of_another_group_does_not_fail_the_join() {
     let ((stranger, _), (friend, _), (new, _)) =
         (start(1, "another").await, start(2, "secret").await, start(3, "secret").await);
-    // The member of the own group gets the request only after the stranger has responded.
+    // The member of the right group gets the request only after the other group has responded.
     let proxy = tokio::net::UdpSocket::bind(LOOPBACK).await.unwrap();
     let addresses = [stranger.address(), proxy.local_addr().unwrap()].map(|address| address.to_string());
     let forward = async {
@@ -193,11 +193,11 @@ async fn a_member_on_ipv4_cannot_advertise_an_ipv6_address() {
 #[tokio::test]
 async fn events_that_nobody_reads_do_not_fill_the_memory() {
     let [(_member, mut unread), (other, mut events)] = pair().await;
-    // Members find out sooner who is dead if there is another one to ask.
+    // Dead members are detected sooner if there is a third member for indirect probes.
     let (witness, _) = start(3, "secret").await;
     witness.join([other.address().to_string()]).await.unwrap();
     assert!(matches!(events.recv().await, Some(Event::Up { id: NodeId(3), .. })));
-    // Ends, because a member that does not listen is taken for dead.
+    // The loop ends, because a member that does not read its socket is declared dead.
     for nth in 0..17_000 {
         other.tell(nth.to_string()).await.unwrap();
     }
@@ -264,7 +264,7 @@ async fn mistakes_are_explained() {
     );
     let mut large = config(2, "secret");
     large.gossip.message_bytes_max = 1_384;
-    assert!(error(Member::start(large).await).contains("has room for 1383"));
+    assert!(error(Member::start(large).await).contains("holds at most 1383"));
     let joined = member.join(["127.0.0.1"]).await.unwrap_err();
     assert_eq!(format!("{joined:?}"), joined.to_string());
     assert!(joined.to_string().starts_with("\"127.0.0.1\" is not an address"));

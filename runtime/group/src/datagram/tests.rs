@@ -69,7 +69,7 @@ fn each_flaw_is_told_apart() {
     assert_eq!(key.open(&datagram[..datagram.len() - 1]), Err(Flaw::Tag));
     assert_eq!(key.open(&signed(VERSION, b"nonsense")), Err(Flaw::Message));
     let by_name = Message { claims: vec![claim(2, "node2.example:9302")], ..message() };
-    assert_eq!(key.open(&sealed(&by_name)), Err(Flaw::Message), "members do not make others look up names");
+    assert_eq!(key.open(&sealed(&by_name)), Err(Flaw::Message), "a datagram must not cause a DNS lookup");
 }
 
 #[test]

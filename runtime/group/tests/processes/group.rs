@@ -14,7 +14,7 @@ use std::{
 use crate::member::MEMBER;
 
 const MEMBERS: u64 = 8;
-/// A test without any news for so long hangs.
+/// A test that gets no report for this long has hung.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Eight members that know each other.
@@ -22,7 +22,7 @@ pub(crate) struct Group {
     processes: BTreeMap<u64, Child>,
     seen: BTreeMap<u64, Seen>,
     reports: Receiver<(u64, String)>,
-    /// Ports of killed members. The others still send there, so nobody else may get them.
+    /// Ports of killed members. The others still send there, so no other process may get them.
     kept: Vec<UdpSocket>,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct Group {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
     address: String,
-    /// Who is gone, in order.
+    /// The members that are gone, in order.
     pub(crate) gone: Vec<u64>,
     /// How many others are up.
     pub(crate) live: usize,

@@ -20,7 +20,7 @@ pub(crate) fn run_if_asked() -> bool {
         return false;
     }
     thread::spawn(|| {
-        // The test holds the other end: if it ends for any reason, so does this member.
+        // The test holds the other end, so this member exits whenever the test does.
         let _ = io::stdin().read_to_end(&mut Vec::new());
         process::exit(0);
     });

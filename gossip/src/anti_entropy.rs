@@ -1,17 +1,17 @@
-//! Repair: nodes that have missed some news notice it by the checksum in every message, and fetch the parts of the table that
-//! differ.
+//! Anti-entropy. Every message carries a checksum of the sender's member table. A node that has missed
+//! updates notices the mismatch, and fetches the buckets of the table that differ.
 
 use alloc::vec::Vec;
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
-use crate::{claim::Claim, message::Body, node::Gossip, table::PARTS};
+use crate::{claim::Claim, message::Body, node::Gossip, table::BUCKETS};
 
-/// How many messages answer one comparison.
+/// The maximum number of messages in the response to one comparison.
 const PAGES: usize = 16;
 
 impl Gossip {
-    /// Compares tables with a node whose checksum differs, once both have no more news.
+    /// Starts a comparison with a node whose checksum differs, once neither has updates left to disseminate.
     pub(crate) fn compare(
         &mut self,
         now: Time,
@@ -19,16 +19,17 @@ impl Gossip {
         (sum, is_quiet): (u64, bool),
         out: &mut OutboxOf<Self>,
     ) {
-        let is_quiet = is_quiet && self.rumours.is_empty();
+        let is_quiet = is_quiet && self.updates.is_empty();
         if sum == self.table.sum() {
-            self.settle_in(now);
+            self.finish_joining(now);
         } else if (is_quiet || self.is_new) && now >= self.compare_at {
             self.ask_for_rest(now, with, out);
         }
     }
 
-    /// The table is complete. From now on this node's word counts for more than that of a newcomer with its id.
-    fn settle_in(&mut self, now: Time) {
+    /// Finishes joining, now that the table is complete. From here on, this process wins against a joining
+    /// one with the same id.
+    fn finish_joining(&mut self, now: Time) {
         if core::mem::replace(&mut self.is_new, false) {
             let number = self.own().version.number + 1;
             self.renew(now, number, |_| {});
@@ -41,24 +42,24 @@ impl Gossip {
         self.send(with, Body::Compare(self.table.sums().to_vec()), out);
     }
 
-    /// Answers with all that this node knows in the parts that differ, as far as a few messages can carry it.
+    /// Responds with the rows of all buckets that differ, in at most `PAGES` messages.
     pub(crate) fn on_compare(&mut self, from: NodeId, sums: &[u64], out: &mut OutboxOf<Self>) {
-        if sums.len() != PARTS {
+        if sums.len() != BUCKETS {
             self.counters.nonsense += 1;
             return;
         }
         let own = *self.table.sums();
         let differs = |part: usize| sums.get(part) != own.get(part);
-        // Large tables take several rounds, each of which begins elsewhere.
+        // Large tables take several rounds, so each round starts at a random row.
         let begin = usize::try_from(self.rng.below(self.table.len() as u64)).unwrap_or(0);
-        let room = self.room_for_claims(&Body::Compared { more: true });
-        let (mut pages, mut page, mut left) = (Vec::new(), Vec::new(), room);
-        for row in self.table.rows_of_parts(begin, differs) {
+        let capacity = self.capacity_for_claims(&Body::Compared { more: true });
+        let (mut pages, mut page, mut left) = (Vec::new(), Vec::new(), capacity);
+        for row in self.table.rows_of_buckets(begin, differs) {
             let claim: Claim = row.claim(self.config.id);
             let bytes = claim.bytes();
             if bytes > left {
                 pages.push(core::mem::take(&mut page));
-                left = room;
+                left = capacity;
                 if pages.len() == PAGES {
                     break;
                 }

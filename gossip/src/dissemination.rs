@@ -1,4 +1,4 @@
-//! News spreads like a rumour: every node passes it on to a few others, a limited number of times.
+//! Dissemination of updates: every node piggybacks and gossips each update a limited number of times.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -10,16 +10,17 @@ use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{claim::Claim, message::Body, node::Gossip, task::Task};
 
-/// The nodes about which there is news. Only ids: what is sent is always the latest claim.
+/// The queue of updates to disseminate. It holds only ids, because the latest claim is always the one to
+/// send.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Rumours {
-    /// How often each was passed on.
+pub(crate) struct Updates {
+    /// How often each update has been sent.
     sent: BTreeMap<NodeId, u32>,
-    /// The same, the freshest news first.
+    /// The same entries, least often sent first.
     order: BTreeSet<(u32, NodeId)>,
 }
 
-impl Rumours {
+impl Updates {
     pub(crate) fn is_empty(&self) -> bool {
         self.order.is_empty()
     }
@@ -47,35 +48,36 @@ impl Rumours {
 impl Gossip {
     /// Spreads the latest claim about a node.
     pub(crate) fn spread(&mut self, now: Time, id: NodeId) {
-        if self.rumours.is_empty() {
+        if self.updates.is_empty() {
             self.agenda.add(now + self.config.gossip_every, Task::Gossip);
         }
-        self.rumours.set(id, Some(0));
+        self.updates.set(id, Some(0));
     }
 
     pub(crate) fn on_gossip_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if self.rumours.is_empty() {
+        if self.updates.is_empty() {
             return;
         }
         for peer in self.table.sample(&mut self.rng, self.tuning.fanout, None) {
             self.send(peer, Body::News, out);
         }
-        if !self.rumours.is_empty() {
+        if !self.updates.is_empty() {
             self.agenda.add(now + self.config.gossip_every, Task::Gossip);
         }
     }
 
-    /// How often a node passes on each piece of news, so that almost surely everybody hears it. It lasts for at least one round.
+    /// The retransmission limit of an update, chosen so that it reaches all members with high probability. It
+    /// covers at least one round of gossip.
     fn sends_max(&self) -> u32 {
         let round = u32::try_from(self.tuning.fanout).unwrap_or(u32::MAX);
         round.max(4 + 5 * (self.table.live() as u64 + 1).ilog2() / 4)
     }
 
-    /// Adds as many claims as fit into `room` bytes to `claims`, those first that were sent least.
-    pub(crate) fn take_rumours(&mut self, room: usize, claims: &mut Vec<Claim>) {
-        let mut left = room.saturating_sub(claims.iter().map(Claim::bytes).sum());
+    /// Adds as many updates as fit into `capacity` bytes to `claims`, least often sent first.
+    pub(crate) fn take_updates(&mut self, capacity: usize, claims: &mut Vec<Claim>) {
+        let mut left = capacity.saturating_sub(claims.iter().map(Claim::bytes).sum());
         let mut taken = Vec::new();
-        for (sent, id) in &self.rumours.order {
+        for (sent, id) in &self.updates.order {
             let Some(claim) = self.claim_about(*id) else { continue };
             if claim.bytes() > left {
                 break;
@@ -88,7 +90,7 @@ impl Gossip {
         }
         let max = self.sends_max();
         for (sent, id) in taken {
-            self.rumours.set(id, Some(sent + 1).filter(|sent| *sent < max));
+            self.updates.set(id, Some(sent + 1).filter(|sent| *sent < max));
         }
     }
 }

@@ -1,7 +1,9 @@
-//! Messages for all members, over a tree that every message makes anew: a node divides its part of the members into shares, and hands
-//! each share with the message to one member of it. If that one does not confirm the share in time, another one gets it.
+//! Reliable broadcast over a tree that is built for each message. A node divides its range of members into
+//! *shares*, and delegates each share to one member in it. A share that is not acknowledged in time is
+//! delegated again.
 //!
-//! A node can pass a message on only to those whom it knows. So the members that came last have shares of their own.
+//! A node can forward a message only to members that it knows. So the most recently joined members, which
+//! know few others and are known to few, each get a share of their own.
 
 use alloc::{vec, vec::Vec};
 
@@ -17,28 +19,31 @@ use crate::{
     task::Task,
 };
 
-/// How many members have shares of their own. In a group of up to so many others, each member confirms for itself.
+/// How many members get a share of their own. In a group of up to this many other members, each acknowledges
+/// directly.
 const NEWEST_MAX: usize = 64;
-/// How many messages may be on their way through this node.
+/// The maximum number of broadcasts in flight through this node.
 const PASSED_MAX: usize = 4_096;
-/// How often a node tries to pass on a part for somebody else, who then asks another node.
+/// How often a node tries to forward a share for another node. After that, the other node delegates it
+/// elsewhere.
 const ATTEMPTS_MAX: u32 = 3;
-/// Through how many other members the origin retries a share after as many attempts have failed.
+/// Through how many other members the origin retries a share after `ATTEMPTS_MAX` failed attempts.
 const DETOURS: usize = 3;
 
-/// Identifies a broadcast, or a share of one: the message, and the range of members that it is for.
+/// Identifies a broadcast, and the range of members to which the receiver must deliver it.
+#[doc(alias = "BroadcastId")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Errand {
-    /// The node that began the broadcast.
+    /// The node that started the broadcast.
     pub origin: NodeId,
-    /// In which process.
+    /// The origin's process id.
     pub life: u32,
-    /// The number of the message in that process.
+    /// The sequence number of the broadcast in that process.
     pub number: u64,
-    /// The first position on the ring of mixed ids that it is for.
+    /// The first position of the range, on the ring of hashed ids.
     pub first: u64,
-    /// The last one.
+    /// The last position of the range, inclusive.
     pub last: u64,
 }
 
@@ -57,7 +62,7 @@ impl Errand {
         [self.part(self.first, middle), upper].into_iter().flatten()
     }
 
-    /// Cuts out a position, which becomes a part of its own.
+    /// Splits the range so that position `at` is a range of its own.
     fn cut_out(self, at: u64) -> impl Iterator<Item = Self> {
         let lower = at.checked_sub(1).and_then(|end| self.part(self.first, end.min(self.last)));
         let alone = self.contains(at).then_some(Self { first: at, last: at, ..self });
@@ -66,24 +71,24 @@ impl Errand {
     }
 }
 
-/// A broadcast that this node passes on, until all shares are confirmed.
+/// A broadcast that this node forwards, until all shares are acknowledged.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Broadcast {
     message: Bytes,
-    /// Who waits for the confirmation.
-    above: Above,
-    /// The shares that are not confirmed yet.
+    /// The receiver of the acknowledgement.
+    parent: Parent,
+    /// The shares that are not acknowledged yet.
     open: Vec<Errand>,
     attempts: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Above {
+enum Parent {
     Caller(Tag),
     Node(NodeId),
 }
 
-impl core::hash::Hash for Above {
+impl core::hash::Hash for Parent {
     fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
         if let Self::Node(node) = self {
             node.hash(state);
@@ -91,20 +96,20 @@ impl core::hash::Hash for Above {
     }
 }
 
-/// Which messages of one node have arrived.
+/// The broadcasts received from one origin, for deduplication.
 #[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct Heard {
+pub(crate) struct Received {
     life: u32,
     newest: u64,
     /// A bit for each of the numbers below the newest.
     before: u64,
 }
 
-impl Heard {
-    /// How many messages of one node may be on their way: as many as there are bits.
+impl Received {
+    /// The maximum number of broadcasts in flight per origin: the width of the bitmap.
     const WINDOW: u64 = 64;
 
-    /// Whether this message is a new one.
+    /// Records a broadcast, and returns whether it is not a duplicate.
     fn is_new(&mut self, life: u32, number: u64) -> bool {
         if life != self.life {
             *self = Self { life, newest: number, before: 0 };
@@ -128,7 +133,7 @@ impl Heard {
 }
 
 impl Gossip {
-    /// Some of the others may not know this node yet, nor it them.
+    /// Records a member that has just joined. Some others may not know it yet, nor it them.
     pub(crate) fn note_newest(&mut self, id: NodeId) {
         if self.newest.len() == NEWEST_MAX {
             self.newest.remove(0);
@@ -136,26 +141,26 @@ impl Gossip {
         self.newest.push(id);
     }
 
-    pub(crate) fn tell(
+    pub(crate) fn broadcast(
         &mut self,
         now: Time,
         tag: Tag,
         message: Bytes,
         out: &mut OutboxOf<Self>,
     ) -> Result<(), Refusal> {
-        let (origin, life, number) = (self.config.id, self.own().version.life, self.told + 1);
+        let (origin, life, number) = (self.config.id, self.own().version.life, self.broadcast_number + 1);
         let errand = Errand { origin, life, number, first: 0, last: u64::MAX };
         let oldest = self.broadcasts.keys().find(|errand| (errand.origin, errand.life) == (origin, life));
-        if oldest.is_some_and(|oldest| number - oldest.number >= Heard::WINDOW) {
+        if oldest.is_some_and(|oldest| number - oldest.number >= Received::WINDOW) {
             return Err(Refusal::Busy);
         }
-        let room = self.room_for_claims(&Body::Tell { errand, message: Bytes::new() });
-        let max = room.saturating_sub(varint(room as u64) - 1); // an empty message has a length of one byte
+        let capacity = self.capacity_for_claims(&Body::Tell { errand, message: Bytes::new() });
+        let max = capacity.saturating_sub(varint(capacity as u64) - 1); // an empty message has a length of one byte
         if message.len() > max {
             return Err(Refusal::TooLarge { bytes: message.len(), max });
         }
-        self.told = number;
-        self.pass_on(now, errand, message, Above::Caller(tag), out);
+        self.broadcast_number = number;
+        self.forward(now, errand, message, Parent::Caller(tag), out);
         Ok(())
     }
 
@@ -171,30 +176,38 @@ impl Gossip {
             self.counters.nonsense += 1;
             return;
         }
-        let above = Above::Node(from);
+        let parent = Parent::Node(from);
         if let Some(broadcast) = self.broadcasts.get_mut(&errand) {
-            broadcast.above = above;
+            broadcast.parent = parent;
             return;
         }
-        // What is not accepted is not confirmed either, so that the sender tries again.
+        // A broadcast that is not accepted is not acknowledged either, so the sender retries.
         let Errand { origin, life, number, .. } = errand;
         let is_known =
             self.table.get(origin).is_some_and(|row| row.status.is_live() && row.version.life == life);
         if self.broadcasts.len() >= PASSED_MAX || !is_known {
             return;
         }
-        if origin != self.config.id && self.heard.entry(origin).or_default().is_new(life, number) {
+        if origin != self.config.id && self.received.entry(origin).or_default().is_new(life, number) {
             out.emit(Event::Told { from: origin, message: message.clone() });
         }
-        self.pass_on(now, errand, message, above, out);
+        self.forward(now, errand, message, parent, out);
     }
 
-    fn pass_on(&mut self, now: Time, errand: Errand, message: Bytes, above: Above, out: &mut OutboxOf<Self>) {
-        let broadcast = Broadcast { message, above, open: self.shares(errand), attempts: 0 };
-        self.hand_out(now, errand, broadcast, out);
+    fn forward(
+        &mut self,
+        now: Time,
+        errand: Errand,
+        message: Bytes,
+        parent: Parent,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let broadcast = Broadcast { message, parent, open: self.shares(errand), attempts: 0 };
+        self.delegate_shares(now, errand, broadcast, out);
     }
 
-    /// Divides an errand into sorted shares, without this node: nobody need tell it again.
+    /// Divides a range into sorted shares. This node gets one of its own, so that no member sends the message
+    /// back to it.
     fn shares(&self, errand: Errand) -> Vec<Errand> {
         let mut shares: Vec<Errand> = errand.halves().flat_map(Errand::halves).collect();
         for id in self.newest.iter().chain([&self.config.id]) {
@@ -203,14 +216,21 @@ impl Gossip {
         shares
     }
 
-    /// Hands every open share to one of its members. Those without members are done.
-    fn hand_out(&mut self, now: Time, errand: Errand, mut broadcast: Broadcast, out: &mut OutboxOf<Self>) {
+    /// Delegates every open share to one of its members. Shares without members are complete.
+    fn delegate_shares(
+        &mut self,
+        now: Time,
+        errand: Errand,
+        mut broadcast: Broadcast,
+        out: &mut OutboxOf<Self>,
+    ) {
         let (fullest, delegates) = self.pick_delegates(&broadcast.open);
         broadcast.open.clear();
-        let is_own = matches!(broadcast.above, Above::Caller(_));
+        let is_own = matches!(broadcast.parent, Parent::Caller(_));
         for (share, delegate) in delegates {
             broadcast.open.push(share);
-            // If only the link to a member is broken, somebody else can reach it. If most links are, finding that node takes more tries.
+            // If only the link to a member is broken, another node can reach it. If most links are, finding
+            // that node takes more tries.
             let is_detour = is_own && broadcast.attempts % 2 == 1;
             let count = if broadcast.attempts < ATTEMPTS_MAX { 1 } else { DETOURS };
             let receivers =
@@ -220,31 +240,33 @@ impl Gossip {
             }
         }
         if broadcast.open.is_empty() {
-            // Nobody but the member itself can confirm that it was told. The teller may know it although this node does not.
+            // Only a member itself can acknowledge its own share. The sender may know it although this node
+            // does not.
             let is_for_other = errand.first == errand.last && errand.first != position(self.config.id);
             if !is_for_other {
-                self.confirm_broadcast(errand, broadcast.above, out);
+                self.confirm_broadcast(errand, broadcast.parent, out);
             }
             return;
         }
         broadcast.attempts += 1;
-        // The deeper the tree below, the longer the confirmation takes.
+        // The deeper the subtree, the longer the acknowledgement takes.
         let depth = 2 + fullest.max(1).ilog2() / 2;
         let wait = self.config.probe_timeout.saturating_mul(depth * broadcast.attempts.min(4));
         self.agenda.add(now + wait, Task::Tell(errand));
         self.broadcasts.insert(errand, broadcast);
     }
 
-    /// Smaller shares need fewer messages to arrive, so those that were not confirmed in time are halved.
+    /// Retries the unacknowledged shares. They are halved, since a smaller share depends on fewer messages.
     pub(crate) fn on_tell_due(&mut self, now: Time, errand: Errand, out: &mut OutboxOf<Self>) {
         let Some(mut broadcast) = self.broadcasts.remove(&errand) else { return };
-        if broadcast.attempts < ATTEMPTS_MAX || matches!(broadcast.above, Above::Caller(_)) {
+        if broadcast.attempts < ATTEMPTS_MAX || matches!(broadcast.parent, Parent::Caller(_)) {
             broadcast.open = broadcast.open.into_iter().flat_map(Errand::halves).collect();
-            self.hand_out(now, errand, broadcast, out);
+            self.delegate_shares(now, errand, broadcast, out);
         }
     }
 
-    /// For each share that has live members a random one of them, and how many there are in the fullest.
+    /// Returns the number of members in the largest share, and a random delegate for each share that has live
+    /// members.
     fn pick_delegates(&mut self, shares: &[Errand]) -> (u64, Vec<(Errand, NodeId)>) {
         let mut found: Vec<_> = shares.iter().map(|share| (0, *share, NodeId(0))).collect();
         for row in self.table.rows() {
@@ -266,14 +288,14 @@ impl Gossip {
         (fullest, found.map(|(_, share, delegate)| (share, delegate)).collect())
     }
 
-    fn confirm_broadcast(&mut self, errand: Errand, above: Above, out: &mut OutboxOf<Self>) {
-        match above {
-            Above::Caller(tag) => out.emit(Event::Done { tag }),
-            Above::Node(node) => self.send(node, Body::Told(errand), out),
+    fn confirm_broadcast(&mut self, errand: Errand, parent: Parent, out: &mut OutboxOf<Self>) {
+        match parent {
+            Parent::Caller(tag) => out.emit(Event::Done { tag }),
+            Parent::Node(node) => self.send(node, Body::Told(errand), out),
         }
     }
 
-    /// A share is done, and with it all that it includes.
+    /// Handles the acknowledgement of a share, which also covers all shares within it.
     pub(crate) fn on_told(&mut self, share: Errand, out: &mut OutboxOf<Self>) {
         let of_message =
             Errand { first: 0, last: 0, ..share }..=Errand { first: u64::MAX, last: u64::MAX, ..share };
@@ -281,19 +303,19 @@ impl Gossip {
         for (errand, broadcast) in self.broadcasts.range_mut(of_message) {
             broadcast.open.retain(|open| open.first < share.first || open.last > share.last);
             if broadcast.open.is_empty() {
-                done.push((*errand, broadcast.above));
+                done.push((*errand, broadcast.parent));
             }
         }
-        for (errand, above) in done {
+        for (errand, parent) in done {
             self.broadcasts.remove(&errand);
-            self.confirm_broadcast(errand, above, out);
+            self.confirm_broadcast(errand, parent, out);
         }
     }
 
-    /// Ends all commands to tell something, because this node goes.
+    /// Completes all pending broadcast commands, because this node is leaving.
     pub(crate) fn end_broadcasts(&mut self, out: &mut OutboxOf<Self>) {
         for broadcast in core::mem::take(&mut self.broadcasts).into_values() {
-            if let Above::Caller(tag) = broadcast.above {
+            if let Parent::Caller(tag) = broadcast.parent {
                 out.emit(Event::Done { tag });
             }
         }
