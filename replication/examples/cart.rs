@@ -1,9 +1,9 @@
-//! A shopping cart on three nodes. It takes articles on both sides of a partition, and none is lost.
+//! A shopping cart on three nodes. Items are added on both sides of a partition, and none is lost.
 //!
 //! ```text
 //! cargo run -p quorate-replication --example cart
 //! ```
-#![allow(clippy::print_stdout, reason = "it tells what happens")]
+#![allow(clippy::print_stdout, reason = "an example prints what happens")]
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -12,7 +12,8 @@ use quorate_replication::{
     store::{Command, Config, Copies, Event, RecoverError, Store},
 };
 
-/// Adds an article to the cart, or only reads it if there is none. Nobody has to know of a partition for that.
+/// Adds an item to the cart, or only reads the cart if `article` is `None`. This works during a partition
+/// too.
 fn shop(lab: &mut Lab<Store>, node: u64, article: Option<&str>) {
     let (key, copies) = (Bytes::from("cart"), Copies::One);
     let Some(Event::Got { values, seen, .. }) =
@@ -23,7 +24,7 @@ fn shop(lab: &mut Lab<Store>, node: u64, article: Option<&str>) {
     let mut carts = BTreeSet::new();
     for cart in &values {
         println!("node {node} has the cart [{}]", String::from_utf8_lossy(cart));
-        carts.extend(cart.split(|byte| *byte == b' ').map(<[u8]>::to_vec)); // the merge: all articles of all carts
+        carts.extend(cart.split(|byte| *byte == b' ').map(<[u8]>::to_vec)); // merge the siblings by union
     }
     carts.extend(article.map(|article| article.as_bytes().to_vec()));
     let merged = Bytes::from(carts.into_iter().collect::<Vec<_>>().join(&b' '));
@@ -33,7 +34,7 @@ fn shop(lab: &mut Lab<Store>, node: u64, article: Option<&str>) {
     }
 }
 
-/// Submits a command, and runs until it is answered.
+/// Submits a command, and runs the cluster until it completes.
 fn call(lab: &mut Lab<Store>, node: u64, command: Command) -> Option<Event> {
     lab.submit(NodeId(node), command);
     lab.next_event(Duration::from_secs(5)).map(|(_, event)| event)

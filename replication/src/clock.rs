@@ -1,4 +1,4 @@
-//! Which writes a node has seen.
+//! Version vectors: which writes a node has seen.
 
 use core::{fmt, num::NonZeroU64};
 
@@ -7,26 +7,28 @@ use smallvec::SmallVec;
 
 use crate::Few;
 
-/// One life of a node: from an empty disk until that disk is lost. Each life counts its writes from 1.
+/// One incarnation of a node, from an empty disk until that disk is lost. Each numbers its writes from 1.
+#[doc(alias("actor", "incarnation"))]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Origin {
     /// The node.
     pub node: NodeId,
-    /// A random number, so that a node that has lost its disk never gives two writes the same name.
+    /// A random incarnation id, so that a node that has lost its disk does not reuse the dots of lost writes.
     pub life: u64,
 }
 
-/// The name of a write: the node that took it, and its number there.
+/// The id of a write: the origin that accepted it, and its sequence number there.
 pub type Dot = quorate_vclock::Dot<Origin>;
 
-/// A few names of writes.
+/// A short list of dots.
 pub(crate) type Dots = Few<Dot>;
 
-/// How many writes of each origin have been seen: always the first ones.
+/// A version vector: for each origin, how many of its writes have been seen. There are no gaps.
 ///
-/// A [`VClock`](quorate_vclock::VClock) that needs no allocation for three origins, because every message and every
-/// answer has one.
+/// It is like a [`VClock`](quorate_vclock::VClock), but needs no allocation for up to three origins, because
+/// every message and response contains one.
+#[doc(alias("VersionVector", "VectorClock"))]
 #[derive(Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Clock(SmallVec<[(Origin, NonZeroU64); 3]>);
@@ -53,7 +55,8 @@ impl Clock {
         self.get(dot.actor) >= dot.counter.get()
     }
 
-    /// Whether all writes that the other clock has seen were seen.
+    /// Whether this clock has seen all writes that `other` has seen.
+    #[doc(alias("descends", "dominates"))]
     pub fn includes(&self, other: &Self) -> bool {
         let is_ahead =
             |((own, ours), (origin, theirs)): (&(Origin, _), &(Origin, _))| own == origin && ours >= theirs;
@@ -89,7 +92,7 @@ impl Clock {
         }
     }
 
-    /// The writes that both have seen.
+    /// Keeps only the writes that both clocks have seen.
     pub(crate) fn intersect(&mut self, other: &Self) {
         self.0.retain(|(origin, count)| {
             let theirs = other.get(*origin);
@@ -103,7 +106,7 @@ impl Clock {
         self.0.iter().map(|(actor, counter)| Dot { actor: *actor, counter: *counter })
     }
 
-    /// Whether the origins are in order, as in every clock that this crate has made.
+    /// Whether the origins are sorted, as in every clock that this crate creates.
     pub(crate) fn is_sorted(&self) -> bool {
         self.0.is_sorted_by(|(left, _), (right, _)| left < right)
     }
@@ -124,7 +127,7 @@ impl fmt::Debug for Clock {
     }
 }
 
-/// Like `n1.7`, with the last digits of the life.
+/// Formats as `n1.7`, with the last three digits of the incarnation id.
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.node, self.life % 1_000)

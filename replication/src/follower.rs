@@ -1,11 +1,12 @@
-//! An asynchronous copy of any log: primary and backup without consensus.
+//! Asynchronous primary-backup replication (log shipping) of any log, without consensus.
 //!
-//! The log is yours: a file, a table, a list in memory. These values only say what to send, append and cut. Who leads is decided
-//! elsewhere, by an operator or by `quorate-raft`: each leader gets a higher epoch than all before it. Copies refuse an old leader's
-//! answers, and an old leader learns from the first copy that asks it that its time is over.
+//! You own the log, which may be a file, a table or a list in memory. The types here only compute what to
+//! send, append and truncate. Failover is decided elsewhere, by an operator or by `quorate-raft`, and gives
+//! each new leader a higher epoch. Epochs fence old leaders: followers reject their responses, and an old
+//! leader learns that it was deposed from the first request with a newer epoch.
 //!
-//! Store [`Follower::epoch`] with a copy, so that it also refuses the old leader after a restart. If the leader has replaced the beginning of
-//! its log by a state, [`Leader::base`] says which copies need that state.
+//! Persist [`Follower::epoch`] with each replica, so that it still rejects the old leader after a restart. If
+//! the leader has compacted its log, [`Leader::base`] says which followers need the snapshot.
 //!
 //! ```
 //! use quorate_replication::follower::{Change, Follower, Leader};
@@ -14,11 +15,11 @@
 //! let mut leader = Leader::new(1, Default::default())?;
 //! leader.append(log.len() as u64);
 //!
-//! // A copy asks for what it lacks, again and again.
+//! // A follower keeps fetching what it lacks.
 //! let (mut copy, mut follower) = (vec![], Follower::default());
 //! while copy.len() < log.len() {
-//!     let question = follower.ask(); // travels to the leader
-//!     let answer = leader.answer(question, 2, |index| log.get(index as usize - 1).copied())?; // and back
+//!     let question = follower.ask(); // sent to the leader
+//!     let answer = leader.answer(question, 2, |index| log.get(index as usize - 1).copied())?;
 //!     match follower.receive(answer)? {
 //!         Change::Append(entries) => copy.extend(entries),
 //!         Change::Cut { after } => copy.truncate(after as usize),
@@ -27,14 +28,14 @@
 //! }
 //! assert_eq!(copy, log);
 //!
-//! // The leader dies with an entry that was not copied yet, and the copy takes over.
+//! // The leader fails with an entry that was not replicated yet, and the follower takes over.
 //! log.push("d");
 //! leader.append(1);
 //! let mut new = follower.lead(2)?;
 //! copy.push("e");
 //! new.append(1);
 //!
-//! // The old leader returns as a copy. It drops what the new one never got.
+//! // The old leader returns as a follower. It truncates what the new leader never got.
 //! let mut old = Follower::new(leader.into_epochs());
 //! let answer = new.answer(old.ask(), 2, |index| copy.get(index as usize - 1).copied())?;
 //! assert_eq!(old.receive(answer)?, Change::Cut { after: 3 });

@@ -1,4 +1,4 @@
-//! What a client has seen, for its next call.
+//! Session tokens.
 
 use alloc::vec::Vec;
 
@@ -10,14 +10,16 @@ use quorate_vclock::{
 
 use crate::clock::{Clock, Dot, Dots, Origin};
 
-/// A session token: what a client has seen. Each response has a new one; pass it with the next command, to any node.
+/// A session token (causal context): what a client has seen. Each response has a new one; pass it with the
+/// next command, to any node.
 ///
-/// A call with it acts on a state that includes everything the client has read and written. So a client sees its own
-/// writes, never goes back in time, and its writes are seen after what it had read. With the default, which has seen
-/// nothing, a call takes whatever the node has.
+/// The command then acts on a state that includes everything the client has read and written. This provides
+/// the session guarantees: read your writes, monotonic reads, monotonic writes, and writes follow reads. With
+/// the default token, a command uses whatever state the node has.
 ///
-/// It also says which values the client has read or written, so that [`Put`](crate::Command::Put) replaces exactly those of its key: the ones
-/// of the last answer, and the latest 64 of earlier answers that nothing has replaced.
+/// The token also identifies the values that the client has read or written, so that a
+/// [`Put`](crate::Command::Put) replaces exactly those of its key. It holds the values of the last response,
+/// and the latest 64 of earlier responses that have not been overwritten.
 ///
 /// ```
 /// # use std::time::Duration;
@@ -26,7 +28,10 @@ use crate::clock::{Clock, Dot, Dots, Origin};
 /// let mut lab: Lab<Store> = Lab::new(); // with three nodes
 /// # for id in ids { lab.start(id, Config::new(id, ids))?; }
 /// # lab.run(Duration::from_secs(1));
-/// # let mut call = |id, command| { lab.submit(NodeId(id), command); lab.next_event(Duration::from_secs(9)).unwrap().1 };
+/// # let mut call = |id, command| {
+/// #     lab.submit(NodeId(id), command);
+/// #     lab.next_event(Duration::from_secs(9)).unwrap().1
+/// # };
 /// let copies = Copies::One;
 /// let put = Command::Put { key: "k".into(), value: Some("v".into()), copies, seen: Seen::default() };
 /// let Event::Stored { seen, .. } = call(1, put) else { panic!() };
@@ -36,22 +41,25 @@ use crate::clock::{Clock, Dot, Dots, Origin};
 /// assert!(matches!(read, Event::Got { values, .. } if values[..] == ["v"]));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("context", "CausalContext", "SessionToken"))]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Seen {
     pub(crate) clock: Clock,
-    /// The values that the answer returned, or that the client wrote; then those of earlier answers.
+    /// The values that the last response returned or the client wrote, followed by those of earlier
+    /// responses.
     pub(crate) read: Dots,
 }
 
 impl Seen {
-    /// Adds what another answer has seen. Use it if a write depends on several reads.
+    /// Merges the token of another response into this one. Use it if a write depends on several reads.
     pub fn merge(&mut self, other: &Self) {
         self.clock.merge(&other.clock);
         let new = other.read.iter().filter(|dot| !self.read.contains(dot));
         self.read = self.read.iter().chain(new).copied().collect();
     }
 
-    /// Encodes it, for clients in other processes. Three nodes take 30 to 100 bytes, and each further key that the client works with about 13.
+    /// Encodes the token for a client in another process. With three nodes it takes 30 to 100 bytes, plus
+    /// about 13 for each further key that the client uses.
     pub fn to_bytes(&self) -> Vec<u8> {
         let names = self
             .clock
@@ -68,7 +76,7 @@ impl Seen {
     /// Decodes what [`to_bytes`](Self::to_bytes) has encoded.
     ///
     /// # Errors
-    /// The mistake and its offset.
+    /// If the bytes are not a valid token. The error has the offset.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(bytes, &Limits::default());
         let mut seen = Self::default();

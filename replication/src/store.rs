@@ -1,8 +1,9 @@
-//! A store whose nodes all take reads and writes, also while they cannot reach each other.
+//! A leaderless key-value store in the style of Dynamo. Every node accepts reads and writes, even during a
+//! network partition.
 //!
-//! Every node has all keys. A call says how many nodes must confirm it: one is fast and always works, a majority for reads and writes makes
-//! them linearizable. What was written on two sides of a partition stays side by side until somebody merges it.
-//! The [guide](crate::guide) shows the event loop, restarts and conflict resolution.
+//! Every node has all keys. Each command has a consistency level: one replica is fast and always available,
+//! and majority quorums for reads and writes are linearizable. Concurrent writes are kept as siblings until a
+//! client merges them. The [guide](crate::guide) shows the event loop, restarts and conflict resolution.
 
 mod config;
 mod event;

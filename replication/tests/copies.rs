@@ -1,4 +1,5 @@
-//! Random clusters in which nodes lose their disks or come back with old copies of them, while messages are late, lost and repeated.
+//! Random clusters in which nodes lose their disks or restore old backups, while messages are delayed, lost
+//! and duplicated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,7 @@ use quorate_sim::depth;
 
 use crate::lab::{Envelope, Lab};
 
-/// These take writes, and keep their disks.
+/// These nodes accept writes, and keep their disks.
 const WRITERS: u64 = 2;
 const NODES: u64 = 4;
 const KEYS: [&str; 3] = ["a", "b", "c"];
@@ -34,7 +35,7 @@ fn write(lab: &mut Lab, rng: &mut Rng, number: usize, expected: &mut Expected) {
     lab.write(id, Command::Put { key: key.into(), value: value.map(Into::into), copies: Copies::One, seen });
 }
 
-/// Delivers any message. Some get lost, and some come a second time, much later.
+/// Delivers a random message. Some are lost, and some are duplicated much later.
 fn deliver(lab: &mut Lab, rng: &mut Rng, late: &mut Vec<Envelope>) {
     if lab.flight.is_empty() {
         return lab.pass();

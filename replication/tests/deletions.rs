@@ -117,7 +117,7 @@ pub(crate) fn a_deleted_value_does_not_come_back_through_an_old_copy_of_a_disk()
     assert_eq!([lab.status(1).keys, lab.status(2).keys, lab.status(3).keys], [0; 3]);
 }
 
-/// Node 2 has everything from node 1, also what that one has forgotten.
+/// Node 2 has everything from node 1, including which tombstones that one has purged.
 #[test]
 pub(crate) fn a_node_that_lost_its_disk_learns_which_deletions_are_forgotten() {
     let mut lab = Lab::new(3);
@@ -135,7 +135,7 @@ pub(crate) fn a_node_that_lost_its_disk_learns_which_deletions_are_forgotten() {
     assert_eq!(lab.values(3, "key"), [""; 0]);
 }
 
-/// A read sends the others what they lack of its values. Node 3 also lacks a deletion that is forgotten.
+/// Read repair sends the others the values that they lack. Node 3 also lacks a purged tombstone.
 #[test]
 pub(crate) fn a_read_does_not_hide_a_forgotten_deletion_from_an_old_copy_of_a_disk() {
     let mut lab = Lab::new(3);
@@ -156,7 +156,8 @@ pub(crate) fn a_read_does_not_hide_a_forgotten_deletion_from_an_old_copy_of_a_di
     assert_eq!(lab.values(3, "key"), [""; 0]);
 }
 
-/// Node 1 has forgotten the deletion. Node 2 learns of another value from it, and must keep the deletion for node 3.
+/// Node 1 has purged the tombstone. Node 2 learns of another value from it, and must keep the tombstone for
+/// node 3.
 #[test]
 pub(crate) fn a_deletion_that_only_others_have_forgotten_is_kept() {
     let mut lab = Lab::new(3);

@@ -1,4 +1,4 @@
-//! Nodes that have lost their disks, or start from others.
+//! Nodes that have lost their disks, or start from the wrong one.
 #![allow(clippy::panic, reason = "the message says why the test failed")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
@@ -25,7 +25,8 @@ pub(crate) fn a_node_that_lost_its_disk_gets_everything_and_a_new_name() {
     assert_eq!(lab.values(1, "key"), lab.values(2, "key"));
 }
 
-/// Only node 3 has the last write that node 1 has lost. If node 1 gave that name to another write, node 3 would ignore it.
+/// Only node 3 has the last write that node 1 has lost. If node 1 reused its dot for another write, node 3
+/// would ignore that.
 #[test]
 pub(crate) fn a_node_with_an_old_copy_of_its_disk_takes_a_new_name() {
     let mut lab = Lab::new(3);
@@ -47,7 +48,8 @@ pub(crate) fn a_node_with_an_old_copy_of_its_disk_takes_a_new_name() {
     }
 }
 
-/// Nodes 1 and 2 have stored a write. Then node 2 loses its disk. Nodes 2 and 3 are a majority, but know nothing of it.
+/// Nodes 1 and 2 have stored a write. Then node 2 loses its disk. Nodes 2 and 3 are a majority, but know
+/// nothing of it.
 #[test]
 pub(crate) fn a_node_that_lost_its_disk_vouches_for_no_read_until_all_have_answered() {
     let mut lab = Lab::new(3);
@@ -137,7 +139,7 @@ pub(crate) fn a_client_that_has_seen_lost_writes_is_refused_until_it_begins_anew
     }
 }
 
-/// Node 3 is down for good. The others are restarted without it, and then with node 4.
+/// Node 3 is permanently down. The others are restarted without it, and then with node 4.
 #[test]
 pub(crate) fn a_member_is_replaced_by_a_new_one() {
     let mut lab = Lab::with(4, |config| {

@@ -1,4 +1,4 @@
-//! Copies of a log, with lost, late and repeated messages, and leaders that die or only seem to.
+//! Log shipping with lost, delayed and duplicated messages, and with leaders that fail or only seem to.
 
 use quorate_machine::Rng;
 use quorate_replication::follower::{
@@ -16,7 +16,7 @@ enum Role {
 
 struct Process {
     log: Vec<Entry>,
-    /// How many entries were replaced by a state, so that they cannot be read any more.
+    /// How many entries were compacted into a snapshot.
     compacted: usize,
     role: Role,
     /// The newest epoch whose leader this process has followed or waits for.
@@ -90,7 +90,7 @@ impl Process {
         }
     }
 
-    /// Begins or goes on as a copy with what is stored: the entries and the newest epoch.
+    /// Starts or resumes as a follower from the persisted entries and epoch.
     fn follow(&mut self, epoch: u64) {
         let epochs = match &self.role {
             Role::Leads(leader) => leader.clone().into_epochs(),
@@ -133,7 +133,7 @@ fn run(seed: u64) -> u64 {
                 network.extend(processes[to].step(message));
             }
             6 => {
-                // Also an old leader that does not know of the new one takes writes.
+                // An old leader that does not know of the new one still accepts writes.
                 let id = usize::try_from(rng.below(3)).expect("small");
                 let process = &mut processes[id];
                 if let Role::Leads(leader) = &mut process.role {
@@ -143,7 +143,7 @@ fn run(seed: u64) -> u64 {
                 }
             }
             7 if epoch == 0 || rng.below(10) == 0 => {
-                // One process cannot be reached. Of the others, that with the most entries leads.
+                // One process is unreachable. Of the others, the one with the most entries leads.
                 let down = usize::try_from(rng.below(3)).expect("small");
                 epoch += 1;
                 let up = (0..3).filter(|id| *id != down);
@@ -153,7 +153,7 @@ fn run(seed: u64) -> u64 {
                     Role::Follows(follower) => follower.epochs().clone(),
                 };
                 processes[leads].role = Role::Leads(Leader::new(epoch, epochs).expect("a new epoch"));
-                // The copy that can be reached refuses the old leader from now on.
+                // The reachable follower fences the old leader.
                 let copy = (0..3).find(|id| *id != down && *id != leads).expect("another one is up");
                 if let Role::Follows(follower) = &mut processes[copy].role {
                     follower.fence(epoch);
@@ -192,7 +192,7 @@ fn run(seed: u64) -> u64 {
     epoch
 }
 
-/// Every copy asks until it has everything.
+/// Every follower fetches until it has everything.
 fn settle(processes: &mut [Process; 3], leads: usize) {
     for id in (0..3).filter(|id| *id != leads) {
         for _ in 0..1_000 {
@@ -222,7 +222,7 @@ fn epochs(ends: &[(u64, u64)]) -> Epochs {
     epochs
 }
 
-/// Lets a copy ask until both logs agree, and returns the indices after which it has cut its log.
+/// Lets a follower fetch until both logs agree, and returns the indices after which it truncated its log.
 fn cuts(copy: &[(u64, u64)], leader: &[(u64, u64)]) -> Vec<u64> {
     let leader = Leader::new(9, epochs(leader)).expect("epoch 9 is new");
     let mut follower = Follower::new(epochs(copy));
@@ -236,7 +236,8 @@ fn cuts(copy: &[(u64, u64)], leader: &[(u64, u64)]) -> Vec<u64> {
     cuts
 }
 
-/// The index alone does not tell whether two logs agree: cutting at it would keep entries of an old leader, or lose some of the new one.
+/// The index alone does not show whether two logs agree: truncating by it would keep entries of an old
+/// leader, or lose some of the new one.
 #[test]
 pub(crate) fn a_copy_is_cut_where_the_logs_part() {
     type Ends<'a> = &'a [(u64, u64)];

@@ -26,7 +26,7 @@ pub(crate) struct Lab {
     configs: BTreeMap<u64, Config>,
     pub(crate) flight: Vec<Envelope>,
     events: Vec<(u64, Event)>,
-    /// What the delivered messages take.
+    /// The total size of the delivered messages.
     pub(crate) bytes: usize,
 }
 
@@ -78,7 +78,7 @@ impl Lab {
         self.flight.extend(sent.map(|(from, to, message)| Envelope { from: from.0, to: to.0, message }));
     }
 
-    /// From now on, the node's disk takes this time.
+    /// Sets the latency of the node's disk.
     pub(crate) fn delay_disk(&mut self, id: u64, takes: Duration) {
         self.net.delay_disk(NodeId(id), takes);
         self.work(Duration::ZERO);
@@ -95,7 +95,7 @@ impl Lab {
         tag
     }
 
-    /// Delivers messages, and those that follow from them, as long as there are any that this allows.
+    /// Delivers the messages that the filter allows, and those that they cause, until none is left.
     pub(crate) fn deliver(&mut self, allows: impl Fn(&Envelope) -> bool) {
         while let Some(at) = self.flight.iter().position(&allows) {
             let Envelope { from, to, message } = self.flight.remove(at);
@@ -116,7 +116,7 @@ impl Lab {
         self.work(due.map_or(Duration::ZERO, |due| due.since(self.net.now())));
     }
 
-    /// Lets these nodes compare what they have, until each has asked every other one.
+    /// Runs anti-entropy among these nodes until each has asked every other one.
     pub(crate) fn meet(&mut self, ids: &[u64]) {
         for _ in 0..2 * self.configs.len() {
             self.deliver_among(ids);
@@ -135,13 +135,13 @@ impl Lab {
         self.net.disk(NodeId(id)).expect("its own records").clone()
     }
 
-    /// Ends the process and starts it again with this disk.
+    /// Restarts the process with this disk.
     pub(crate) fn start_from(&mut self, id: u64, image: Image) {
         self.net.replace_disk(NodeId(id), image);
         self.restart(id);
     }
 
-    /// Ends the process and starts it again. What was not on disk is lost.
+    /// Restarts the process. Unsynced records are lost.
     pub(crate) fn restart(&mut self, id: u64) {
         self.net.start(NodeId(id), self.configs[&id].clone()).expect("a valid node");
         self.delay_disk(id, Duration::ZERO);
@@ -190,12 +190,12 @@ impl Lab {
         }
     }
 
-    /// Writes on one node, and tells nobody yet.
+    /// Writes on one node, without delivering any message.
     pub(crate) fn put(&mut self, id: u64, key: &'static str, value: &'static str, seen: &Seen) -> Seen {
         self.write(id, put(key, Some(value), Copies::One, seen))
     }
 
-    /// Deletes a key on one node, and tells nobody yet.
+    /// Deletes a key on one node, without delivering any message.
     pub(crate) fn delete(&mut self, id: u64, key: &'static str, seen: &Seen) -> Seen {
         self.write(id, put(key, None, Copies::One, seen))
     }
@@ -254,7 +254,7 @@ pub(crate) fn nobody() -> Seen {
     Seen::default()
 }
 
-/// A clock that says this of one origin.
+/// A clock with one origin.
 pub(crate) fn clock(origin: Origin, count: u64) -> Clock {
     clocks(&[(origin, count)])
 }

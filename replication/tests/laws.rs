@@ -1,4 +1,4 @@
-//! The laws of `quorate_sim::machine_laws!`, on stores.
+//! The properties of `quorate_sim::machine_laws!`, checked on stores.
 
 use quorate_replication::store::Copies;
 use quorate_subjects::replication::store::Cluster;

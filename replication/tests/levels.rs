@@ -1,4 +1,4 @@
-//! Which consistency models each way to use a store keeps. `docs/levels.md` has the table.
+//! Which consistency models each combination of consistency levels satisfies. `docs/levels.md` has the table.
 #![allow(clippy::panic, reason = "the message says why the test failed")]
 
 use core::{fmt::Write as _, time::Duration};
@@ -23,7 +23,7 @@ struct Level {
     name: &'static str,
     writes: Copies,
     reads: Copies,
-    /// Whether clients hand back what they have seen.
+    /// Whether clients pass their session tokens.
     tokens: bool,
     /// Whether each command of a session goes to another node.
     moves: bool,

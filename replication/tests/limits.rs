@@ -1,4 +1,4 @@
-//! The store refuses what exceeds its limits, and ignores nonsense from peers.
+//! The store rejects what exceeds its limits, and ignores invalid messages.
 #![allow(clippy::panic, reason = "the message says why the test failed")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
@@ -107,7 +107,7 @@ pub(crate) fn peers_cannot_make_a_clock_grow_for_ever() {
     assert_eq!(lab.values(1, "key").len(), 2, "node 1 understands the clocks of node 2");
 }
 
-/// Each life of a node that takes a write adds a name to all clocks.
+/// Each incarnation that accepts a write adds an origin to all clocks.
 #[test]
 pub(crate) fn the_store_outlives_thousands_of_lost_disks() {
     let mut lab = Lab::new(2);
@@ -119,7 +119,7 @@ pub(crate) fn the_store_outlives_thousands_of_lost_disks() {
     assert_eq!(lab.values(2, "key"), ["value"]);
 }
 
-/// The other nodes have never heard of the writes that a node is said to have taken.
+/// The other nodes have never seen the writes that a node is claimed to have accepted.
 #[test]
 pub(crate) fn a_node_takes_a_new_name_if_others_know_impossible_writes_of_it() {
     let mut lab = Lab::new(2);

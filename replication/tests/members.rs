@@ -1,4 +1,4 @@
-//! Nodes whose members change, one at a time.
+//! Membership changes, one node at a time.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -38,7 +38,8 @@ pub(crate) fn a_read_after_two_members_were_removed_does_not_miss_a_write() {
     assert_eq!(got(majority_read(&mut lab, 4, &[4, 5])).0, ["value"]);
 }
 
-/// Nodes 1 and 2 have the write. The others cannot reach them, and two of those were no members when it was stored.
+/// Nodes 1 and 2 have the write. The others cannot reach them, and two of those were no members when it was
+/// stored.
 #[test]
 pub(crate) fn a_read_after_two_members_have_returned_does_not_miss_a_write() {
     let mut lab = Lab::new(5);
@@ -52,7 +53,8 @@ pub(crate) fn a_read_after_two_members_have_returned_does_not_miss_a_write() {
     assert_eq!(got(majority_read(&mut lab, 3, &[3, 4, 5])).0, ["value"]);
 }
 
-/// Node 2 takes a write while it still has node 3 as a member. Since that one is stopped, node 1 must confirm the write.
+/// Node 2 accepts a write while node 3 is still one of its members. Since that one is stopped, node 1 must
+/// acknowledge the write.
 #[test]
 pub(crate) fn a_write_during_a_removal_survives_the_next_one() {
     let mut lab = Lab::new(3);
@@ -100,7 +102,8 @@ fn any<T: Copy>(rng: &mut Rng, items: &[T]) -> T {
     items[usize::try_from(rng.below(items.len() as u64)).unwrap_or(0)]
 }
 
-/// Removes a node, or lets one return with its old disk, once all members count for reads. Returns whether it could.
+/// Removes a node, or lets one return with its old disk, once all members count for reads. Returns whether it
+/// could.
 fn change_any(
     lab: &mut Lab,
     rng: &mut Rng,

@@ -1,5 +1,5 @@
-//! The store's promises to clients: a write replaces only what its client has seen, outcomes are true, and a token
-//! covers what was read and written.
+//! The store's promises to clients: a write replaces only what its client has seen, outcomes are true, and a
+//! token covers what was read and written.
 #![allow(clippy::panic, reason = "the message says why the test failed")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
@@ -197,7 +197,7 @@ pub(crate) fn a_command_is_refused_if_what_its_client_has_seen_does_not_come_in_
     assert_eq!(lab.values(2, "key"), ["value"], "the refused write has not happened");
 }
 
-/// Node 2 gets the second write first. No comparison repeats it.
+/// Node 2 gets the second write first, and anti-entropy does not resend it.
 #[test]
 pub(crate) fn changes_that_come_too_early_wait_for_what_is_before_them() {
     let mut lab = Lab::new(2);
@@ -208,7 +208,7 @@ pub(crate) fn changes_that_come_too_early_wait_for_what_is_before_them() {
     assert_eq!(lab.values(2, "key"), ["one", "two"]);
 }
 
-/// Node 3 hears of the reply before it hears of what it replies to.
+/// Node 3 receives a reply before the post that it replies to.
 #[test]
 pub(crate) fn a_write_is_seen_after_what_its_client_had_read() {
     let mut lab = Lab::new(3);

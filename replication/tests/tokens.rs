@@ -1,4 +1,4 @@
-//! What clients hand back, as bytes.
+//! The encoding of session tokens.
 
 use quorate_machine::Rng;
 use quorate_replication::Seen;
@@ -6,7 +6,7 @@ use quorate_sim::depth;
 
 use crate::lab::Lab;
 
-/// What a client has seen of three nodes.
+/// A token with three nodes.
 fn token() -> Seen {
     let mut lab = Lab::new(3);
     let mut seen = Seen::default();

@@ -1,4 +1,4 @@
-//! How a node gets what it lacks.
+//! Anti-entropy and chunked state transfers.
 #![allow(clippy::panic, reason = "the message says why the test failed")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
@@ -11,7 +11,7 @@ use quorate_sim::depth;
 
 use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, nobody, put, refusal};
 
-/// A node gets all keys in many parts, while the others write, delete, and forget what they have deleted.
+/// A node gets all keys in many chunks, while the others write, delete, and purge tombstones.
 #[test]
 pub(crate) fn a_whole_transfer_in_parts_ends_while_others_write() {
     let mut lab = Lab::with(3, |config| config.message_bytes_max = 1);
@@ -39,7 +39,7 @@ pub(crate) fn a_whole_transfer_in_parts_ends_while_others_write() {
     assert_eq!((lab.status(3).deleted, lab.status(3).keys), (0, 6));
 }
 
-/// Of three questions in a row, only the last one gets an answer.
+/// Of three requests in a row, only the last one gets a response.
 #[test]
 pub(crate) fn a_transfer_goes_on_although_most_messages_are_lost() {
     let mut lab = Lab::with(3, |config| config.message_bytes_max = 1);
@@ -59,8 +59,9 @@ pub(crate) fn a_transfer_goes_on_although_most_messages_are_lost() {
     assert_eq!(lab.status(3).keys, KEYS.len());
 }
 
-/// Node 3 gets all keys in parts, because its disk is empty, or an old copy that lacks a forgotten deletion. After the first part, a late
-/// message makes node 1 believe that node 3 has seen another deletion, so node 1 forgets it.
+/// Node 3 gets all keys in chunks, because its disk is empty, or an old backup that lacks a purged tombstone.
+/// After the first chunk, a delayed message makes node 1 believe that node 3 has seen another tombstone, so
+/// node 1 purges it.
 #[test]
 pub(crate) fn a_transfer_begins_anew_if_a_deletion_is_forgotten_meanwhile() {
     for has_copy in [false, true] {
@@ -108,7 +109,7 @@ pub(crate) fn a_transfer_begins_anew_if_a_deletion_is_forgotten_meanwhile() {
     }
 }
 
-/// Node 1 has sent the first part, loses its disk, and is asked for the next part.
+/// Node 1 has sent the first chunk, loses its disk, and is asked for the next chunk.
 #[test]
 pub(crate) fn parts_from_before_and_after_a_lost_disk_are_not_mixed() {
     let mut lab = Lab::with(2, |config| config.message_bytes_max = 1);
@@ -155,7 +156,7 @@ pub(crate) fn a_repair_costs_what_differs_and_not_what_is_stored() {
     assert!(bytes[0] < 2_500, "{bytes:?}");
 }
 
-/// Many reads at once find that another node lacks their values. It needs them once.
+/// Many concurrent reads find that another node lacks their values. One read repair is enough.
 #[test]
 pub(crate) fn many_reads_send_what_others_lack_once() {
     let mut lab = Lab::new(3);
@@ -166,7 +167,7 @@ pub(crate) fn many_reads_send_what_others_lack_once() {
     let tags: Vec<Tag> =
         KEYS.into_iter().map(|key| lab.submit(1, get(key, Copies::Majority, &nobody()))).collect();
     lab.deliver(|envelope| matches!(envelope.message, Message::Ask { .. }));
-    // All wait for the answers to the last question.
+    // All wait for the responses to the last round.
     let round =
         |envelope: &Envelope| if let Message::Answer { round, .. } = envelope.message { round } else { 0 };
     let last = lab.flight.iter().map(round).max();

@@ -45,7 +45,7 @@ fn every_mutant_is_caught() {
     hunted.rows().iter().for_each(|row| println!("{}", line(row)));
 }
 
-/// What must catch a mutant: random simulated clusters, or one of `TESTS`.
+/// The test that must catch a mutant: random simulated clusters, or one of `TESTS`.
 fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
     if by == "plans" {
         return Seeded::in_plans(mutant, Cluster { copies: Copies::Majority }).only_with(by);

@@ -5,7 +5,7 @@ use super::{
     leader::{Answer, Base, Leader, Question, Reply},
 };
 
-/// The side of a copy: knows what it has, and what to ask for.
+/// The follower's side of log shipping: tracks what the replica has, and what to fetch next.
 ///
 /// ```
 /// use quorate_replication::follower::{Change, Epochs, Follower, Leader};
@@ -20,22 +20,26 @@ use super::{
 /// assert_eq!(follower.lag(), 1);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("backup", "standby", "replica"))]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Follower {
-    /// The newest epoch that this copy knows.
+    /// The newest epoch that this follower knows.
     epoch: u64,
     epochs: Epochs,
-    /// The index of the leader's last entry when it last answered.
+    /// The index of the leader's last entry in its latest response.
     end: u64,
 }
 
-/// What to do with the copy. Do it, and sync it, before you send the next question: the question says that it is done.
+/// The change to apply to the replica's log. Apply and sync it before you send the next request, which
+/// acknowledges it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Change<E> {
     /// Append these entries, if there are any.
     Append(Vec<E>),
-    /// Remove all entries after this index. An earlier leader had written them, but the present one never got them. If the copy has only a
-    /// state that includes some of them, begin anew with an empty copy, and [`fence`](Follower::fence) it.
+    /// Truncate the log after this index. An earlier leader wrote the later entries, but the current one
+    /// never got them. If some of them are already part of the replica's snapshot, start again with an empty
+    /// replica, and [`fence`](Follower::fence) it.
+    #[doc(alias = "truncate")]
     Cut {
         /// The index of the last entry that stays; 0 if none does.
         after: u64,
@@ -43,37 +47,41 @@ pub enum Change<E> {
 }
 
 impl Follower {
-    /// Goes on with a copy that has these entries. After a restart, also [`fence`](Self::fence) the [`epoch`](Self::epoch) that you have stored.
+    /// Resumes with a replica that has these entries. After a restart, also [`fence`](Self::fence) the
+    /// [`epoch`](Self::epoch) that you have persisted.
     pub fn new(epochs: Epochs) -> Self {
         let last = epochs.last();
         Self { epoch: last.epoch, end: last.index, epochs }
     }
 
-    /// Refuses leaders of earlier epochs from now on. Call it when a new leader is appointed, before that one begins: then the old one
-    /// can reach no copy any more. Otherwise this copy learns of the epoch from the new leader's first answer.
+    /// Rejects leaders of earlier epochs from now on. Call it on all followers before a newly appointed
+    /// leader starts, so that the old one cannot replicate any more. Otherwise this follower learns the epoch
+    /// from the new leader's first response.
     pub fn fence(&mut self, epoch: u64) {
         self.epoch = self.epoch.max(epoch);
     }
 
-    /// The newest epoch that this copy knows. It refuses leaders of earlier ones. Store it when it has changed, before you send the next question:
-    /// the entries alone do not say which leaders were refused.
+    /// The newest epoch that this follower knows; it rejects leaders of earlier ones. Persist it when it
+    /// changes, before you send the next request, because the entries alone do not show which leaders were
+    /// fenced.
     pub const fn epoch(&self) -> u64 {
         self.epoch
     }
 
-    /// The question to send to the leader. Send it after each answer that had entries, when the leader says that there are new ones, and
-    /// from time to time, because messages may be lost.
+    /// The fetch request to send to the leader. Send it after each response that had entries, when the leader
+    /// announces new ones, and periodically, because messages may be lost.
+    #[doc(alias = "fetch")]
     pub fn ask(&self) -> Question {
         Question { epoch: self.epoch, last: self.epochs.last() }
     }
 
-    /// Takes the leader's answer. One that is late or repeated changes nothing.
+    /// Handles the leader's response. A stale or duplicate response appends nothing.
     ///
     /// # Errors
-    /// If an old leader has sent it.
+    /// If it comes from a leader of an earlier epoch.
     pub fn receive<E>(&mut self, answer: Answer<E>) -> Result<Change<E>, Fenced> {
         let Answer { epoch, end, asked, reply } = answer;
-        self.hear(epoch, end)?;
+        self.on_leader_epoch(epoch, end)?;
         if asked != self.epochs.last() {
             return Ok(Change::Append(Vec::new()));
         }
@@ -92,14 +100,15 @@ impl Follower {
         })
     }
 
-    /// Takes over the state that a leader has sent instead of entries. Returns whether to replace the whole copy by it; if not, it is late or
-    /// repeated, and the copy has more.
+    /// Handles a snapshot that the leader has sent instead of entries. Returns `true` if you must replace the
+    /// whole replica with it, and `false` if it is stale or a duplicate.
     ///
     /// # Errors
-    /// If an old leader has sent it.
+    /// If it comes from a leader of an earlier epoch.
+    #[doc(alias = "install_snapshot")]
     pub fn replace(&mut self, base: Base) -> Result<bool, Fenced> {
         let Base { epoch, end, epochs } = base;
-        self.hear(epoch, end)?;
+        self.on_leader_epoch(epoch, end)?;
         let is_new = epochs.last() > self.epochs.last();
         if is_new {
             self.epochs = epochs;
@@ -107,8 +116,8 @@ impl Follower {
         Ok(is_new)
     }
 
-    /// A leader of this epoch says where its log ends.
-    fn hear(&mut self, epoch: u64, end: u64) -> Result<(), Fenced> {
+    /// Checks the leader's epoch, and notes where its log ends.
+    fn on_leader_epoch(&mut self, epoch: u64, end: u64) -> Result<(), Fenced> {
         if epoch < self.epoch {
             return Err(Fenced { old: epoch, new: self.epoch });
         }
@@ -117,21 +126,22 @@ impl Follower {
         Ok(())
     }
 
-    /// How many entries the leader had more than this copy when it last answered.
+    /// The replication lag in entries, as of the leader's latest response.
     pub fn lag(&self) -> u64 {
         self.end.saturating_sub(self.epochs.last().index)
     }
 
-    /// Which epoch wrote which entries, to be stored with the copy.
+    /// Which epoch wrote which entries. Persist it with the replica.
     pub const fn epochs(&self) -> &Epochs {
         &self.epochs
     }
 
-    /// Becomes the leader of a new epoch. What this copy has not got is lost, so choose the one whose last entry has the greatest
-    /// [`Place`](super::Place).
+    /// Promotes this follower to the leader of a new epoch. Entries that it has not received are lost, so
+    /// promote the follower whose last entry has the greatest [`Place`](super::Place).
     ///
     /// # Errors
-    /// If this copy knows another leader of this epoch or of a later one.
+    /// If this follower already knows a leader of this epoch or a later one.
+    #[doc(alias("promote", "failover"))]
     pub fn lead(&self, epoch: u64) -> Result<Leader, Fenced> {
         if epoch <= self.epoch {
             return Err(Fenced { old: epoch, new: self.epoch });

@@ -2,9 +2,12 @@ use alloc::vec::Vec;
 
 use thiserror::Error;
 
-/// An entry of a log: its index, from 1, and the epoch of the leader that wrote it. The default is the place before the first entry.
+/// A log position: the index of an entry, from 1, and the epoch of the leader that wrote it. The default is
+/// the position before the first entry.
 ///
-/// Two logs that have the same place are equal up to there. Of several copies, the one with the greatest last place has the most.
+/// Two logs that contain the same position are equal up to it. Of several replicas, the one with the greatest
+/// last position is the most up to date.
+#[doc(alias("LogId", "position"))]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Place {
@@ -14,8 +17,8 @@ pub struct Place {
     pub index: u64,
 }
 
-/// Which epoch wrote which entries of a log. Store it with the log, or store the epoch of each entry and call
-/// [`append`](Self::append) for them after a restart.
+/// The epoch history of a log: which epoch wrote which entries. Persist it with the log, or persist the epoch
+/// of each entry and rebuild it with [`append`](Self::append) after a restart.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Epochs {
@@ -29,7 +32,7 @@ impl Epochs {
         self.ends.last().copied().unwrap_or_default()
     }
 
-    /// Adds this many entries of an epoch, which is not lower than that of the last entry.
+    /// Adds `entries` entries of `epoch`. An epoch below that of the last entry is treated as that epoch.
     pub fn append(&mut self, epoch: u64, entries: u64) {
         let last = self.last();
         let new = Place { epoch: epoch.max(last.epoch), index: last.index.saturating_add(entries) };
@@ -66,7 +69,7 @@ impl Epochs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("epoch {old} is over: there is a leader of epoch {new}")]
 pub struct Fenced {
-    /// The epoch that is over.
+    /// The superseded epoch.
     pub old: u64,
     /// The newest epoch known.
     pub new: u64,

@@ -2,24 +2,27 @@ use alloc::vec::Vec;
 
 use super::epochs::{Epochs, Fenced, Place};
 
-/// The leader's side: knows how long its log is, and what a copy lacks.
+/// The leader's side of log shipping: tracks the length of the log, and computes what a follower lacks.
+#[doc(alias = "primary")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Leader {
     epoch: u64,
     epochs: Epochs,
 }
 
-/// A copy's question: what comes after its last entry?
+/// A follower's fetch request for the entries after its last one.
+#[doc(alias = "FetchRequest")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Question {
-    /// The newest epoch that the copy knows.
+    /// The newest epoch that the follower knows.
     pub epoch: u64,
-    /// The copy's last entry.
+    /// The follower's last entry.
     pub last: Place,
 }
 
-/// The leader's answer.
+/// The leader's response to a [`Question`].
+#[doc(alias = "FetchResponse")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Answer<E> {
@@ -27,13 +30,15 @@ pub struct Answer<E> {
     pub epoch: u64,
     /// The index of the leader's last entry.
     pub end: u64,
-    /// The copy's last entry when it asked.
+    /// The follower's last entry at the time of the request.
     pub asked: Place,
-    /// What the copy has to do.
+    /// What the follower must do.
     pub reply: Reply<E>,
 }
 
-/// What a leader sends instead of an answer if it does not have the copy's next entry any more. The state after the last of these entries goes with it.
+/// The metadata of a snapshot. A leader sends it, with the snapshot, if it has compacted the entry that a
+/// follower needs next.
+#[doc(alias = "snapshot")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Base {
@@ -41,40 +46,41 @@ pub struct Base {
     pub epoch: u64,
     /// The index of the leader's last entry.
     pub end: u64,
-    /// The entries that the state includes.
+    /// The entries that the snapshot includes.
     pub epochs: Epochs,
 }
 
-/// What a copy has to do.
+/// What a follower must do to match the leader's log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Reply<E> {
-    /// Append these entries, each with its epoch. There are none if the copy has everything.
+    /// Append these entries, each with its epoch. The list is empty if the follower is up to date.
     Append(Vec<(u64, E)>),
-    /// The copy has entries that the leader does not have. Drop those after the last one that both may have.
+    /// The follower has entries that the leader lacks, and must truncate its log.
     Cut {
-        /// The leader's last entry of the epoch in which both logs part, or of an earlier one.
+        /// The leader's last entry of the epoch in which the logs diverge, or of an earlier one.
         end: Place,
     },
 }
 
 impl Leader {
-    /// Leads a log from this epoch on.
+    /// Starts to lead a log in this epoch.
     ///
     /// # Errors
-    /// If the log has entries of this epoch or a later one: another leader was appointed with it.
+    /// If the log has entries of this epoch or a later one, which means that another leader was appointed.
     pub fn new(epoch: u64, epochs: Epochs) -> Result<Self, Fenced> {
         let new = epochs.last().epoch;
         if epoch <= new { Err(Fenced { old: epoch, new }) } else { Ok(Self { epoch, epochs }) }
     }
 
-    /// The log has grown by this many entries. Call it when they are on disk.
+    /// Records that the log has grown by this many entries. Call it once they are durable.
     pub fn append(&mut self, entries: u64) {
         self.epochs.append(self.epoch, entries);
     }
 
-    /// For a log whose beginning was replaced by a state that includes the entries up to `upto`. If the copy needs one of those, send it this with
-    /// the state, for [`Follower::replace`](super::Follower::replace). Otherwise [`answer`](Self::answer) it.
+    /// Checks whether a follower needs the snapshot, if the log is compacted up to index `upto`. If this
+    /// returns `Some`, send that with the snapshot, for [`Follower::replace`](super::Follower::replace).
+    /// Otherwise call [`answer`](Self::answer).
     pub fn base(&self, question: &Question, upto: u64) -> Option<Base> {
         let Question { epoch, last } = *question;
         if last.index >= upto || epoch > self.epoch || !self.has(last) {
@@ -85,10 +91,10 @@ impl Leader {
         Some(Base { epoch: self.epoch, end: self.epochs.last().index, epochs })
     }
 
-    /// Answers a copy with at most `max` entries, which `read` finds by their index.
+    /// Responds to a follower with at most `max` entries, which `read` looks up by index.
     ///
     /// # Errors
-    /// If the copy knows a newer leader: take no more writes, and become a follower.
+    /// If the follower knows a newer leader. Stop accepting writes, and become a follower.
     pub fn answer<E>(
         &self,
         question: Question,
@@ -109,13 +115,13 @@ impl Leader {
         Ok(Answer { epoch: self.epoch, end: self.epochs.last().index, asked: last, reply })
     }
 
-    /// Whether a log that ends there is equal to this one up to there.
+    /// Whether a log that ends at `last` is a prefix of this one.
     fn has(&self, last: Place) -> bool {
         let end = self.epochs.end_of(last.epoch);
         end.epoch == last.epoch && last.index <= end.index
     }
 
-    /// How many entries the copy lacks that has asked this.
+    /// The replication lag, in entries, of the follower that sent this request.
     pub fn lag(&self, question: &Question) -> u64 {
         self.epochs.last().index.saturating_sub(question.last.index)
     }

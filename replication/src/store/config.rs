@@ -19,25 +19,34 @@ use thiserror::Error;
 pub struct Config {
     /// This node's id.
     pub id: NodeId,
-    /// All nodes, at most 64. Each has a copy of every key. To replace a node, stop it first: it would go on to confirm writes. Then
-    /// restart the others without it, and then with the new one, which has a new id or an empty disk. Before each change, wait until all nodes
-    /// [vouch](super::Status::vouches).
+    /// All nodes, at most 64. Each stores every key, so their number is the replication factor.
+    ///
+    /// To replace a node, stop it first, or it would keep acknowledging writes. Then restart the others
+    /// without it, and then with the new node, which has a new id or an empty disk. Before each change, wait
+    /// until [`Status::vouches`](super::Status::vouches) is true on all nodes.
+    #[doc(alias = "replication_factor")]
     pub members: Vec<NodeId>,
-    /// How often to compare this node's state with that of another one. Lost messages are made up for then.
+    /// The anti-entropy interval: how often this node fetches what it lacks from another one. This repairs
+    /// lost messages. Default: 100 ms.
+    #[doc(alias = "anti_entropy_interval")]
     pub compare_every: Duration,
-    /// How long a command may take. Then it ends as unknown if it may have changed anything, else as refused.
+    /// The timeout of a command. It then ends as `Unknown` if it may have had an effect, and as `Refused`
+    /// otherwise. Default: 3 s.
+    #[doc(alias = "timeout")]
     pub give_up_after: Duration,
-    /// How many commands may be outstanding on this node.
+    /// The maximum number of outstanding commands on this node. Default: 65,536.
     pub requests_max: usize,
-    /// The longest key that this node takes from its own callers.
+    /// The longest key that this node accepts from local callers. Default: 1 KiB.
     pub key_bytes_max: usize,
-    /// The largest value that this node takes from its own callers.
+    /// The largest value that this node accepts from local callers. Default: 64 KiB.
     pub value_bytes_max: usize,
-    /// How many values a key may have that nobody has merged. All of them travel in one message.
+    /// The number of siblings of a key at which further local writes must merge them. All siblings are sent
+    /// in one message. Default: 32.
     pub siblings_max: usize,
-    /// How much this node takes from its own callers. Each value counts with its key and 128 bytes.
+    /// The size of the store beyond which this node rejects local writes. Each value counts with its key plus
+    /// 128 bytes. Default: 1 GiB.
     pub bytes_max: usize,
-    /// The usual limit of a message or record. One with a single key may be larger.
+    /// The size limit of a message or record. One with a single key may be larger. Default: 1 MiB.
     pub message_bytes_max: usize,
 }
 
@@ -61,7 +70,7 @@ impl Config {
     /// Checks that the settings are usable.
     ///
     /// # Errors
-    /// The first rule that the settings break.
+    /// The first invalid setting.
     pub fn validate(&self) -> Result<(), ConfigError> {
         let is_listed_once = |id: &NodeId| self.members.iter().filter(|member| *member == id).count() == 1;
         if !self.members.contains(&self.id)
@@ -94,13 +103,13 @@ impl Config {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// The members do not include this node, are more than 64, or include one twice.
+    /// The member list lacks this node, has more than 64 entries, or has a duplicate.
     #[error("the members must be at most 64 different nodes, and include this one, {id}")]
     Members {
         /// This node's id.
         id: NodeId,
     },
-    /// A limit or interval is zero, so that nothing could ever happen.
+    /// A limit or interval is zero.
     #[error("{field} must not be zero")]
     Zero {
         /// The name of the field.

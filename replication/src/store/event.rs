@@ -6,8 +6,8 @@ use crate::{Few, Seen};
 
 /// The consistency level of a command: how many replicas must confirm it.
 ///
-/// If the writes and the reads of a key have a node in common, as with two majorities or with one and all, a read finds every write that
-/// was stored before it.
+/// If the read and write quorums overlap (R + W > N), as with two majorities or with one and all, a read sees
+/// every write that was stored before it began.
 ///
 /// ```
 /// # use std::time::Duration;
@@ -17,8 +17,12 @@ use crate::{Few, Seen};
 /// # for id in ids { lab.start(id, Config::new(id, ids))?; }
 /// # lab.run(Duration::from_secs(1));
 /// lab.crash(NodeId(3));
-/// # let mut call = |id, command| { lab.submit(NodeId(id), command); lab.next_event(Duration::from_secs(9)).unwrap().1 };
-/// let put = |copies| Command::Put { key: "k".into(), value: Some("v".into()), copies, seen: Seen::default() };
+/// # let mut call = |id, command| {
+/// #     lab.submit(NodeId(id), command);
+/// #     lab.next_event(Duration::from_secs(9)).unwrap().1
+/// # };
+/// let value = || Some("v".into());
+/// let put = |copies| Command::Put { key: "k".into(), value: value(), copies, seen: Seen::default() };
 /// assert!(matches!(call(1, put(Copies::Majority)), Event::Stored { .. }));
 /// assert!(matches!(call(1, put(Copies::All)), Event::Unknown { .. }));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -27,9 +31,9 @@ use crate::{Few, Seen};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "lowercase"))]
 #[doc(alias = "ConsistencyLevel", alias = "quorum")]
 pub enum Copies {
-    /// This node alone. It needs no other one, and is as fast as its disk.
+    /// This node alone. It needs no other node, and is as fast as its disk.
     One,
-    /// More than half of the nodes.
+    /// A quorum: more than half of the nodes.
     Majority,
     /// Every node.
     All,
@@ -54,7 +58,10 @@ impl Copies {
 /// let mut lab: Lab<Store> = Lab::new(); // with three nodes
 /// # for id in ids { lab.start(id, Config::new(id, ids))?; }
 /// # lab.run(Duration::from_secs(1));
-/// # let mut call = |id, command| { lab.submit(NodeId(id), command); lab.next_event(Duration::from_secs(9)).unwrap().1 };
+/// # let mut call = |id, command| {
+/// #     lab.submit(NodeId(id), command);
+/// #     lab.next_event(Duration::from_secs(9)).unwrap().1
+/// # };
 /// let copies = Copies::Majority;
 /// let get = || Command::Get { key: "k".into(), copies, seen: Seen::default() };
 /// call(1, Command::Put { key: "k".into(), value: Some("v".into()), copies, seen: Seen::default() });
@@ -71,22 +78,26 @@ pub enum Command {
     Get {
         /// The key.
         key: Bytes,
-        /// How many nodes must agree on the answer.
+        /// The read consistency level (R): how many replicas must agree on the result.
         copies: Copies,
-        /// What the caller has seen so far: the answer includes it.
+        /// The caller's session token. The result is at least as recent as what it has seen.
         seen: Seen,
     },
-    /// Writes or deletes a key. The new value replaces those that `seen` has returned. What others have written meanwhile
-    /// stays beside it. A deletion removes the values that `seen` has returned, so read a key before you delete it. If this
-    /// node has no value to delete, it first asks as many nodes as a read with the same `copies` would.
+    /// Writes or deletes a key. The new value replaces the values that `seen` identifies; concurrent writes
+    /// stay as siblings.
+    ///
+    /// A delete removes only the values that `seen` identifies, so read a key before you delete it. If this
+    /// node has no value to delete, it first reads the key at the same consistency level.
+    #[doc(alias("set", "insert", "delete", "remove"))]
     Put {
         /// The key.
         key: Bytes,
         /// The new value; `None` deletes the key.
         value: Option<Bytes>,
-        /// How many nodes must have it on disk before it counts as stored. All get it in any case.
+        /// The write consistency level (W): how many replicas must have the write on disk before it counts as
+        /// stored. It is replicated to all nodes in any case.
         copies: Copies,
-        /// What the caller has seen so far: the write comes after it on every node.
+        /// The caller's session token. Every node orders the write after what the token has seen.
         seen: Seen,
     },
 }
@@ -115,7 +126,10 @@ impl Command {
 /// let mut lab: Lab<Store> = Lab::new(); // with three nodes
 /// # for id in ids { lab.start(id, Config::new(id, ids))?; }
 /// # lab.run(Duration::from_secs(1));
-/// # let mut call = |id, command| { lab.submit(NodeId(id), command); lab.next_event(Duration::from_secs(9)).unwrap().1 };
+/// # let mut call = |id, command| {
+/// #     lab.submit(NodeId(id), command);
+/// #     lab.next_event(Duration::from_secs(9)).unwrap().1
+/// # };
 /// let get = Command::Get { key: vec![0; 2_000].into(), copies: Copies::One, seen: Seen::default() };
 /// let response = match call(1, get) {
 ///     Event::Got { values, .. } => format!("{} values", values.len()),
@@ -132,26 +146,27 @@ pub enum Event {
     Got {
         /// The caller's tag.
         tag: Tag,
-        /// The values that no later write has replaced, in the same order on every node. If there are several, they were written without
-        /// knowledge of each other: merge them, and write the result with `seen`.
+        /// The current values, in the same order on every node. Several values are siblings from concurrent
+        /// writes: merge them, and write the result with `seen`.
+        #[doc(alias = "siblings")]
         values: Few<Bytes>,
-        /// What the caller has seen now.
+        /// The new session token.
         seen: Seen,
     },
-    /// The write is on the disks of as many nodes as were asked for.
+    /// The write is durable on the requested number of replicas.
     Stored {
         /// The caller's tag.
         tag: Tag,
-        /// What the caller has seen now.
+        /// The new session token.
         seen: Seen,
     },
-    /// Fewer nodes than asked for have confirmed the write in time. It may still spread. If this node's disk has not confirmed it either, a crash
-    /// of this node can take it.
+    /// Too few replicas have acknowledged the write in time. It may still be replicated. If it is not yet
+    /// durable on this node either, a crash can lose it.
     Unknown {
         /// The caller's tag.
         tag: Tag,
     },
-    /// The command had no effect and never will.
+    /// The command was rejected. It had no effect and never will.
     Refused {
         /// The caller's tag.
         tag: Tag,
@@ -160,17 +175,17 @@ pub enum Event {
         /// The reason.
         refusal: Refusal,
     },
-    /// Other nodes know writes of this node that it does not have: its disk was lost, or an old copy of it was restored. The node gets
-    /// everything from the others, and does not vouch for reads until all of them have answered. This is for the operator; the
-    /// caller does not have to react.
+    /// Other nodes know writes of this node that it lacks, so its disk was lost or restored from an old
+    /// backup. The node recovers everything from the others, and does not count towards read quorums until
+    /// all of them have responded. This event is for the operator; the caller need not react.
     DiskLost,
 }
 
-/// Why a command was refused. It has changed nothing.
+/// Why a command was rejected. It has changed nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// Too few nodes answered in time, or this node still lacks what the caller has seen elsewhere.
+    /// A timeout: too few nodes responded, or this node still lacks what the session token has seen.
     #[error("too few nodes answered in time")]
     NoAnswer,
     /// Too many commands are outstanding. Retry when some have completed.
@@ -184,7 +199,7 @@ pub enum Refusal {
         /// The limit in bytes.
         max: usize,
     },
-    /// The key has too many values. Read it, merge them, and write the result.
+    /// The key has too many siblings. Read it, merge them, and write the result.
     #[error("the key has {max} values already; read and merge them first")]
     Siblings {
         /// The limit.
@@ -193,7 +208,8 @@ pub enum Refusal {
     /// This node's store is full.
     #[error("the store is full")]
     Full,
-    /// The deletion would delete nothing: the key has values, but the caller has read none of them. Read it first.
+    /// The delete would have no effect, because the caller has read none of the key's values. Read the key
+    /// first.
     #[error("the caller has read none of the values that the key has; read it before you delete it")]
     Unread,
 }

@@ -1,6 +1,7 @@
-//! What a node has on disk: the sum of its records.
+//! The durable state of a node, built by applying its records.
 //!
-//! One clock covers all keys of a node, so what two nodes lack is found without comparing keys, and a deleted key leaves nothing behind.
+//! One version vector covers all keys of a node. So two nodes find their differences without comparing keys,
+//! and a deleted key needs no metadata once its tombstone is purged.
 
 use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
 use core::hash::{Hash, Hasher};
@@ -19,46 +20,47 @@ use crate::{
     clock::{Clock, Dot, Origin},
 };
 
-/// The sum of a journal's records: the state from which a node recovers.
+/// The state from which a node recovers, built from the records of its write-ahead log (WAL).
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Image {
     pub(crate) origin: Option<Origin>,
-    /// The other members, by id.
+    /// The other members, sorted by id.
     pub(crate) others: Vec<NodeId>,
-    /// Those that have not answered since this node's disk was empty, or since the members changed.
+    /// The members that have not responded since this node's disk was empty, or since the last membership
+    /// change.
     pub(crate) missing: Vec<NodeId>,
-    /// The writes that have had their effect on the keys. This is always a state that some node could have had: with a write come
-    /// all those that its author had seen.
+    /// The writes that have been applied to the keys. The set is causally closed: with each write, it
+    /// contains all writes that its author had seen.
     pub(crate) seen: Clock,
-    /// All nodes have seen these deletions, and this one has forgotten them.
+    /// The deletes that all nodes have seen, and whose tombstones this node has purged.
     pub(crate) purged: Clock,
     pub(crate) keys: Keys,
     pub(crate) collected: Option<Collected>,
 }
 
-/// The first parts of changes that do not fit into one message.
+/// The chunks received so far of changes that do not fit into one message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Collected {
     pub(crate) from: NodeId,
-    /// The earlier state of the first part.
+    /// The base state of the first chunk.
     since: Option<Clock>,
-    /// Up to which write the last part went.
+    /// The end of the last chunk.
     pub(crate) upto: Clock,
-    /// What the sender had seen then, and which deletions it had forgotten.
+    /// The sender's clock and purged tombstones at the time of the last chunk.
     seen: Clock,
     purged: Clock,
     keys: BTreeMap<Bytes, Versions>,
 }
 
-/// Why a record does not fit the image built so far. The journal belongs to another node, or is damaged.
+/// Why a record cannot be applied to the image. The WAL is corrupt, or belongs to another node.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RecordError {
-    /// A write without an origin.
-    #[error("a write comes before the node was born")]
+    /// A write precedes the first [`Record::Born`].
+    #[error("the log has a write before the node's first record")]
     Unborn,
-    /// Changes to a state that the node does not have.
-    #[error("changes from {from} lack what comes before them")]
+    /// A delta whose base state the node does not have.
+    #[error("the log has a gap before the changes from {from}")]
     Gap {
         /// The node that sent them.
         from: NodeId,
@@ -66,7 +68,7 @@ pub enum RecordError {
 }
 
 impl Image {
-    /// The versions of a key that no later write has replaced.
+    /// The current versions (siblings and tombstones) of a key.
     pub fn versions(&self, key: &[u8]) -> &[Version] {
         self.keys.get(key)
     }
@@ -100,7 +102,7 @@ impl Image {
         Ok(())
     }
 
-    /// Whether these changes begin at a state that this node has, or go on where the last part ended.
+    /// Whether this node has the base state of these changes, or they continue the last chunk.
     pub(crate) fn follows(&self, from: NodeId, changes: &Changes) -> bool {
         changes.since.as_ref().is_none_or(|since| self.seen.includes(since)) || self.continues(from, changes)
     }
@@ -110,7 +112,7 @@ impl Image {
         collected.from == from
             && changes.since.as_ref() == Some(&collected.upto)
             && part.purged == collected.purged
-            && changes.seen.includes(&collected.seen) // else the sender has lost its disk
+            && changes.seen.includes(&collected.seen) // otherwise the sender has lost its disk
     }
 
     fn learn(&mut self, from: NodeId, changes: &Changes) {
@@ -132,7 +134,7 @@ impl Image {
             keys: BTreeMap::new(),
         };
         let mut collected = earlier.unwrap_or_else(new);
-        // Each part has the latest state of its keys, so a later part replaces an earlier one.
+        // Each chunk has the latest state of its keys, so a later chunk overrides an earlier one.
         collected.keys.extend(keys.iter().map(|change| (change.key.clone(), change.versions.clone())));
         if let Some(upto) = upto {
             (collected.upto, collected.seen) = (upto, seen.clone());
@@ -149,7 +151,8 @@ impl Image {
         self.seen.merge(seen);
     }
 
-    /// What a node lacks that has seen `since`: everything if that is `None`. If it is the end of a part, this is the next one.
+    /// The delta for a node that has seen `since`, or the full state if that is `None`. If `since` is the end
+    /// of a chunk, this is the next chunk.
     pub(crate) fn changes(&self, since: Option<&Clock>, is_next_part: bool, bytes_max: usize) -> Changes {
         let nothing = Clock::default();
         let start = since.unwrap_or(&nothing);
@@ -173,8 +176,9 @@ impl Image {
         changes
     }
 
-    /// What a node has seen that has all writes up to `last` in the order of [`Keys::since`], as far as this node has seen them too:
-    /// if it learns of one later, the next part has the key of that write again.
+    /// The clock at the end of a chunk: all writes up to `last` in the order of [`Keys::since`], limited to
+    /// those that this node has seen. If it learns of an earlier one later, the next chunk has that write's
+    /// key again.
     fn upto(&self, start: &Clock, last: Dot) -> Clock {
         let mut upto = start.clone();
         upto.intersect(&self.seen);
@@ -183,7 +187,7 @@ impl Image {
         upto
     }
 
-    /// Calls `record` with records that add up to this image.
+    /// Calls `record` with records that rebuild this image.
     pub(crate) fn describe(&self, node: NodeId, bytes_max: usize, record: &mut dyn FnMut(Record)) {
         let learned = |from, changes| Record::Learned { from, is_answer: false, changes };
         let mut changes = self.changes(None, false, bytes_max);
@@ -210,7 +214,7 @@ impl Image {
     }
 }
 
-/// The next write of an origin. `None` if its counter is at its end.
+/// The next dot of an origin; `None` if its counter is exhausted.
 pub(crate) fn next(seen: &Clock, origin: Origin) -> Option<Dot> {
     Dot::new(origin, seen.get(origin).checked_add(1)?)
 }

@@ -1,4 +1,4 @@
-//! What a node has of all keys.
+//! The in-memory table of keys and their versions.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::{
@@ -21,22 +21,22 @@ use crate::{
     clock::{Clock, Dot},
 };
 
-/// What a version takes besides its key and value.
+/// The bytes that a version is charged in addition to its key and value.
 const OVERHEAD: usize = 128;
 
-/// The versions of all keys that no later write has replaced.
+/// The current versions of all keys.
 #[derive(Clone, Default)]
 pub(crate) struct Keys {
-    /// Those without versions are free.
+    /// Entries without versions are free.
     entries: Vec<Entry>,
     free: Vec<u32>,
     /// Finds the entry of a key.
     index: HashTable<u32>,
-    /// Part of each hash, so that clients cannot choose keys that collide.
+    /// The key of the hash function, so that clients cannot choose keys that collide.
     secret: u64,
-    /// Finds the keys that another node lacks. Versions that are gone may still be listed.
+    /// Finds the keys that another node lacks. It may still list versions that were replaced.
     writes: Writes,
-    /// The versions that are deletions, with their entries.
+    /// The tombstones, with their entries.
     deleted: BTreeMap<Dot, u32>,
     versions: usize,
     pub(crate) bytes: usize,
@@ -63,13 +63,13 @@ impl Keys {
         self.versions_at(self.find(key))
     }
 
-    /// Whether no later write has replaced this one.
+    /// Whether this write is still current.
     pub(crate) fn has(&self, dot: Dot) -> bool {
         let versions = self.versions_at(self.writes.entry_of(dot));
         versions.iter().any(|version| version.dot == dot)
     }
 
-    /// The number of keys, with those that are deleted but not forgotten yet.
+    /// The number of keys, including those that have only tombstones.
     pub(crate) fn len(&self) -> usize {
         self.index.len()
     }
@@ -78,7 +78,7 @@ impl Keys {
         self.deleted.len()
     }
 
-    /// Every key once that has a version which `seen` lacks, in the order of the writes.
+    /// Each key that has a version which `seen` lacks, once, in the order of the dots.
     pub(crate) fn since<'a>(
         &'a self,
         seen: &'a Clock,
@@ -90,7 +90,7 @@ impl Keys {
         })
     }
 
-    /// Adds a version in place of others.
+    /// Adds a version and removes those that it replaces.
     pub(crate) fn write(&mut self, key: &Bytes, version: Version, replaces: &[Dot]) {
         let entry = self.find(key);
         let stays = |held: &&Version| !replaces.contains(&held.dot);
@@ -103,9 +103,10 @@ impl Keys {
         self.set(key, entry, new);
     }
 
-    /// Merges what another node has of a key. A version that only one of both has is new to the other, unless that one has seen it:
-    /// then it was replaced there. A deletion stays in any case, until all nodes have seen it: the other node may only have forgotten it, and
-    /// a third one with an old disk may still need it.
+    /// Merges another node's versions of a key. A version that only one side has is new to the other side,
+    /// unless that side's clock has seen it, in which case it was replaced there. A tombstone always stays
+    /// until all nodes have seen it: the other node may merely have purged it, and a third one with an old
+    /// disk may still need it.
     pub(crate) fn join(&mut self, key: &Bytes, theirs: &Versions, our_clock: &Clock, their_clock: &Clock) {
         let entry = self.find(key);
         let ours = self.versions_at(entry);
@@ -121,7 +122,7 @@ impl Keys {
         self.set(key, entry, new);
     }
 
-    /// Merges what another node has of all keys, except these: nothing.
+    /// Merges a full state in which all keys other than `listed` are absent.
     pub(crate) fn join_absent(&mut self, listed: &BTreeMap<Bytes, Versions>, their_clock: &Clock) {
         let nothing = Clock::default();
         let unlisted = self.since(&nothing).filter(|(_, key, _)| !listed.contains_key(*key));
@@ -131,7 +132,7 @@ impl Keys {
         }
     }
 
-    /// The last one of at most `max` deletions of an origin that all nodes have seen.
+    /// The last of at most `max` tombstones of one origin that all nodes have seen.
     pub(crate) fn purgeable(&self, stable: &Clock, max: usize) -> Option<Dot> {
         stable
             .iter()
@@ -139,7 +140,7 @@ impl Keys {
             .map(|(dot, _)| *dot)
     }
 
-    /// Forgets deletions.
+    /// Purges the tombstones of an origin up to this dot.
     pub(crate) fn purge(&mut self, upto: Dot) {
         while let Some((dot, entry)) = self.deleted.range(first(upto)..=upto).next() {
             let (dot, at) = (*dot, *entry);
@@ -150,7 +151,7 @@ impl Keys {
         }
     }
 
-    /// Replaces the versions of a key, which has this entry.
+    /// Replaces the versions of a key, given its entry.
     fn set(&mut self, key: &Bytes, entry: Option<u32>, new: Versions) {
         let entry = match entry {
             Some(entry) => entry,
@@ -226,7 +227,7 @@ impl Keys {
     }
 }
 
-/// Without the secret.
+/// Omits the secret.
 impl fmt::Debug for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_map()
@@ -242,7 +243,7 @@ impl PartialEq for Keys {
     }
 }
 
-/// The versions in the order of their writes, which is the same for equal stores.
+/// Hashes the versions in the order of their dots, which is the same for equal stores.
 impl Hash for Keys {
     fn hash<H: Hasher>(&self, state: &mut H) {
         for (_, key, versions) in self.since(&Clock::default()) {
@@ -255,7 +256,7 @@ fn hash(secret: u64, key: &[u8]) -> u64 {
     SipHasher13::new_with_keys(secret, 0).hash(key)
 }
 
-/// Both lists in the order of their dots.
+/// Merges both lists, sorted by dot.
 fn sorted(held: impl Iterator<Item = Version>, new: impl IntoIterator<Item = Version>) -> Versions {
     let versions: Versions = held.chain(new).collect();
     if versions.is_sorted_by_key(|version| version.dot) {
@@ -266,7 +267,7 @@ fn sorted(held: impl Iterator<Item = Version>, new: impl IntoIterator<Item = Ver
     versions.into_iter().collect()
 }
 
-/// What a version takes.
+/// The size of a version, as `Config::bytes_max` counts it.
 pub(crate) fn size(key: &[u8], value: Option<&Bytes>) -> usize {
     key.len() + value.map_or(0, Bytes::len) + OVERHEAD
 }

@@ -7,89 +7,93 @@ use crate::{
     clock::{Clock, Dot},
 };
 
-/// A message between nodes. Clocks say what their sender has on disk.
+/// A message between nodes. Its clocks describe only what the sender has on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message {
-    /// New writes of the sender.
+    /// Pushes writes to a replica: the sender's new ones, or a read repair.
     Tell(Changes),
-    /// The sender has this on disk.
+    /// Acknowledges writes.
     Have {
-        /// What the sender has seen.
+        /// The writes that the sender has on disk.
         seen: Clock,
     },
-    /// Asks for everything that the sender lacks.
+    /// Requests everything that the sender lacks, for anti-entropy or a quorum read.
     Ask {
-        /// What the sender has seen.
+        /// The writes that the sender has on disk.
         seen: Clock,
-        /// The end of the part that it got last, if the answer did not fit into one message.
+        /// The end of the last chunk received, if the response did not fit into one message.
         after: Option<Box<Clock>>,
-        /// The number of the question.
+        /// The number of the request.
         round: u64,
     },
-    /// The answer.
+    /// The response to [`Message::Ask`].
     Answer {
-        /// The number of the question.
+        /// The number of the request.
         round: u64,
-        /// Whether the sender has all writes that it ever confirmed. If not, its answer does not count for a read.
+        /// Whether the sender has all writes that it ever acknowledged. If not, its response does not count
+        /// towards a read quorum.
         vouches: bool,
-        /// What the asking node lacks.
+        /// What the requester lacks.
         changes: Changes,
     },
 }
 
-/// The keys that were changed between two states of the sender, as they are in the later one.
+/// A delta: the keys that changed between two states of the sender, with their versions in the later state.
+#[doc(alias = "Delta")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Changes {
-    /// The earlier state, which the receiver must include. `None` if these are all keys.
+    /// The base state, which the receiver must include. `None` for a full state transfer.
     pub since: Option<Clock>,
-    /// The later state.
+    /// The sender's later state.
     pub seen: Clock,
-    /// Set if the changes do not fit into one message, or if these are all keys and the sender has forgotten deletions. The receiver
-    /// collects all parts before it uses them.
+    /// Set if the changes do not fit into one message, or if this is a full state and the sender has purged
+    /// tombstones. The receiver collects all chunks before it applies them.
     pub part: Option<Box<Part>>,
     /// The keys.
     pub keys: Few<Change>,
 }
 
-/// Which part of the changes this is.
+/// Marks one chunk of a delta that takes several messages.
+#[doc(alias = "chunk")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Part {
-    /// Up to which writes it goes; the next part begins there. `None` for the last part.
+    /// The end of this chunk, where the next one begins. `None` for the last chunk.
     pub upto: Option<Clock>,
-    /// The deletions that the sender has forgotten. If there are more than at the first part, all begins anew: the sender
-    /// cannot say any more which of the collected keys it has deleted since.
+    /// The tombstones that the sender has purged. If this changes after the first chunk, the transfer
+    /// restarts, because the sender no longer knows which of the transferred keys it has deleted since.
     pub purged: Clock,
 }
 
 impl Changes {
-    /// Where the next part begins, if there is one.
+    /// Where the next chunk begins, if there is one.
     pub(crate) fn upto(&self) -> Option<&Clock> {
         self.part.as_ref()?.upto.as_ref()
     }
 }
 
-/// What the sender has of one key.
+/// The sender's state of one key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Change {
     /// The key.
     pub key: Bytes,
-    /// All versions that no later write has replaced, sorted by dot.
+    /// All current versions, sorted by dot.
     pub versions: Versions,
 }
 
 /// The versions of a key.
 pub type Versions = Few<Version>;
 
-/// A value of a key, or its deletion.
+/// A value of a key, or a tombstone.
+#[doc(alias("sibling", "tombstone"))]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Version {
-    /// The write.
+    /// The id of the write.
     pub dot: Dot,
-    /// The value; `None` if the write deleted the key.
+    /// The value; `None` for a tombstone.
     pub value: Option<Bytes>,
 }

@@ -2,7 +2,7 @@ use alloc::collections::BTreeMap;
 
 use bytes::Bytes;
 
-/// The writes of this node that are not on disk yet. They count for its limits.
+/// The local writes that are not durable yet. They count towards the limits.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pending {
     writes: BTreeMap<Bytes, usize>,
@@ -10,7 +10,7 @@ pub(crate) struct Pending {
 }
 
 impl Pending {
-    /// How many there are of this key.
+    /// The number of pending writes of this key.
     pub(crate) fn of(&self, key: &[u8]) -> usize {
         self.writes.get(key).copied().unwrap_or(0)
     }

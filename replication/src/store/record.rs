@@ -9,18 +9,20 @@ use crate::{
     clock::{Dot, Origin},
 };
 
-/// A record for the node's journal.
+/// A record for the node's write-ahead log (WAL).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
-    /// The node begins a new life, because its disk is empty or old. Or it has other members than before, and goes on.
+    /// The node starts a new incarnation, because its disk is empty or was rolled back. This also records a
+    /// membership change, with the same origin as before.
     Born {
-        /// What its writes are called from now on.
+        /// The origin of its writes from now on.
         origin: Origin,
-        /// The other nodes. Until all of them have answered, this one may lack writes that a majority has confirmed before.
+        /// The other members. Until all of them have responded, this node may lack writes that a majority has
+        /// acknowledged.
         missing: Vec<NodeId>,
     },
-    /// This node has taken a write. It is the next one of its origin.
+    /// A local write. Its dot is the next one of this node's origin.
     Write {
         /// The key.
         key: Bytes,
@@ -29,18 +31,18 @@ pub enum Record {
         /// The writes that it replaces.
         replaces: Few<Dot>,
     },
-    /// This node has got changes from another one.
+    /// Changes received from another node.
     Learned {
         /// The other node.
         from: NodeId,
-        /// Whether they answer a question of this life.
+        /// Whether they are the response to a request of the running process.
         is_answer: bool,
         /// The changes.
         changes: Changes,
     },
-    /// All nodes have seen these deletions: forget those of this origin up to this one.
+    /// Purges the tombstones of one origin, which all nodes have seen.
     Purged {
-        /// The last one.
+        /// The dot of the last tombstone to purge.
         upto: Dot,
     },
 }

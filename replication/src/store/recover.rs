@@ -19,10 +19,10 @@ pub enum RecoverError {
     /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// A record does not follow from those before it.
+    /// A record does not follow from the previous ones.
     #[error(transparent)]
     Record(#[from] RecordError),
-    /// The journal is that of another node.
+    /// The write-ahead log belongs to another node.
     #[error("the journal belongs to another node")]
     OtherNode,
 }
@@ -43,7 +43,7 @@ impl Durable for Store {
         }
         let mut rng = Rng::new(seed);
         image.keys.rehash(rng.draw());
-        let round = (rng.draw() >> 1) | 1; // leaves room to count on
+        let round = (rng.draw() >> 1) | 1; // nonzero, and far from overflow
         let mut peers: alloc::vec::Vec<_> = config.others().map(Peer::new).collect();
         peers.sort_by_key(|peer| peer.id);
         let compare_at = now + config.compare_every;
@@ -55,12 +55,12 @@ impl Durable for Store {
             disk: image,
             unsynced: VecDeque::new(),
             pending: Pending::default(),
-            is_unborn: false,
+            is_origin_pending: false,
             parts: Parts::default(),
             early: VecDeque::new(),
             peers,
             requests: VecDeque::new(),
-            sought: alloc::vec::Vec::new(),
+            to_repair: alloc::vec::Vec::new(),
             rounds: (round, round),
             ask_at: Some(now),
             compare_at,

@@ -1,6 +1,7 @@
-//! What becomes of commands.
+//! Processing of reads and writes.
 //!
-//! A read of a majority waits for nodes that agree. Merging their answers is not enough: two reads could each return one of two new values.
+//! A quorum read waits until enough replicas agree. Merging their responses is not enough for
+//! linearizability: two reads could each return a different one of two new values.
 
 use core::{
     hash::{Hash, Hasher},
@@ -24,7 +25,7 @@ use crate::{
     clock::{Dot, Dots},
 };
 
-/// How many values of earlier answers a client's [`Seen`] names.
+/// The maximum number of values from earlier responses in a session token.
 const EARLIER_MAX: usize = 64;
 
 /// A command that waits for its outcome.
@@ -32,21 +33,21 @@ const EARLIER_MAX: usize = 64;
 pub(crate) struct Request {
     pub(crate) tag: Tag,
     pub(crate) due: Time,
-    /// An answer to this question or a later one was given after the command was submitted.
+    /// The first request round that starts after the command was submitted.
     round: u64,
     stage: Stage,
 }
 
 #[derive(Clone, Debug, Hash)]
 enum Stage {
-    /// It waits for what the caller has seen elsewhere, or for the answers of other nodes. If `has_spread`, too few nodes had the
-    /// values to be returned, so they were sent to the others.
-    Asking { command: Command, has_spread: bool },
-    /// The write is issued, and waits for this many disks. Its client has read these values before.
+    /// Waits for what the session token has seen, or for the responses of other nodes. `is_repairing` says
+    /// that read repair has been started, because too few replicas had the values to return.
+    Asking { command: Command, is_repairing: bool },
+    /// The write is issued, and waits until `copies` replicas have it on disk. Its client had read `earlier`.
     Storing { dot: Dot, copies: usize, earlier: Dots },
 }
 
-/// Without the time, which belongs to one run.
+/// Omits the time, which is specific to one run.
 impl Hash for Request {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.tag, self.round, &self.stage).hash(state);
@@ -59,12 +60,12 @@ impl Store {
             return out.emit(Event::Refused { tag, command, refusal });
         }
         let (due, round) = (now + self.config.give_up_after, self.rounds.1.saturating_add(1));
-        let mut request = Request { tag, due, round, stage: Stage::Asking { command, has_spread: false } };
+        let mut request = Request { tag, due, round, stage: Stage::Asking { command, is_repairing: false } };
         if self.proceed(&mut request, out) {
             return;
         }
         if matches!(request.stage, Stage::Asking { .. }) {
-            self.ask_at = self.ask_at.or(Some(now)); // the next wake asks once for all commands that have come
+            self.ask_at = self.ask_at.or(Some(now)); // the next wake sends one round for all commands
         }
         self.requests.push_back(request);
     }
@@ -81,18 +82,18 @@ impl Store {
         }
     }
 
-    /// Looks at all commands after something has changed that they may wait for.
+    /// Re-examines all pending commands after a change that they may be waiting for.
     pub(crate) fn settle(&mut self, out: &mut OutboxOf<Self>) {
         if !self.requests.is_empty() {
             let mut requests = mem::take(&mut self.requests);
             requests.retain_mut(|request| !self.proceed(request, out));
             self.requests = requests;
-            let sought = mem::take(&mut self.sought);
-            self.spread(&sought, out);
+            let to_repair = mem::take(&mut self.to_repair);
+            self.read_repair(&to_repair, out);
         }
     }
 
-    /// Does what can be done for a command now. Returns whether it has its outcome.
+    /// Advances a command as far as possible. Returns whether it has completed.
     fn proceed(&mut self, request: &mut Request, out: &mut OutboxOf<Self>) -> bool {
         let Request { tag, round, stage, .. } = request;
         match stage {
@@ -105,20 +106,21 @@ impl Store {
                 is_stored
             }
             Stage::Asking { command, .. } if !self.disk.seen.includes(&command.seen().clock) => false,
-            Stage::Asking { command: Command::Get { key, copies, seen }, has_spread } => {
+            Stage::Asking { command: Command::Get { key, copies, seen }, is_repairing } => {
                 let copies = copies.of(self.config.members.len());
-                let Some(versions) = self.read(*round, key, copies, has_spread) else { return false };
+                let Some(versions) = self.read(*round, key, copies, is_repairing) else { return false };
                 let values = versions.iter().filter_map(|version| version.value.clone()).collect();
                 let read = versions.iter().map(|version| version.dot).collect();
                 out.emit(Event::Got { tag: *tag, values, seen: self.seen(read, &seen.read) });
                 true
             }
-            // There is nothing to delete here, but this node may lag. So this is a read: it ends when enough nodes agree, or brings values.
-            Stage::Asking { command: Command::Put { key, value: None, copies, seen }, has_spread }
+            // There is nothing to delete here, but this node may lag. So treat the delete as a read, which
+            // ends when enough nodes agree, or finds values.
+            Stage::Asking { command: Command::Put { key, value: None, copies, seen }, is_repairing }
                 if self.disk.keys.get(key).iter().all(|held| held.value.is_none()) =>
             {
                 let asked = copies.of(self.config.members.len());
-                let Some(deletions) = self.read(*round, key, asked, has_spread) else { return false };
+                let Some(deletions) = self.read(*round, key, asked, is_repairing) else { return false };
                 let read = deletions.iter().map(|version| version.dot).collect();
                 out.emit(Event::Stored { tag: *tag, seen: self.seen(read, &seen.read) });
                 true
@@ -138,7 +140,8 @@ impl Store {
                 let earlier = replaces.clone();
                 let is_deletion = value.is_none();
                 if is_deletion || replaces.len() > 1 {
-                    // The caller may have read other keys, and values that are gone. A key needs one deletion only.
+                    // The token may also list other keys, and values that are gone. A key needs only one
+                    // tombstone.
                     let goes =
                         |held: &&Version| replaces.contains(&held.dot) || is_deletion && held.value.is_none();
                     let held = self.disk.keys.get(&key).iter().filter(goes);
@@ -153,18 +156,19 @@ impl Store {
         }
     }
 
-    /// Returns a key's versions as soon as enough nodes have answered that have exactly these. So of two reads, one has found
-    /// everything that the other one has returned.
-    fn read(&mut self, round: u64, key: &[u8], copies: usize, has_spread: &mut bool) -> Option<&[Version]> {
+    /// Returns a key's versions once enough replicas have responded that have exactly these. So of any two
+    /// reads, one has seen everything that the other has returned.
+    fn read(&mut self, round: u64, key: &[u8], copies: usize, is_repairing: &mut bool) -> Option<&[Version]> {
         let versions = self.disk.keys.get(key);
         if copies > 1 {
-            // This node includes the state of each peer that has answered. So if such a peer has seen all these versions, it has no others.
+            // This node includes the state of each peer that has responded. So if such a peer has seen all
+            // these versions, it has no others.
             let has_all = |peer: &&Peer| versions.iter().all(|version| peer.included.contains(version.dot));
             let answers = || self.peers.iter().filter(|peer| peer.answered >= round);
             let own = usize::from(self.vouches());
             if own + answers().filter(has_all).count() < copies {
-                if own + answers().count() >= copies && !mem::replace(has_spread, true) {
-                    self.sought.extend(versions.iter().map(|version| version.dot));
+                if own + answers().count() >= copies && !mem::replace(is_repairing, true) {
+                    self.to_repair.extend(versions.iter().map(|version| version.dot));
                 }
                 return None;
             }
@@ -172,8 +176,8 @@ impl Store {
         Some(versions)
     }
 
-    /// What a client has seen after an answer with these values. Of those that it had read `earlier`, under any key, it still knows the ones
-    /// that nothing has replaced, so its next write to their key replaces them.
+    /// The session token for a response with the values `read`. It keeps those `earlier` values of any key
+    /// that are still current, so that the client's next write of their key replaces them.
     fn seen(&self, read: Dots, earlier: &Dots) -> Seen {
         let stays = |dot: &&Dot| !read.contains(dot) && self.disk.keys.has(**dot);
         let read = if earlier.iter().any(|dot| stays(&dot)) {
@@ -184,8 +188,9 @@ impl Store {
         Seen { clock: self.disk.seen.clone(), read }
     }
 
-    /// Sends what they lack to the nodes that do not have all these writes. One that also lacks a forgotten deletion has to ask.
-    fn spread(&self, writes: &[Dot], out: &mut OutboxOf<Self>) {
+    /// Read repair: sends a delta to each node that lacks some of these writes. A node that also lacks a
+    /// purged tombstone must catch up by anti-entropy instead.
+    fn read_repair(&self, writes: &[Dot], out: &mut OutboxOf<Self>) {
         let lacks_some = |peer: &&Peer| writes.iter().any(|dot| !peer.known.contains(*dot));
         let can_follow = |peer: &&Peer| peer.known.includes(&self.disk.purged);
         for peer in self.peers.iter().filter(lacks_some).filter(can_follow) {
@@ -196,11 +201,11 @@ impl Store {
         }
     }
 
-    /// Why this write cannot be taken, if so. It would replace the values that the caller has read, and no others.
+    /// The reason to reject this write, if any. It would replace only the values that the caller has read.
     fn refusal(&self, key: &[u8], value: Option<&Bytes>, seen: &Seen) -> Option<Refusal> {
         let held = self.disk.keys.get(key);
         let Some(value) = value else {
-            // Deletions make room.
+            // Deletes free space, so no size limit applies.
             let is_unread = !held.iter().any(|held| held.value.is_some() && seen.read.contains(&held.dot));
             return is_unread.then_some(Refusal::Unread);
         };
@@ -213,7 +218,7 @@ impl Store {
         (bytes > self.config.bytes_max).then_some(Refusal::Full)
     }
 
-    /// Ends the commands that have taken too long.
+    /// Ends the commands that have timed out.
     pub(crate) fn expire(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         while let Some(Request { tag, stage, .. }) =
             pop_front_if(&mut self.requests, |first| first.due <= now)

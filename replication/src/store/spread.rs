@@ -1,4 +1,4 @@
-//! How changes reach all nodes.
+//! Replication: pushing new writes, anti-entropy, and purging tombstones.
 
 use alloc::boxed::Box;
 
@@ -11,21 +11,22 @@ use super::{
 };
 use crate::clock::{Clock, Origin};
 
-/// How many messages wait for what comes before them. What is dropped is made up for at the next comparison.
+/// The maximum number of deltas that are buffered until their base state arrives. Anti-entropy repairs what
+/// is dropped.
 const EARLY_MAX: usize = 64;
 
-/// How many deletions one record forgets.
+/// The maximum number of tombstones that one record purges.
 const PURGED_MAX: usize = 1_000;
 
 impl Store {
-    /// Sends the writes that this node has taken, and that are on its disk now. The others are assumed to have everything else that
-    /// this node has; one that does not keeps the message until it does.
-    pub(crate) fn tell(&mut self, origin: Origin, told: u64, out: &mut OutboxOf<Self>) {
+    /// Pushes the local writes that have just become durable. It assumes that the peers have everything else
+    /// that this node has; a peer that does not buffers the message until it does.
+    pub(crate) fn push_writes(&mut self, origin: Origin, pushed: u64, out: &mut OutboxOf<Self>) {
         let mut since = self.disk.seen.clone();
-        since.set(origin, told);
+        since.set(origin, pushed);
         let changes = self.disk.changes(Some(&since), false, self.config.message_bytes_max);
         if changes.part.is_some() {
-            return; // too much for one message; the others ask for it
+            return; // too much for one message; the peers fetch it
         }
         for peer in &mut self.peers {
             peer.is_owed = false;
@@ -33,7 +34,7 @@ impl Store {
         }
     }
 
-    /// Tells the nodes whose changes have come what is on disk now.
+    /// Sends the durable clock to the peers that are owed an acknowledgement.
     pub(crate) fn acknowledge(&mut self, out: &mut OutboxOf<Self>) {
         for peer in self.peers.iter_mut().filter(|peer| peer.is_owed) {
             peer.is_owed = !self.unsynced.is_empty();
@@ -41,7 +42,7 @@ impl Store {
         }
     }
 
-    /// Asks all nodes for what this one lacks.
+    /// Requests what this node lacks from all peers.
     pub(crate) fn ask_all(&mut self, out: &mut OutboxOf<Self>) {
         self.rounds.1 = self.rounds.1.saturating_add(1);
         (0..self.peers.len()).for_each(|slot| self.ask(slot, None, out));
@@ -53,7 +54,7 @@ impl Store {
         }
     }
 
-    /// Asks for the next part of changes that did not fit into one message.
+    /// Requests the next chunk of a transfer.
     pub(crate) fn ask_for_next_part(&self, out: &mut OutboxOf<Self>) {
         let Some(collected) = &self.disk.collected else { return };
         if let Some(slot) = self.peers.iter().position(|peer| peer.id == collected.from) {
@@ -69,8 +70,8 @@ impl Store {
         round: u64,
         out: &mut OutboxOf<Self>,
     ) {
-        // A node that has not seen a deletion which this one has forgotten would keep the deleted value. It gets all keys, and drops
-        // those that are not among them.
+        // A node that has missed a tombstone which this one has purged would keep the deleted value. So it
+        // gets the full state, and drops the keys that are not in it.
         let earlier = Some(seen).filter(|seen| seen.includes(&self.disk.purged));
         let since = after.or(earlier);
         let changes = self.disk.changes(since, after.is_some(), self.config.message_bytes_max);
@@ -79,7 +80,7 @@ impl Store {
         }
     }
 
-    /// Takes over changes, if they follow from what this node has.
+    /// Applies a delta if this node has its base state, and buffers it otherwise.
     pub(crate) fn receive(
         &mut self,
         slot: usize,
@@ -92,14 +93,14 @@ impl Store {
         peer.is_owed |= !changes.keys.is_empty();
         let is_known = self.issued.includes(&changes.seen);
         if is_known && !(is_answer && self.misses(from)) {
-            // There is nothing to note.
+            // There is nothing to record.
         } else if self.unsynced.len() >= self.config.requests_max {
             self.counters.dropped += 1;
         } else if is_known {
             let changes = Changes { since: Some(Clock::default()), seen: changes.seen, ..Changes::default() };
             self.issue(Record::Learned { from, is_answer, changes }, out);
         } else if changes.part.is_some() {
-            if self.takes_part(from, &changes) {
+            if self.accepts_chunk(from, &changes) {
                 self.parts = Parts::expecting_next();
                 self.learn(from, changes, is_answer, out);
             }
@@ -117,7 +118,7 @@ impl Store {
         }
     }
 
-    /// Takes over the changes that have waited for others.
+    /// Applies the buffered deltas whose base state has arrived.
     pub(crate) fn receive_early(&mut self, out: &mut OutboxOf<Self>) {
         while let Some(at) = self.early.iter().position(|(_, changes)| self.has_earlier_state(changes)) {
             let Some((slot, changes)) = self.early.remove(at) else { return };
@@ -125,14 +126,15 @@ impl Store {
         }
     }
 
-    /// Whether this node has the state in which the changes begin. A later part may lack deletions that its sender has forgotten since
-    /// the first one, so it cannot be the first one of another series.
+    /// Whether this node has the base state of a delta. A later chunk may lack tombstones that its sender has
+    /// purged since the first one, so it cannot start another transfer.
     fn has_earlier_state(&self, changes: &Changes) -> bool {
         let is_first = |since: &Clock| changes.part.as_ref().is_none_or(|part| since.includes(&part.purged));
         changes.since.as_ref().is_none_or(|since| self.issued.includes(since) && is_first(since))
     }
 
-    /// Whether a peer has not answered since this node's disk was empty, and no record is under way that says so.
+    /// Whether a peer has not responded since this node's disk was empty, and no pending record says that it
+    /// has.
     fn misses(&self, peer: NodeId) -> bool {
         let is_answer = |record: &Record| {
             matches!(record, Record::Learned { from, is_answer: true, changes }
@@ -141,8 +143,8 @@ impl Store {
         self.disk.missing.contains(&peer) && !self.unsynced.iter().any(|(_, record)| is_answer(record))
     }
 
-    /// Parts come from one node at a time, each after the last one is on disk.
-    fn takes_part(&self, from: NodeId, changes: &Changes) -> bool {
+    /// Chunks are accepted from one node at a time, each after the previous one is durable.
+    fn accepts_chunk(&self, from: NodeId, changes: &Changes) -> bool {
         let may_begin = self.disk.collected.is_none() || self.parts.awaited == 0;
         !self.parts.are_unsynced
             && (self.disk.continues(from, changes) || may_begin && self.has_earlier_state(changes))
@@ -155,8 +157,8 @@ impl Store {
         self.issue(Record::Learned { from, is_answer, changes }, out);
     }
 
-    /// Notes that this node will have everything that a peer has said it has, as soon as the disk confirms it. `answered` is the
-    /// question that the peer has answered, or 0.
+    /// Notes that this node includes a peer's last reported state once the pending records are durable.
+    /// `answered` is the round that the peer has responded to, or 0.
     pub(crate) fn include(&mut self, slot: usize, answered: u64) {
         let Some(peer) = self.peers.get_mut(slot).filter(|peer| self.issued.includes(&peer.known)) else {
             return;
@@ -173,7 +175,7 @@ impl Store {
         }
     }
 
-    /// Forgets deletions that all nodes have seen.
+    /// Purges the tombstones that all nodes have seen.
     pub(crate) fn purge(&mut self, out: &mut OutboxOf<Self>) {
         let is_under_way = matches!(self.unsynced.back(), Some((_, Record::Purged { .. })));
         if self.disk.keys.deleted() == 0 || is_under_way {

@@ -17,11 +17,11 @@ use super::{
 };
 use crate::clock::{Clock, Dot, Origin};
 
-/// One node of a replicated store, as a [`Machine`](quorate_machine::Machine).
+/// One node of the leaderless store, as a sans-IO [state machine](quorate_machine::Machine).
 ///
-/// [`Durable::recover`](quorate_machine::Durable::recover) makes one: from [`Image::default`] for an empty disk, else from the image
-/// of its journal. The seed must be a new number at every start, for instance the time: the node names its writes by it when its disk is
-/// empty.
+/// Create it with [`Durable::recover`](quorate_machine::Durable::recover), from [`Image::default`] for an
+/// empty disk, and otherwise from the image of its write-ahead log. The seed must differ at every start, so
+/// use a random number: if the disk is empty, the node derives the ids of its writes from it.
 ///
 /// ```
 /// use quorate_replication::{Command, Durable, Effect, Event, NodeId, Seen, Stepper, Store, Time};
@@ -48,40 +48,41 @@ use crate::clock::{Clock, Dot, Origin};
 /// assert!(matches!(events[..], [Event::Stored { .. }]));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("Dynamo", "leaderless", "multi-leader"))]
 #[derive(Clone)]
 pub struct Store {
     pub(crate) config: Config,
     pub(crate) time: quorate_machine::Clock,
     pub(crate) rng: Rng,
-    /// What this node has on disk. Callers and other nodes are told of nothing else, so no answer can be taken back by a crash.
+    /// The durable state. Callers and peers see nothing else, so a crash cannot invalidate a response.
     pub(crate) disk: Image,
     /// What `disk.seen` will be when all records are durable.
     pub(crate) issued: Clock,
     pub(crate) unsynced: VecDeque<(Ticket, Record)>,
     pub(crate) pending: Pending,
-    /// Whether a new life, or a change of the members, is not on disk yet.
-    pub(crate) is_unborn: bool,
+    /// Whether a new incarnation or a membership change is not durable yet.
+    pub(crate) is_origin_pending: bool,
     pub(crate) parts: Parts,
-    /// Changes whose earlier state this node does not have yet.
+    /// Deltas whose base state this node does not have yet.
     pub(crate) early: VecDeque<(usize, Changes)>,
-    /// By id.
+    /// Sorted by id.
     pub(crate) peers: Vec<Peer>,
     /// In the order of their deadlines.
     pub(crate) requests: VecDeque<Request>,
-    /// What reads have found in this step that too few nodes have. It is sent once for all of them.
-    pub(crate) sought: Vec<Dot>,
-    /// The numbers of the first and the last question since the start. The first one is random, so that no answer to an earlier
-    /// instance is taken for one of these.
+    /// The writes that reads in this step found on too few replicas. One read repair covers all of them.
+    pub(crate) to_repair: Vec<Dot>,
+    /// The first and the latest request round since the start. The first is random, so that a response to an
+    /// earlier process cannot be mistaken for a current one.
     pub(crate) rounds: (u64, u64),
     pub(crate) ask_at: Option<Time>,
     pub(crate) compare_at: Time,
-    /// Whose turn it is to be compared with.
+    /// The peer whose turn it is for anti-entropy.
     pub(crate) turn: usize,
     pub(crate) knows_loss: bool,
     pub(crate) counters: Aside<Counters>,
 }
 
-/// Without the keys, and without the seed, from which the secret of their hash table follows.
+/// Omits the keys, and the seed, from which the secret of their hash table could be derived.
 impl fmt::Debug for Store {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Store")
@@ -93,41 +94,44 @@ impl fmt::Debug for Store {
     }
 }
 
-/// Changes that come in parts.
+/// The state of a chunked transfer.
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct Parts {
-    /// The last part is not on disk yet.
+    /// Whether the last chunk is not durable yet.
     pub(crate) are_unsynced: bool,
-    /// For how many more comparisons this node waits for the next part. Until then, no other node begins with its parts.
+    /// For how many more anti-entropy rounds this node waits for the next chunk. Until then, no other peer
+    /// may start a transfer.
     pub(crate) awaited: u8,
 }
 
 impl Parts {
-    /// The next part, or the question for it, may be lost several times. To begin anew would cost all parts so far.
-    const PATIENCE: u8 = 10;
+    /// The next chunk or its request may be lost several times, and a restart would discard all chunks so
+    /// far.
+    const RETRIES_MAX: u8 = 10;
 
     pub(crate) const fn expecting_next() -> Self {
-        Self { are_unsynced: true, awaited: Self::PATIENCE }
+        Self { are_unsynced: true, awaited: Self::RETRIES_MAX }
     }
 }
 
-/// What this node knows of another one.
+/// The replication state of a peer.
 #[derive(Clone, Debug)]
 pub(crate) struct Peer {
     pub(crate) id: NodeId,
-    /// What it had on disk when it last said so.
+    /// The durable clock that it last reported.
     pub(crate) known: Clock,
     /// The latest state of the peer that this node's disk includes.
     pub(crate) included: Clock,
-    /// The latest question whose answer this node's disk includes, if the peer vouches for itself. 0 if there is none.
+    /// The latest round whose response this node's disk includes, if the peer counts towards read quorums. 0
+    /// if there is none.
     pub(crate) answered: u64,
-    /// Later states and answers, which this node's disk will include when it has confirmed these tickets.
+    /// Later states and rounds, which this node's disk will include once these tickets are confirmed.
     pub(crate) later: VecDeque<(Ticket, Clock, u64)>,
-    /// Whether it waits to hear that its changes are on disk.
+    /// Whether it is owed an acknowledgement.
     pub(crate) is_owed: bool,
 }
 
-/// Without the tickets, which belong to one run.
+/// Omits the tickets, which are specific to one run.
 impl Hash for Peer {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.id, &self.known, &self.included, self.answered, self.is_owed).hash(state);
@@ -156,7 +160,7 @@ impl Peer {
 }
 
 impl Store {
-    /// How this node is doing.
+    /// The node's status, for metrics and for operators.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -182,24 +186,24 @@ impl Store {
         }
     }
 
-    /// What this node has on disk of a key, without asking others.
+    /// The durable versions of a key on this node, without contacting others.
     pub fn versions(&self, key: &[u8]) -> &[Version] {
         self.disk.versions(key)
     }
 
-    /// What this node's writes are called, unless that is not on disk yet.
+    /// The origin of this node's writes; `None` while that is not durable.
     pub(crate) fn origin(&self) -> Option<Origin> {
-        self.disk.origin.filter(|_| !self.is_unborn)
+        self.disk.origin.filter(|_| !self.is_origin_pending)
     }
 
-    /// Whether this node's answers count for reads. After its disk was lost, another node may be the only one that has what this one has
-    /// confirmed. After the members changed, one that stays may be the only one that has what a majority of the earlier ones has confirmed. So all
-    /// must answer first.
+    /// Whether this node counts towards read quorums. After a disk loss, a single other node may hold a write
+    /// that this one has acknowledged. After a membership change, a single remaining node may hold what a
+    /// majority of the old members has acknowledged. So all peers must respond first.
     pub(crate) fn vouches(&self) -> bool {
         self.origin().is_some() && self.knows_members() && self.disk.missing.is_empty()
     }
 
-    /// Whether the members are those that the disk names.
+    /// Whether the configured members are those recorded on disk.
     pub(crate) fn knows_members(&self) -> bool {
         self.disk.others.iter().eq(self.peers.iter().map(|peer| &peer.id))
     }

@@ -1,34 +1,37 @@
 use crate::Origin;
 
-/// How a node is doing.
+/// The status of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Status {
-    /// What the writes of this node are called. `None` until its first record is on disk. It changes if the disk is lost.
+    /// The origin of this node's writes. `None` until its first record is durable. It changes if the disk is
+    /// lost.
     pub origin: Option<Origin>,
-    /// The number of keys, including deleted ones.
+    /// The number of keys, including those that have only tombstones.
     pub keys: usize,
-    /// The number of deletions that some node has not seen yet.
+    /// The number of tombstones, which are kept until all nodes have seen them.
+    #[doc(alias = "tombstones")]
     pub deleted: usize,
-    /// What keys and values take, as [`Config::bytes_max`](super::Config::bytes_max) counts it.
+    /// The size of keys and values, as [`Config::bytes_max`](super::Config::bytes_max) counts it.
     pub bytes: usize,
-    /// The number of commands that wait for something.
+    /// The number of outstanding commands.
     pub requests: usize,
-    /// Whether the node's answers count for reads. They do once all other nodes have answered it since it was new, has lost its disk, or got
-    /// other members.
+    /// Whether the node counts towards read quorums. After its first start, a disk loss or a membership
+    /// change, that is the case once all other nodes have responded to it.
     pub vouches: bool,
-    /// What the node has ignored.
+    /// Counts of ignored messages.
     pub counters: Counters,
 }
 
-/// Messages that a node has ignored since it started.
+/// Counts of the messages that a node has ignored since it started.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Counters {
-    /// They came from nodes that are not members.
+    /// Messages from nodes that are not members.
     pub strangers: u64,
-    /// No correct node sends them.
+    /// Invalid messages.
     pub nonsense: u64,
-    /// Too many others waited for what comes before them, or for the disk. They are made up for at the next comparison.
+    /// Messages dropped because too many others were waiting for their base state or for the disk.
+    /// Anti-entropy repairs these losses.
     pub dropped: u64,
 }

@@ -13,7 +13,8 @@ use super::{
 };
 use crate::clock::{Clock, Dot, Origin};
 
-/// How many origins a clock may have: as many as a [`Seen`](crate::Seen) can be decoded with.
+/// The maximum number of origins in a clock, which is the most that a [`Seen`](crate::Seen) can be decoded
+/// with.
 const ORIGINS_MAX: usize = 65_536;
 
 impl Machine for Store {
@@ -42,7 +43,8 @@ impl Machine for Store {
         for (_, record) in &self.unsynced {
             record.hash(&mut hasher);
         }
-        (self.is_unborn, self.parts, self.knows_loss, self.ask_at.is_some(), self.turn).hash(&mut hasher);
+        (self.is_origin_pending, self.parts, self.knows_loss, self.ask_at.is_some(), self.turn)
+            .hash(&mut hasher);
     }
 }
 
@@ -58,7 +60,7 @@ impl Store {
         };
         let is_new = |dot: &Dot| self.issued.get(dot.actor) == 0;
         let new = seen.iter().filter(is_new).count();
-        if new > 0 && self.issued.len() + new >= ORIGINS_MAX || !is_sane(seen, &message) {
+        if new > 0 && self.issued.len() + new >= ORIGINS_MAX || !is_well_formed(seen, &message) {
             self.counters.nonsense += 1;
             return;
         }
@@ -82,8 +84,8 @@ impl Store {
         self.settle(out);
     }
 
-    /// Other nodes can know no more of this node's writes than the node itself, unless its disk was lost or replaced by an older
-    /// one. It then needs a new origin, because it would give new writes the names of those that it has lost.
+    /// Peers cannot know more of this node's writes than it does, unless its disk was lost or rolled back. It
+    /// then needs a new origin, or it would reuse the dots (write ids) of the lost writes.
     fn notice_lost_disk(&mut self, seen: &Clock, out: &mut OutboxOf<Self>) {
         let is_own = |origin: Origin| origin.node == self.config.id;
         let lost = |dot: &Dot| is_own(dot.actor) && !self.issued.contains(*dot);
@@ -104,9 +106,10 @@ impl Store {
         Origin { node: self.config.id, life: self.rng.draw() }
     }
 
-    /// Begins a new life, or goes on with other members. Either way, all others have to answer before this node counts for reads.
+    /// Records a new incarnation or a membership change. Either way, all peers must respond before this node
+    /// counts towards read quorums.
     fn begin(&mut self, origin: Origin, out: &mut OutboxOf<Self>) {
-        self.is_unborn = true;
+        self.is_origin_pending = true;
         let missing = self.peers.iter().map(|peer| peer.id).collect();
         self.issue(Record::Born { origin, missing }, out);
     }
@@ -117,13 +120,13 @@ impl Store {
         if !out.has_issued(upto) || covered == 0 {
             return;
         }
-        let (mut told, mut has_part) = (None, false);
+        let (mut pushed, mut has_part) = (None, false);
         for (_, record) in self.unsynced.range(..covered) {
             match record {
-                Record::Born { .. } => self.is_unborn = false,
+                Record::Born { .. } => self.is_origin_pending = false,
                 Record::Write { key, value, .. } => {
                     self.pending.remove(key, size(key, value.as_ref()));
-                    told = told.or(self.disk.origin.map(|origin| (origin, self.disk.seen.get(origin))));
+                    pushed = pushed.or(self.disk.origin.map(|origin| (origin, self.disk.seen.get(origin))));
                 }
                 Record::Learned { changes, .. } => has_part |= changes.part.is_some(),
                 Record::Purged { .. } => {}
@@ -143,15 +146,15 @@ impl Store {
             self.parts.are_unsynced = false;
             self.ask_for_next_part(out);
         }
-        if let Some((origin, told)) = told {
-            self.tell(origin, told, out);
+        if let Some((origin, pushed)) = pushed {
+            self.push_writes(origin, pushed, out);
         }
         self.acknowledge(out);
         self.settle(out);
     }
 
     fn on_wake(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if !self.is_unborn && (self.disk.origin.is_none() || !self.knows_members()) {
+        if !self.is_origin_pending && (self.disk.origin.is_none() || !self.knows_members()) {
             let origin = self.disk.origin.unwrap_or_else(|| self.draw_origin());
             self.begin(origin, out);
         }
@@ -161,13 +164,13 @@ impl Store {
         }
         if self.compare_at <= now {
             self.compare_at = now + self.config.compare_every;
-            self.compare(out);
+            self.anti_entropy(out);
         }
         self.expire(now, out);
     }
 
-    /// Finds out what this node or another one lacks, whatever messages were lost.
-    fn compare(&mut self, out: &mut OutboxOf<Self>) {
+    /// One round of anti-entropy, which repairs any loss of messages.
+    fn anti_entropy(&mut self, out: &mut OutboxOf<Self>) {
         self.purge(out);
         if self.parts.awaited > 0 && self.disk.collected.is_some() {
             self.parts.awaited -= 1;
@@ -181,8 +184,8 @@ impl Store {
     }
 }
 
-/// Whether a correct node could have sent this.
-fn is_sane(seen: &Clock, message: &Message) -> bool {
+/// Whether a message is well-formed.
+fn is_well_formed(seen: &Clock, message: &Message) -> bool {
     let is_clock = |clock: &Clock| clock.is_sorted() && clock.len() <= ORIGINS_MAX;
     let changes = match message {
         Message::Tell(changes) | Message::Answer { changes, .. } => changes,

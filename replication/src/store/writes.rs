@@ -2,10 +2,10 @@ use alloc::{collections::VecDeque, vec::Vec};
 
 use crate::clock::{Clock, Dot, Origin};
 
-/// Which key each write was about, for each origin in the order of its writes.
+/// An index from dots to keys, which lists each origin's writes in order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Writes {
-    /// Sorted by origin. Keys are places in the list of entries.
+    /// Sorted by origin. A key is represented by the index of its entry.
     origins: Vec<(Origin, VecDeque<(Dot, u32)>)>,
     len: usize,
 }
@@ -25,13 +25,13 @@ impl Writes {
         if writes.back().is_none_or(|(last, _)| last.counter < dot.counter) {
             writes.push_back((dot, entry));
         } else {
-            // A key that came with several versions was added before this one.
+            // A later write arrived first, as one of several versions of another key.
             let at = writes.partition_point(|(held, _)| held.counter < dot.counter);
             writes.insert(at, (dot, entry));
         }
     }
 
-    /// The entry of the key that this write was about. The key may have other versions by now.
+    /// The entry of this write's key. The key may have other versions by now.
     pub(crate) fn entry_of(&self, dot: Dot) -> Option<u32> {
         let at = self.origins.binary_search_by(|(origin, _)| origin.cmp(&dot.actor)).ok()?;
         let (_, writes) = self.origins.get(at)?;
