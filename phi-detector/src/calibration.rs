@@ -70,7 +70,12 @@ impl Calibration {
         self.on_heartbeat(detector, now, Some(stamp))
     }
 
-    fn on_heartbeat<M: Model>(&mut self, detector: &mut Detector<M>, now: Time, stamp: Option<Stamp>) -> Beat {
+    fn on_heartbeat<M: Model>(
+        &mut self,
+        detector: &mut Detector<M>,
+        now: Time,
+        stamp: Option<Stamp>,
+    ) -> Beat {
         let last = detector.last();
         // A heartbeat exactly at the horizon is not late, so use φ one nanosecond earlier.
         let before = Time::from_nanos(now.as_nanos().saturating_sub(1));
