@@ -1,8 +1,9 @@
-//! Is a history of a register linearizable? The search of J. Wing and C. Gong, *Testing and Verifying Concurrent Objects*,
-//! with the memo of G. Lowe, *Testing for Linearizability*. Run it: `cargo run -p quorate-consistency --example wing_gong`.
+//! A minimal linearizability checker for one register: the search of J. Wing and C. Gong, *Testing and
+//! Verifying Concurrent Objects*, with the memoization of G. Lowe, *Testing for Linearizability*. Run it:
+//! `cargo run -p quorate-consistency --example wing_gong`.
 //!
-//! In `src`, `linear` does the same for any object, in less time and with a budget, and explains its verdict; `weak` and `txn`
-//! judge weaker models and transactions.
+//! The crate's `linear` module does the same for any object, faster and with a budget, and explains its
+//! verdict. `weak` and `txn` check weaker models and transactions.
 #![allow(clippy::print_stdout, missing_docs, reason = "it answers a question, with the names of the papers")]
 
 use std::collections::BTreeSet;
@@ -18,14 +19,15 @@ pub struct Operation {
 #[derive(Clone, Copy, Debug)]
 pub enum Action {
     Write(u64),
-    /// With its result. A read that has not returned says nothing, so leave it out.
+    /// A read with its result. Leave out reads that did not return, since they constrain nothing.
     Read(u64),
 }
 
 /// Whether all operations can take effect one after the other, each between its call and its return. The register begins
 /// with 0.
 pub fn is_linearizable(history: &[Operation]) -> bool {
-    // What has taken effect, and the value after that. Lowe: it doesn't matter in which order, so try each pair once.
+    // The linearized operations and the resulting value. Their order does not matter, so each such pair is
+    // tried only once (Lowe).
     let mut seen = BTreeSet::new();
     let mut open = vec![(vec![false; history.len()], 0)];
     while let Some((done, value)) = open.pop() {
@@ -36,7 +38,7 @@ pub fn is_linearizable(history: &[Operation]) -> bool {
         if left().all(|(_, operation)| operation.returned.is_none()) {
             return true;
         }
-        // Wing and Gong: next comes one that was called before any of those left has returned.
+        // The next operation must have been called before any remaining one returned (Wing and Gong).
         let first_return = left().filter_map(|(_, operation)| operation.returned).min();
         for (at, operation) in
             left().filter(|(_, operation)| first_return.is_none_or(|first| operation.called < first))

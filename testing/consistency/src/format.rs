@@ -1,13 +1,13 @@
-//! Reads and writes recorded histories, in the formats of Jepsen, porcupine, AWDIT, Plume, `PolySI` and dbcop, and in
-//! this crate's own.
+//! Reads and writes history files in the formats of Jepsen, Porcupine, AWDIT, Plume, `PolySI` and dbcop, and
+//! in this crate's native format.
 //!
-//! [`Recording::read`] parses a text into [entries](Entry), and [`Recording::write`] writes entries in any format
-//! that can hold them. [`assemble()`] makes a [`History`](crate::History) of entries for a specification that is
-//! [`Recorded`], and [`Recording::transactions`] makes one of [transactions](crate::txn::History). Anything unknown
-//! is an error with its line, so no history is judged by a part of its file. [`assemble_bank`] and
-//! [`assemble_long_fork`] are for two of Jepsen's workloads.
+//! [`Recording::read`] parses a text into [entries](Entry), and [`Recording::write`] writes entries in any
+//! format that can represent them. [`assemble()`] builds a [`History`](crate::History) from entries, for a
+//! specification that implements [`Recorded`]. [`Recording::transactions`] builds a [transaction
+//! history](crate::txn::History), and [`assemble_bank`] and [`assemble_long_fork`] read two of Jepsen's
+//! workloads. Anything unrecognized is an error with its line number, so a file is never checked in part.
 //!
-//! An [`Object`] is a specification that is selected while the program runs. A [`Case`] judges entries by it, without
+//! An [`Object`] is a specification that is chosen at run time. A [`Case`] checks entries against it, without
 //! generic code.
 
 mod assemble;

@@ -1,8 +1,10 @@
-//! Random histories of correct objects and databases, or with a known mistake. Use them to test clients, checkers and
-//! this crate.
+//! Random histories of objects and databases, either correct or with a known violation. Use them to test
+//! checkers and other tools.
 //!
-//! The result depends only on the seed and the shape. [`right`] makes histories of any specification. With the
-//! feature `formats`, [`objects`] and [`transactions`] make recordings.
+//! The result depends only on the seed and the [`Shape`]. [`right`] generates correct histories of any
+//! specification. With the feature `formats`, [`objects`] and [`transactions`] generate recordings, and
+//! `plant` adds a violation. A simulated database shows only anomalies that its isolation level allows, and
+//! not all of those.
 
 mod rng;
 mod run;

@@ -12,7 +12,7 @@ pub use self::{
     refused::Refused,
 };
 
-/// The number of an operation in a history, in the order of invocations.
+/// The id of an operation in a history. Operations are numbered in invocation order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OpId(pub(crate) u32);
 
@@ -78,7 +78,7 @@ impl<O, R> Operation<O, R> {
     }
 }
 
-/// The beginning or the end of an operation. Failed operations have no events.
+/// The invocation or return of an operation. Failed operations have no events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     /// It was invoked.
@@ -87,11 +87,11 @@ pub enum Event {
     Return(OpId),
 }
 
-/// What the clients of an object did and saw, as a total order of invocations and returns.
+/// The history of an object: a total order of its clients' invocations and returns.
 ///
-/// Only this order counts as time: an operation precedes another if it returned before the other was invoked (Herlihy
-/// and Wing, *Linearizability*, §2). To make a history, use a [`HistoryBuilder`], or
-/// [intervals](History::from_intervals) of one clock.
+/// This order defines real time: an operation precedes another if it returned before the other was invoked
+/// (Herlihy and Wing, *Linearizability*, §2). Create a history with a [`HistoryBuilder`], or from
+/// [intervals](History::from_intervals) measured by one clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History<O, R> {
     pub(crate) operations: Vec<Operation<O, R>>,
@@ -130,10 +130,10 @@ impl<O, R> History<O, R> {
         &self.events
     }
 
-    /// Makes a history of operations with times on one clock. The intervals are closed, so two operations that touch
-    /// at one instant are concurrent.
+    /// Builds a history from operations that were timed by one clock. The intervals are closed, so two
+    /// operations that touch at one instant are concurrent.
     ///
-    /// Clocks of different machines are not suitable, unless you extend each interval by their error.
+    /// Timestamps from different hosts are not suitable, unless you widen each interval by the clock error.
     ///
     /// # Errors
     /// If an interval ends before it starts, or there are more than [`OPERATIONS_MAX`](Self::OPERATIONS_MAX)

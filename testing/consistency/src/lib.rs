@@ -34,17 +34,17 @@ pub use crate::{
     },
 };
 
-/// The examples in `docs/` are tests.
-#[cfg(doctest)]
-mod pages {
+/// Guides to the checkers.
+#[cfg(any(doc, doctest))]
+pub mod guide {
     #[doc = include_str!("../docs/formats.md")]
-    struct Formats;
+    pub mod formats {}
     #[doc = include_str!("../docs/isolation.md")]
-    struct Isolation;
+    pub mod isolation {}
     #[doc = include_str!("../docs/linearizability.md")]
-    struct Linearizability;
+    pub mod linearizability {}
     #[doc = include_str!("../docs/transactions.md")]
-    struct Transactions;
+    pub mod transactions {}
     #[doc = include_str!("../docs/weaker-models.md")]
-    struct WeakerModels;
+    pub mod weaker_models {}
 }

@@ -1,4 +1,4 @@
-//! Sequential specifications of objects.
+//! Sequential specifications (models) of objects.
 
 mod bag;
 mod cas_register;
@@ -37,10 +37,12 @@ pub use self::{
     unseen::Unseen,
 };
 
-/// A deterministic object: in each state, an operation with its result leads to at most one next state.
+/// The sequential specification (model) of a deterministic object: in each state, an operation with its
+/// result leads to at most one next state.
 ///
-/// All methods must be pure functions. Each one says what else it must satisfy. `tests/objects/specs.rs` checks this
-/// for the specifications of this crate.
+/// All methods must be pure functions. The optional ones speed up the search, which trusts them: each
+/// documents what it must satisfy.
+#[doc(alias = "model")]
 pub trait Spec {
     /// The operations.
     type Op;
@@ -84,15 +86,16 @@ pub trait Spec {
         Unseen::default()
     }
 
-    /// Whether `op` with this result only adds to the state, and whether it shows earlier additions.
+    /// Whether `op` with this result only adds to the state, and whether its result reveals earlier
+    /// additions.
     fn growth(&self, op: &Self::Op, ret: Option<&Self::Ret>) -> Growth {
         let _ = (op, ret);
         Growth::Other
     }
 
-    /// Whether `op`, which [shows](Growth::Shows) the state, can return `ret` now, or after calls that only add to
-    /// this state. If not, the search gives up the state long before `op` returns. So `false` must hold whatever is
-    /// added.
+    /// Whether `op`, which [reveals](Growth::Shows) the state, can return `ret` now, or after calls that only
+    /// add to this state. If not, the search abandons the state long before `op` returns. So return `false`
+    /// only if it holds whatever is added.
     fn may_show(&self, state: &Self::State, op: &Self::Op, ret: &Self::Ret) -> bool {
         let _ = (state, op, ret);
         true
@@ -105,7 +108,8 @@ pub trait Spec {
         true
     }
 
-    /// Checks all calls of one key at once, if there is a way that is faster than a search and just as exact.
+    /// A shortcut: checks all calls of one key without a search, if there is a faster method that is just as
+    /// exact.
     fn decide(&self, key: &Self::Key, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Option<Decision> {
         let _ = (key, calls);
         None
@@ -119,7 +123,7 @@ pub enum Growth {
     Other,
     /// It adds to the state, or leaves it unchanged.
     Adds,
-    /// Like `Adds`, and its result shows what had been added before.
+    /// Like `Adds`, and its result reveals the earlier additions.
     Shows,
 }
 
@@ -269,7 +273,7 @@ pub enum Decision {
     Linearizable(Vec<usize>),
     /// The calls are not linearizable.
     Illegal {
-        /// The call with the first return that no order explains.
+        /// The first call, in order of returns, that cannot be linearized.
         call: usize,
     },
 }

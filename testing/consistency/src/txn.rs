@@ -1,12 +1,14 @@
-//! Recorded transactions, and the functions that check them.
+//! Transaction histories, and checkers for their isolation levels and anomalies.
 //!
-//! A [`History`] holds transactions: the process of each, the order within each process, what each wrote and read,
-//! and whether it committed. [`check_weak`] checks registers whose values are written only once for read committed,
-//! read atomic and causal consistency. [`solve`] checks them for prefix consistency, snapshot isolation and
-//! serializability, which may take a search. [`check_list_append`] infers dependencies between transactions from
-//! lists that grow, and [`check_rw_register`] from registers. Both report anomalies by Adya's names, and
-//! [`Report::weakest_violated`] returns the models that these rule out. [`Bank`] and [`check_long_fork`] check two
-//! workloads by the values of their reads.
+//! A [`History`] records each transaction's process, reads, writes and outcome. The checkers need unique
+//! writes: each value is written to its key at most once.
+//!
+//! - [`check_weak`] checks registers for read committed, read atomic and causal consistency.
+//! - [`solve`] checks registers for prefix consistency, snapshot isolation and serializability, which may
+//!   need a search.
+//! - [`check_list_append`] and [`check_rw_register`] infer a dependency graph, as Elle does, and report
+//!   anomalies by Adya's names. [`Report::weakest_violated`] returns the models that these rule out.
+//! - [`Bank`] and [`check_long_fork`] check Jepsen's bank and long-fork workloads.
 
 mod anomaly;
 mod append;

@@ -1,4 +1,4 @@
-//! Stored tables, plans and progress from outside, and changes to ranges.
+//! Fuzzes stored placements, migration plans and their progress, and changes to range maps.
 #![allow(unreachable_pub, reason = "a library here, a module of a test in the crate that it tests")]
 
 use core::fmt::Debug;
@@ -15,8 +15,8 @@ pub mod model;
 
 use model::{Map, Model, Op, step};
 
-/// Decodes any bytes as a table, a plan or its progress. These are refused, or are equal after storing them again,
-/// keep their promises, and can be used. The first byte selects the type.
+/// Decodes arbitrary bytes as a placement, a migration plan or its progress. The value is either rejected, or
+/// it round-trips, satisfies its invariants and can be used. The first byte selects the type.
 pub fn stored(data: &[u8]) {
     let Some((kind, bytes)) = data.split_first() else { return };
     match kind % 12 {
@@ -66,7 +66,7 @@ fn comes_back<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) {
 }
 
 fn ring(bytes: &[u8]) {
-    /// A weight takes only a few bytes, but can create as many tokens as a ring may have.
+    /// A weight takes only a few bytes, but can create the maximum number of tokens.
     const TOKENS_MAX: usize = 10_000;
     let ring = postcard::from_bytes::<Ring>(bytes).ok().filter(|ring| ring.token_count() <= TOKENS_MAX);
     if let Some(ring) = ring {
@@ -97,7 +97,7 @@ fn slots(table: Option<Slots>) {
     }
 }
 
-/// Every slot has an owner, and no node has two copies.
+/// Every slot has an owner, and no node has two replicas of a slot.
 fn sound(table: &Slots) {
     for slot in 0..table.count() {
         let replicas = table.replicas(slot);
@@ -107,7 +107,7 @@ fn sound(table: &Slots) {
     }
 }
 
-/// Each wave leaves every region its copies. After the last one, they are where the plan wants them.
+/// No wave of moves reduces a region's replicas. After the last wave, they are at their planned nodes.
 fn carried_out<R: Region>(plan: &Plan<R>) {
     let moves = plan.move_count() as usize;
     assert_eq!(plan.moves().count(), moves);

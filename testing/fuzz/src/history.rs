@@ -1,4 +1,4 @@
-//! Recorded histories: reading them in every format, and judging them.
+//! Fuzzes the parsers and checkers of recorded histories.
 
 use quorate_consistency::{
     Options, Verdict,
@@ -9,8 +9,9 @@ use quorate_consistency::{
     txn::{self, Level, ListOp, RegisterOp, WeakOptions, check_list_append, check_weak},
 };
 
-/// Reads any bytes in every format. They are refused with a line that exists, or become a recording that the native
-/// format can hold. Every other format can hold it or refuses it, and reading it again gives the same recording.
+/// Parses arbitrary bytes in every format. They are either rejected with an existing line number, or give a
+/// recording that the native format can represent. Every other format either rejects that recording or
+/// round-trips it.
 pub fn bytes(data: &[u8]) {
     let text = match text(data) {
         Ok(text) => text,
@@ -68,13 +69,13 @@ fn depth(recording: &Recording) -> usize {
     entries.chain([recording.header.init.as_ref()]).flatten().map(of).max().unwrap_or(0)
 }
 
-/// The largest number of operations to judge, because the search for an order can take long.
+/// The largest number of operations to check, because the search can take long.
 const OPERATIONS_MAX: usize = 64;
 /// The largest number of search steps.
 const STEPS: u64 = 3_000;
 
-/// A model refuses a readable history with a line that exists, or judges it. If the verdict has an order, that order
-/// explains the history.
+/// Each model either rejects a parsed history with an existing line number, or checks it. If the verdict
+/// contains an order, that order is valid.
 pub fn judged(data: &[u8]) {
     let Some((model, rest)) = data.split_first() else { return };
     let Ok(text) = text(rest) else { return };

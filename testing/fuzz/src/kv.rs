@@ -1,4 +1,4 @@
-//! Requests from clients, and batches from the log.
+//! Fuzzes client requests and batches from the log.
 
 #[path = "../../../store/kv/src/server/inline.rs"]
 mod inline;
@@ -17,11 +17,11 @@ use self::request::{Decoded, Decoder, ProtocolError};
 /// The longest command. It is short, so that inputs reach the limit.
 const COMMAND_BYTES_MAX: usize = 1_000;
 
-/// Splitting the input differently gives the same requests and the same error. No request exceeds its limit, and no
-/// operation is larger than what it was charged for. The store answers each one.
+/// Requests and errors do not depend on how the input is split. No request exceeds its limit, and no
+/// operation is larger than what it was charged for. The store responds to each one.
 ///
-/// The first byte is the length of the chunks. Inputs that are longer than a line may be are skipped: the decoder
-/// refuses a line as soon as it is too long, and when that happens depends on the chunks.
+/// The first byte is the chunk length. Inputs longer than the line limit are skipped: the decoder rejects a
+/// line as soon as it is too long, and when that happens depends on the chunks.
 pub fn requests(data: &[u8]) {
     let Some((chunk, stream)) = data.split_first() else { return };
     if stream.len() >= LINE_BYTES_MAX {
@@ -101,10 +101,10 @@ fn batch_of(operation: Operation) -> Batch {
     batch
 }
 
-/// Equal batches in equal order give equal stores and equal answers. A store can be restored from its parts. Only
-/// EXPIRE may take it over the memory limit of the operation.
+/// The same batches in the same order give equal stores and responses. A store can be restored from its
+/// snapshot chunks. Only EXPIRE may take it over the operation's memory limit.
 ///
-/// The first byte is the length of the parts.
+/// The first byte is the chunk length.
 pub fn batches(data: &[u8]) {
     let Some((part_bytes, mut rest)) = data.split_first() else { return };
     let (mut one, mut other) = (Store::new(), Store::new());
@@ -122,7 +122,7 @@ pub fn batches(data: &[u8]) {
     let restored = Store::restore(&parts).expect("the parts of a store");
     assert!(restored == one, "restored, it is another store");
     assert_eq!(restored.usage(), one.usage());
-    // Also take the input itself for a part of a store. It is refused, or becomes a store.
+    // Also treat the input itself as a snapshot chunk. It is either rejected or restores a store.
     if let Ok(store) = Store::restore(&[Bytes::copy_from_slice(rest)]) {
         assert!(Store::restore(&store.parts(3)).as_ref() == Ok(&store), "what was restored is no store");
     }
@@ -138,7 +138,8 @@ fn apply_singly(store: &mut Store, batch: &Batch) -> Vec<Reply> {
         // removes.
         replies.extend(store.apply(Batch { operations: vec![operation.clone()], ..batch.clone() }));
         let (bytes, max) = (store.usage().bytes, batch.memory_bytes_max);
-        // As in Redis, operations that free memory later are never refused. EXPIRE needs a little memory at first.
+        // As in Redis, operations that free memory later are never rejected. EXPIRE needs a little memory at
+        // first.
         let exempt = matches!(operation, Operation::Expire { .. });
         assert!(exempt || bytes <= before.max(max), "{operation:?} takes {bytes} of {max}, {before} before");
     }

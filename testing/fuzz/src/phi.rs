@@ -1,4 +1,5 @@
-//! A failure detector with one peer. The input contains settings, heartbeats, clocks and questions.
+//! Fuzzes a failure detector with one peer. The input contains settings, heartbeats, clock readings and
+//! queries.
 
 use std::time::Duration;
 
@@ -12,7 +13,8 @@ use quorate_phi_detector::{
     },
 };
 
-/// Settings are refused, or make a model. A detector with this model keeps its promises, whatever happens.
+/// Settings are either rejected or give a model. A detector with that model keeps its guarantees for any
+/// input.
 pub fn detector(data: &[u8]) {
     let mut script = Script(data);
     let Some(model) = script.model() else { return };

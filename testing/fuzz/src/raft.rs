@@ -1,4 +1,4 @@
-//! A Raft node whose peers may send anything, and journals with any contents.
+//! Fuzzes a Raft node with arbitrary messages, and its recovery with arbitrary log records.
 
 use core::{hash::Hasher as _, time::Duration};
 use std::{collections::BTreeSet, hash::DefaultHasher};
@@ -71,10 +71,15 @@ pub fn config(choice: u8, id: NodeId) -> Config {
     }
 }
 
-/// Feeds any inputs at any times, and checks these promises. There is no panic. Committed entries are in the log, and
-/// delivered entries are committed; neither number decreases. Each command has at most one answer. After a wake, the
-/// deadline is later; an early wake changes nothing. Steps, messages and records keep their limits. A checkpoint
-/// folds to the same image as the records. The node recovers from a crash that keeps all acknowledged records.
+/// Feeds arbitrary inputs at arbitrary times, and checks that:
+///
+/// - nothing panics;
+/// - committed entries are in the log, delivered entries are committed, and neither index decreases;
+/// - each command gets at most one response;
+/// - a wake moves the deadline forward, and an early wake changes nothing;
+/// - steps, messages and records stay within their limits;
+/// - a checkpoint folds to the same image as the records;
+/// - the node recovers from a crash that keeps all acknowledged records.
 ///
 /// The first byte selects the configuration. Then follow [`Turn`]s in postcard. Invalid ones are skipped byte by
 /// byte.
@@ -343,8 +348,8 @@ fn fold_of_checkpoint(raft: &Raft) -> Image {
 /// More records than an input can contain.
 const CHECKPOINT_RECORDS_MAX: u32 = 1 << 20;
 
-/// Decodes records from any bytes. They are refused or fold to an image. That image is refused, or a node recovers
-/// from it. Then the node's checkpoint is equal to the image, and the node can be woken.
+/// Decodes records from arbitrary bytes. They are either rejected or fold to an image. If a node accepts that
+/// image, its checkpoint equals the image, and it can be woken.
 ///
 /// The first byte selects the configuration. Then follow records in postcard. Invalid ones are skipped byte by byte.
 pub fn records(data: &[u8]) {

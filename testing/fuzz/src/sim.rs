@@ -1,8 +1,9 @@
-//! The text of simulator plans, which people write and corpora contain.
+//! Fuzzes the parser of the simulator's fault schedules.
 
 use quorate_sim::Plan;
 
-/// A text is refused with a position that exists, or is a plan. A printed plan parses to the same plan.
+/// A text is either rejected with an existing position, or is a plan that round-trips through printing and
+/// parsing.
 pub fn plan(data: &[u8]) {
     let Ok(text) = core::str::from_utf8(data) else { return };
     match text.parse::<Plan>() {

@@ -1,4 +1,4 @@
-//! Clocks from outside: as bytes, as text, and in logs.
+//! Fuzzes the binary, text and log formats of clocks.
 
 use core::fmt::Debug;
 
@@ -9,8 +9,8 @@ use quorate_vclock::{
     wire::{Actor, Limits, Wire},
 };
 
-/// Decodes any bytes as a clock. They are refused with an offset that exists, or are exactly the encoding of the
-/// decoded value. The API could have produced this value. The first byte selects the type.
+/// Decodes arbitrary bytes as a clock. They are either rejected with an existing offset, or are the canonical
+/// encoding of a value that the API can produce. The first byte selects the type.
 pub fn decode(data: &[u8]) {
     let Some((kind, bytes)) = data.split_first() else { return };
     match kind % 13 {
@@ -80,8 +80,8 @@ fn stamp(bytes: &[u8]) {
     }
 }
 
-/// Parses any text as a log and as a clock. It is refused with a line or a column that exists, or it is valid. A log
-/// can be checked, explained and drawn, and after writing it, reading gives the same events.
+/// Parses arbitrary text as a log and as a clock. An error names an existing line or column. An accepted log
+/// can be checked, explained and drawn, and its events round-trip.
 pub fn shiviz(data: &[u8]) {
     let Ok(text) = core::str::from_utf8(data) else { return };
     match text.parse::<VClock<String>>() {

@@ -1,7 +1,7 @@
-//! Frames and journals with any contents.
+//! Fuzzes the frame format and the write-ahead log format.
 //!
-//! A fuzzer does not guess checksums. So if the first byte is even, the input is the bytes themselves. If it is odd,
-//! the input is a script in postcard that writes them with correct checksums and then damages them.
+//! A fuzzer cannot guess checksums. If the first byte is even, the input is used as it is. If it is odd, the
+//! input is a script in postcard that writes valid frames and then corrupts them.
 
 use core::convert::Infallible;
 
@@ -112,7 +112,7 @@ pub enum Act {
     Raw(Vec<u8>),
 }
 
-/// A script that writes a journal and damages it.
+/// A script that writes a write-ahead log and corrupts it.
 #[derive(Serialize, Deserialize)]
 pub struct Script {
     /// The salt of the file.
@@ -125,8 +125,8 @@ pub struct Script {
     pub acts: Vec<Act>,
 }
 
-/// Reads a journal. If it is truncated where it ends, it has the same frames, and can be continued. Whatever is
-/// damaged, salvage finds all frames that a scan returns.
+/// Reads a write-ahead log. Truncated to its valid length, it has the same frames and can be appended to.
+/// Whatever is corrupted, salvage finds all frames that a scan returns.
 pub fn journal(data: &[u8]) {
     let Some((first, rest)) = data.split_first() else { return };
     if first % 2 == 0 {

@@ -1,11 +1,11 @@
-//! What stands around the content of a page and of a picture.
+//! The boilerplate around the content of an HTML page or SVG image.
 
 use alloc::{format, string::String};
 use core::fmt::Display;
 
 use crate::text::Escaped;
 
-/// An HTML page that needs no other file. Its Content-Security-Policy forbids the browser to load any.
+/// A self-contained HTML page. Its Content-Security-Policy blocks all external resources.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Page<'a> {
     /// The title, as plain text.
@@ -21,7 +21,8 @@ pub struct Page<'a> {
 }
 
 impl Page<'_> {
-    /// The whole page, with these values in the slots of the body. Values are markup: escape the text in them.
+    /// Renders the page, with these values in the slots of the body. Values are inserted as markup, so escape
+    /// any text in them.
     ///
     /// A slot without a value stays empty. A value that contains `{{slots}}` itself is not filled again.
     pub fn fill(&self, values: &[(&str, String)]) -> String {
@@ -59,7 +60,7 @@ fn fill(template: &str, values: &[(&str, String)]) -> String {
     filled + rest
 }
 
-/// An SVG picture as a file of its own. `drawn` is the markup in it, over a rectangle of the class `paper` that fills the picture.
+/// Renders a standalone SVG file. `drawn` is its markup, on a background rectangle of the class `paper`.
 pub fn picture<P: Display>(class: &str, (width, height): (P, P), style: &str, drawn: &str) -> String {
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" \

@@ -1,4 +1,4 @@
-//! Text that is escaped, and short enough for its place.
+//! Escaping and truncation of text.
 
 use alloc::{
     borrow::Cow,
@@ -9,7 +9,8 @@ use core::fmt::{self, Write as _};
 
 /// One line of text, escaped for HTML and SVG: between tags and in quoted attributes.
 ///
-/// Line ends and tabs become blanks. Characters that XML forbids or that change the direction of the text after them become U+FFFD.
+/// Line breaks and tabs become spaces. Characters that XML forbids, and bidirectional control characters,
+/// become U+FFFD.
 #[derive(Clone, Copy, Debug)]
 pub struct Escaped<'a>(pub &'a str);
 
@@ -33,18 +34,19 @@ impl fmt::Display for Escaped<'_> {
     }
 }
 
-/// [`Escaped`] for a text of several lines, which stay lines.
+/// Like [`Escaped`], but keeps line breaks.
 pub fn escaped_lines(text: &str) -> String {
     text.lines().map(|line| Escaped(line).to_string()).collect::<Vec<_>>().join("\n")
 }
 
-/// The text in at most `chars` characters (0 counts as 1): if it is longer, its beginning and an ellipsis.
+/// Truncates the text to at most `chars` characters (0 counts as 1), ending in an ellipsis if it was longer.
+#[doc(alias = "truncate")]
 pub fn shorten(text: &str, chars: usize) -> Cow<'_, str> {
     cut(text, chars, 0)
 }
 
-/// The text in at most `chars` characters: if it is longer, its beginning, an ellipsis and its end. Good for names and for values that
-/// grow, which differ at their ends.
+/// Truncates the text to at most `chars` characters by replacing its middle with an ellipsis. Use it for
+/// names and growing values, which differ at their ends.
 pub fn shorten_inside(text: &str, chars: usize) -> Cow<'_, str> {
     cut(text, chars, chars.saturating_sub(1) / 2)
 }

@@ -1,6 +1,5 @@
-//! Measures the exhaustive search in states per second: the register of `quorate_machine`, all invariants on, one
-//! thread.
-//! `cargo run --release -p quorate-sim --example explore -- "nodes 3, commands 2, wakes 2, crashes 1"`
+//! Measures model checking in states per second, for the register of `quorate_machine` with all invariants on
+//! one thread: `cargo run --release -p quorate-sim --example explore -- "nodes 3, commands 2"`
 #![allow(clippy::print_stdout, reason = "an example tells what it measured")]
 #![expect(clippy::disallowed_types, reason = "it measures seconds")]
 

@@ -1,9 +1,10 @@
 use core::time::Duration;
 
-/// How fast links and disks move bytes. The default has no limits.
+/// The bandwidth of links and disks. The default is unlimited.
 ///
-/// A message or record is as large as its subject says ([`Subject::message_bytes`](crate::Subject::message_bytes),
-/// [`Subject::record_bytes`](crate::Subject::record_bytes)), whatever it takes in real memory.
+/// The subject reports the size of each message and record
+/// ([`Subject::message_bytes`](crate::Subject::message_bytes),
+/// [`Subject::record_bytes`](crate::Subject::record_bytes)), regardless of how much memory it really uses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Bandwidth {
     pub(crate) link: Rate,
@@ -17,7 +18,8 @@ impl Bandwidth {
         Self { link: Rate(bytes_per_second), ..self }
     }
 
-    /// Limits each disk: syncs and checkpoints take longer by the bytes that they write. Zero means no limit.
+    /// Limits each disk: syncs and checkpoints take longer in proportion to the bytes written. Zero means no
+    /// limit.
     #[must_use]
     pub const fn disk(self, bytes_per_second: u64) -> Self {
         Self { disk: Rate(bytes_per_second), ..self }
@@ -29,7 +31,7 @@ impl Bandwidth {
 pub(crate) struct Rate(u64);
 
 impl Rate {
-    /// How long so many bytes take. They are counted only if there is a limit.
+    /// How long a transfer takes. `bytes` is called only if there is a limit.
     pub(crate) fn time_for(self, bytes: impl FnOnce() -> usize) -> Duration {
         if self.0 == 0 {
             return Duration::ZERO;

@@ -1,4 +1,4 @@
-//! The rules that every machine must keep, whatever its subject checks. Random runs and the explorer both apply them.
+//! The built-in invariants, which apply to every state machine. Both simulation and model checking use them.
 
 use core::fmt::Debug;
 

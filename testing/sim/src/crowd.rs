@@ -1,4 +1,4 @@
-//! Large groups: thousands of machines in one thread, without disks, plans or histories.
+//! Large-scale simulation: thousands of state machines in one thread, without disks, plans or histories.
 
 use core::{fmt, ops::Range, time::Duration};
 
@@ -6,9 +6,10 @@ use quorate_machine::{Chance, Effect, Input, InputOf, Machine, NodeId, OutboxOf,
 
 use crate::queue::Queue;
 
-/// Many machines on a network that delays and loses messages. [`Around`] routes the messages and receives the events.
+/// A large-scale simulation: many state machines on a network that delays and loses messages. [`Around`]
+/// routes the messages and receives the events.
 ///
-/// Use it to measure how time and traffic grow with the number of nodes. For faults of every kind, use a
+/// Use it to measure how time and traffic grow with the number of nodes. For other faults, use a
 /// [`Plan`](crate::Plan), which has at most 64 nodes.
 pub struct Crowd<M: Machine, A> {
     /// Routes the messages and receives the events.
@@ -21,10 +22,11 @@ pub struct Crowd<M: Machine, A> {
     loss: Chance,
 }
 
-/// The surroundings of the machines in a [`Crowd`]. Processes are numbered from 0 in the order in which they start.
+/// The environment of the state machines in a [`Crowd`]. Processes are numbered from 0 in the order in which
+/// they start.
 pub trait Around<M: Machine> {
-    /// Returns which process receives this message, and how much later than usual; `None` if no process does. You can
-    /// also count messages here.
+    /// Routes a message: returns the process that receives it and an additional delay, or `None` to drop it.
+    /// You can also count messages here.
     fn on_send(
         &mut self,
         now: Time,
@@ -33,7 +35,7 @@ pub trait Around<M: Machine> {
         message: &M::Message,
     ) -> Option<(usize, Duration)>;
 
-    /// A machine emitted an event.
+    /// Called when a state machine emits an event.
     fn on_event(&mut self, now: Time, process: usize, event: M::Event);
 }
 
@@ -53,7 +55,8 @@ enum What<M: Machine> {
 }
 
 impl<M: Machine, A: Around<M>> Crowd<M, A> {
-    /// A crowd without processes. Each message takes a time in `latency`, and is lost with the probability `loss`.
+    /// Creates an empty simulation. Each message takes a random time in `latency`, and is lost with
+    /// probability `loss`.
     pub fn new(seed: u64, latency: Range<Duration>, loss: Chance, around: A) -> Self {
         let (processes, queue) = (Vec::new(), Queue::new());
         Self { around, processes, queue, now: Time::ZERO, rng: Rng::new(seed), latency, loss }
@@ -74,7 +77,7 @@ impl<M: Machine, A: Around<M>> Crowd<M, A> {
         process
     }
 
-    /// Ends a process. The others are not told.
+    /// Stops a process without notifying the others.
     pub fn stop(&mut self, process: usize) {
         self.processes[process].machine = None;
     }
@@ -84,7 +87,7 @@ impl<M: Machine, A: Around<M>> Crowd<M, A> {
         self.processes[process].paused_until = self.now + span;
     }
 
-    /// Feeds an input to a machine immediately, without the network.
+    /// Passes an input to a state machine immediately, bypassing the network.
     pub fn feed(&mut self, process: usize, input: InputOf<M>) {
         let it = &mut self.processes[process];
         let Some(machine) = &mut it.machine else { return };
@@ -127,7 +130,7 @@ impl<M: Machine, A: Around<M>> Crowd<M, A> {
         self.processes.len()
     }
 
-    /// The machine of a process; `None` after it has ended.
+    /// The state machine of a process, or `None` after it has stopped.
     pub fn machine(&self, process: usize) -> Option<&M> {
         self.processes.get(process)?.machine.as_ref()
     }

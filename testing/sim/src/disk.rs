@@ -17,7 +17,7 @@ pub(crate) struct Disk<M: Durable> {
     syncing: Option<usize>,
     checkpoint: Option<Checkpoint<M>>,
     records_since_checkpoint: u32,
-    /// The latest durable ticket, and the latest one that the machine was told about.
+    /// The latest durable ticket, and the latest one that was acknowledged to the state machine.
     durable: Ticket,
     told: Ticket,
     /// The bytes of the records since the last checkpoint. Only kept if the plan damages bytes.
@@ -42,7 +42,7 @@ struct Checkpoint<M: Durable> {
 /// The effects of a crash on a disk.
 pub(crate) struct Losses {
     pub(crate) records: u64,
-    /// Whether records were durable although the machine had not been told.
+    /// Whether some records were durable but not yet acknowledged.
     pub(crate) never_told: bool,
     /// The state of the bytes.
     pub(crate) found: Found,
@@ -258,7 +258,7 @@ mod tests {
         fn checkpoint(&self, _: &mut dyn FnMut(u64)) {}
     }
 
-    /// The driver keeps its duties, whatever the order of syncs, checkpoints and crashes.
+    /// The disk keeps the storage contract, whatever the order of syncs, checkpoints and crashes.
     #[test]
     fn what_survives_is_a_prefix_that_holds_all_that_was_acknowledged() {
         let mut lost = 0;

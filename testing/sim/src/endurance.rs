@@ -17,8 +17,9 @@ use crate::{
 /// The settings of the endurance phase, which comes between the safety and the liveness phase
 /// ([`Subject::endurance`]).
 ///
-/// Some nodes get a [`LastingFault`], all others are healed and receive commands at a steady rate, numbered from 2³² on. They must keep
-/// [succeeding](Subject::is_success), and reach what [`Subject::under_load`] demands.
+/// Some nodes get a [`LastingFault`]. All others are healed and receive commands at a steady rate, numbered
+/// from 2³². Their commands must keep [succeeding](Subject::is_success), and [`Subject::under_load`] must be
+/// satisfied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Endurance {
     duration: Duration,
@@ -28,14 +29,14 @@ pub struct Endurance {
 }
 
 impl Endurance {
-    /// A phase of this `duration`, with one command per `interval` (at least a microsecond). The largest minority of all
-    /// nodes is broken.
+    /// Creates a phase of this `duration`, with one command per `interval` (at least a microsecond). By
+    /// default, the largest possible minority of the nodes is broken.
     pub fn new(duration: Duration, interval: Duration) -> Self {
         let interval = interval.max(Duration::from_micros(1));
         Self { duration, interval, stall_max: duration / 4, broken: None }
     }
 
-    /// The longest time without a successful command. By default a quarter of the phase.
+    /// Sets the longest allowed time without a successful command. The default is a quarter of the phase.
     #[must_use]
     pub const fn stall_max(self, stall_max: Duration) -> Self {
         Self { stall_max, ..self }
@@ -48,19 +49,20 @@ impl Endurance {
     }
 }
 
-/// What is wrong with a node throughout the endurance phase.
+/// A fault that lasts for the whole endurance phase.
+#[doc(alias = "gray failure")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum LastingFault {
     /// The process is down.
     Down,
-    /// The process restarts again and again, after up to two seconds of life.
+    /// The process keeps crashing, at most two seconds after each restart.
     CrashLoop,
-    /// The process is frozen. It gets its backlog when the phase is over.
+    /// The process is frozen. It handles its backlog when the phase is over.
     HungProcess,
     /// Each sync takes one to three seconds.
     SlowDisk,
-    /// No sync ends.
+    /// Syncs never complete.
     HungDisk,
     /// The node sends messages, but receives none.
     SendOnly,
@@ -79,7 +81,7 @@ impl LastingFault {
         Self::ReceiveOnly,
     ];
 
-    /// The name, for marks and messages.
+    /// The name used in coverage marks and messages.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Down => "down",

@@ -25,23 +25,24 @@ pub use self::{
 };
 use crate::{invariant::Step, subject::Subject};
 
-/// A subject that [`explore`] can search exhaustively.
+/// A subject that the model checker [`explore`] can search exhaustively.
 ///
-/// The search recognises states by their hashes, so derive `Hash` for messages, commands, records and images.
-/// Machines hash themselves ([`Machine::digest`](quorate_machine::Machine::digest)). [`Subject::config`],
-/// [`Subject::app`] and [`Subject::command`] get a plan that has only the scope's nodes and seed.
+/// The search identifies states by their hashes, so derive `Hash` for messages, commands, records and images.
+/// State machines are hashed with [`Machine::digest`](quorate_machine::Machine::digest). [`Subject::config`],
+/// [`Subject::app`] and [`Subject::command`] get a plan that contains only the scope's node count and seed.
 pub trait Explored:
     Subject<App: Clone + Hash, Machine: Durable<Message: Hash, Command: Hash, Record: Hash, Image: Hash>>
 {
-    /// What the checks remember of the steps so far (history variables). It is part of the state, so a smaller ghost
-    /// means fewer states. Use `()` if the checks look only at the present.
+    /// Ghost state (history variables): what the checks remember about earlier steps. It is part of each
+    /// explored state, so a smaller ghost means fewer states. Use `()` if the checks look only at the current
+    /// state.
     type Ghost: Clone + Default + Hash;
 
     /// Checks the state after one step of one node. As in [`Invariant::after`](crate::Invariant::after), the node's
     /// application has received the events, but the messages have not left and the records are not on disk yet.
     ///
     /// # Errors
-    /// Returns what is violated, and how.
+    /// Returns the violated invariant and the reason.
     fn check(
         &self,
         view: &View<'_, Self>,

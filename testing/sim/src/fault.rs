@@ -7,7 +7,7 @@ use quorate_machine::{NodeId, Time};
 pub struct NodeSet(u64);
 
 impl NodeSet {
-    /// No node.
+    /// The empty set.
     pub const EMPTY: Self = Self(0);
 
     /// The nodes n1 to `nodes`.
@@ -73,10 +73,10 @@ impl fmt::Debug for NodeSet {
     }
 }
 
-/// When a fault happens. Counts start at 1 and continue across restarts.
+/// When a fault is injected. Counts start at 1 and continue across restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Trigger {
-    /// At an instant of the world's clock.
+    /// At this global virtual time.
     At(Time),
     /// Right after the node handed its n-th record to its disk, with or without a ticket. The record is not synced
     /// yet. If the fault is a crash, the later effects of the same step never happen.
@@ -113,35 +113,37 @@ pub enum Trigger {
 pub enum Who {
     /// This node.
     Node(NodeId),
-    /// The node that triggered the fault. A fault at an instant has no such node.
+    /// The node that triggered the fault. Not valid with [`Trigger::At`].
     It,
 }
 
-/// The unsynced records that a crash destroys. Except with [`Loss::Subset`], the remaining records are a prefix that
-/// includes every acknowledged one.
+/// Which unsynced records a crash loses. Except with [`Loss::Subset`], the remaining records are a prefix
+/// that includes every acknowledged one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Loss {
-    /// None. All records are durable, although the machine was not told.
+    /// None. All records are durable, even those that were not acknowledged.
     Nothing,
     /// A random suffix.
     Suffix,
     /// All of them.
     All,
-    /// Any of them, whatever came before or after. No driver may do this, so use it only for machines that claim to
-    /// survive it.
+    /// A random subset. This breaks the storage contract, so use it only for state machines that claim to
+    /// tolerate it.
     Subset,
-    /// The last write is incomplete: the journal ends inside an unsynced record. Like `Suffix` if the subject does
-    /// not [encode](crate::Subject::encode) its records.
+    /// A torn write: the write-ahead log ends in the middle of an unsynced record. Same as `Suffix` if the
+    /// subject does not [encode](crate::Subject::encode) its records.
     Torn,
-    /// Each page of the journal's unsynced end may be written or missing, in any order. Like `Suffix` if the subject
-    /// does not encode its records.
+    /// Reordered writes: each unsynced page of the write-ahead log is independently written or missing. Same
+    /// as `Suffix` if the subject does not encode its records.
     Pages,
 }
 
-/// A fault.
+/// A fault that the simulator can inject.
+#[doc(alias("nemesis", "fault injection"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Fault {
-    /// The process ends, and restarts from its disk.
+    /// The process crashes, and later restarts from its disk.
+    #[doc(alias("kill", "bounce", "restart"))]
     Crash {
         /// The node.
         who: Who,
@@ -150,15 +152,16 @@ pub enum Fault {
         /// What its disk loses.
         loss: Loss,
     },
-    /// The process pauses, as in a long garbage collection or a guest's migration. Then it handles its backlog in
-    /// order, but late.
+    /// The process pauses, as in a long garbage collection or a VM migration. Afterwards it handles its
+    /// backlog in order.
     Pause {
         /// The node.
         who: Who,
         /// How long the pause lasts.
         span: Duration,
     },
-    /// Messages from one set to the other are lost.
+    /// A network partition: messages from one set of nodes to the other are lost.
+    #[doc(alias = "partition")]
     Cut {
         /// The senders.
         from: NodeSet,
@@ -166,17 +169,18 @@ pub enum Fault {
         to: NodeSet,
         /// Whether messages in the other direction are lost, too.
         both: bool,
-        /// How long the cut lasts.
+        /// How long the partition lasts.
         span: Duration,
     },
-    /// All messages from and to this node are lost.
+    /// Partitions one node from all others, in both directions.
     Isolate {
         /// The node.
         who: Who,
         /// How long the isolation lasts.
         span: Duration,
     },
-    /// Messages are held back, and arrive together at the end.
+    /// Messages are held back, and all delivered when the fault ends.
+    #[doc(alias = "hold")]
     Clog {
         /// The senders.
         from: NodeSet,
@@ -187,16 +191,16 @@ pub enum Fault {
         /// How long this lasts.
         span: Duration,
     },
-    /// The node's clock is set.
+    /// The node's clock jumps forward or back.
     Jump {
         /// The node.
         who: Who,
-        /// By how much.
+        /// The size of the jump.
         by: Duration,
         /// Whether the clock is set back.
         back: bool,
     },
-    /// New syncs take longer.
+    /// A slow disk: syncs that start during the fault take longer.
     Slow {
         /// The node.
         who: Who,
@@ -205,27 +209,30 @@ pub enum Fault {
         /// How long this lasts.
         span: Duration,
     },
-    /// The disk is full. The next write fails and ends the process, which restarts when there is space again.
+    /// The disk is full. The next write fails and the process exits. It restarts when there is space again.
+    #[doc(alias = "ENOSPC")]
     Full {
         /// The node.
         who: Who,
         /// How long the disk is full.
         span: Duration,
     },
-    /// The process ends and its disk is lost. The node stays down, unless
-    /// [`Subject::survives_wipe`](crate::Subject::survives_wipe) says that it may return.
+    /// Disk loss: the process stops and its disk is erased. The node stays down, unless
+    /// [`Subject::survives_wipe`](crate::Subject::survives_wipe) lets it return.
     Wipe {
         /// The node.
         who: Who,
-        /// How long a node that may return is down. It then starts with an empty disk.
+        /// How long the node is down, if it may return. It then starts with an empty disk.
         down: Duration,
     },
-    /// A few synced bits of the journal flip. The next start notices, and the node stays down.
+    /// Bit rot: a few synced bits of the write-ahead log flip. When the next start detects this, the node
+    /// stays down.
     Rot {
         /// The node.
         who: Who,
     },
-    /// One frame of the journal overwrites another. The next start notices, and the node stays down.
+    /// A misdirected write: one frame of the write-ahead log overwrites another. When the next start detects
+    /// this, the node stays down.
     Misdirect {
         /// The node.
         who: Who,

@@ -1,19 +1,19 @@
-//! Random plans. Each generator is a function of a seed and [`Bounds`].
+//! Random fault schedules. Each generator is a function from a seed and [`Bounds`] to a [`Plan`].
 //!
 //! No single distribution of faults finds every bug, so [`mix`] combines several:
 //!
-//! | generator | share | what it is good at |
+//! | generator | share | faults, and what they test |
 //! |---|---|---|
 //! | [`calm`] | 5 % | progress without faults; speed |
 //! | [`uniform`] | 15 % | every kind of fault at a low rate: duplicates, restarts |
-//! | [`swarm`] | 40 % | half of the kinds of faults, at log-uniform rates: extreme delays, stale state |
-//! | [`targeted`] | 25 % | like swarm, with crashes right after the n-th record, message or event: durability |
-//! | [`swizzle`] | 5 % | nodes are clogged one after the other, and freed in another order: catching up |
-//! | [`ladder`] | 5 % | each new leader is crashed or cut off |
-//! | [`priority`] | 5 % | some links are held back until the end: rare orders of few messages |
+//! | [`swarm`] | 40 % | a random half of the fault kinds, at log-uniform rates: extreme delays, stale state |
+//! | [`targeted`] | 25 % | swarm, plus crashes right after the n-th record, message or event: durability |
+//! | [`swizzle`] | 5 % | nodes are clogged one by one, and released in another order: catching up |
+//! | [`ladder`] | 5 % | each new leader is crashed or partitioned: elections |
+//! | [`priority`] | 5 % | a link is held back until the end: rare message orders |
 //!
-//! Generated plans never destroy the disks of more than a minority. No protocol survives the loss of all copies, so
-//! such plans would only raise false alarms.
+//! Generated plans destroy at most a minority of the disks. No protocol survives the loss of all replicas, so
+//! more would only cause false positives.
 
 mod draw;
 
@@ -30,7 +30,7 @@ use crate::{
     plan::{Burst, NetworkPlan, Plan},
 };
 
-/// The limits of generated plans. Set them to what the machine claims to survive.
+/// The limits of generated plans. Set them to what the state machine claims to tolerate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounds {
     /// The number of nodes.
@@ -41,24 +41,25 @@ pub struct Bounds {
     pub safety: Duration,
     /// The longest time that the healed core may take to recover.
     pub liveness: Duration,
-    /// The longest time for which a node is down, paused or cut off.
+    /// The longest time for which a node is down, paused or partitioned.
     pub outage_max: Duration,
     /// The longest delay of a message, except for spikes and replays.
     pub latency_max: Duration,
     /// The longest time that a sync takes.
     pub sync_max: Duration,
-    /// The largest number of faults at an instant, and of faults triggered by an event. Faults that destroy disks
-    /// come on top.
+    /// The largest number of timed faults, and of event-triggered faults. Faults that destroy disks are not
+    /// counted.
     pub faults_max: u64,
     /// The smallest number of records between two checkpoints; 0 for no checkpoints.
     pub checkpoint_every_min: u32,
-    /// The largest difference between clocks at the start.
+    /// The largest initial clock skew.
     pub offset_max: Duration,
-    /// The largest drift of a clock.
+    /// The largest clock drift, in parts per million.
     pub drift_ppm_max: u32,
-    /// How many disks may be wiped or damaged, at most a minority. Those nodes do not return.
+    /// How many disks may be wiped or corrupted, at most a minority. Those nodes do not return.
     pub disks_lost_max: u8,
-    /// Whether a crash may lose any subset of the unsynced records. Only for machines that claim to survive this.
+    /// Whether a crash may lose any subset of the unsynced records. Only for state machines that claim to
+    /// tolerate this.
     pub subsets: bool,
 }
 
@@ -125,7 +126,8 @@ pub fn uniform(seed: u64, bounds: &Bounds) -> Plan {
     plan
 }
 
-/// Each kind of fault is off in half of the plans. The others have rates and durations of every magnitude.
+/// Swarm testing: each kind of fault is off in half of the plans. The rates and durations of the others vary
+/// over orders of magnitude.
 pub fn swarm(seed: u64, bounds: &Bounds) -> Plan {
     let mut rng = Rng::new(seed).fork(SWARM);
     let mut plan = base(seed, bounds, &mut rng);
@@ -157,8 +159,8 @@ pub fn targeted(seed: u64, bounds: &Bounds) -> Plan {
     plan
 }
 
-/// Clogs all links of some nodes, one node after the other, and frees them in another order. FoundationDB's simulator
-/// found this good at reaching deep trouble.
+/// Clogs all links of some nodes, one node after the other, and releases them in another order. This is the
+/// swizzle-clogging of FoundationDB's simulator.
 pub fn swizzle(seed: u64, bounds: &Bounds) -> Plan {
     let mut rng = Rng::new(seed).fork(SWIZZLE);
     let mut plan = base(seed, bounds, &mut rng);
@@ -181,9 +183,10 @@ pub fn swizzle(seed: u64, bounds: &Bounds) -> Plan {
     plan
 }
 
-/// A mild plan that holds one link back from some node's n-th message until the safety phase ends. Like a random
-/// scheduler with few priority changes, this finds each order of few events with a fair chance (Burckhardt et al., *A
-/// Randomized Scheduler with Probabilistic Guarantees of Finding Bugs*, 2010).
+/// A mild plan that holds back one link from some node's n-th message until the safety phase ends. Like a
+/// random scheduler with few priority changes (PCT), it has a fair chance of finding any bug that depends on
+/// the order of a few events (Burckhardt et al., *A Randomized Scheduler with Probabilistic Guarantees of
+/// Finding Bugs*, 2010).
 pub fn priority(seed: u64, bounds: &Bounds) -> Plan {
     let mut rng = Rng::new(seed).fork(PRIORITY);
     let mut plan = base(seed, bounds, &mut rng);
@@ -198,7 +201,7 @@ pub fn priority(seed: u64, bounds: &Bounds) -> Plan {
     plan
 }
 
-/// A mild plan that crashes, cuts off or pauses every new leader, until the limit of faults is reached.
+/// A mild plan that crashes, partitions or pauses every new leader, up to the limit on faults.
 pub fn ladder(seed: u64, bounds: &Bounds) -> Plan {
     let mut rng = Rng::new(seed).fork(LADDER);
     let mut plan = base(seed, bounds, &mut rng);

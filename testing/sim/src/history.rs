@@ -1,6 +1,6 @@
 use quorate_machine::{Tag, Time};
 
-/// What clients did and saw, ordered by the world's clock.
+/// The invocations and completions of client operations, in global virtual time order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History<Op> {
     entries: Vec<Entry<Op>>,
@@ -8,16 +8,18 @@ pub struct History<Op> {
     unkept: bool,
 }
 
-/// The beginning or the end of an operation. Without an end, the outcome is unknown, as with [`Kind::Info`].
+/// The invocation or completion of an operation. An operation that never completes has an unknown outcome, as
+/// with [`Kind::Info`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry<Op> {
-    /// The client, which does one operation at a time. Often each command is a client of its own, named by its tag.
+    /// The client, which runs one operation at a time. Often each command is its own client, identified by
+    /// its tag.
     pub process: Tag,
-    /// Whether this is the beginning, or which end.
+    /// Whether this is the invocation, or which kind of completion.
     pub kind: Kind,
     /// The operation, or its result.
     pub op: Op,
-    /// The time by the world's clock.
+    /// The global virtual time.
     pub at: Time,
 }
 
@@ -44,7 +46,7 @@ impl<Op> History<Op> {
         Self { entries: Vec::new(), unkept: true }
     }
 
-    /// Records the beginning or the end of an operation.
+    /// Records the invocation or completion of an operation.
     pub fn push(&mut self, process: Tag, kind: Kind, op: Op, at: Time) {
         if !self.unkept {
             self.entries.push(Entry { process, kind, op, at });

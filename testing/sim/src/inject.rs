@@ -1,4 +1,4 @@
-//! Starts and ends processes, and carries out all other faults of a plan.
+//! Fault injection: starts and stops processes, and applies all other faults of a plan.
 
 use core::time::Duration;
 

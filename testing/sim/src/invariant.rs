@@ -9,7 +9,7 @@ use crate::{
     subject::{EffectOf, OpOf, Subject},
 };
 
-/// Something that must always hold. An invariant may keep state, since each run creates its own.
+/// A property that must always hold. An invariant may keep state, since each run creates its own.
 pub trait Invariant<S: Subject> {
     /// The name, which appears in verdicts. `shrink` also uses it to compare failures.
     fn name(&self) -> &'static str;
@@ -23,7 +23,8 @@ pub trait Invariant<S: Subject> {
         Ok(())
     }
 
-    /// Checks whether the healed core has recovered. This is called repeatedly, and only the last answer counts.
+    /// The liveness check: whether the healed core has recovered. This is called repeatedly, and only the
+    /// last result counts.
     ///
     /// # Errors
     /// Returns what is missing. The verdict is then [`Stuck`](crate::Verdict::Stuck).
@@ -31,7 +32,7 @@ pub trait Invariant<S: Subject> {
         Ok(())
     }
 
-    /// Checks the whole run, mostly its history, after the end.
+    /// Checks the whole run, typically its history, after it has ended.
     ///
     /// # Errors
     /// Returns how the invariant is violated, or why the check could not decide.
@@ -40,7 +41,7 @@ pub trait Invariant<S: Subject> {
     }
 }
 
-/// An invariant that needs no type of its own: what it checks after every step.
+/// Creates an invariant from a closure that is called after every step.
 pub fn invariant<S: Subject>(
     name: &'static str,
     check: impl FnMut(&View<'_, S>, &Step<'_, S>) -> Result<(), String> + 'static,
@@ -63,7 +64,8 @@ impl<S: Subject, F: FnMut(&View<'_, S>, &Step<'_, S>) -> Result<(), String>> Inv
     }
 }
 
-/// The objection of an [`Invariant`] to a whole run. A plain string becomes a violation.
+/// The error of [`Invariant::at_end`]: a violation, or an undecided check. A `String` converts to a
+/// violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Objection {
     why: String,
@@ -82,7 +84,7 @@ impl Objection {
         Self { why: why.into(), explanation: None, is_known: false }
     }
 
-    /// Adds an explanation of several lines, which the report shows beside its verdict.
+    /// Adds a multi-line explanation, which the report shows with its verdict.
     #[must_use]
     pub fn explained(self, explanation: impl Into<String>) -> Self {
         Self { explanation: Some(explanation.into()), ..self }
@@ -124,7 +126,7 @@ pub trait Observer<S: Subject> {
     fn at_end(&mut self, _view: &View<'_, S>, _verdict: &Verdict) {}
 }
 
-/// A view of the cluster.
+/// A read-only view of the cluster.
 #[derive(Debug)]
 pub struct View<'a, S: Subject> {
     pub(crate) nodes: &'a [Node<S>],
@@ -156,7 +158,7 @@ impl<'a, S: Subject> View<'a, S> {
         self.plan
     }
 
-    /// The time by the world's clock.
+    /// The global virtual time. The nodes' own clocks may differ from it.
     pub const fn now(&self) -> Time {
         self.now
     }
@@ -172,7 +174,7 @@ impl<'a, S: Subject> View<'a, S> {
 pub struct Step<'a, S: Subject> {
     /// The node.
     pub node: NodeId,
-    /// The time by the node's own clock.
+    /// The time on the node's own clock.
     pub local: Time,
     /// The kind of its input.
     pub kind: StepKind,
@@ -183,13 +185,13 @@ pub struct Step<'a, S: Subject> {
 /// The kind of a node's input, without the contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum StepKind {
-    /// No input: the machine has just been recovered.
+    /// No input: the state machine has just started or restarted.
     Started,
     /// A message from this node.
     Receive(NodeId),
     /// A command.
     Submit(Tag),
-    /// An acknowledgement.
+    /// A sync acknowledgement.
     Persisted(Ticket),
     /// A wake.
     Wake,

@@ -18,9 +18,9 @@ use crate::{
 
 /// A call to an object: the operation and, if known, its result.
 ///
-/// With calls as operations, as in `type Op = Call<KvOp<u64>, KvRet>`, an application selects the specification for
-/// its history. It records `Call::asked(op)` when a client sends a request, and `Call::answered(op, ret)` when the
-/// client has the answer.
+/// An application chooses the specification for its history by using calls as its operations, as in
+/// `type Op = Call<KvOp<u64>, KvRet>`. It records `Call::asked(op)` when a client sends a request, and
+/// `Call::answered(op, ret)` when the client receives the response.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Call<O, R> {
     /// The operation.
@@ -61,8 +61,9 @@ impl<Op> History<Op> {
     /// Converts the history for the checkers of [`quorate_consistency`].
     ///
     /// # Errors
-    /// Returns why the history is malformed: an operation ends that has not begun, or succeeds without a result, or a
-    /// process starts an operation while its last one is open or after its outcome was unknown.
+    /// Returns why the history is malformed: an operation completes without an invocation, or succeeds
+    /// without a result; or a process invokes an operation while its previous one is open or has an unknown
+    /// outcome.
     pub fn judged<M: Nondeterministic>(&self) -> Result<HistoryOf<M>, String>
     where
         Op: Judged<M>,
@@ -95,12 +96,12 @@ impl<Op> History<Op> {
     }
 }
 
-/// The invariant that the history is linearizable: one order of all operations explains every result and respects
-/// real time (Herlihy and Wing, *Linearizability*, 1990).
+/// The invariant that the history is linearizable: some total order of the operations respects real time and
+/// is legal for the specification (Herlihy and Wing, *Linearizability*, 1990).
 ///
-/// The history is judged once, at the end of the run. The search has a limited number of steps, so that the verdict
-/// is the same on every machine. If the steps do not suffice, the verdict is [undecided](crate::Verdict::Undecided).
-/// A violation is explained in [`Report::explanation`](crate::Report::explanation).
+/// The history is checked once, at the end of the run. The search is limited in steps, so the verdict is the
+/// same on every host. If it reaches the limit, the verdict is [undecided](crate::Verdict::Undecided).
+/// [`Report::explanation`](crate::Report::explanation) explains a violation.
 ///
 /// ```
 /// use quorate_consistency::spec::{Register, RegisterOp, RegisterRet};
@@ -110,7 +111,8 @@ impl<Op> History<Op> {
 /// let mut history = History::new();
 /// for (client, value) in [(1, 7), (2, 8)] {
 ///     history.push(Tag(client), Kind::Invoke, Call::asked(RegisterOp::Write(value)), Time::ZERO);
-///     history.push(Tag(client), Kind::Ok, Call::answered(RegisterOp::Write(value), RegisterRet::Written), Time::ZERO);
+///     let written = Call::answered(RegisterOp::Write(value), RegisterRet::Written);
+///     history.push(Tag(client), Kind::Ok, written, Time::ZERO);
 /// }
 /// let register = Linearizable::new(Register { initial: 0 });
 /// assert!(register.judge(&history).is_ok());
@@ -134,17 +136,17 @@ pub struct Linearizable<M> {
 }
 
 impl<M> Linearizable<M> {
-    /// More steps than the history of a run with some hundred operations needs. They take a few seconds at most.
+    /// The default step limit. It is enough for a few hundred operations, and takes a few seconds at most.
     pub const STEPS_MAX: u64 = 5_000_000;
     /// The largest number of operations in an explanation.
     const SHOWN: usize = 12;
 
-    /// Judges by this specification, in at most [`STEPS_MAX`](Self::STEPS_MAX) steps.
+    /// Checks against this specification, in at most [`STEPS_MAX`](Self::STEPS_MAX) steps.
     pub const fn new(spec: M) -> Self {
         Self { spec, steps_max: Self::STEPS_MAX }
     }
 
-    /// Changes the limit of steps.
+    /// Sets the step limit.
     #[must_use]
     pub fn steps_max(self, steps_max: u64) -> Self {
         Self { steps_max, ..self }
@@ -152,11 +154,11 @@ impl<M> Linearizable<M> {
 }
 
 impl<M: Nondeterministic<Op: Debug, Ret: Debug, State: Debug, Key: Debug>> Linearizable<M> {
-    /// Judges a history.
+    /// Checks a history.
     ///
     /// # Errors
-    /// Returns the reason if the history is not linearizable, if the steps did not suffice, or if the history is
-    /// [malformed](History::judged).
+    /// Returns the reason if the history is not linearizable, if the step limit was reached, or if the
+    /// history is [malformed](History::judged).
     pub fn judge<Op: Judged<M>>(&self, history: &History<Op>) -> Result<(), Objection> {
         let judged = history.judged::<M>().map_err(Objection::undecided)?;
         match self.search(&judged, Options::default()) {

@@ -1,21 +1,21 @@
-//! Laws that every machine must keep, whatever its protocol. A macro turns each law into a `#[test]`.
+//! Property tests that apply to every state machine, whatever its protocol. The API calls a property a *law*.
 //!
-//! A law feeds a random script (plausible messages, commands, acknowledgements, wakes) to one machine, and checks
-//! every step. [`machine_laws!`](crate::machine_laws) runs each law with many seeds and ever longer scripts, and
-//! prints the seed that fails. `LAWS_SEED=N` runs that seed alone. `LAWS_BLESS=1` rewrites the files of [`Golden`]
-//! bytes.
+//! Each test feeds a random script of plausible messages, commands, sync acknowledgements and wakes to one
+//! state machine, and checks every step. [`machine_laws!`](crate::machine_laws) generates a `#[test]` per
+//! property, which tries many seeds with longer and longer scripts, and prints the seed that fails.
+//! `LAWS_SEED=N` runs only that seed. `LAWS_BLESS=1` rewrites the [`Golden`] files.
 //!
-//! The cluster has at most five nodes. Most scripts have up to a few hundred inputs, those of `bounded_state` up to a
-//! few thousand and a thousand copies of one message. So it only finds state that outgrows the claimed bound by then.
+//! The cluster has at most five nodes. Most scripts have up to a few hundred inputs. Those of `bounded_state`
+//! have up to a few thousand, plus a thousand duplicates of one message, so slower growth goes unnoticed.
 //!
-//! | law | what it finds |
+//! | property | what it finds |
 //! |---|---|
 //! | [`deterministic`] | clocks, hash-map order, random numbers of the operating system |
 //! | [`forks_identically`] | state shared between clones |
 //! | [`shifts_with_time`] | rules that depend on the absolute time |
 //! | [`total_on_garbage`] | panics caused by peers or clocks |
 //! | [`bounded`] | steps with too many effects |
-//! | [`answers_once`] | commands that are answered twice, answers without a command |
+//! | [`answers_once`] | two responses to one command, responses without a command |
 //! | [`early_wake_is_a_no_op`] | work that depends on when the machine is woken |
 //! | [`due_wake_progresses`] | timer storms |
 //! | [`tickets_rise`] | acknowledgements that are mistaken for others |
@@ -23,19 +23,20 @@
 //! | [`recovery_equals_the_fold`] | fields forgotten at a restart |
 //! | [`checkpoint_equals_the_fold`] | fields forgotten in a checkpoint |
 //! | [`prints_in_a_line`] | traces that are hard to read |
-//! | [`refuses_bad_configs`] (claimed) | dangerous configurations |
-//! | [`duplicates_are_harmless`] (claimed) | handlers that count messages |
-//! | [`nothing_leaks_before_its_ticket`] (claimed) | promises that a crash would break |
-//! | [`round_trips`] (claimed) | encodings that lose information |
-//! | [`golden_bytes`] (claimed) | encodings that older versions cannot read |
-//! | [`bounded_state`] (claimed) | queues that peers can fill |
-//! | [`accepted_configs_are_total`] (claimed) | configurations that should be refused |
-//! | [`commutes_with_renaming`] (claimed) | rules that depend on the order of ids |
-//! | [`decides_without_its_seed`] (claimed) | random numbers in decisions about safety |
+//! | [`refuses_bad_configs`] (optional) | unsafe configurations that are accepted |
+//! | [`duplicates_are_harmless`] (optional) | message handlers that are not idempotent |
+//! | [`nothing_leaks_before_its_ticket`] (optional) | promises that a crash would break |
+//! | [`round_trips`] (optional) | encodings that lose information |
+//! | [`golden_bytes`] (optional) | encodings that older versions cannot read |
+//! | [`bounded_state`] (optional) | queues that peers can fill |
+//! | [`accepted_configs_are_total`] (optional) | configurations that should be rejected |
+//! | [`commutes_with_renaming`] (optional) | rules that depend on the order of ids |
+//! | [`decides_without_its_seed`] (optional) | random numbers in decisions about safety |
 //!
-//! The claimed laws need information from [`Scripted`]. Without it they print "not claimed".
+//! A subject opts in to (*claims*) an optional property by implementing a method of [`Scripted`]. Otherwise
+//! the test prints "not claimed".
 //!
-//! Plain values, such as clocks, rings and detectors, have their own laws: [`values`].
+//! [`values`] has property tests for plain values, such as clocks, hash rings and failure detectors.
 //!
 
 mod claims;
@@ -76,31 +77,32 @@ pub use crate::laws::{
 use crate::plan::Plan;
 use crate::subject::{CommandOf, ConfigOf, EffectOf, ImageOf, MessageOf, RecordOf, Subject};
 
-/// What the laws need to know about a machine, in addition to how it runs.
+/// Generates inputs for the property tests, and declares which optional properties the state machine has.
 pub trait Scripted: Subject {
-    /// A message that could matter to this machine now. Use [`near`] for numbers close to its state, and
-    /// [`some_node`] for nodes. Then most messages are plausible, and some are nonsense.
+    /// Generates a message that is plausible in the current state. Use [`near`] for numbers and [`some_node`]
+    /// for node ids, so that most messages are plausible and some are invalid.
     fn message(&self, g: &mut Gen, near: &Self::Machine) -> MessageOf<Self>;
 
-    /// A command that could matter to this machine now. Include those with which its application answers events.
+    /// Generates a command that is plausible in the current state. Include the commands with which the
+    /// application responds to events.
     fn plausible_command(&self, g: &mut Gen, near: &Self::Machine) -> CommandOf<Self>;
 
     /// The largest number of effects of one step, in a cluster of at most five nodes.
     fn effects_max(&self) -> usize;
 
-    /// Configurations of node `id` that the machine must refuse.
+    /// Configurations of node `id` that the state machine must reject.
     fn bad_configs(&self, _id: NodeId) -> Vec<ConfigOf<Self>> {
         Vec::new()
     }
 
-    /// Any configuration of node `id`, sensible or not. It must depend only on the random numbers. This claims that
-    /// every configuration that the machine accepts is safe.
+    /// Generates an arbitrary configuration of node `id`, valid or not, from the random numbers alone.
+    /// Implementing this claims that every accepted configuration is safe.
     fn some_config(&self, _g: &mut Gen, _id: NodeId, _plan: &Plan) -> Option<ConfigOf<Self>> {
         None
     }
 
-    /// Claims that with this configuration, the state never takes more bytes, in a cluster of at most five nodes.
-    /// [`state_bytes`](Self::state_bytes) measures it.
+    /// An upper bound on the size of the state with this configuration, in a cluster of at most five nodes.
+    /// [`state_bytes`](Self::state_bytes) measures the size.
     fn state_bytes_max(&self, _config: &ConfigOf<Self>) -> Option<usize> {
         None
     }
@@ -111,7 +113,7 @@ pub trait Scripted: Subject {
         rig::hashed_bytes(machine)
     }
 
-    /// Claims that ids are only names, and says where they occur.
+    /// Claims that behaviour is symmetric in the node ids, and describes where ids occur.
     fn names(&self) -> Option<Names<Self>> {
         None
     }
@@ -121,12 +123,12 @@ pub trait Scripted: Subject {
         false
     }
 
-    /// Claims that these encodings never change.
+    /// The golden file of encodings that must never change.
     fn golden(&self) -> Option<Golden> {
         None
     }
 
-    /// Claims that a second copy of this message, right after the first, changes nothing and emits nothing.
+    /// Whether this message is idempotent: a duplicate right after it changes nothing and emits nothing.
     fn is_idempotent(&self, _message: &MessageOf<Self>) -> Option<bool> {
         None
     }
@@ -162,7 +164,7 @@ impl<S: Subject> fmt::Debug for Encoded<'_, S> {
     }
 }
 
-/// Creates a module with this name that has one `#[test]` for each of the [laws](crate::laws). The subject must
+/// Generates a module with one `#[test]` for each [property](crate::laws) of state machines. The subject must
 /// implement [`Scripted`](crate::laws::Scripted).
 ///
 /// ```text

@@ -190,7 +190,7 @@ impl<M: Clone> Network<M> {
         self.links[from * self.nodes + to].cuts == 0
     }
 
-    /// Cuts the links, or undoes one earlier cut.
+    /// Partitions the links, or heals one earlier partition.
     pub(crate) fn cut(&mut self, from: NodeSet, to: NodeSet, both: bool, mend: bool) {
         for a in places(from, self.nodes) {
             for b in places(to, self.nodes).filter(|b| *b != a) {

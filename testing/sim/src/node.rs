@@ -95,7 +95,7 @@ impl<S: Subject> Node<S> {
         self.id
     }
 
-    /// The running machine; `None` while the node is down.
+    /// The running state machine, or `None` while the node is down.
     pub const fn machine(&self) -> Option<&S::Machine> {
         self.machine.as_ref()
     }
@@ -105,7 +105,7 @@ impl<S: Subject> Node<S> {
         self.destroyed
     }
 
-    /// What is wrong with the node, during the endurance phase.
+    /// The node's fault during the endurance phase, if it has one.
     pub const fn lasting_fault(&self) -> Option<LastingFault> {
         self.lasting_fault
     }
@@ -130,7 +130,7 @@ impl<S: Subject> Node<S> {
         self.incarnation
     }
 
-    /// The commands that this instance has not answered yet.
+    /// The commands that this instance has not responded to yet.
     pub fn unanswered(&self) -> impl Iterator<Item = Tag> {
         self.open.iter().copied()
     }

@@ -1,4 +1,4 @@
-//! Damages messages, and checks whether their frames reveal it.
+//! Corrupts messages, and checks whether their frames detect it.
 
 use core::convert::Infallible;
 

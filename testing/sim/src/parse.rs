@@ -8,7 +8,7 @@ use crate::{
     plan::{Burst, Expect, LinkPlan, NetworkPlan, Plan, PlannedCommand, VERSION},
 };
 
-/// Why a text is not a plan, and where.
+/// An error from parsing a [`Plan`], with its position.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("line {line}, column {column}: {reason}")]
 pub struct PlanError {
@@ -20,7 +20,7 @@ pub struct PlanError {
     pub reason: PlanErrorReason,
 }
 
-/// Why a plan's text is refused.
+/// The reason for a [`PlanError`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum PlanErrorReason {
@@ -40,7 +40,7 @@ pub enum PlanErrorReason {
         /// The newest version understood.
         supported: u64,
     },
-    /// `it` is the node that triggered the fault, but an instant has no such node.
+    /// A timed fault targets `it`, which is valid only in a fault that a node triggers.
     #[error("`it` needs a trigger that a node sets off")]
     NobodySetItOff,
     /// The plan has no such node.

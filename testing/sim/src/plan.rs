@@ -4,9 +4,11 @@ use quorate_machine::{Chance, NodeId, Time};
 
 use crate::fault::{Fault, Loss, Trigger, Who};
 
-/// Everything that a run depends on besides the subject. A plan is text with one fault per line.
-/// [`Display`](fmt::Display) prints the differences from [`Plan::default`], and [`FromStr`](core::str::FromStr)
-/// parses them.
+/// A fault schedule, together with the workload and the seed: everything that a run depends on besides the
+/// subject.
+///
+/// As text, a plan has one setting, fault or command per line. [`Display`](fmt::Display) prints the
+/// differences from [`Plan::default`], and [`FromStr`](core::str::FromStr) parses them.
 ///
 /// ```
 /// use quorate_sim::Plan;
@@ -22,21 +24,22 @@ use crate::fault::{Fault, Loss, Trigger, Who};
 /// assert_eq!(plan.to_string().parse::<Plan>()?, plan);
 /// # Ok::<(), quorate_sim::PlanError>(())
 /// ```
+#[doc(alias("fault schedule", "schedule", "scenario"))]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     /// The seed for all random numbers of the run.
     pub seed: u64,
     /// The number of nodes (n1, n2, …), at most 64.
     pub nodes: u8,
-    /// The settings of every link.
+    /// The default settings of all links.
     pub network: NetworkPlan,
-    /// The links with other settings.
+    /// Links that override the default settings.
     pub links: Vec<LinkPlan>,
     /// The settings of every disk.
     pub disk: DiskPlan,
-    /// How much the nodes' clocks differ.
+    /// Clock skew, drift and timer lateness.
     pub clocks: ClockPlan,
-    /// How long the host collects more input when a machine wants to be woken at once.
+    /// How long the host collects more input when a state machine requests an immediate wake.
     pub batching: Range<Duration>,
     /// The length of the safety phase, in which faults happen.
     pub safety: Duration,
@@ -46,19 +49,19 @@ pub struct Plan {
     pub faults: Vec<(Trigger, Fault)>,
     /// The client commands.
     pub commands: Vec<PlannedCommand>,
-    /// How the run must end.
+    /// The expected outcome.
     pub expect: Expect,
 }
 
-/// How a run must end.
+/// The expected outcome of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Expect {
     /// All invariants hold, and the core recovers.
     #[default]
     Passed,
-    /// The plan destroys more disks than the machine claims to survive
-    /// ([`Subject::disks_lost_max`](crate::Subject::disks_lost_max)). No invariant is violated, but the cluster
-    /// cannot continue.
+    /// The plan destroys more disks than the state machine claims to tolerate
+    /// ([`Subject::disks_lost_max`](crate::Subject::disks_lost_max)). No invariant is violated, but the
+    /// cluster cannot continue.
     Unrecoverable,
 }
 
@@ -76,17 +79,17 @@ pub struct LinkPlan {
 /// The settings of directed links.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkPlan {
-    /// How long a message takes. In a wide range, messages overtake each other, unless the link is `fifo`.
+    /// The message delay. A wide range reorders messages, unless the link is `fifo`.
     pub latency: Range<Duration>,
-    /// How often a message takes up to `spike_span` longer.
+    /// The probability of a latency spike, which delays a message by up to `spike_span` more.
     pub spike: Chance,
     /// The longest additional delay.
     pub spike_span: Duration,
-    /// How often a message is lost.
+    /// The probability that a message is lost.
     pub loss: Chance,
-    /// How often a message arrives twice.
+    /// The probability that a message is duplicated.
     pub duplication: Chance,
-    /// How often sending a message also replays an old one, which may be from any link.
+    /// The probability that sending a message also replays an old one, which may be from any link.
     pub replay: Chance,
     /// The longest delay of a replayed message.
     pub replay_span: Duration,
@@ -96,11 +99,11 @@ pub struct NetworkPlan {
     pub burst: Burst,
     /// How many messages a link holds; it drops any more. 0 means no limit.
     pub capacity: u32,
-    /// How often a message arrives with flipped bits, which its checksum must reveal.
+    /// The probability that a message arrives with flipped bits, which its checksum must detect.
     pub corruption: Chance,
 }
 
-/// Loss in bursts: a link is good or bad, and changes between the two (Gilbert 1960, Elliott 1963).
+/// Bursty message loss in the Gilbert-Elliott model: a link alternates between a good and a bad state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Burst {
     /// The chance per message that a good link becomes bad.
@@ -116,24 +119,24 @@ pub struct Burst {
 pub struct DiskPlan {
     /// How long a sync takes.
     pub sync: Range<Duration>,
-    /// How long it takes after a sync until the machine is told.
+    /// The delay between the end of a sync and its acknowledgement to the state machine.
     pub tell: Range<Duration>,
-    /// How often an acknowledgement is repeated, up to 100 ms later.
+    /// The probability that an acknowledgement is duplicated, up to 100 ms later.
     pub repeat: Chance,
     /// A checkpoint is taken after this many records; 0 for never.
     pub checkpoint_every: u32,
-    /// How long a checkpoint takes to replace the journal.
+    /// How long a checkpoint takes to replace the write-ahead log.
     pub checkpoint: Range<Duration>,
 }
 
-/// How much the nodes' clocks differ. Each node draws its own offset and drift.
+/// Clock skew and drift. Each node gets its own random offset and drift within these limits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClockPlan {
-    /// The greatest difference at the start.
+    /// The largest initial clock skew.
     pub offset: Duration,
-    /// The greatest drift from the world's clock in either direction, in parts per million; below 500,000.
+    /// The largest drift from global virtual time in either direction, in parts per million; below 500,000.
     pub drift_ppm: u32,
-    /// How late a wake may come.
+    /// How late a timer may fire.
     pub lateness: Duration,
 }
 
@@ -188,7 +191,7 @@ impl Default for NetworkPlan {
 }
 
 impl Default for DiskPlan {
-    /// One to three milliseconds, told at once, no checkpoints.
+    /// Syncs take one to three milliseconds and are acknowledged immediately. There are no checkpoints.
     fn default() -> Self {
         Self {
             sync: Duration::from_millis(1)..Duration::from_millis(3),

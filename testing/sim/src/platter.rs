@@ -1,7 +1,7 @@
-//! The bytes of one node's journal, in the format of `quorate_wire`, and the damage to them.
+//! The bytes of one node's write-ahead log, in the format of `quorate_wire`, and their corruption.
 //!
-//! The bytes are kept as they were written, with the damage beside them, so what the format reads back can be compared with what was written. A node
-//! that finds damage stays down.
+//! The original bytes and the corruption are stored separately, so that what is read back can be compared
+//! with what was written. A node that detects corruption stays down.
 
 use core::{convert::Infallible, ops::Range};
 
@@ -11,7 +11,7 @@ use quorate_wire::journal::{Header, Scan, Writer};
 
 use crate::fault::Loss;
 
-/// A journal without damage, and the damage beside it. So what is read can be compared with what was written.
+/// An intact write-ahead log, and the corrupted bytes that overlay it.
 pub(crate) struct Platter {
     header: Header,
     writer: Writer,

@@ -1,37 +1,38 @@
-//! A run as plain data, from which plays, pictures and logs are made.
+//! A run as plain data, from which traces, diagrams and logs are made.
 
 use alloc::collections::VecDeque;
 use core::fmt::{self, Debug};
 
 use quorate_machine::{Effect, Input, NodeId, Tag, Ticket, Time};
 
-/// The latest moments of a run, in order. [`Display`](fmt::Display) prints them as text.
+/// The trace of a run: its latest events, in order. [`Display`](fmt::Display) prints it as text.
+#[doc(alias = "trace")]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recording {
     /// The number of nodes (n1, n2, …).
     pub nodes: u8,
-    /// How many earlier moments were dropped.
+    /// How many earlier events were dropped.
     pub forgotten: u64,
-    /// The moments.
+    /// The recorded events.
     pub moments: Vec<Moment>,
 }
 
-/// One thing that happened, with its time.
+/// A recorded event, with its time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Moment {
-    /// The time by the world's clock.
+    /// The global virtual time.
     pub at: Time,
     /// What happened.
     pub happening: Happening,
 }
 
-/// The kinds of moments.
+/// The kinds of recorded events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Happening {
-    /// A node had an input and produced effects.
+    /// A node processed an input and produced effects.
     Stepped(Stepped),
-    /// A copy of a message ended without reaching a machine.
+    /// A message, or a duplicate of it, was not delivered.
     Undelivered {
         /// The message, by its number in [`Done::Sent`].
         letter: u64,
@@ -47,25 +48,25 @@ pub enum Happening {
         /// The ticket that it acknowledges, if any.
         upto: Option<Ticket>,
     },
-    /// A checkpoint replaced the journal.
+    /// A checkpoint replaced the write-ahead log.
     Checkpointed {
         /// The node.
         node: NodeId,
         /// The ticket that it acknowledges, if any.
         upto: Option<Ticket>,
     },
-    /// A process ended.
+    /// A process crashed.
     Crashed {
         /// The node.
         node: NodeId,
         /// How many records its disk lost.
         lost: u64,
-        /// Whether the node stays down.
+        /// Whether the node stays down permanently.
         for_ever: bool,
     },
-    /// A fault of the plan struck.
+    /// A fault was injected.
     Fault {
-        /// The fault as the plan's text has it.
+        /// The fault, in the syntax of a plan.
         text: String,
         /// When the fault ends, if it lasts.
         until: Option<Time>,
@@ -80,7 +81,7 @@ pub enum Happening {
 /// One step of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stepped {
-    /// How many inputs all nodes had before this one.
+    /// How many inputs the whole cluster had processed before this one.
     pub seq: u64,
     /// The node.
     pub node: NodeId,
@@ -94,19 +95,20 @@ pub struct Stepped {
     pub portrait: Portrait,
 }
 
-/// A machine's state as text, from [`Subject::portrait`](crate::Subject::portrait).
+/// A state machine's role and state as text, from [`Subject::portrait`](crate::Subject::portrait).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Portrait {
     /// The role, such as `leader`. Nodes with the same role have the same colour.
     pub role: String,
-    /// The state, for people to read. Pictures show which lines changed, so write one fact per line, as `{:#?}` does.
+    /// The state in human-readable form. Diagrams show which lines changed, so write one fact per line, as
+    /// `{:#?}` does.
     pub state: String,
 }
 
-/// The input of a node.
+/// A recorded input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fed {
-    /// No input: the machine has just been recovered.
+    /// No input: the state machine has just started or restarted.
     Started,
     /// A message.
     Received {
@@ -124,13 +126,13 @@ pub enum Fed {
         /// The command.
         text: String,
     },
-    /// An acknowledgement.
+    /// A sync acknowledgement.
     Persisted(Ticket),
     /// A wake.
     Woken,
 }
 
-/// An effect.
+/// A recorded effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Done {
     /// The node sent a message.
@@ -151,7 +153,7 @@ pub enum Done {
         /// The contents.
         text: String,
     },
-    /// The machine emitted an event.
+    /// The state machine emitted an event.
     Told {
         /// The event.
         text: String,
@@ -166,11 +168,11 @@ pub enum Fate {
     Sent,
     /// Two copies are in flight.
     Duplicated,
-    /// It is in flight, and damaged.
+    /// It is in flight, and corrupted.
     Corrupted,
     /// It was lost.
     Lost,
-    /// A cut stopped it.
+    /// A partition dropped it.
     Cut,
     /// The link was full.
     Overflowed,
@@ -178,12 +180,12 @@ pub enum Fate {
     Missed,
     /// The receiver does not exist.
     Stray,
-    /// The run or the process ended before the message left.
+    /// The run ended or the process crashed before the message was sent.
     Prevented,
 }
 
 impl Fate {
-    /// A word for it; `None` for an ordinary message in flight.
+    /// A short description, or `None` for an ordinary message in flight.
     pub const fn word(self) -> Option<&'static str> {
         match self {
             Self::Sent => None,
@@ -200,7 +202,7 @@ impl Fate {
 }
 
 impl Recording {
-    /// The latest `lines` moments as text, one line each.
+    /// The latest `lines` events as text, one line each.
     pub fn play(&self, lines: usize) -> Vec<String> {
         let first = self.moments.len().saturating_sub(lines);
         self.moments.iter().skip(first).map(Moment::to_string).collect()
@@ -208,7 +210,7 @@ impl Recording {
 }
 
 impl Happening {
-    /// The node, if the moment belongs to a single one.
+    /// The node, if the event concerns a single one.
     pub const fn node(&self) -> Option<NodeId> {
         match self {
             Self::Stepped(step) => Some(step.node),

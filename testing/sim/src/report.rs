@@ -7,23 +7,25 @@ use crate::{plan::Expect, recording::Recording};
 pub struct Report {
     /// A hash over every step and the final states. Equal runs have equal fingerprints.
     pub fingerprint: u64,
-    /// How many inputs the machines had.
+    /// How many inputs the state machines processed.
     pub events: u64,
     /// How much virtual time passed.
     pub virtual_time: Duration,
     /// How the run ended.
     pub verdict: Verdict,
-    /// A long explanation of the verdict, for instance why no order explains a history.
+    /// A detailed explanation of the verdict, for example why a history is not linearizable.
     pub explanation: Option<String>,
-    /// How often things happened in the run.
+    /// Counts of messages, faults and other events.
     pub counters: Counters,
     /// How often each of the subject's [marks](crate::Subject::marks) was hit.
     pub marks: Marks,
-    /// The latest moments. Empty unless you ask for a recording.
+    /// The trace of the run. Empty unless the run was recorded.
     pub recording: Recording,
 }
 
-/// How often rare situations occurred. Use marks to check that a whole test suite reaches them.
+/// Coverage marks: how often each rare situation occurred. Use them to check that a test suite reaches these
+/// situations.
+#[doc(alias("coverage", "sometimes"))]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Marks(Vec<(&'static str, u64)>);
 
@@ -74,30 +76,30 @@ impl fmt::Display for Marks {
 pub enum Verdict {
     /// All invariants held, and the core recovered.
     Passed,
-    /// An invariant was violated.
+    /// A safety failure: an invariant was violated.
     Violated {
         /// The invariant.
         invariant: &'static str,
-        /// How many inputs the machines had had.
+        /// How many inputs had been processed.
         at: u64,
         /// How it was violated.
         why: String,
     },
-    /// An invariant could not be decided, because its search reached the limit of steps.
+    /// An invariant could not be decided, because its search reached the step limit.
     Undecided {
         /// The invariant.
         invariant: &'static str,
         /// The reason.
         why: String,
     },
-    /// The healed core did not recover.
+    /// A liveness failure: the healed nodes did not recover, or made no progress under load.
     Stuck {
-        /// The invariant that says so, or `at rest` for the subject itself.
+        /// The invariant that reported it, or `at rest` for [`Subject::at_rest`](crate::Subject::at_rest).
         invariant: &'static str,
         /// What is missing.
         why: String,
     },
-    /// The plan destroyed more disks than the machine claims to survive, so it is not to blame for stopping.
+    /// The plan destroyed more disks than the state machine claims to tolerate, so progress is not required.
     Unrecoverable {
         /// What was destroyed.
         why: String,
@@ -105,7 +107,7 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// Whether everything held.
+    /// Whether the run passed.
     pub const fn is_passed(&self) -> bool {
         matches!(self, Self::Passed)
     }
@@ -146,7 +148,7 @@ impl fmt::Display for Verdict {
 
 macro_rules! counters {
     ($($(#[$doc:meta])* $name:ident,)*) => {
-        /// How often things happened in a run or a whole check.
+        /// Counts of messages, faults and other events in a run or a whole check.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         #[non_exhaustive]
         pub struct Counters { $($(#[$doc])* pub $name: u64,)* }
@@ -169,11 +171,11 @@ macro_rules! counters {
 counters! {
     /// Messages handed to the network.
     sent,
-    /// Messages that arrived, copies included.
+    /// Messages delivered, including duplicates.
     delivered,
     /// Messages lost at random.
     lost,
-    /// Messages stopped by a cut.
+    /// Messages dropped by a partition.
     cut,
     /// Messages that arrived twice.
     duplicated,
@@ -183,7 +185,7 @@ counters! {
     spiked,
     /// Messages dropped by a full link.
     overflowed,
-    /// Messages that arrived damaged, and were discarded.
+    /// Messages that arrived corrupted and were discarded.
     corrupted,
     /// Messages to a node that was down.
     missed,
@@ -197,7 +199,7 @@ counters! {
     told,
     /// Records handed to the disks.
     persisted,
-    /// Syncs that ended.
+    /// Syncs completed.
     syncs,
     /// Crashes that lost nothing that was handed to the disk.
     crashes_losing_nothing,
@@ -207,25 +209,25 @@ counters! {
     crashes_losing_all,
     /// Crashes that lost any subset of the unsynced records.
     crashes_losing_subset,
-    /// Crashes that left an incomplete last write.
+    /// Crashes that left a torn write.
     crashes_torn,
-    /// Crashes that lost pages of the unsynced end of a journal.
+    /// Crashes that lost unsynced pages of a write-ahead log.
     crashes_losing_pages,
     /// Records that crashes destroyed.
     records_lost,
-    /// Crashes that left durable records of which the machine had not been told.
+    /// Crashes that left durable but unacknowledged records.
     never_told,
     /// Crashes between two effects of a step.
     crashes_mid_step,
-    /// Starts from an image.
+    /// Restarts from an image.
     restarts,
     /// Checkpoints started.
     checkpoints,
-    /// Checkpoints that replaced a journal.
+    /// Checkpoints completed.
     checkpoints_done,
     /// Pauses.
     pauses,
-    /// Cuts and isolations.
+    /// Partitions and isolations.
     cuts,
     /// Clogs.
     clogs,
@@ -235,21 +237,22 @@ counters! {
     jumps_back,
     /// Periods of slow syncs.
     slowed,
-    /// Processes that ended because their disk was full.
+    /// Processes that exited because their disk was full.
     filled,
     /// Disks that were wiped.
     wipes,
-    /// Journals with flipped bits in their synced part.
+    /// Write-ahead logs with bit rot in their synced part.
     rots,
-    /// Frames that overwrote others.
+    /// Misdirected writes.
     misdirections,
-    /// Starts that found a damaged journal.
+    /// Restarts that detected a corrupted write-ahead log.
     damage_noticed,
-    /// Starts that found a journal too short, because the format cannot reveal this damage.
+    /// Restarts that read a truncated write-ahead log, because the format cannot detect corruption at its
+    /// very end.
     damage_missed,
-    /// Faults triggered by an event rather than an instant.
+    /// Faults triggered by an event rather than a time.
     triggered,
-    /// Events that say that their node now leads.
+    /// Events that announced a new leader.
     leaders,
 }
 

@@ -1,4 +1,4 @@
-//! Checks that run at rest and at the end of a run, not after each step.
+//! Checks that run in the liveness phase and at the end of a run, rather than after each step.
 
 use core::{mem, time::Duration};
 

@@ -14,17 +14,17 @@ use crate::{
     world::{World, draws},
 };
 
-/// Runs the plan. The report depends only on the two arguments.
+/// Simulates one run of the plan. The report depends only on the two arguments.
 pub fn run<S: Subject>(subject: &S, plan: &Plan) -> Report {
     Run::new(subject, plan).go()
 }
 
-/// Runs the plan and records the latest `moments`.
+/// Simulates one run of the plan, and records its latest `moments` events.
 pub fn run_recorded<S: Subject>(subject: &S, plan: &Plan, moments: usize) -> Report {
     Run::new(subject, plan).recorded(moments).go()
 }
 
-/// A run that has not started yet.
+/// A builder for one simulated run.
 pub struct Run<'a, S: Subject> {
     subject: &'a S,
     plan: &'a Plan,
@@ -34,20 +34,20 @@ pub struct Run<'a, S: Subject> {
 }
 
 impl<'a, S: Subject> Run<'a, S> {
-    /// A run that records nothing except the history.
+    /// Prepares a run that records only the client history.
     pub const fn new(subject: &'a S, plan: &'a Plan) -> Self {
         Self { subject, plan, moments: 0, history: true, observer: None }
     }
 
-    /// Records the latest `moments`.
+    /// Records the latest `moments` events.
     #[must_use]
     pub const fn recorded(mut self, moments: usize) -> Self {
         self.moments = moments;
         self
     }
 
-    /// Drops the applications' history, so that long runs need no more memory than short ones. Invariants that judge
-    /// the history then see an empty one.
+    /// Discards the client history, so that memory does not grow with the length of the run, apart from four
+    /// bytes per planned command. Invariants that check the history then see an empty one.
     #[must_use]
     pub const fn without_history(mut self) -> Self {
         self.history = false;
@@ -61,7 +61,7 @@ impl<'a, S: Subject> Run<'a, S> {
         self
     }
 
-    /// Starts the run and returns the report.
+    /// Runs the simulation and returns the report.
     pub fn go(self) -> Report {
         let Self { subject, plan, moments, history, observer } = self;
         let mut world = World::new(subject, plan, Recorder::new(moments), observer);

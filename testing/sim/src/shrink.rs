@@ -1,4 +1,4 @@
-//! Reduces a failing plan to the parts that the failure needs.
+//! Shrinks a failing plan to the parts that the failure needs.
 
 mod ddmin;
 mod moments;
@@ -17,17 +17,19 @@ use crate::{
     subject::Subject,
 };
 
-/// Reduces the plan while it fails in the same way, in at most `runs` runs.
+/// Shrinks a failing plan while it still fails in the same way, in at most `runs` runs.
 ///
-/// Large parts go first: the time after the violation; then faults, differing links and commands, by delta debugging;
-/// then nodes; then rates and the width of latencies. Removing one part changes the timing of all others. So a
-/// candidate that passes is tried again with other seeds, at first with none, later with up to 64. Then the rest is
-/// simplified. A fault at an instant becomes one after a node's n-th record, event or message if that fails as well,
-/// since such a plan survives changes of the code. Numbers become small and round.
+/// It first removes large parts: the time after the violation; then faults, link overrides and commands, by
+/// delta debugging; then nodes; then fault rates and latency jitter. Removing one part changes the timing of
+/// all others, so a candidate that passes is retried with up to 64 other seeds in later passes. It then
+/// simplifies what is left. A timed fault becomes an event-triggered one if that also fails, since such a
+/// plan survives changes to the code. Numbers become small and round.
 ///
-/// To fail in the same way means that the same invariant fails, and that it is again violated or again stuck. A stuck
-/// plan keeps its nodes and its time to recover, because without these a correct machine gets stuck, too. Panics are
-/// not printed.
+/// Failing in the same way means that the same invariant is again violated, or again stuck. The reasons are
+/// not compared, so the result may show another bug that the same invariant catches. A stuck plan keeps its
+/// nodes and its recovery time, because a correct state machine would get stuck without them. Panics are not
+/// printed.
+#[doc(alias("minimize", "reduce"))]
 pub fn shrink<S: Subject>(subject: &S, plan: &Plan, verdict: &Verdict, runs: u64) -> Shrunk {
     shrink_any(subject, plan, verdict, runs)
 }
@@ -57,7 +59,7 @@ fn shrink_loudly(subject: &dyn AnySubject, plan: &Plan, verdict: &Verdict, runs:
     Shrunk { plan, runs, before, after }
 }
 
-/// The result of reducing a plan.
+/// The result of [`shrink`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shrunk {
     /// The smallest plan found that fails in the same way.
@@ -66,20 +68,20 @@ pub struct Shrunk {
     pub runs: u64,
     /// The size of the original plan.
     pub before: Size,
-    /// The size of the reduced plan.
+    /// The size of the shrunk plan.
     pub after: Size,
 }
 
 /// The size of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Size {
-    /// The number of faults, at instants or triggered by events.
+    /// The number of faults, timed or event-triggered.
     pub faults: usize,
     /// Client commands.
     pub commands: usize,
     /// Nodes.
     pub nodes: u8,
-    /// How many rates, ranges, links and clock settings differ from those of the calmest plan.
+    /// How many rates, ranges, links and clock settings differ from those of a fault-free plan.
     pub rates: usize,
     /// The longest duration of a run.
     pub virtual_time: Duration,

@@ -14,7 +14,7 @@ use crate::{
     world::{What, World},
 };
 
-/// Whether the process ended before all effects of its step were carried out.
+/// Whether the process crashed before all effects of its step were carried out.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum CutShort {
     No,

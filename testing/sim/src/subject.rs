@@ -13,11 +13,13 @@ use crate::{
     report::Marks,
 };
 
-/// Describes what to test: a machine, its configuration, its surroundings, and its invariants.
+/// The system under test: a state machine with its configuration, application, workload and invariants.
 ///
-/// Implement it for a type of your own, usually a unit struct, so that you can also test machines of other crates.
+/// Implement it for a type of your own, usually a unit struct, so that you can also test state machines from
+/// other crates.
+#[doc(alias("SUT", "harness", "workload"))]
 pub trait Subject: Sync + Sized {
-    /// The machine to test.
+    /// The state machine to test.
     type Machine: Durable<
             Message: Clone + Debug,
             Command: Clone + Debug,
@@ -25,34 +27,38 @@ pub trait Subject: Sync + Sized {
             Event: Clone + Debug,
             Error: Debug,
         > + Clone;
-    /// The application beside each machine. Use `()` if the events need no answers.
+    /// The simulated application on each node. Use `()` if nothing has to respond to the state machine's
+    /// events.
     type App: App<Self::Machine>;
 
     /// The configuration of node `id`, for its first start and for every restart.
     fn config(&self, id: NodeId, plan: &Plan, app: &Self::App) -> ConfigOf<Self>;
 
-    /// The application of node `id`. It survives restarts of the machine.
+    /// Creates the application of node `id`. It survives restarts of the state machine.
     fn app(&self, id: NodeId, plan: &Plan) -> Self::App;
 
-    /// Creates the plan's command number `k`. The random numbers depend only on the plan's seed and `k`.
+    /// Creates the plan's client command number `k`. The random numbers depend only on the plan's seed and
+    /// `k`.
     fn command(&self, k: u64, rng: &mut Rng) -> CommandOf<Self>;
 
-    /// The command that this event answers, if any. The simulator demands at most one answer per command and
-    /// instance. At the end, the core must have answered all its commands.
+    /// The tag of the command that this event responds to, if any. The simulator checks that an instance of
+    /// the state machine responds to each command at most once, and that in the end the [core](Subject::core)
+    /// has responded to all of its commands.
     fn tag_of(&self, event: &EventOf<Self>) -> Option<Tag>;
 
-    /// The invariants. Each run creates new ones.
+    /// Creates the invariants. Called once per run.
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         Vec::new()
     }
 
-    /// Whether this event says that its node now leads. [`Trigger::AfterLeader`](crate::Trigger::AfterLeader) counts
-    /// these events.
+    /// Whether this event means that its node became leader.
+    /// [`Trigger::AfterLeader`](crate::Trigger::AfterLeader) counts these events.
     fn is_leader_event(&self, _event: &EventOf<Self>) -> bool {
         false
     }
 
-    /// Names of rare situations that a test suite must reach. [`Subject::mark`] detects them.
+    /// Declares coverage marks: the names of rare situations that a test suite must reach. [`Subject::mark`]
+    /// detects them.
     fn marks(&self) -> &'static [&'static str] {
         &[]
     }
@@ -60,34 +66,35 @@ pub trait Subject: Sync + Sized {
     /// Checks a step for rare situations and counts them in `marks`. Only called if [`Subject::marks`] declares any.
     fn mark(&self, _view: &View<'_, Self>, _step: &Step<'_, Self>, _marks: &mut Marks) {}
 
-    /// The machine's role and state as text, for pictures.
+    /// The state machine's role and state as text, for diagrams.
     fn portrait(&self, _machine: &Self::Machine) -> Portrait {
         Portrait::default()
     }
 
-    /// Encodes a record, for faults that damage bytes. If this returns `None`, disks only lose complete records.
+    /// Encodes a record, for faults that corrupt bytes on disk. If this returns `None`, disks only lose whole
+    /// records.
     fn encode(&self, _record: &RecordOf<Self>) -> Option<Vec<u8>> {
         None
     }
 
-    /// Encodes a message, for `corruption`: the message is framed and damaged, and its checksum must reveal that. If
-    /// this returns `None`, a damaged message is just lost.
+    /// Encodes a message, for the `corruption` fault: the simulator frames the message, flips bits, and
+    /// checks that the checksum detects it. If this returns `None`, a corrupted message is simply lost.
     fn encode_message(&self, _message: &MessageOf<Self>) -> Option<Vec<u8>> {
         None
     }
 
-    /// How fast links and disks are in this plan.
+    /// The bandwidth of links and disks in this plan.
     fn bandwidth(&self, _plan: &Plan) -> Bandwidth {
         Bandwidth::default()
     }
 
-    /// How many bytes a message takes on a link with finite [bandwidth](Subject::bandwidth). By default those of its
-    /// encoding. Report more to simulate a large state that takes no real memory.
+    /// The size of a message on a link with finite [bandwidth](Subject::bandwidth), by default that of its
+    /// encoding. Return more to simulate a large state without allocating it.
     fn message_bytes(&self, message: &MessageOf<Self>) -> usize {
         self.encode_message(message).map_or(0, |bytes| bytes.len())
     }
 
-    /// How many bytes a record takes on a disk with finite [bandwidth](Subject::bandwidth). By default those of its
+    /// The size of a record on a disk with finite [bandwidth](Subject::bandwidth), by default that of its
     /// encoding.
     fn record_bytes(&self, record: &RecordOf<Self>) -> usize {
         self.encode(record).map_or(0, |bytes| bytes.len())
@@ -98,13 +105,14 @@ pub trait Subject: Sync + Sized {
         None
     }
 
-    /// Whether this event says that a client's command has succeeded. The endurance phase demands such events.
+    /// Whether this event means that a client's command succeeded. The endurance phase measures progress by
+    /// these events.
     fn is_success(&self, _event: &EventOf<Self>) -> bool {
         false
     }
 
-    /// Checks what the healthy nodes must reach while the faults and the load of the endurance phase go on, such as
-    /// that a joining node catches up.
+    /// Checks a goal that the healthy nodes must reach during the endurance phase, despite its faults and
+    /// load. For example, a joining node must catch up.
     ///
     /// # Errors
     /// Returns what is missing. This is called repeatedly in the last quarter of the phase, until it succeeds.
@@ -112,8 +120,8 @@ pub trait Subject: Sync + Sized {
         Ok(())
     }
 
-    /// Whether a node recovers equally well from its checkpoint and from its records. They are equal, unless the machine was told to
-    /// [expect checkpoints](Durable::expect_checkpoints).
+    /// Whether recovering from the checkpoint is equivalent to recovering from the records. The two images
+    /// are equal unless the driver called [`expect_checkpoints`](Durable::expect_checkpoints).
     fn are_equivalent(&self, checkpoint: &ImageOf<Self>, records: &ImageOf<Self>) -> bool {
         checkpoint == records
     }
@@ -123,14 +131,14 @@ pub trait Subject: Sync + Sized {
         false
     }
 
-    /// How many nodes may lose acknowledged records because their disks are wiped or damaged. By default this is a
-    /// minority. A plan that destroys more must expect to be [unrecoverable](crate::Expect::Unrecoverable).
+    /// How many nodes may lose acknowledged records to disk loss or corruption, by default a minority. A plan
+    /// that destroys more disks must expect to be [unrecoverable](crate::Expect::Unrecoverable).
     fn disks_lost_max(&self, plan: &Plan) -> usize {
         usize::from(plan.nodes.saturating_sub(1)) / 2
     }
 
-    /// The nodes that are healed for the liveness phase, by default a random majority. Nodes whose disks were
-    /// destroyed are not `healthy`.
+    /// Chooses the *core*: the nodes that are healed for the liveness phase, by default a random majority.
+    /// `healthy` contains the nodes whose disks are intact.
     fn core(&self, plan: &Plan, healthy: NodeSet, rng: &mut Rng) -> NodeSet {
         let mut core = healthy;
         let majority = usize::from(plan.nodes) / 2 + 1;
@@ -142,44 +150,47 @@ pub trait Subject: Sync + Sized {
         core
     }
 
-    /// Checks whether the healed core has recovered.
+    /// The liveness check: whether the healed core has recovered.
     ///
     /// # Errors
-    /// Returns what is missing. This is called repeatedly during the liveness phase, and only the last answer counts.
+    /// Returns what is missing. This is called repeatedly during the liveness phase, and only the last result
+    /// counts.
+    #[doc(alias("liveness", "eventually"))]
     fn at_rest(&self, _view: &View<'_, Self>) -> Result<(), String> {
         Ok(())
     }
 }
 
-/// The configuration of a subject's machine.
+/// The configuration type of a subject's state machine.
 pub type ConfigOf<S> = <<S as Subject>::Machine as Durable>::Config;
-/// The image of a subject's machine.
+/// The image type (durable state) of a subject's state machine.
 pub type ImageOf<S> = <<S as Subject>::Machine as Durable>::Image;
-/// The messages of a subject's machine.
+/// The message type of a subject's state machine.
 pub type MessageOf<S> = <<S as Subject>::Machine as Machine>::Message;
-/// The commands of a subject's machine.
+/// The command type of a subject's state machine.
 pub type CommandOf<S> = <<S as Subject>::Machine as Machine>::Command;
-/// The records of a subject's machine.
+/// The record type of a subject's state machine.
 pub type RecordOf<S> = <<S as Subject>::Machine as Machine>::Record;
-/// The events of a subject's machine.
+/// The event type of a subject's state machine.
 pub type EventOf<S> = <<S as Subject>::Machine as Machine>::Event;
-/// The effects of a subject's machine.
+/// The effect type of a subject's state machine.
 pub type EffectOf<S> = quorate_machine::EffectOf<<S as Subject>::Machine>;
-/// What a subject's application records in the history.
+/// The type of the operations that a subject's application records in the history.
 pub type OpOf<S> = <<S as Subject>::App as App<<S as Subject>::Machine>>::Op;
 
-/// The application beside one node's machine. It receives the node's events in order, and answers with commands.
+/// The simulated application on one node. It receives the state machine's events in order, and responds with
+/// commands.
 ///
-/// It survives restarts of the machine, so it also simulates its own disk: [`App::on_crash`] must forget everything
-/// that was only in memory.
+/// The value survives restarts of the state machine, so that it can simulate the application's own disk.
+/// [`App::on_crash`] must discard everything that would only be in memory.
 pub trait App<M: Machine> {
     /// The operations that it records in the [`History`].
     type Op: Clone + Debug;
 
-    /// A new instance of the machine has started.
+    /// Called when a new instance of the state machine has started.
     fn on_start(&mut self, _answers: &mut Answers<'_, M::Command, Self::Op>) {}
 
-    /// The client command number `k` is about to be submitted with this `tag`.
+    /// Called before the client command number `k` is submitted with this `tag`.
     fn on_client(
         &mut self,
         _k: u64,
@@ -189,13 +200,13 @@ pub trait App<M: Machine> {
     ) {
     }
 
-    /// The machine emitted an event.
+    /// Called when the state machine emits an event.
     fn on_event(&mut self, event: &M::Event, answers: &mut Answers<'_, M::Command, Self::Op>);
 
-    /// A timer that was set with [`Answers::later`] has fired.
+    /// Called when a timer set with [`Answers::later`] fires.
     fn on_timer(&mut self, _note: u64, _answers: &mut Answers<'_, M::Command, Self::Op>) {}
 
-    /// The process has ended. Keep only what the application had made durable.
+    /// Called when the process crashes. Keep only what the application had made durable.
     fn on_crash(&mut self) {}
 }
 
@@ -205,7 +216,8 @@ impl<M: Machine> App<M> for () {
     fn on_event(&mut self, _: &M::Event, _: &mut Answers<'_, M::Command, ()>) {}
 }
 
-/// The actions of an [`App`] while it handles a call.
+/// The context of an [`App`] callback. Use it to submit commands, set timers and record the history.
+#[doc(alias = "context")]
 #[derive(Debug)]
 pub struct Answers<'a, C, Op> {
     pub(crate) node: NodeId,
@@ -229,7 +241,7 @@ impl<C, Op> Answers<'_, C, Op> {
         self.node
     }
 
-    /// The time by this node's clock.
+    /// The time on this node's clock.
     pub const fn now(&self) -> Time {
         self.now
     }
@@ -239,12 +251,13 @@ impl<C, Op> Answers<'_, C, Op> {
         self.rng
     }
 
-    /// Submits a command right after this step, and returns its tag. The command is lost if the process ends first.
+    /// Submits a command right after this step, and returns its tag. The command is lost if the process
+    /// crashes first.
     pub fn submit(&mut self, command: C) -> Tag {
         self.submit_after(Duration::ZERO, command)
     }
 
-    /// Submits a command after a delay. The command is lost if the process ends first.
+    /// Submits a command after a delay. The command is lost if the process crashes first.
     pub fn submit_after(&mut self, span: Duration, command: C) -> Tag {
         let tag = Tag(*self.next_tag);
         *self.next_tag += 1;
@@ -252,8 +265,8 @@ impl<C, Op> Answers<'_, C, Op> {
         tag
     }
 
-    /// Sets a timer that calls [`App::on_timer`]. An application can simulate its own disk with this. The timer is
-    /// lost if the process ends first.
+    /// Sets a timer that calls [`App::on_timer`], for example to simulate the latency of the application's
+    /// own disk. The timer is lost if the process crashes first.
     pub fn later(&mut self, span: Duration, note: u64) {
         self.wanted.push((span, Wanted::Timer(note)));
     }

@@ -10,22 +10,22 @@ use crate::{
     subject::Subject,
 };
 
-/// The totals of a check.
+/// Statistics of a successful check, summed over all plans.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
     /// The number of plans.
     pub plans: u64,
-    /// The number of inputs, including second runs.
+    /// The number of inputs processed, including those of the second runs that check determinism.
     pub events: u64,
-    /// The virtual time, without second runs.
+    /// The virtual time, excluding second runs.
     pub virtual_time: Duration,
     /// The wall-clock time.
     pub elapsed: Duration,
-    /// The sum of all fingerprints, without second runs. It does not depend on the order of the plans.
+    /// The sum of all fingerprints, excluding second runs. It does not depend on the order of the plans.
     pub fingerprint: u64,
-    /// How often things happened, without second runs.
+    /// Counts of messages, faults and other events, excluding second runs.
     pub counters: Counters,
-    /// How often rare situations occurred, without second runs.
+    /// How often each coverage mark was hit, excluding second runs.
     pub marks: Marks,
 }
 
@@ -63,24 +63,24 @@ impl fmt::Display for Tally {
     }
 }
 
-/// A plan that did not pass.
+/// A plan that failed, with everything needed to reproduce the failure.
 #[derive(Clone, Debug)]
 pub struct Failure {
     /// The seed of the plan.
     pub seed: u64,
-    /// The plan, which may have been reduced.
+    /// The plan, after shrinking.
     pub plan: Plan,
     /// The size of the original plan.
     pub before: Size,
     /// The size of this plan.
     pub after: Size,
-    /// How many runs it took to reduce the plan.
+    /// How many runs shrinking took.
     pub runs: u64,
-    /// The result, with the latest steps.
+    /// The report of the failing run, with its latest steps.
     pub report: Report,
     /// The command that replays the plan.
     pub replay: String,
-    /// The page with the picture of the run, if the plan was saved in a file.
+    /// The path of the HTML diagram of the run, if the plan was saved to a file.
     pub picture: Option<PathBuf>,
 }
 

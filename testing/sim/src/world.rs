@@ -52,7 +52,7 @@ pub(crate) struct World<'a, S: Subject> {
     /// Whether to update marks or call an observer.
     pub(crate) is_watched: bool,
     pub(crate) recorder: Recorder,
-    /// The long explanation of an objection to the whole run.
+    /// The detailed explanation of a failed end-of-run check.
     pub(crate) explanation: Option<String>,
     pub(crate) observer: Option<&'a mut dyn Observer<S>>,
     /// Whether a machine is being called. A panic is then a violation by the machine.
@@ -257,7 +257,7 @@ impl<'a, S: Subject> World<'a, S> {
         Ok(())
     }
 
-    /// A frame with flipped bits must be refused.
+    /// A frame with flipped bits must be rejected.
     fn judge_corruption(&self, number: u64, message: &MessageOf<S>) -> Result<(), Verdict> {
         let Some(body) = self.subject.encode_message(message) else { return Ok(()) };
         let mut rng = self.rng.fork(draws::NOISE).fork(number);

@@ -1,4 +1,4 @@
-//! The state of a service, which `runtime/service/examples/counter.rs` has stored.
+//! The state of a service, written by `runtime/service/examples/counter.rs`.
 
 use std::path::Path;
 

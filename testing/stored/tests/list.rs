@@ -1,4 +1,4 @@
-//! A list that three nodes share without a leader, which `replication/examples/list.rs` has stored.
+//! A list on three leaderless replicas, written by `replication/examples/list.rs`.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Opens what released versions have stored. README.md says how they did.
+//! Opens data that released versions wrote. README.md describes how it was created.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod counter;

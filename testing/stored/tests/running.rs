@@ -1,4 +1,4 @@
-//! Runs machines on copies of the stored folders.
+//! Runs state machines on copies of the stored data directories.
 
 use std::{
     collections::BTreeMap,
@@ -22,7 +22,7 @@ pub(crate) fn path_of(stored: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(stored)
 }
 
-/// Copies what is stored here, a folder for each node, so that the test can write to it.
+/// Copies the stored data, one directory per node, so that the test can write to it.
 pub(crate) fn copy(stored: &str) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
     let nodes = fs::read_dir(path_of(stored)).unwrap();
@@ -46,7 +46,7 @@ pub(crate) fn addresses<const N: usize>(ids: [u64; N]) -> [(u64, String); N] {
     free.map(|(id, socket)| (id, socket.local_addr().unwrap().to_string()))
 }
 
-/// Waits for a future. Only a mistake takes this long, so the test then fails instead of waiting for ever.
+/// Waits for a future, and fails the test instead of hanging if it never completes.
 pub(crate) async fn soon<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(20), future).await.expect("this never happened")
 }
@@ -94,7 +94,7 @@ pub(crate) struct Node<M: Runs> {
     running: JoinHandle<Result<(), RunError>>,
 }
 
-/// Starts all nodes of a cluster, each on its folder.
+/// Starts all nodes of a cluster, each on its own directory.
 pub(crate) fn start<M: Runs>(
     data: &Path,
     cluster: &str,

@@ -1,4 +1,4 @@
-//! Registers of Paxos, which `paxos/examples/setting.rs` has stored.
+//! Paxos registers, written by `paxos/examples/setting.rs`.
 
 use std::path::Path;
 

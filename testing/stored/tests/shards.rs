@@ -83,7 +83,8 @@ async fn expect(node: &Shards<Accounts>, balances: Balances) {
     }
 }
 
-/// The accounts have these changes. They take a transaction over all keys, so none is still locked, and have it after a restart.
+/// Checks the balances, then runs a transaction over all keys, which shows that none is still locked, and
+/// checks that it survives a restart.
 async fn all_accounts_are_kept<const N: usize>(
     cluster: &str,
     ids: [u64; N],

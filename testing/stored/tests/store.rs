@@ -1,4 +1,4 @@
-//! Keys that `quorate serve` has stored, in a snapshot and in the log after it.
+//! Keys written by `quorate serve`, in a snapshot and in the log after it.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -12,7 +12,7 @@ use tokio::{
 
 use crate::running::{any_port, copy, path_of, soon};
 
-/// What every version was told to keep.
+/// The keys that every version stored.
 const KEPT: [(&str, &str); 7] = [
     ("GET greeting", "$11\r\nhello world\r\n"),
     ("GET empty", "$0\r\n\r\n"),
@@ -41,7 +41,7 @@ async fn expect(node: &Node, calls: &[(&str, &str)]) {
     }
 }
 
-/// Node `id` still has all keys. It takes another write, and has that after a restart, too.
+/// Node `id` still has all keys. It accepts another write, which survives a restart.
 async fn all_keys_are_kept(stored: &str, id: u64, more: &[(&str, &str)]) {
     let data = copy(stored);
     let node = start(data.path(), id).await;
@@ -67,7 +67,7 @@ async fn a_store_with_transactions() {
     all_keys_are_kept("20e18b4/store", 1, &[("GET watched", "$1\r\n2\r\n")]).await;
 }
 
-/// The cluster began with node 1. Only what it has stored since says that node 2 has taken its place, and leads alone.
+/// The cluster was bootstrapped with node 1. Only the stored membership change says that node 2 replaced it.
 #[tokio::test]
 async fn a_store_whose_members_have_changed() {
     all_keys_are_kept("d58f5e6/store", 2, &[("GET watched", "$1\r\n2\r\n")]).await;

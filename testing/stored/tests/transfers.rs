@@ -1,5 +1,5 @@
-//! A transaction over two databases, which `txn/examples/postgres.rs` has stored. It was decided when the second participant was down, and
-//! the others were killed then.
+//! A transaction over two databases, written by `txn/examples/postgres.rs`. It was decided while the second
+//! participant was down, and then the other nodes were killed.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ async fn nodes(data: &Path) -> ([Node<Commit>; 3], Vec<Vec<(Txn, (String, i64))>
     (nodes.try_into().ok().unwrap(), all)
 }
 
-/// Puts the outcome into effect at a participant.
+/// Applies the outcome at a participant.
 async fn finish(participant: &mut Node<Commit>, txn: Txn) {
     assert_eq!(participant.event().await, Event::Finish { txn, outcome: Outcome::Commit });
     assert_eq!(participant.call(Command::Done { txn }).await, Event::Noted { tag: Tag(1) });

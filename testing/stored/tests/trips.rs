@@ -1,4 +1,4 @@
-//! A saga that was killed after its first step, which `txn/examples/trip.rs` has stored.
+//! A saga that was killed after its first step, written by `txn/examples/trip.rs`.
 
 use std::path::Path;
 

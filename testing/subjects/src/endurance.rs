@@ -3,7 +3,8 @@
 //!
 //! Not part of the public API: this module may change in any release.
 //!
-//! One byte of a proposal or snapshot stands for a kibibyte, and the logs have their default limits in that unit.
+//! One byte of a proposal or snapshot represents a kibibyte, and the logs have their default limits in that
+//! unit.
 
 mod invariants;
 #[cfg(feature = "paxos")]

@@ -1,4 +1,5 @@
-//! Groups of gossip members. Each node has a driver that knows only the addresses that the machine has reported.
+//! A simulated gossip cluster. Each node has a driver that knows only the addresses that the state machine
+//! has reported.
 
 pub mod curves;
 mod driver;
@@ -24,7 +25,7 @@ use self::{
     keys::Keys,
 };
 
-/// Members that find each other, publish values, tell messages and leave.
+/// Members that discover each other, publish values, broadcast messages and leave.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Group;
 
@@ -156,7 +157,7 @@ fn address(id: NodeId, plan: &Plan) -> Bytes {
 #[derive(Clone, Debug)]
 pub struct Member {
     contacts: Vec<Bytes>,
-    /// The messages that this process has told the others.
+    /// The messages that this process has broadcast.
     told: LiteMap<Tag, Bytes>,
     /// Whether each write of a client starts some jobs, which publish a key for a short time.
     has_jobs: bool,
@@ -189,8 +190,8 @@ impl App<Driven> for Member {
     }
 }
 
-/// Groups with every kind of fault. Some plans have many short faults, others split the group in half for a long
-/// time.
+/// Fault schedules with every kind of fault. Some have many short faults, and others partition the cluster in
+/// half for a long time.
 pub fn plan(seed: u64) -> Plan {
     let mut plan = any_plan(seed);
     if loses_most(&plan) {

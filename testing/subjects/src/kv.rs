@@ -1,6 +1,6 @@
-//! A complete node of the store. Histories of GET, SET, SET NX, APPEND and DEL must be linearizable, no command may
-//! be applied twice, nodes that have applied the same entries must be equal, and each command must end with exactly
-//! one event.
+//! Simulated nodes of the example key-value store. Histories of GET, SET, SET NX, APPEND and DEL must be
+//! linearizable, no command may be applied twice, nodes that have applied the same entries must be equal, and
+//! each command must end with exactly one event.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -42,7 +42,7 @@ impl Subject for Kv {
         let voters = Voters::majority((1..=u64::from(plan.nodes)).map(NodeId)).unwrap();
         let mut raft = quorate_raft::Config::new(id, voters);
         raft.snapshot_part_bytes_max = 16;
-        // Small enough for snapshots of several lots.
+        // Small enough that a snapshot is written in several batches.
         (raft.proposal_bytes_max, raft.batch_bytes_max) = (300, 500);
         raft.log_keep_entries = 2;
         // The store is only in memory, so it must ignore this.
@@ -263,7 +263,7 @@ impl Invariant<Kv> for AlikeAtTheSameIndex {
     }
 }
 
-/// The limits of what the store claims to survive.
+/// The limits of the faults that the store claims to tolerate.
 pub fn bounds() -> Bounds {
     Bounds { nodes: 3..=5, safety: Duration::from_secs(4), ..Bounds::default() }
 }

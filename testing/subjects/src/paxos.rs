@@ -1,4 +1,4 @@
-//! Clusters of Paxos.
+//! Simulated Paxos clusters.
 
 pub mod log;
 #[cfg(feature = "paxos")]

@@ -1,5 +1,5 @@
-//! Plans for replicated logs: the simulator's random plans, and others that are hard on leaders and their logs. Also
-//! what all nodes of such a cluster are set to.
+//! Fault schedules for replicated logs: the simulator's random plans, and others that stress leaders and
+//! their logs. Also the settings that all nodes of such a cluster share.
 
 use core::time::Duration;
 
@@ -16,7 +16,7 @@ pub fn limits(plan: &Plan) -> impl FnMut(&[usize]) -> usize {
     move |choices| choices[usize::try_from(rng.below(choices.len() as u64)).unwrap_or(0)]
 }
 
-/// Whether the log has room for a few entries only. Then the application must compact it often.
+/// Whether the log can hold only a few entries, so that the application must compact it often.
 pub fn has_short_log(plan: &Plan) -> bool {
     Rng::new(plan.seed).fork(0x7368_6f72).below(4) == 0
 }
@@ -38,9 +38,9 @@ pub fn churn() -> Bounds {
     }
 }
 
-/// A series of partitions of every shape, each long enough for an election on one side, while clients send commands
-/// to all nodes. Old leaders collect entries that are not replicated, and then meet new leaders. The clocks' speeds
-/// differ so much that no promise about time holds.
+/// A series of partitions of every shape, each long enough for an election on one side, while clients send
+/// commands to all nodes. Deposed leaders accumulate unreplicated entries, and then meet new leaders. Clock
+/// drift is too large for any timing assumption to hold.
 pub fn tides(seed: u64) -> Plan {
     let mut rng = Rng::new(seed).fork(0x7469_6465);
     let mut plan = generate::uniform(seed, &Bounds { faults_max: 6, commands_max: 300, ..churn() });
@@ -60,8 +60,8 @@ pub fn tides(seed: u64) -> Plan {
     plan
 }
 
-/// Cuts off one node after the other, in some plans every new leader, while clients send commands to all nodes. A
-/// leader with a slow clock keeps believing that it leads, and returns with a long log of its own. Old messages are
+/// Isolates one node after another, in some plans every new leader, while clients send commands to all nodes.
+/// A leader with a slow clock does not step down, and returns with a long divergent log. Old messages are
 /// replayed.
 pub fn siege(seed: u64) -> Plan {
     let mut rng = Rng::new(seed).fork(0x7369_6567);
@@ -88,8 +88,8 @@ pub fn siege(seed: u64) -> Plan {
     plan
 }
 
-/// Cuts off some nodes, and makes the clocks of the others jump, so that they elect a leader immediately. A leader on
-/// the other side believes for another election timeout that it leads, and so do its followers.
+/// Partitions some nodes, and makes the clocks of the others jump, so that they elect a leader immediately.
+/// The old leader and its followers do not notice for another election timeout.
 pub fn leaps(seed: u64) -> Plan {
     let mut rng = Rng::new(seed).fork(0x6c65_6170);
     let mut plan = generate::calm(seed, &Bounds { commands_max: 400, nodes: 3..=5, ..churn() });
@@ -112,8 +112,8 @@ pub fn leaps(seed: u64) -> Plan {
     plan
 }
 
-/// Syncs may take longer than an election, while leaders change. So a node still writes entries of one leader when
-/// the next one sends others. With such disks, a cluster need not make progress.
+/// Slow disks: syncs may take longer than an election, while leaders change. A node is then still writing one
+/// leader's entries when the next leader sends others. The cluster is not required to make progress.
 pub fn mire(seed: u64) -> Plan {
     let mut rng = Rng::new(seed).fork(0x6d69_7265);
     let mut plan = if rng.below(2) == 0 { tides(seed) } else { leaps(seed) };
@@ -142,7 +142,8 @@ pub fn mayflies(seed: u64) -> Plan {
     plan
 }
 
-/// A seventh each: the simulator's random plans, the same with many short faults, and the five kinds above.
+/// An equal mix of the simulator's random plans, the same with [`churn`], [`tides`], [`siege`], [`leaps`],
+/// [`mire`] and [`mayflies`].
 pub fn plan(seed: u64) -> Plan {
     match seed % 7 {
         0 => generate::mix(seed, &bounds()),

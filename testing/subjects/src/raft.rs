@@ -112,7 +112,7 @@ impl Protocol for Cluster {
             log_bytes_max: [pick(&[4_000, 1_000_000]), 700][usize::from(plans::has_short_log(plan))],
             outstanding_max: pick(&[4, 1_000]),
             snapshot_part_bytes_max: 24,
-            // Enough memory for any state, but not for as many parts as some nodes cut it into.
+            // Enough memory for any state, but not for as many chunks as some nodes split it into.
             snapshot_parts_max: PARTS_MAX,
             log_keep_entries: [0, 1, 5][pick(&[0, 1, 2])],
             applied,

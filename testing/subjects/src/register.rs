@@ -1,4 +1,4 @@
-//! A register that one node writes and a majority stores: the example of `quorate-machine`.
+//! The example state machine of `quorate-machine`: a register that one node writes and a majority stores.
 
 #[doc(inline)]
 pub use quorate_machine::register::{Config, Event, Message, Register, Version};

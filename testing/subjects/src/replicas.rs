@@ -1,4 +1,5 @@
-//! Replicated registers with clients in sessions. The history contains the operations with the store's versions.
+//! Replicated registers with client sessions, for testing the consistency checkers. The history contains the
+//! operations with the store's versions.
 
 pub mod machine;
 
@@ -30,7 +31,7 @@ impl Judged<Registers<u64, u64>> for Op {
     }
 }
 
-/// The same operation on a store of texts, which a search can judge.
+/// The same operation on a key-value store, for the linearizability search.
 impl Judged<Kv<u64>> for Op {
     fn call(&self) -> Call<KvOp<u64>, KvRet> {
         let op = match self.call.op {
@@ -215,22 +216,24 @@ const fn scheme(via: Via, stamp: Stamp, write: usize, read: usize, reads: Reads)
     Scheme { via, stamp, write, read, reads }
 }
 
-/// Any node finds the latest version at a majority, writes a higher one to a majority, and writes back what it reads.
+/// Majority quorums (ABD): any node reads the latest version from a majority, writes a higher one to a
+/// majority, and writes back what it reads.
 pub const MAJORITIES: Scheme = scheme(Via::Any, Stamp::Above, 2, 2, Reads::WrittenBack);
 /// One node suffices for reads, and one for writes: R + W ≤ N.
 pub const SLOPPY: Scheme = scheme(Via::Any, Stamp::Above, 1, 1, Reads::Found);
-/// The same, but the last writer wins, by its own clock.
+/// Like [`SLOPPY`], but the last writer wins, by its own clock.
 pub const LAST_WRITER_WINS: Scheme = scheme(Via::Any, Stamp::Clock, 1, 1, Reads::Found);
 /// The first node orders writes and answers reads.
 pub const PRIMARY_READS: Scheme = scheme(Via::Primary, Stamp::Above, 1, 1, Reads::Found);
 /// The first node orders writes. Every node answers reads with its local value.
 pub const FOLLOWER_READS: Scheme = scheme(Via::Primary, Stamp::Above, 1, 1, Reads::Local);
-/// The holder acknowledges writes that only it has stored.
+/// Failover with asynchronous replication: the leader acknowledges writes that only it has stored.
 pub const ASYNCHRONOUS: Scheme = scheme(Via::Holder, Stamp::Above, 1, 1, Reads::Found);
-/// The holder acknowledges writes that a majority has stored, and reads from a majority.
+/// Failover with synchronous replication: the leader acknowledges writes that a majority has stored, and
+/// reads from a majority.
 pub const SYNCHRONOUS: Scheme = scheme(Via::Holder, Stamp::Above, 2, 2, Reads::WrittenBack);
-/// The holder acknowledges writes that a majority has stored, and answers reads with its local value while it has a
-/// lease.
+/// Lease reads: the leader acknowledges writes that a majority has stored, and serves reads locally while it
+/// has a lease.
 pub const LEASES: Scheme = scheme(Via::Holder, Stamp::Above, 2, 2, Reads::Leased);
 
 /// The faults of a plan.
@@ -241,9 +244,9 @@ pub enum Trouble {
     Skew,
     /// The first node crashes halfway through, and stays down.
     Crash,
-    /// The first node is cut off for a while.
+    /// The first node is partitioned for a while.
     Cut,
-    /// The first node is cut off, and its clock is set back as soon as that happens.
+    /// The first node is partitioned, and its clock is set back right afterwards.
     CutAndJump,
 }
 

@@ -1,4 +1,4 @@
-//! Clusters that replicate without consensus.
+//! Simulated clusters that replicate without consensus.
 
 mod scripted;
 pub mod store;

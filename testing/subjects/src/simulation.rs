@@ -1,5 +1,5 @@
-//! The clusters that `quorate sim` runs, without type parameters. So the simulator is compiled for each machine once,
-//! in this crate and optimised, and not again in the command.
+//! The clusters that `quorate sim` runs, behind a non-generic interface. The simulator is then compiled once
+//! per state machine, in this optimised crate, and not again in the command.
 
 use core::ops::Range;
 
@@ -14,9 +14,9 @@ use crate::{kv, paxos, raft};
 
 /// Raft's replicated log.
 pub static RAFT: &dyn Simulation = &raft::Cluster;
-/// The replicated log of Paxos.
+/// The Multi-Paxos log.
 pub static PAXOS: &dyn Simulation = &PAXOS_CLUSTER;
-/// A node of the store.
+/// The example key-value store.
 pub static KV: &dyn Simulation = &kv::Kv;
 
 const PAXOS_CLUSTER: paxos::log::Cluster = paxos::log::Cluster { changes_voters: false };
@@ -73,12 +73,12 @@ impl<S: Subject<App: App<S::Machine, Op: Exported>>> Simulation for S {
     }
 }
 
-/// Searches every interleaving of a small Raft cluster.
+/// Model-checks a small Raft cluster.
 pub fn explore_raft(scope: &Scope) -> Exploration {
     explore(&raft::Cluster, scope)
 }
 
-/// Searches every interleaving of a small Paxos cluster.
+/// Model-checks a small Multi-Paxos cluster.
 pub fn explore_paxos(scope: &Scope) -> Exploration {
     explore(&PAXOS_CLUSTER, scope)
 }

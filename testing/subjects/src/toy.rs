@@ -1,4 +1,4 @@
-//! The example `register` of `quorate_machine`, correct or with one seeded bug, and its invariants.
+//! The smallest harness: `quorate_machine::register`, correct or with one seeded bug, and its invariants.
 
 use core::time::Duration;
 
@@ -81,8 +81,7 @@ impl Subject for Toy {
         }
     }
 
-    /// There are no leaders. A finished write takes their place, so that the generator `ladder` has something to
-    /// strike.
+    /// There are no leaders. A completed write counts as one, so that the generator `ladder` has a target.
     fn is_leader_event(&self, event: &Event) -> bool {
         matches!(event, Event::Written { .. })
     }

@@ -6,7 +6,7 @@ use crate::{History, HistoryBuilder, Malformed, OpId};
 /// What a `:fail` of a compare-and-set means.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FailedCas {
-    /// The operation had no effect, like all others that failed.
+    /// The operation had no effect, like any other failed operation.
     #[default]
     NotDone,
     /// The operation was executed and found another value. (If the entry has an error instead of its value, it had no
@@ -14,26 +14,27 @@ pub enum FailedCas {
     Mismatch,
 }
 
-/// A history, with the entries from which it was made.
+/// A history, with the mapping from its operations to their entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Assembled<O, R> {
     /// The history.
     pub history: History<O, R>,
-    /// For each operation, the indexes of the entries that begin and end it.
+    /// For each operation, the indexes of its invocation and completion entries.
     pub places: Vec<(usize, Option<usize>)>,
 }
 
 impl<O, R> Assembled<O, R> {
-    /// The indexes of the entries that begin and end an operation.
+    /// The indexes of an operation's invocation and completion entries.
     pub fn places_of(&self, id: OpId) -> Option<(usize, Option<usize>)> {
         self.places.get(id.index()).copied()
     }
 }
 
-/// Makes a history of entries.
+/// Builds a history from entries.
 ///
 /// # Errors
-/// Names the line of the first entry that the specification does not know, or that contradicts those before it.
+/// Returns the line of the first entry that the specification does not support, or that contradicts earlier
+/// entries.
 pub fn assemble<M: Recorded>(
     model: &M,
     entries: &[Entry],

@@ -11,18 +11,18 @@ use super::{
 };
 use crate::txn::{BankOp, Places};
 
-/// Makes transactions of a bank's entries: `transfer {:from A, :to B, :amount N}`, and `read` with a map from
-/// accounts to balances. Accounts that are numbers may be strings, as the keys of JSON objects are. Amounts are counted in the smallest unit that one of them
-/// needs: see [`bank_places`].
+/// Builds transactions from the entries of a bank workload: `transfer {:from A, :to B, :amount N}`, and
+/// `read` with a map from accounts to balances. Numeric accounts may be written as strings, as in the keys of
+/// JSON objects. Amounts are scaled to integers: see [`bank_places`].
 ///
 /// # Errors
-/// Names the line of the first entry with another operation, or that contradicts those before it.
+/// Returns the line of the first entry that has another operation, or that contradicts earlier entries.
 pub fn assemble_bank(entries: &[Entry]) -> Result<Transactions<BankOp<Value>>, FormatError> {
     let places = bank_places(entries);
     assemble_by(entries, |entry| operation(entry, places).map(|operation| Vec::from([operation])))
 }
 
-/// The most decimal places that an amount or balance of these entries has.
+/// The largest number of decimal places in any amount or balance of these entries.
 pub fn bank_places(entries: &[Entry]) -> Places {
     let of = |value: &Value| if let Value::Word(amount) = value { Places::of(amount) } else { None };
     let of_entry = |entry: &Entry| {

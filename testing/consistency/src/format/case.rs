@@ -7,10 +7,10 @@ use crate::{
     Witness,
 };
 
-/// A recorded history and its [object](Object), to check for linearizability.
+/// A recorded history and its [model](Object), ready to be checked for linearizability.
 ///
-/// All generic code is compiled here, for the single type [`Object`]. So a program that lets its users choose the
-/// model does not compile a search of its own.
+/// The generic search is instantiated in this crate, for the single type [`Object`]. A program that lets its
+/// users choose the model therefore does not compile a search of its own.
 ///
 /// ```
 /// use quorate_consistency::{
@@ -49,10 +49,11 @@ pub struct Case<'a> {
 }
 
 impl<'a> Case<'a> {
-    /// Makes a history of entries.
+    /// Builds the history from entries.
     ///
     /// # Errors
-    /// Names the line of the first entry that the object does not know, or that contradicts those before it.
+    /// Returns the line of the first entry that the model does not support, or that contradicts earlier
+    /// entries.
     pub fn new(object: &'a Object, entries: &'a [Entry], failed_cas: FailedCas) -> Result<Self, FormatError> {
         Ok(Self { object, entries, assembled: assemble(object, entries, failed_cas)? })
     }
@@ -62,23 +63,23 @@ impl<'a> Case<'a> {
         &self.assembled.history
     }
 
-    /// The indexes of the entries that begin and end an operation.
+    /// The indexes of an operation's invocation and completion entries.
     pub fn places_of(&self, id: OpId) -> Option<(usize, Option<usize>)> {
         self.assembled.places_of(id)
     }
 
-    /// The entries that begin and end an operation.
+    /// An operation's invocation and completion entries.
     pub fn ends(&self, id: OpId) -> Option<(&'a Entry, Option<&'a Entry>)> {
         let (called, ended) = self.places_of(id)?;
         Some((self.entries.get(called)?, ended.and_then(|place| self.entries.get(place))))
     }
 
-    /// Creates a search for an order that explains the history.
+    /// Prepares a search for a linearization.
     pub fn trial(&self, options: Options) -> Trial<'_> {
         Trial(Linearizer::new(self.object, &self.assembled.history, options))
     }
 
-    /// Checks by the definition that this order explains the history, without using the search.
+    /// Verifies that the witness is a linearization of the history, independently of the search.
     ///
     /// # Errors
     /// Returns the first flaw.
@@ -86,7 +87,7 @@ impl<'a> Case<'a> {
         witness.verify(self.object, &self.assembled.history)
     }
 
-    /// Explains a violation with the words of the recorded history, like [`Explanation::new`].
+    /// Explains a violation in the notation of the recorded history, like [`Explanation::new`].
     pub fn explain(
         &self,
         found: &Counterexample<ObjectKey, ObjectState>,
@@ -97,7 +98,7 @@ impl<'a> Case<'a> {
         Explanation::new(*object, &assembled.history, found, &words, operations_max)
     }
 
-    /// Reduces a violation, like [`Minimizer::minimize`].
+    /// Shrinks a violation, like [`Minimizer::minimize`].
     pub fn minimize(
         &self,
         minimizer: &Minimizer,
@@ -107,7 +108,7 @@ impl<'a> Case<'a> {
     }
 }
 
-/// The search of a [`Case`], in steps. It is deterministic, and can continue after any step.
+/// The linearizability search of a [`Case`]. It is deterministic, and can be resumed after any step.
 #[derive(Debug)]
 pub struct Trial<'a>(Linearizer<'a, Object>);
 

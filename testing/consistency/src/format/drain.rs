@@ -1,21 +1,22 @@
-//! Jepsen's `:drain`, which takes out all that a queue holds.
+//! Jepsen's `:drain`, which removes all elements of a queue.
 
 use alloc::{borrow::ToOwned as _, collections::BTreeMap, vec, vec::Vec};
 
 use super::{Entry, FormatError, Kind, Mistake, Value};
 
-/// Replaces each `drain` that returned a list by as many dequeues. If nothing else happened during the drain, they follow
-/// each other; otherwise they overlap, because nobody knows when each of them was done.
+/// Replaces each `drain` that returned a list with one dequeue per element. If nothing else happened during
+/// the drain, the dequeues are sequential. Otherwise they overlap, because their exact times are unknown.
 ///
 /// # Errors
-/// Names the line of a drain that returned no list, or whose outcome is unknown: nobody knows how many values it took.
+/// Returns the line of a drain that returned no list or whose outcome is unknown, since the number of
+/// dequeues is then unknown.
 pub fn without_drains(entries: &[Entry]) -> Result<Vec<Entry>, FormatError> {
     if entries.iter().all(|entry| entry.f != "drain") {
         return Ok(entries.to_vec());
     }
     let mut next = entries.iter().map(|entry| entry.process).max().map_or(0, |last| last.saturating_add(1));
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
-    // What stands in the place of each entry.
+    // The replacement of each entry.
     let mut places: Vec<Vec<Entry>> = Vec::with_capacity(entries.len());
     for (at, entry) in entries.iter().enumerate() {
         if entry.f != "drain" {

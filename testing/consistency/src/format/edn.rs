@@ -87,7 +87,8 @@ pub(super) fn value_before(text: &str, end: Option<char>) -> Result<Value, Mista
 /// The tags that Jepsen's pairs of a key and a value may have, besides plain vectors.
 const TUPLES: [&str; 3] = ["jepsen.independent/tuple", "clojure.lang.MapEntry", "jepsen.independent.Tuple"];
 
-/// Refuses texts with too many open brackets. The EDN reader takes memory for each, many times the size of the text.
+/// Rejects texts with too many open brackets, for which the EDN reader would allocate many times the size of
+/// the text.
 fn refuse_deep(text: &str) -> Result<(), FormatError> {
     let (mut depth, mut line) = (0_usize, 1);
     let (mut is_string, mut is_comment, mut is_escaped) = (false, false, false);

@@ -2,14 +2,14 @@ use alloc::{borrow::ToOwned as _, string::String};
 
 use super::{FormatError, Mistake, Value};
 
-/// The beginning or the end of an operation, as recorded.
+/// A recorded invocation or completion of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// The line on which the entry starts, counted from 1.
     pub line: usize,
     /// The process.
     pub process: u64,
-    /// Whether the operation begins here, or how it ends.
+    /// Whether this is the invocation, or which kind of completion.
     pub kind: Kind,
     /// The name of the operation, such as `read`.
     pub f: String,
@@ -32,7 +32,7 @@ pub enum Kind {
     Info,
 }
 
-/// Stands for a process that is not named. No number of a file is so large.
+/// Marks an entry without a process. No process number in a file is this large.
 pub(super) const UNNAMED: u64 = u64::MAX;
 
 impl Kind {
@@ -49,7 +49,7 @@ impl Kind {
 }
 
 impl Entry {
-    /// Whether the value is replaced by an error.
+    /// Whether the entry has an error in place of its value.
     pub const fn is_error(&self) -> bool {
         matches!(self.value, Value::Word(_))
     }

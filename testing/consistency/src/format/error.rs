@@ -4,7 +4,7 @@ use thiserror::Error;
 
 use crate::Malformed;
 
-/// Why a recorded history is refused, and in which line.
+/// An error in a recorded history, with its line number.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("line {line}: {mistake}")]
 pub struct FormatError {
@@ -14,7 +14,7 @@ pub struct FormatError {
     pub mistake: Mistake,
 }
 
-/// Why a recorded history is refused.
+/// The reason for a [`FormatError`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Mistake {
@@ -24,16 +24,16 @@ pub enum Mistake {
     /// The text does not have the format's syntax.
     #[error("{0}")]
     Syntax(String),
-    /// A value is nested too deep.
+    /// A value is nested too deeply.
     #[error("values are nested more than {} deep", super::Value::DEPTH_MAX)]
     Deep,
-    /// The history contains a kind of value that has no use here, such as a fraction.
+    /// The history contains an unsupported kind of value.
     #[error("`{0}` is not a value that a history can hold")]
     Unsupported(String),
     /// The text is not valid UTF-8.
     #[error("this is not UTF-8")]
     NotText,
-    /// The format records sessions without an order in time, but this use needs one.
+    /// The format records sessions without a real-time order, but this use needs one.
     #[error("sessions have no order in time, which is needed here")]
     Timeless,
     /// The format cannot represent a value.
@@ -53,13 +53,13 @@ pub enum Mistake {
         /// The values that it accepts.
         needs: &'static str,
     },
-    /// The operation ends with another name than it began.
+    /// The completion names a different operation than the invocation.
     #[error("the process has invoked another operation than the one that ends here")]
     OtherOperation,
-    /// The entry contradicts those before it.
+    /// The entry contradicts earlier entries.
     #[error(transparent)]
     Malformed(#[from] Malformed),
-    /// The entry contradicts the transactions before it.
+    /// The entry contradicts earlier transactions.
     #[error(transparent)]
     MalformedTxn(#[from] crate::txn::Malformed),
 }

@@ -10,8 +10,8 @@ pub enum Format {
     Json,
     /// Lines of Jepsen's logs, `INFO  jepsen.util - 3 :invoke :write 4`, or of its `history.txt`, `3 :invoke :write 4`.
     Etcd,
-    /// The format of this crate: one line of JSON that describes the history, and one for the beginning and the end
-    /// of each operation. It can hold every [value](super::Value).
+    /// This crate's format, in JSON Lines: a header, then one line per invocation or completion. It can
+    /// represent every [value](super::Value).
     Native,
     /// Sessions of register transactions, in AWDIT's format: `w KEY VALUE` and `r KEY VALUE`, with `-----` between
     /// transactions and `=====` between sessions.

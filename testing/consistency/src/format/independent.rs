@@ -2,9 +2,9 @@ use alloc::vec::Vec;
 
 use super::{Entry, Kind, Value};
 
-/// Whether the values are pairs of a key and a value, as in Jepsen's tests with many independent objects. All
-/// invocations must have such pairs; that of a compare-and-set contains another pair. With a single object, reads
-/// have the value `nil`, so any read tells the two cases apart.
+/// Whether the values are `[key value]` pairs, as in Jepsen's tests of many independent objects. Every
+/// invocation must have such a pair; for a compare-and-set, its value is another pair. Reads of a single
+/// object have the value `nil` instead, so one read is enough to distinguish the two cases.
 pub fn is_independent(entries: &[Entry]) -> bool {
     let mut invocations = entries.iter().filter(|entry| entry.kind == Kind::Invoke).peekable();
     invocations.peek().is_some()

@@ -6,11 +6,11 @@ use super::{
 };
 use crate::txn::RegisterOp;
 
-/// Makes transactions of the entries of a long fork workload: `write [[:w K V]]` and `read [[:r K V] …]`. Both may
-/// also be called `txn`.
+/// Builds transactions from the entries of a long-fork workload: `write [[:w K V]]` and `read [[:r K V] …]`.
+/// Both may also be called `txn`.
 ///
 /// # Errors
-/// Names the line of the first entry with another operation, or that contradicts those before it.
+/// Returns the line of the first entry that has another operation, or that contradicts earlier entries.
 pub fn assemble_long_fork(entries: &[Entry]) -> Result<Transactions<RegisterOp<Value, Value>>, FormatError> {
     assemble_by(entries, |entry| match entry.f.as_str() {
         "txn" | "read" | "write" => operations(entry),

@@ -13,11 +13,12 @@ use crate::spec::{
     Set, Stack, UnorderedQueue,
 };
 
-/// A specification that is selected while the program runs: one object of some [kind](ObjectKind) for each key.
+/// A specification that is chosen at run time: one object of some [kind](ObjectKind) per key.
 ///
-/// It works like the specifications in [`spec`](crate::spec), and reads its operations from [entries](super::Entry).
-/// Generic code is compiled only once for all kinds of objects. A [`Case`](super::Case) calls it in this crate, so
-/// your program need not compile it. An operation of another kind of object is never legal.
+/// It works like the specifications in [`spec`](crate::spec), and reads its operations from
+/// [entries](super::Entry). All kinds share this one type, so generic code is compiled only once; with a
+/// [`Case`](super::Case), your program does not compile it at all. An operation of another kind of object is
+/// never legal.
 #[derive(Clone, Debug)]
 pub struct Object(AnyObject);
 
@@ -69,8 +70,8 @@ impl Object {
         }))
     }
 
-    /// Registers by key with this initial value. Their operations, `read [K nil]` and `write [K V]`, are those that
-    /// weaker models can judge, too.
+    /// Keyed registers with this initial value. The checkers of weaker models also accept their operations,
+    /// `read [K nil]` and `write [K V]`.
     pub const fn registers(initial: Value) -> Self {
         Self(AnyObject::Registers(Registers::new(initial)))
     }

@@ -1,4 +1,4 @@
-/// The kinds of objects with recorded histories.
+/// The built-in models that a recorded history can be checked against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ObjectKind {
@@ -6,9 +6,9 @@ pub enum ObjectKind {
     Register,
     /// Reads, writes, compare-and-sets.
     CasRegister,
-    /// Reads and writes of several registers at once.
+    /// Atomic reads and writes of several registers.
     MultiRegister,
-    /// Acquired and released in turn.
+    /// A lock that is acquired and released.
     Mutex,
     /// Values are added, removed and looked up. A read returns all of them.
     Set,
@@ -16,7 +16,7 @@ pub enum ObjectKind {
     Counter,
     /// First in, first out.
     Queue,
-    /// Values come out in any order.
+    /// A queue whose values are dequeued in any order.
     UnorderedQueue,
     /// Last in, first out.
     Stack,

@@ -26,7 +26,7 @@ pub trait Recorded: Nondeterministic<Op: Clone, Ret: Clone> {
         None
     }
 
-    /// A noun for the object, for use in a sentence.
+    /// A name for the object in explanations, such as "the register".
     fn noun(&self) -> &'static str {
         "the object"
     }

@@ -12,15 +12,15 @@ use super::{
 /// A recorded history: its entries in order, and its header.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recording {
-    /// Information about the whole history. Only the [native](Format::Native) format has a model, an initial value,
-    /// and the meaning of a failed compare-and-set. In logs of [etcd's tests](Format::Etcd), that is always a
-    /// mismatch.
+    /// Metadata of the history. Only the [native](Format::Native) format stores a model, an initial value,
+    /// and the meaning of a failed compare-and-set. In logs of [Jepsen's etcd tests](Format::Etcd), a failed
+    /// compare-and-set is always a mismatch.
     pub header: Header,
-    /// The entries that begin and end operations.
+    /// The invocations and completions.
     pub entries: Vec<Entry>,
 }
 
-/// Information about a whole history.
+/// Metadata of a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Header {
     /// The name of the model, as in `quorate check`.
@@ -36,7 +36,7 @@ pub struct Header {
 /// The meaning of the order of the entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {
-    /// The order in time.
+    /// Real-time order.
     #[default]
     Time,
     /// The order within each process only.
@@ -44,11 +44,11 @@ pub enum Order {
 }
 
 impl Recording {
-    /// Parses a text. Entries of the nemesis, whose process is a name and not a number, are not operations, so they
-    /// are skipped. If there are only completions, their order is not that of time, and each gets an invocation.
+    /// Parses a text. Entries of the nemesis, whose process is a name rather than a number, are skipped. If
+    /// there are only completions, each gets an invocation, and the history has no real-time order.
     ///
     /// # Errors
-    /// Names the first line with a mistake. A text without entries is an error, too.
+    /// Returns the first invalid line. A text without entries is also an error.
     pub fn read(text: &str, format: Format) -> Result<Self, FormatError> {
         let text = guess::without_mark(text);
         let recording = match format {
@@ -67,12 +67,12 @@ impl Recording {
         Ok(recording)
     }
 
-    /// Writes the recording, so that [`read`](Self::read) gives the same again. Exceptions: line numbers and names of
-    /// sessions change, only the native format keeps the header, and Plume's format splits a transaction that did not
-    /// commit into its operations.
+    /// Writes the recording so that [`read`](Self::read) returns it again, with these exceptions: line
+    /// numbers and session names change, only the native format keeps the header, and Plume's format splits
+    /// an uncommitted transaction into its operations.
     ///
     /// # Errors
-    /// Names the line of the first entry that the format cannot hold.
+    /// Returns the line of the first entry that the format cannot represent.
     pub fn write(&self, format: Format) -> Result<String, FormatError> {
         let first = self.entries.first().map_or(1, |entry| entry.line);
         let at = |mistake| FormatError { line: first, mistake };
@@ -128,7 +128,7 @@ impl Recording {
         }
     }
 
-    /// Makes transactions of the entries. Each value must be a list of `[f key value]`.
+    /// Builds transactions from the entries. Each value must be a list of `[f key value]`.
     ///
     /// # Errors
     /// As [`assemble_transactions`].
@@ -141,11 +141,11 @@ impl Recording {
 
 const LOST: Mistake = Mistake::Unwritable("this entry");
 
-/// Parses a text whose order is that of time. Entries of the nemesis are skipped.
+/// Parses a text whose entries are in real-time order. Entries of the nemesis are skipped.
 ///
 /// # Errors
-/// Names the first line with a mistake. A text without entries is an error, too. So are formats of sessions, which
-/// have no order in time: use [`Recording::read`] for them.
+/// Returns the first invalid line. A text without entries is also an error, as is a session format, which has
+/// no real-time order: use [`Recording::read`] for those.
 pub fn read(text: &str, format: Format) -> Result<Vec<Entry>, FormatError> {
     let recording = Recording::read(text, format)?;
     match recording.header.order {
@@ -157,7 +157,7 @@ pub fn read(text: &str, format: Format) -> Result<Vec<Entry>, FormatError> {
 /// Converts bytes to text.
 ///
 /// # Errors
-/// Names the first line that is not UTF-8.
+/// Returns the first line that is not UTF-8.
 pub fn text(bytes: &[u8]) -> Result<&str, FormatError> {
     core::str::from_utf8(bytes).map_err(|error| {
         let valid = bytes.get(..error.valid_up_to()).unwrap_or_default();

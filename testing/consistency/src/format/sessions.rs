@@ -203,10 +203,10 @@ pub(super) fn read(text: &str, format: Format) -> Result<Sessions, FormatError> 
     Ok(sessions)
 }
 
-/// Reads register transactions in a [format of sessions](Format::is_of_sessions). Keys and values are numbers.
+/// Reads register transactions in a [session format](Format::is_of_sessions). Keys and values are numbers.
 ///
 /// # Errors
-/// Names the first line with a mistake. A text without operations is an error, too.
+/// Returns the first invalid line. A text without operations is also an error.
 pub fn read_sessions(text: &str, format: Format) -> Result<Transactions<RegisterOp<u64, u64>>, FormatError> {
     read(text, format)?.transactions()
 }

@@ -52,11 +52,11 @@ pub struct Transactions<O> {
     pub lines: Vec<usize>,
 }
 
-/// Makes transactions of entries, whatever their operations are called. Each value must be a list of `[f key value]`; a
-/// read may omit its value.
+/// Builds transactions from entries, whatever their operations are called. Each value must be a list of
+/// `[f key value]`; a read may omit its value.
 ///
 /// # Errors
-/// Names the line of the first entry with another operation, or that contradicts those before it.
+/// Returns the line of the first entry that has another operation, or that contradicts earlier entries.
 pub fn assemble_transactions<O: RecordedOp>(entries: &[Entry]) -> Result<Transactions<O>, FormatError> {
     assemble_by(entries, operations)
 }

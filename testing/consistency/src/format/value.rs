@@ -10,7 +10,7 @@ pub enum Value {
     Nil,
     /// `true`, `false`.
     Bool(bool),
-    /// A whole number.
+    /// An integer.
     Int(i64),
     /// A string.
     Text(String),
@@ -65,7 +65,7 @@ impl Value {
         if let Self::List(list) = self { Some(list) } else { None }
     }
 
-    /// A whole number.
+    /// The value as an integer.
     pub const fn int(&self) -> Option<i64> {
         if let Self::Int(number) = self { Some(*number) } else { None }
     }

@@ -3,8 +3,8 @@ use alloc::{collections::BTreeMap, vec::Vec};
 use super::{Entry, FormatError, Kind, Mistake, Value};
 use crate::{SessionAction, SessionOp};
 
-/// Operations of sessions in a store that reports the versions that an answer covers, with the lines on which they
-/// were recorded.
+/// The session operations of a store whose responses report versions, with the lines on which they were
+/// recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Versions {
     /// The operations, ordered by invocation.
@@ -13,12 +13,13 @@ pub struct Versions {
     pub lines: Vec<usize>,
 }
 
-/// Makes sessions of entries. A `write` returns the version that it installed, or is invoked with it. A `read`
-/// returns a list of all versions that its answer covers. Both have a `:key`, or neither does if versions apply to
-/// the whole store. Reads without an answer are skipped, and so are writes that failed or whose version is unknown.
+/// Builds sessions from entries. A `write` returns the version that it installed, or is invoked with it. A
+/// `read` returns a list of all versions that its response covers. Both have a `:key`, or neither does if
+/// versions apply to the whole store. Reads without a response are skipped, as are writes that failed or
+/// whose version is unknown.
 ///
 /// # Errors
-/// Names the line of the first entry with another operation, or that contradicts those before it.
+/// Returns the line of the first entry that has another operation, or that contradicts earlier entries.
 pub fn assemble_versions(entries: &[Entry]) -> Result<Versions, FormatError> {
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     // Each invocation with its return, if there is one. `None` if the operation failed.

@@ -3,14 +3,14 @@ use alloc::{format, string::String};
 use super::{Entry, Kind, Recorded, Value};
 use crate::{OpId, linear::explain::Words};
 
-/// Describes operations with the words of the recorded history.
+/// Formats operations in the notation of the recorded history.
 #[derive(Clone, Copy, Debug)]
 pub struct Noted<'a, M> {
     /// The specification.
     pub model: &'a M,
     /// The entries.
     pub entries: &'a [Entry],
-    /// For each operation, the indexes of the entries that begin and end it.
+    /// For each operation, the indexes of its invocation and completion entries.
     pub places: &'a [(usize, Option<usize>)],
 }
 

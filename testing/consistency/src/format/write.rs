@@ -3,10 +3,10 @@ use core::fmt::{self, Write as _};
 
 use super::{Entry, Format, Kind, Value, native};
 
-/// Writes entries, one per line, so that [`read`](super::read) gives the same again, except for line numbers. JSON
-/// and etcd's logs cannot express everything that EDN can: sets become lists, keywords become strings, and logs have
-/// no keys. This function writes nothing for formats of sessions. Use [`Recording::write`](super::Recording::write)
-/// for these, and to learn what a format cannot hold.
+/// Writes entries, one per line, so that [`read`](super::read) returns them again, except for line numbers.
+/// JSON and Jepsen's logs cannot express everything that EDN can: sets become lists, keywords become strings,
+/// and logs have no keys. For session formats this function writes nothing.
+/// [`Recording::write`](super::Recording::write) supports them, and reports what a format cannot represent.
 pub fn write(entries: &[Entry], format: Format) -> String {
     let mut text = String::new();
     if format == Format::Native {

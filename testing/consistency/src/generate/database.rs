@@ -6,14 +6,14 @@ use super::Rng;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Isolation {
-    /// Each transaction happens at one moment between its beginning and its end.
+    /// Each transaction takes effect atomically between its invocation and its completion.
     StrictSerializable,
     /// Like `StrictSerializable`, but read-only transactions may see an older state.
     Serializable,
-    /// Each transaction reads the state at one moment after its beginning. Of two that would change the same key,
-    /// only one commits.
+    /// Each transaction reads a snapshot taken after its invocation. Of two concurrent writers of a key, only
+    /// one commits.
     SnapshotIsolation,
-    /// Each read returns what is committed at its moment, and writes become visible at the commit. A transaction
+    /// Each read returns the latest committed value, and writes become visible at commit. A transaction
     /// cannot write a key that another open transaction has written.
     ReadCommitted,
     /// Like `ReadCommitted`, but writes are visible to all immediately, and remain even if the transaction aborts.

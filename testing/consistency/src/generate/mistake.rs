@@ -10,10 +10,11 @@ use crate::format::{Entry, Kind, Recording, Value};
 /// A value that is never written.
 const NEVER: i64 = 1 << 40;
 
-/// Changes the result of one operation so that no order of the operations explains it. If possible, this operation is
-/// in the second half of the history. Registers return their initial value although a write had returned. Sets, lists
-/// and stores return a value that was never written; queues and stacks return one that was never added. A mutex is
-/// acquired while it is held. Returns the line of the change, or `None` if there is no suitable operation.
+/// Changes the result of one operation so that the history is no longer linearizable, if possible in its
+/// second half. Returns the line of the change, or `None` if there is no suitable operation.
+///
+/// A register returns its initial value after a completed write. A set, list or store returns a value that
+/// was never written, and a queue or stack one that was never added. A mutex is acquired while it is held.
 pub fn plant(recording: &mut Recording, kind: ObjectKind, rng: &mut Rng) -> Option<usize> {
     let entries = &mut recording.entries;
     if kind == ObjectKind::Mutex {

@@ -24,7 +24,7 @@ const fn has_keys(kind: ObjectKind) -> bool {
     matches!(kind, ObjectKind::Kv)
 }
 
-/// Records a history of correct objects.
+/// Generates a linearizable history of these objects.
 pub fn objects(objects: Objects, rng: &mut Rng, shape: Shape) -> Recording {
     let mut server = Server { objects, holding: BTreeSet::new(), states: BTreeMap::new() };
     let mut recording = Recording { header: Header::default(), entries: Vec::new() };

@@ -5,7 +5,7 @@ use super::Rng;
 /// The size of a generated history, and the outcomes of its operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shape {
-    /// How many processes work at the same time.
+    /// The number of concurrent processes.
     pub processes: usize,
     /// The number of operations.
     pub operations: usize,
@@ -15,7 +15,7 @@ pub struct Shape {
     pub failed_percent: usize,
 }
 
-/// The object of a history. It executes each operation at one moment between the invocation and the return.
+/// A simulated object. It executes each operation atomically between its invocation and its return.
 pub trait Object {
     /// The operations.
     type Op;
@@ -29,7 +29,7 @@ pub trait Object {
     fn answer(&mut self, rng: &mut Rng, op: &Self::Op) -> Option<Self::Ret>;
 }
 
-/// The beginning or the end of an operation.
+/// The invocation or completion of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Happening<O, R> {
     /// The operation was invoked.
@@ -58,8 +58,8 @@ struct Running<O, R> {
 /// If nothing happens for this many turns, the waiting operations never return.
 const STALLED_MAX: usize = 1_000;
 
-/// Runs processes that use the object, and reports what happens with the number of the process. Operations that wait
-/// for ever have no end.
+/// Simulates processes that use the object, and reports each event with its process number. Operations that
+/// wait forever have no completion.
 pub fn run<B: Object>(
     object: &mut B,
     rng: &mut Rng,

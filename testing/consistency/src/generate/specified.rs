@@ -4,7 +4,7 @@ use core::fmt::Debug;
 use super::{Happening, Object, Rng, Shape, run};
 use crate::{Event, History, HistoryBuilder, Nondeterministic, Outcome};
 
-/// A specification with random operations.
+/// A specification with a generator of random operations.
 pub trait Domain {
     /// The specification.
     type Spec: Nondeterministic<Op: Clone + Debug, Ret: Clone + Debug, Key: Debug, State: Debug>;
@@ -67,8 +67,8 @@ impl<D: Domain> Object for Server<'_, D> {
     }
 }
 
-/// A history of a correct object. Each operation takes effect at some moment between its invocation and its return,
-/// or never returns.
+/// Generates a linearizable history. Each operation takes effect at some point between its invocation and its
+/// return, or never returns.
 pub fn right<D: Domain>(domain: &D, rng: &mut Rng, shape: Shape) -> HistoryOf<D> {
     let mut builder = HistoryBuilder::new();
     let mut server = Server { domain, spec: domain.spec(), states: BTreeMap::new() };
@@ -98,7 +98,7 @@ pub fn changed<D: Domain>(domain: &D, rng: &mut Rng, history: &HistoryOf<D>) -> 
     })
 }
 
-/// The same events with other outcomes.
+/// Copies a history, with different outcomes.
 pub fn rebuild<O: Clone, R: Clone>(
     history: &History<O, R>,
     mut outcome: impl FnMut(usize, &Outcome<R>) -> Outcome<R>,

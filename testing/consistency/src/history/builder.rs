@@ -4,7 +4,7 @@ use thiserror::Error;
 
 use super::{Event, History, NEVER, OpId, Operation, Outcome, refused::Refused};
 
-/// Why an event contradicts the history before it. The builder is unchanged.
+/// An event that contradicts the history so far. The builder is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Malformed {
@@ -16,7 +16,7 @@ pub enum Malformed {
         /// The open operation.
         open: OpId,
     },
-    /// The process has no open operation that could end.
+    /// The process has no open operation to complete.
     #[error("process {process} has no operation that could end")]
     NotInvoked {
         /// The process.
@@ -118,7 +118,7 @@ impl<O, R> HistoryBuilder<O, R> {
         Self::default()
     }
 
-    /// A process invokes an operation.
+    /// Records that a process invokes an operation.
     ///
     /// # Errors
     /// If the process has an open operation, if the outcome of its last one is [unknown](Malformed::ProcessCrashed),
@@ -139,7 +139,7 @@ impl<O, R> HistoryBuilder<O, R> {
         Ok(id)
     }
 
-    /// The operation of this process was executed, with this result.
+    /// Records that the process's operation completed with this result.
     ///
     /// # Errors
     /// If the process has no open operation. The builder is then unchanged, and the error returns the result.
@@ -153,8 +153,8 @@ impl<O, R> HistoryBuilder<O, R> {
         Ok(id)
     }
 
-    /// The operation of this process certainly had no effect. (A compare-and-set that found another value was
-    /// executed: use `ok`.)
+    /// Records that the process's operation certainly had no effect. For a compare-and-set that ran and found
+    /// another value, use `ok` instead.
     ///
     /// # Errors
     /// If the process has no open operation. The builder is then unchanged.
@@ -164,7 +164,8 @@ impl<O, R> HistoryBuilder<O, R> {
         Ok(id)
     }
 
-    /// The outcome of this process's operation will never be known. The process cannot be used again.
+    /// Records that the outcome of the process's operation is unknown, for example after a timeout. The
+    /// process cannot be used again.
     ///
     /// # Errors
     /// If the process has no open operation. The builder is then unchanged.

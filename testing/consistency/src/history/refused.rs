@@ -3,9 +3,9 @@ use core::{error::Error, fmt};
 use super::builder::Malformed;
 use crate::txn;
 
-/// An event that contradicts the history before it, with the reason. The builder is unchanged.
+/// A rejected event, with the reason. The builder is unchanged.
 ///
-/// `?` converts it to the reason alone, if that is the function's error type. It prints as the reason.
+/// It prints as the reason, and `?` converts it to the reason's type.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Refused<T, E = Malformed> {
     /// The operation or the result of the event.

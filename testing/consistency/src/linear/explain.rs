@@ -1,5 +1,5 @@
-//! Explains a violation as text. For every order of the earlier operations, it says why the next operation cannot
-//! return what it did.
+//! Human-readable explanations of linearizability violations: the operation that cannot be linearized, and
+//! the states that the object could have been in.
 
 mod layout;
 #[cfg(feature = "pages")]
@@ -24,14 +24,14 @@ use crate::{
 pub struct Explanation {
     /// The key of the object, if there are several.
     pub key: Option<String>,
-    /// Some operations on this key, ordered by invocation. They include all that could come next, and the latest of
-    /// the earlier ones, as far as there is space.
+    /// Some operations on this key, in invocation order: all that could be linearized next, and as many of
+    /// the preceding ones as fit.
     pub operations: Vec<Shown>,
-    /// The operation with the unexplained result.
+    /// The operation that cannot be linearized.
     pub culprit: usize,
-    /// Every state in which the operation might return.
+    /// Every state that the object could be in when that operation returns.
     pub situations: Vec<Situation>,
-    /// Whether these are all states. There may be more if a [counterexample](Counterexample) has reached its limit.
+    /// Whether `situations` is complete. A [counterexample](Counterexample) holds a limited number.
     pub has_all_situations: bool,
     /// How many operations are not shown.
     pub left_out: LeftOut,
@@ -48,17 +48,17 @@ pub struct Shown {
     pub op: String,
     /// The result, if there is one worth showing.
     pub ret: Option<String>,
-    /// The place where it was recorded.
+    /// Where it was recorded, such as a line number.
     pub whence: Option<String>,
     /// The index of its invocation among all events.
     pub called: usize,
     /// The index of its return; `None` if it is pending.
     pub returned: Option<usize>,
-    /// Its position in an order that leads to the first situation.
+    /// Its position in a partial linearization that leads to the first situation.
     pub place: Option<Place>,
 }
 
-/// A position in an order.
+/// A position in a linearization.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     /// The number, counted from 1.
@@ -69,15 +69,15 @@ pub struct Place {
     pub after: String,
 }
 
-/// A state in which the operation might return, and why it cannot.
+/// A state that the object could be in, and why the failing operation is not legal in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Situation {
     /// The state.
     pub state: String,
     /// The state as a sentence.
     pub holds: String,
-    /// The operations that could come next: first the unexplained one, then the other open ones that are not in the
-    /// order yet.
+    /// The operations that could come next: first the failing one, then the other open ones that are not
+    /// linearized yet.
     pub candidates: Vec<Candidate>,
 }
 
@@ -86,14 +86,14 @@ pub struct Situation {
 pub struct Candidate {
     /// The operation.
     pub operation: usize,
-    /// The consequence.
+    /// Its effect in this state.
     pub next: Next,
 }
 
-/// The consequence of an operation in some state.
+/// The effect of an operation in some state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// The operation is not possible, for this reason.
+    /// The operation is not legal, for this reason.
     Refused(String),
     /// The state would not change.
     Idle,
@@ -106,7 +106,7 @@ pub enum Next {
 pub struct LeftOut {
     /// On the same key, before the first one shown, or between those shown.
     pub earlier: usize,
-    /// On the same key, invoked after the unexplained return.
+    /// On the same key, invoked after the failing operation returned.
     pub later: usize,
     /// On other keys.
     pub elsewhere: usize,
@@ -128,8 +128,8 @@ impl Explanation {
     /// The limit for following an order whose operations lead to several states.
     const STATES_MAX: usize = 64;
 
-    /// Explains a violation, with about this many operations. Those that could come next are always shown. Returns
-    /// `None` if the counterexample does not belong to this history.
+    /// Explains a violation, showing about `operations_max` operations. Those that could come next are always
+    /// shown. Returns `None` if the counterexample does not belong to this history.
     ///
     /// If a [shortcut](crate::Spec::decide) found the violation, there are no situations. To get them, search without
     /// [shortcuts](crate::Options::shortcuts).

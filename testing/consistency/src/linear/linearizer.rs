@@ -24,15 +24,16 @@ const ROUND_GROWTH: u64 = 4;
 
 /// Checks whether a history is linearizable.
 ///
-/// This runs a [`Linearizer`] without a limit on steps.
+/// This runs a [`Linearizer`] without a step limit.
+#[doc(alias("linearizable", "knossos", "porcupine", "CheckOperations"))]
 pub fn check<S: Nondeterministic>(spec: &S, history: &History<S::Op, S::Ret>) -> Verdict<S::Key, S::State> {
     Linearizer::new(spec, history, Options::default()).run(u64::MAX)
 }
 
-/// A search for an order that explains a history, in steps. It is deterministic, and can continue after any step.
+/// A search for a linearization, with a step budget. It is deterministic, and can be resumed after any step.
 ///
-/// The search handles each key on its own, in turns of growing length. So if one key has an obvious violation, the
-/// search ends although another key is hard.
+/// Keys are searched separately, in round-robin turns of growing length. A key that is hard to check
+/// therefore does not hide an obvious violation on another key.
 pub struct Linearizer<'a, S: Nondeterministic> {
     spec: &'a S,
     history: &'a History<S::Op, S::Ret>,

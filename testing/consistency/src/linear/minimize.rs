@@ -10,12 +10,11 @@ use crate::{
     spec::Nondeterministic,
 };
 
-/// What a reduced history must still show.
+/// What a shrunk history must still show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Keep {
-    /// The evidence. An operation is removed only if there is a violation whether it took effect, at some time
-    /// between its ends, or not. So the remaining operations prove that the whole history is a violation. For a stale
-    /// read, they include a write that the read should have seen.
+    /// A proof of the original violation. An operation is removed only if the violation remains whether or
+    /// not it took effect. For a stale read, the result includes a write that the read should have seen.
     #[default]
     Evidence,
     /// Any violation, even one that exists only because operations were removed. This is shorter. For a stale read,
@@ -23,16 +22,17 @@ pub enum Keep {
     Violation,
 }
 
-/// Reduces violations by delta debugging (Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*,
-/// 2002). Operations on other keys, and those invoked too late, go first. The result is deterministic.
+/// Shrinks a violation by delta debugging (Zeller and Hildebrandt, *Simplifying and Isolating
+/// Failure-Inducing Input*, 2002). Operations on other keys, and those invoked after the violation, are
+/// removed first. The result is deterministic.
+#[doc(alias = "shrink")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Minimizer {
-    /// What the reduced history must show.
+    /// What the shrunk history must show.
     pub keep: Keep,
     /// Options for the searches.
     pub options: Options,
-    /// The largest number of steps, over all searches. Each search takes its own steps, and one for each of its
-    /// operations.
+    /// The step budget of all searches together. Each search costs its own steps, plus one per operation.
     pub steps_max: u64,
 }
 
@@ -42,18 +42,18 @@ impl Default for Minimizer {
     }
 }
 
-/// A reduced violation.
+/// A shrunk violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Minimized<O, R> {
     /// The remaining operations. This history is not linearizable.
     pub history: History<O, R>,
     /// The numbers of the remaining operations in the original history.
     pub kept: Vec<OpId>,
-    /// Whether no more operations can be removed. Without any of them, the rest would be linearizable; or, for
-    /// [`Keep::Evidence`], the whole history would be if this operation and all removed ones might have had no
-    /// effect. `false` means that the steps did not suffice to find out.
+    /// Whether no more operations can be removed: without any one of them, the rest would be linearizable.
+    /// For [`Keep::Evidence`], the whole history would be linearizable if that operation and all removed ones
+    /// were optional. `false` means that the budget ran out first.
     pub is_minimal: bool,
-    /// How many steps the reduction took.
+    /// How many steps shrinking took.
     pub steps: u64,
 }
 
@@ -61,7 +61,7 @@ impl Minimizer {
     /// A single search gets at most this part of the remaining steps, so that a hard one does not use them up.
     const SHARE: u64 = 16;
 
-    /// Reduces a violation. `found` is the result of a search of this history.
+    /// Shrinks a violation. `found` must come from a search of this history.
     pub fn minimize<S: Nondeterministic<Op: Clone, Ret: Clone>>(
         &self,
         spec: &S,

@@ -10,28 +10,28 @@ use crate::{
     spec::Nondeterministic,
 };
 
-/// The verdict so far.
+/// The verdict of an [`Online`] checker so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// The events so far are linearizable.
     Linearizable,
     /// The events so far are not linearizable.
     Violation {
-        /// The first operation on its key whose return no order explains.
+        /// The first operation on its key that cannot be linearized.
         op: OpId,
     },
-    /// One key had too many possible explanations.
+    /// A key exceeded the limit on configurations.
     Unknown,
 }
 
-/// Checks a history while it happens. After every event, the verdict is that of [`check`](crate::check) for the
-/// events so far, with open operations as pending ones.
+/// An online linearizability checker, for use while the system under test runs. After every event, its
+/// verdict is that of [`check`](crate::check) for the events so far, with open operations treated as pending.
 ///
-/// The search is breadth-first. It keeps all configurations that explain the events so far, those from before the
-/// call of each open operation, and the events since the earliest of these calls. So the memory depends on the
-/// current window and not on the length of the history, and a return costs as much as the events since its call. A
-/// client that neither answers nor is [given up](Self::info) makes the window grow, but not the cost of other
-/// returns.
+/// The search is breadth-first. It keeps all configurations that are consistent with the events so far, those
+/// from before each open invocation, and the events since the oldest of these invocations. Memory therefore
+/// depends on this window, not on the length of the history, and the cost of a return is proportional to the
+/// events since its invocation. An operation that never completes and is not [marked unknown](Self::info)
+/// makes the window grow, but does not slow down other returns.
 pub struct Online<'a, S: Nondeterministic> {
     spec: &'a S,
     options: Options,
@@ -89,7 +89,7 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
         Self { configurations_max, ..self }
     }
 
-    /// A process invokes an operation.
+    /// Records that a process invokes an operation.
     ///
     /// # Errors
     /// As [`HistoryBuilder::invoke`](crate::HistoryBuilder::invoke). The checker is then unchanged.
@@ -106,7 +106,7 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
         Ok(id)
     }
 
-    /// The operation of this process was executed, with this result.
+    /// Records that the process's operation completed with this result.
     ///
     /// # Errors
     /// As [`HistoryBuilder::ok`](crate::HistoryBuilder::ok). The checker is then unchanged.
@@ -119,7 +119,7 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
         Ok(id)
     }
 
-    /// The operation of this process certainly had no effect.
+    /// Records that the process's operation certainly had no effect.
     ///
     /// # Errors
     /// As [`HistoryBuilder::fail`](crate::HistoryBuilder::fail). The checker is then unchanged.
@@ -129,7 +129,7 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
         Ok(id)
     }
 
-    /// The outcome of this process's operation will never be known.
+    /// Records that the outcome of the process's operation is unknown.
     ///
     /// # Errors
     /// As [`HistoryBuilder::info`](crate::HistoryBuilder::info). The checker is then unchanged.
@@ -139,7 +139,7 @@ impl<'a, S: Nondeterministic> Online<'a, S> {
         Ok(id)
     }
 
-    /// The verdict on the events so far. A violation remains one.
+    /// The verdict on the events so far. A violation is final.
     pub const fn standing(&self) -> Standing {
         self.standing
     }

@@ -1,9 +1,9 @@
-/// A way to shorten the search. All are on by default. Switching one off changes no verdict; do this only for
-/// measurements and tests.
+/// An optimization that prunes the search. All are on by default. They never change a verdict, so turn them
+/// off only for measurements and tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Reduction {
-    /// An operation that is read-only in every state is ordered as soon as it is legal. This is sound, because it can
-    /// be moved there in any order that explains the history.
+    /// An operation that is read-only in every state is linearized as soon as it is legal. This is sound,
+    /// because it can be moved there in any linearization.
     ReadsAtOnce,
     /// A pending operation that would not change the current state is not tried. This is sound, because it can be
     /// omitted.
@@ -11,18 +11,18 @@ pub enum Reduction {
     /// Of several equal pending operations, only the earliest is tried. This is sound, because they can be exchanged,
     /// and the earliest may be wherever a later one may.
     EqualPending,
-    /// A configuration is skipped if an earlier one differs only by fewer pending operations in the order. This is
-    /// sound, because whatever explains the rest from here also explains it from there.
+    /// A configuration is skipped if an earlier one differs only in having linearized fewer pending
+    /// operations. This is sound, because any continuation from here also works from there.
     Domination,
-    /// This concerns pending operations whose effects [no operation on their key can
-    /// distinguish](crate::Spec::unseen). Only the earliest is tried, and never right after another such operation.
-    /// If they can be omitted, none is tried. This is sound: where one of them may be, another may be as well, and
-    /// what can follow two of them can follow the first alone.
+    /// Among pending operations whose effects [no operation on their key can
+    /// distinguish](crate::Spec::unseen), only the earliest is tried, and never right after another of them.
+    /// If they can be omitted, none is tried. This is sound, because they are interchangeable, and whatever
+    /// can follow two of them can follow the first alone.
     UnseenPending,
-    /// A configuration is skipped if a later operation could not [show](crate::Spec::may_show) what it returned,
-    /// because everything that may come before it only adds to the state. This is sound, because nothing can make
-    /// that operation legal. If this ends the search before a violation is located, a second search finds the first
-    /// unexplained return.
+    /// A configuration is skipped if a later operation could not [return its result](crate::Spec::may_show),
+    /// given that everything before it only adds to the state. This is sound, because nothing can make that
+    /// operation legal. If this ends the search before the violation is located, a second search finds the
+    /// first return that cannot be linearized.
     LookAhead,
 }
 
@@ -74,9 +74,9 @@ pub struct Options {
     pub reductions: Reductions,
     /// Whether to use the specification's [shortcuts](crate::Spec::decide).
     pub shortcuts: bool,
-    /// Whether the memo compares complete configurations. Otherwise it compares fingerprints of 128 bits
-    /// (SipHash-1-3). A search that remembers m of them then reports a false violation with a probability of about m²
-    /// / 2¹²⁹, which is less than 10⁻²⁰ for a thousand million.
+    /// Whether the memo (the cache of visited configurations) compares complete configurations instead of
+    /// 128-bit hashes (SipHash-1-3). With hashes, a search that caches m configurations reports a false
+    /// violation with a probability of about m² / 2¹²⁹, which is below 10⁻²⁰ for m = 10⁹.
     pub exact: bool,
     /// How many configurations the memo of one key may hold. Beyond that, the verdict is unknown. Each takes 29 to 57
     /// bytes, and 16 to 32 more with pending operations (if at most 64 operations are open at once). So with the

@@ -10,7 +10,7 @@ use crate::{
 /// The result of a search. `K` is the key and `T` the state of the specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict<K, T> {
-    /// The history is linearizable, and this order explains it.
+    /// The history is linearizable, and this is a linearization.
     Ok(Witness),
     /// The history is not linearizable, and this is the reason.
     Violation(Counterexample<K, T>),
@@ -43,11 +43,11 @@ impl<K, T> Verdict<K, T> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Unknown {
-    /// The search has done all its steps. You can let it continue.
+    /// The step budget ran out. You can resume the search.
     Steps,
     /// The memo of a key is full ([`Options::memo_entries_max`](crate::Options::memo_entries_max)).
     Memo,
-    /// More operations on one key are open at once than [`OPEN_MAX`](crate::OPEN_MAX), including pending ones.
+    /// A key has more than [`OPEN_MAX`](crate::OPEN_MAX) concurrent operations, including pending ones.
     Open,
 }
 
@@ -56,14 +56,14 @@ pub enum Unknown {
 pub struct Counterexample<K, T> {
     /// The key of the object.
     pub key: K,
-    /// The operation with the first return that no order explains. All earlier returns can be explained. With this
-    /// one, and with the later results of the operations that were open at that time, they cannot, whatever happened
-    /// afterwards.
+    /// The first operation, in order of returns, that cannot be linearized. The history before its return is
+    /// linearizable. With this return, and the results of the operations that were open at that time, it is
+    /// not, whatever happened afterwards.
     pub op: OpId,
     /// The configurations in which the operation would have to return, at most [`SHOWN_MAX`](Self::SHOWN_MAX). Empty
     /// if a [shortcut](crate::Spec::decide) found the violation.
     pub configurations: Vec<Configuration<T>>,
-    /// A longest order of operations on this key that explains the earlier returns. It leads to the first
+    /// A longest partial linearization of this key's operations before that return. It leads to the first
     /// configuration.
     pub order: Vec<OpId>,
 }
@@ -73,26 +73,27 @@ impl<K, T> Counterexample<K, T> {
     pub const SHOWN_MAX: usize = 16;
 }
 
-/// One explanation of the earlier returns.
+/// A state of the search: the result of one partial linearization.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configuration<T> {
     /// The state after its operations.
     pub state: T,
-    /// The open operations that are not in its order.
+    /// The open operations that it has not linearized.
     pub waiting: Vec<OpId>,
 }
 
-/// An order of operations that explains a history: every operation that returned and some of the pending ones.
+/// A linearization: a legal order of all operations that returned and some of the pending ones.
+#[doc(alias = "linearization")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Witness {
     pub(crate) order: Vec<OpId>,
 }
 
-/// A mistake in a witness.
+/// The reason why a [`Witness`] is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Flaw {
-    /// The order has an operation that is not in the history, that failed, or that the order has already.
+    /// The order contains an operation that is not in the history, that failed, or that occurs twice.
     #[error("operation {op} is in the order although it may not be")]
     Superfluous {
         /// The operation.
@@ -130,7 +131,7 @@ impl Witness {
         &self.order
     }
 
-    /// Checks by the definition that this order explains the history, without using the search.
+    /// Verifies that this order is a linearization of the history, independently of the search.
     ///
     /// # Errors
     /// Returns the first flaw.
@@ -146,8 +147,8 @@ impl Witness {
         })
     }
 
-    /// Checks by the definition that this order explains the history sequentially. It must keep the order of each
-    /// process's operations, but not real time.
+    /// Verifies that this order shows sequential consistency. It must respect the order of each process's
+    /// operations, but not real time.
     ///
     /// # Errors
     /// Returns the first flaw.

@@ -21,9 +21,9 @@ impl<V> Bag<V> {
 /// An operation on a [`Bag`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum BagOp<V> {
-    /// Adds one of this element.
+    /// Adds one occurrence of this element.
     Add(V),
-    /// Removes one of this element.
+    /// Removes one occurrence of this element.
     Remove(V),
     /// Counts this element.
     Count(V),
@@ -36,7 +36,7 @@ pub enum BagRet {
     Added,
     /// Whether there was such an element.
     Removed(bool),
-    /// The number of this element.
+    /// The number of occurrences.
     Count(u64),
 }
 

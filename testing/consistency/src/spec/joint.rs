@@ -3,8 +3,8 @@ use core::hash::Hash;
 
 use super::Nondeterministic;
 
-/// All keys of a specification as a single object, instead of one per key. Linearizability is local, so the verdicts
-/// are the same, but slower. Use this to test a specification's `key`.
+/// Treats all keys of a specification as a single object. Linearizability is local, so the verdicts are the
+/// same, but the search is slower. Use this to test a specification's `key`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Joint<S>(pub S);
 

@@ -8,7 +8,7 @@ use crate::format::{
     need::{need, optional, pair, unknown},
 };
 
-/// A store of strings by key. Keys are independent, so each one is checked on its own.
+/// A key-value store of strings. Keys are independent, so each one is checked separately.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Kv<K> {
     /// The value of a key that was never written: `None`, or an empty string if the store does not distinguish the

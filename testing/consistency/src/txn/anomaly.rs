@@ -35,33 +35,33 @@ pub enum Anomaly {
     LostUpdate,
     /// Write cycle: a cycle of ww dependencies.
     G0,
-    /// `G0` with the order within processes.
+    /// `G0` with process (session) order edges.
     G0Process,
-    /// `G0` with real time.
+    /// `G0` with real-time edges.
     G0Realtime,
     /// Circular information flow: a cycle of ww and wr dependencies.
     G1c,
-    /// `G1c` with the order within processes.
+    /// `G1c` with process order edges.
     G1cProcess,
-    /// `G1c` with real time.
+    /// `G1c` with real-time edges.
     G1cRealtime,
     /// Read skew: a cycle with exactly one rw dependency.
     GSingle,
-    /// `GSingle` with the order within processes.
+    /// `GSingle` with process order edges.
     GSingleProcess,
-    /// `GSingle` with real time.
+    /// `GSingle` with real-time edges.
     GSingleRealtime,
     /// A cycle with several rw dependencies, of which no two are adjacent.
     GNonadjacent,
-    /// `GNonadjacent` with the order within processes.
+    /// `GNonadjacent` with process order edges.
     GNonadjacentProcess,
-    /// `GNonadjacent` with real time.
+    /// `GNonadjacent` with real-time edges.
     GNonadjacentRealtime,
     /// Write skew and similar anomalies: a cycle with several rw dependencies, of which two are adjacent.
     G2Item,
-    /// `G2Item` with the order within processes.
+    /// `G2Item` with process order edges.
     G2ItemProcess,
-    /// `G2Item` with real time.
+    /// `G2Item` with real-time edges.
     G2ItemRealtime,
 }
 

@@ -280,13 +280,13 @@ impl<K: Clone, V: Clone> Lists<'_, K, V> {
     }
 }
 
-/// Checks a history of lists by the dependencies that its reads reveal.
+/// Checks a list-append workload for anomalies, using the dependencies that its reads reveal.
 ///
-/// Every anomaly is real: no order of the transactions explains it. Without cycles, the time and memory are linear in
-/// the length of the history.
+/// There are no false positives. Without cycles, time and memory are linear in the length of the history.
 ///
 /// # Errors
 /// If a value is appended to a key twice.
+#[doc(alias = "elle")]
 pub fn check_list_append<K: Clone + Hash + Eq, V: Clone + Hash + Eq>(
     history: &History<ListOp<K, V>>,
     options: Options,

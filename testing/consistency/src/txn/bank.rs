@@ -10,7 +10,7 @@ use core::fmt;
 
 use super::history::{History, Operation, Status, TxnId};
 
-/// An operation in a transaction of a bank.
+/// An operation of the bank workload.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum BankOp<A> {
     /// Moves an amount from one account to another.
@@ -37,7 +37,7 @@ impl<A: PartialEq> Operation for BankOp<A> {
     }
 }
 
-/// A bank, with the rules for checking it.
+/// The checker for the bank workload, in which transfers must preserve the total balance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Bank<A> {
@@ -93,7 +93,7 @@ impl<A: fmt::Display> fmt::Display for BankFinding<A> {
 }
 
 impl<A: fmt::Display> BankFinding<A> {
-    /// The finding as text, if amounts are counted in a smaller unit.
+    /// The finding as text, with amounts scaled by `places`.
     pub fn shown(&self, places: Places) -> String {
         let Self { reader, op, fault } = self;
         let (name, what) = match fault {
@@ -113,12 +113,13 @@ impl<A: fmt::Display> BankFinding<A> {
     }
 }
 
-/// How many decimal places amounts have that are counted in the smallest unit. With 2 places, 150 is `1.50`. So sums are exact.
+/// The number of decimal places of fixed-point amounts, which keep sums exact. With 2 places, 150 means
+/// `1.50`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Places(pub u32);
 
 impl Places {
-    /// Those that an amount needs, which is written like `-1.50`. `None` if it is no such number.
+    /// The places that an amount such as `-1.50` needs, or `None` if it is not a decimal number.
     pub fn of(amount: &str) -> Option<Self> {
         let (whole, fraction) = amount.split_once('.').unwrap_or((amount, "0"));
         let digits = whole.strip_prefix('-').unwrap_or(whole);
@@ -129,7 +130,8 @@ impl Places {
         are_digits.then_some(Self(places))
     }
 
-    /// The number of smallest units. `None` if the amount is no number, has more places, or is too large.
+    /// Parses an amount into fixed-point units. Returns `None` if it is not a number, has more places, or is
+    /// too large.
     pub fn count(self, amount: &str) -> Option<i64> {
         let missing = self.0.checked_sub(Self::of(amount)?.0)?;
         let (whole, fraction) = amount.split_once('.').unwrap_or((amount, ""));
@@ -137,7 +139,7 @@ impl Places {
         digits.checked_mul(10_i64.checked_pow(missing)?)
     }
 
-    /// Writes a number of smallest units as an amount.
+    /// Formats fixed-point units as a decimal amount.
     pub fn show(self, units: i128) -> String {
         let places = self.0 as usize;
         if places == 0 {
@@ -153,9 +155,9 @@ impl Places {
 impl<A: Clone + Ord> Bank<A> {
     /// Finds wrong reads, ordered by their transactions.
     ///
-    /// Every finding is real. If transfers read both accounts before they change them, and keep the total, then
-    /// consistent view (Adya's PL-2+) and all stronger models forbid it. The balances are not compared with the
-    /// transfers. The time is linear in the length of the history.
+    /// There are no false positives: if transfers read both accounts before they change them, and preserve
+    /// the total, then consistent view (Adya's PL-2+) and all stronger models forbid every finding. The
+    /// balances are not compared with the transfers. The time is linear in the length of the history.
     pub fn check(&self, history: &History<BankOp<A>>) -> Vec<BankFinding<A>> {
         let mut findings = Vec::new();
         let mut expected = self.total.map(i128::from);

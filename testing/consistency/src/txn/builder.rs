@@ -5,7 +5,7 @@ use thiserror::Error;
 use super::history::{History, NEVER, Operation, Status, Transaction, TxnId};
 use crate::history::{Process, Processes, Refused};
 
-/// Why an event contradicts the history before it. The builder is unchanged.
+/// An event that contradicts the history so far. The builder is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Malformed {
@@ -17,7 +17,7 @@ pub enum Malformed {
         /// The open transaction.
         open: TxnId,
     },
-    /// The process has no open transaction that could end.
+    /// The process has no open transaction to complete.
     #[error("process {process} has no transaction that could end")]
     NotInvoked {
         /// The process.
@@ -32,7 +32,7 @@ pub enum Malformed {
         /// The transaction with the unknown outcome.
         crashed: TxnId,
     },
-    /// A transaction ends with other operations than those of its invocation.
+    /// A transaction completes with different operations than it was invoked with.
     #[error("transaction {txn} of process {process} ends with other operations than it was invoked with")]
     OtherOperations {
         /// The process.
@@ -65,8 +65,8 @@ impl<O: Operation> HistoryBuilder<O> {
         Self::default()
     }
 
-    /// A process begins a transaction with these operations. The results of its reads are still unknown; the values
-    /// given here are replaced at the end.
+    /// Records that a process begins a transaction with these operations. The values of its reads are
+    /// placeholders, which are replaced when it commits.
     ///
     /// # Errors
     /// If the process has an open transaction, if the outcome of its last one is
@@ -83,7 +83,7 @@ impl<O: Operation> HistoryBuilder<O> {
         Ok(id)
     }
 
-    /// The transaction of this process executes another operation, in addition to those of its invocation.
+    /// Appends an operation to the process's open transaction.
     ///
     /// # Errors
     /// If the process has no open transaction. The builder is then unchanged, and the error returns the operation.
@@ -96,8 +96,8 @@ impl<O: Operation> HistoryBuilder<O> {
         Ok(id)
     }
 
-    /// The transaction of this process committed. The operations must be those of the invocation, now with the
-    /// results of reads, and possibly more.
+    /// Records that the process's transaction committed. The operations must be those of the invocation, now
+    /// with the results of the reads, and may be followed by more.
     ///
     /// # Errors
     /// If the process has no open transaction, or one with other operations. The builder is then unchanged, and the
@@ -112,7 +112,7 @@ impl<O: Operation> HistoryBuilder<O> {
         Ok(id)
     }
 
-    /// The transaction of this process certainly had no effect.
+    /// Records that the process's transaction aborted.
     ///
     /// # Errors
     /// If the process has no open transaction. The builder is then unchanged.
@@ -122,7 +122,7 @@ impl<O: Operation> HistoryBuilder<O> {
         Ok(id)
     }
 
-    /// The outcome of this process's transaction will never be known. The process cannot be used again.
+    /// Records that the outcome of the process's transaction is unknown. The process cannot be used again.
     ///
     /// # Errors
     /// If the process has no open transaction. The builder is then unchanged.

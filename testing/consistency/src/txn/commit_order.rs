@@ -17,11 +17,11 @@ pub struct CommitOrder {
     pub(super) order: Vec<TxnId>,
 }
 
-/// A mistake in a commit order.
+/// The reason why a [`CommitOrder`] is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum CommitFlaw {
-    /// The order has a transaction that is not in the history, that aborted, or that the order has already.
+    /// The order contains a transaction that is not in the history, that aborted, or that occurs twice.
     #[error("{txn} is in the order although it may not be")]
     Superfluous {
         /// The transaction.
@@ -66,9 +66,9 @@ impl CommitOrder {
         &self.order
     }
 
-    /// Checks by the definition of the level that this order explains the history, without using the solver. This
-    /// takes O(n log n). If a history has no [real time](History::has_real_time), the strong levels demand no more
-    /// than the others.
+    /// Verifies that this commit order satisfies the isolation level, independently of the solver. This takes
+    /// O(n log n). If the history has no [real-time order](History::has_real_time), the strong levels require
+    /// no more than their plain variants.
     ///
     /// # Errors
     /// Returns the first flaw.

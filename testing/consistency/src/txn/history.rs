@@ -3,7 +3,7 @@ use core::fmt;
 
 use super::builder::Malformed;
 
-/// The number of a transaction in a history, in the order of invocations.
+/// The id of a transaction in a history. Transactions are numbered in invocation order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TxnId(pub(crate) u32);
 
@@ -115,12 +115,12 @@ pub struct Transaction<O> {
 }
 
 impl<O> Transaction<O> {
-    /// The index of its invocation among all invocations and ends.
+    /// The index of its invocation among all invocations and completions.
     pub const fn invoked(&self) -> usize {
         self.invoked as usize
     }
 
-    /// The index of its end among all invocations and ends, if it ended.
+    /// The index of its completion among all invocations and completions, if it completed.
     pub fn ended(&self) -> Option<usize> {
         (self.ended != NEVER).then_some(self.ended as usize)
     }
@@ -171,7 +171,7 @@ impl<O> History<O> {
         self.transactions.get(txn as usize).is_some_and(|txn| txn.status == Status::Aborted)
     }
 
-    /// Whether the history says which transaction ended before another began.
+    /// Whether the history has a real-time order between transactions.
     pub const fn has_real_time(&self) -> bool {
         self.has_real_time
     }

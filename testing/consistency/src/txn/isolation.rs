@@ -3,10 +3,10 @@ use core::fmt;
 /// An isolation level for which checking a history of registers is NP-complete: Biswas and Enea, *On the Complexity
 /// of Checking Transactional Consistency*, OOPSLA 2019, §2.
 ///
-/// As for a [`Level`](super::Level), there must be a total commit order that contains the order of each session, and
-/// has writers before their readers. Each transaction reads from its own writes and from a *snapshot*. The snapshot
-/// is everything that some beginning of the commit order has written. It must include all transactions from which
-/// this one reads, and the earlier ones of its session. The levels differ in what else it must include.
+/// As for a [`Level`](super::Level), there must be a total commit order that extends the session order and
+/// puts writers before their readers. Each transaction reads its own writes and a *snapshot*, which is the
+/// result of a prefix of the commit order. The snapshot must include the transactions that it reads from, and
+/// the earlier ones of its session. The levels differ in what else it must include.
 ///
 /// All levels use sessions. The strong ones also use real time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -33,7 +33,7 @@ impl Isolation {
         Self::StrictSerializable,
     ];
 
-    /// Whether every history at this level is also at the other one.
+    /// Whether every history that satisfies this level also satisfies the other.
     pub const fn implies(self, other: Self) -> bool {
         match (self, other) {
             (Self::StrictSerializable, _) | (_, Self::Prefix) => true,

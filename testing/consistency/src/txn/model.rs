@@ -2,8 +2,9 @@ use core::fmt;
 
 /// A consistency model for transactions.
 ///
-/// As in Elle, and unlike for [`Level`](super::Level), a model uses sessions or real time only if its name says so.
-/// `StrongSession…` models also keep the order within each process, and the other strong ones keep real time.
+/// As in Elle, and unlike [`Level`](super::Level), a model includes sessions or real time only if its name
+/// says so. `StrongSession…` models respect the order within each process, and the other strong and strict
+/// ones respect real time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Model {
@@ -29,25 +30,25 @@ pub enum Model {
     RepeatableRead,
     /// Adya's PL-3.
     Serializable,
-    /// With the order of each session.
+    /// Read uncommitted that respects session order.
     StrongSessionReadUncommitted,
-    /// With the order of each session.
+    /// Read committed that respects session order.
     StrongSessionReadCommitted,
-    /// With the order of each session.
+    /// Consistent view that respects session order.
     StrongSessionConsistentView,
-    /// With the order of each session (Daudjee and Salem, VLDB 2006).
+    /// Snapshot isolation that respects session order (Daudjee and Salem, VLDB 2006).
     StrongSessionSnapshotIsolation,
-    /// With the order of each session (Daudjee and Salem, ICDE 2004).
+    /// Serializability that respects session order (Daudjee and Salem, ICDE 2004).
     StrongSessionSerializable,
-    /// In real time.
+    /// Read uncommitted that respects real time.
     StrongReadUncommitted,
-    /// In real time.
+    /// Read committed that respects real time.
     StrongReadCommitted,
-    /// In real time.
+    /// Consistent view that respects real time.
     StrongConsistentView,
-    /// In real time.
+    /// Snapshot isolation that respects real time.
     StrongSnapshotIsolation,
-    /// Serializable in real time (Papadimitriou, JACM 1979).
+    /// Serializability that respects real time (Papadimitriou, JACM 1979).
     StrictSerializable,
 }
 

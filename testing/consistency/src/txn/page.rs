@@ -25,8 +25,8 @@ const OPERATIONS_MAX: usize = 24;
 const OPERATION_MAX: usize = 60;
 
 impl<K: Display + PartialEq, V: Display> Report<K, V> {
-    /// Draws the findings as one HTML page that needs no other file, so it opens offline. `title` describes the
-    /// history, and `whence` returns the place where a transaction was recorded.
+    /// Draws the findings as a self-contained HTML page that opens offline. `title` describes the history,
+    /// and `whence` returns where a transaction was recorded.
     ///
     /// The page shows at most 100 findings, and says how many it omits.
     pub fn page<O: Display + OnKey<K>>(

@@ -230,7 +230,7 @@ impl<K: Clone, V: Clone> Registers<'_, K, V> {
     }
 }
 
-/// Checks a history of registers by the dependencies that its reads reveal.
+/// Checks a read-write register workload for anomalies, using the dependencies that its reads reveal.
 ///
 /// The reader of a value depends on its writer. The order of two values of a key is often unknown. The initial value
 /// comes before all others, and a value that a transaction reads comes before the one that it then writes. (Otherwise

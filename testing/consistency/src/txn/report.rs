@@ -33,8 +33,8 @@ impl Default for Options {
 /// The result of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report<K, V> {
-    /// All anomalies. Of cycles, the report has a short one per kind and strongly connected component. A variant with
-    /// sessions or real time is omitted if there is a cycle of the same kind without them.
+    /// The anomalies. For cycles, the report has one short example per kind and strongly connected component.
+    /// A session or real-time variant is omitted if there is a cycle of the same kind without those edges.
     pub findings: Vec<Finding<K, V>>,
     /// Whether the search for cycles stopped early, so that some kinds may be missing.
     pub is_truncated: bool,
@@ -55,7 +55,7 @@ impl<K, V> Report<K, V> {
         self.anomalies().into_iter().fold(Models::NONE, direct).and_stronger()
     }
 
-    /// The weakest of the violated models. Whether the database keeps weaker ones is unknown.
+    /// The weakest violated models. This does not prove that the database satisfies even weaker ones.
     pub fn weakest_violated(&self) -> Models {
         self.violated().weakest()
     }
@@ -66,10 +66,9 @@ impl<K, V> Report<K, V> {
         Model::all().filter(|model| !violated.has(*model)).collect::<Models>().strongest()
     }
 
-    /// Whether there is no anomaly that the model forbids. Every anomaly is real. Without any, lists that were read
-    /// to their end are proven to be serializable. For other lists, and for registers whose versions have no known
-    /// order, it only means that no violation was seen. Returns `None` if the report is truncated and has no such
-    /// anomaly.
+    /// Whether the report has no anomaly that the model forbids. `Some(false)` is always a real violation.
+    /// `Some(true)` proves serializability only for lists whose appends were all read; otherwise it means
+    /// that no violation was observed. Returns `None` if the report is truncated and has no such anomaly.
     pub fn holds(&self, model: Model) -> Option<bool> {
         match (self.violated().has(model), self.is_truncated) {
             (true, _) => Some(false),

@@ -146,7 +146,7 @@ pub enum Why<K> {
 pub struct WeakReport<K> {
     /// The level.
     pub level: Level,
-    /// A commit order that explains the history, with all transactions that certainly committed. `None` if there is
+    /// A valid commit order that contains all transactions that certainly committed, or `None` if there is
     /// none.
     pub order: Option<Vec<TxnId>>,
     /// All wrong reads, and a short cycle for each group of transactions that would have to commit before one
@@ -154,7 +154,7 @@ pub struct WeakReport<K> {
     pub violations: Vec<WeakViolation<K>>,
 }
 
-/// Checks a history of registers for a level. The verdict is exact.
+/// Checks a history of register transactions against a weak isolation level. The verdict is exact.
 ///
 /// This has the best known running time (Møldrup and Pavlogiannis, *AWDIT: An Optimal Weak Database Isolation
 /// Tester*, PLDI 2025). With n operations and k sessions, it is O(n^1.5) for read committed and read atomic, and

@@ -10,17 +10,17 @@ use super::{
 /// Causal consistency models and PRAM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CausalModel {
-    /// Each process sees all writes in an order that keeps the order within each process (Lipton and Sandberg,
-    /// *PRAM*, 1988).
+    /// PRAM (FIFO consistency): each process sees all writes in an order that respects the order within each
+    /// process (Lipton and Sandberg, *PRAM*, 1988).
     Pram,
-    /// CC: for each read, an order of its causal past explains it. This order may differ between reads (Bouajjani et
-    /// al., POPL 2017, §3.1). CC does not imply PRAM.
+    /// Causal consistency (CC): each read is legal in some order of its causal past. This order may differ
+    /// between reads (Bouajjani et al., POPL 2017, §3.1). CC does not imply PRAM.
     Causal,
-    /// CCv: like CC, but with a single order of all writes for all reads (§3.2). This is causal and convergent. CCv
-    /// and causal memory do not imply each other.
+    /// Causal convergence (CCv): like CC, but all reads share one order of the writes (§3.2). CCv and causal
+    /// memory do not imply each other.
     CausalConvergent,
-    /// CM: each process sees all writes in an order that keeps the causal order (Ahamad et al., *Causal Memory*,
-    /// Distributed Computing 1995; Bouajjani et al., §3.3). CM implies CC and PRAM.
+    /// Causal memory (CM): each process sees all writes in an order that respects the causal order (Ahamad et
+    /// al., *Causal Memory*, Distributed Computing 1995; Bouajjani et al., §3.3). CM implies CC and PRAM.
     CausalMemory,
 }
 

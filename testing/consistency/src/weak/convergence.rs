@@ -43,6 +43,7 @@ struct Known<V> {
 ///
 /// # Errors
 /// Returns two reads that disagree.
+#[doc(alias = "eventual consistency")]
 pub fn check_convergence<K: Ord, V: Eq>(
     history: &History<Access<K, V>, RegisterRet<V>>,
 ) -> Result<Convergence, Divergence> {

@@ -22,7 +22,7 @@ pub fn check_sequential<S: Nondeterministic>(
 /// The result of a search for a sequential order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SequentialVerdict {
-    /// The history is sequentially consistent, and this order explains it.
+    /// The history is sequentially consistent, with this order.
     Ok(Witness),
     /// The history is not sequentially consistent.
     Violation(Stuck),
@@ -41,7 +41,7 @@ impl SequentialVerdict {
     }
 }
 
-/// The longest legal order that keeps the order within each process.
+/// Where a failed search got stuck: the longest legal order that respects the order within each process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Stuck {
     /// The operations in their order.
@@ -144,8 +144,7 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
         Ok(search)
     }
 
-    /// Searches for at most this many more steps. The verdict no longer changes, unless only the steps did not
-    /// suffice.
+    /// Searches for at most this many more steps. The verdict is final unless it is `Unknown(Steps)`.
     pub fn run(&mut self, steps: u64) -> SequentialVerdict {
         for _ in 0..steps {
             if self.verdict.is_some() {

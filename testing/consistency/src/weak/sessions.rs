@@ -23,8 +23,9 @@ const TO_WRITE: u32 = 2;
 const WAS_READ: u32 = 3;
 
 impl RegisterHistory {
-    /// Checks several session guarantees together, which demands more than each on its own. In any case, a read must
-    /// return a value that was written, and not one that its own session writes later.
+    /// Checks several session guarantees together, which is stronger than checking each separately. With any
+    /// set of guarantees, a read must return a value that was written, and not one that its own session
+    /// writes later.
     ///
     /// Read your writes, monotonic reads and monotonic writes together are PRAM. All four are causal memory, CM
     /// (Brzezinski, Sobaniec and Wawrzyniak, *From Session Causality to Causal Consistency*, PDP 2004). This takes at

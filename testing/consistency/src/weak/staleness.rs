@@ -19,7 +19,7 @@ use crate::{
     spec::{Access, RegisterRet, Registers},
 };
 
-/// How stale the reads of a history are. For several keys, this is the worst one.
+/// How stale the reads of a history are. With several keys, this is the maximum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Staleness {
     /// Reads return old values.

@@ -8,13 +8,13 @@ use thiserror::Error;
 
 use super::guarantees::{Guarantee, Guarantees};
 
-/// An operation of a session, in a store that reports the versions that an answer covers.
+/// An operation of a session, in a store whose responses report the versions that they cover.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionOp<K, V> {
     /// The session.
     pub session: u64,
-    /// The key. If answers report versions of the whole store, use the same key for all operations. Then the
-    /// guarantees apply across keys.
+    /// The key. If responses report versions of the whole store, use the same key for all operations. The
+    /// guarantees then apply across keys.
     pub key: K,
     /// The operation.
     pub action: SessionAction<V>,
@@ -25,7 +25,7 @@ pub struct SessionOp<K, V> {
 pub enum SessionAction<V> {
     /// The write installed this version.
     Wrote(V),
-    /// The answer covers these versions. It contains them, or later ones that replaced them.
+    /// The read's response covers these versions: it contains them, or later ones that replaced them.
     Saw(Vec<V>),
 }
 
@@ -62,10 +62,10 @@ pub struct SessionViolation {
     pub read: usize,
     /// The write that the read should cover.
     pub write: usize,
-    /// The operation that demands this. For read your writes, this is the missing write itself. For monotonic reads,
-    /// it is the earlier read. For monotonic writes, it is a later write of the same session, which the read covers.
-    /// For writes follow reads, it is a write that the read covers, and whose session had read the missing one
-    /// before.
+    /// The operation that requires this. For read your writes, it is the missing write itself. For monotonic
+    /// reads, it is the earlier read. For monotonic writes, it is a later write of the same session, which
+    /// the read covers. For writes follow reads, it is a write that the read covers, and whose session had
+    /// read the missing one before.
     pub because: usize,
 }
 

@@ -5,8 +5,7 @@ use super::{
     scene::{Due, Node, Scene, Slow},
 };
 
-/// One thing that can happen next. Nodes, messages and records are indexes into the scene. A play is a list of
-/// actions.
+/// A transition. Nodes, messages and records are indexes into the scene. A trace is a list of actions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     Wake {
@@ -84,7 +83,7 @@ impl<S: Explored> Scene<S> {
         }
     }
 
-    /// The actions while some node is about to do something at once. Only the first such node acts, because the order
+    /// The actions while some node has immediate work. Only the first such node acts, because the order
     /// between two of them makes no difference.
     fn at_once(&self, at: u8, node: &Rc<Node<S>>, delays: u8, list: &mut Vec<Action>) {
         own(at, node, list);
@@ -105,7 +104,7 @@ impl<S: Explored> Scene<S> {
     }
 }
 
-/// What the node does on its own: wake at once, or hear from its disk.
+/// The node's internal actions: an immediate wake, or a sync acknowledgement.
 fn own<S: Explored>(at: u8, node: &Rc<Node<S>>, list: &mut Vec<Action>) {
     if node.due() == Due::AtOnce {
         list.push(Action::Wake { node: at, at_once: true });

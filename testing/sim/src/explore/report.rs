@@ -2,7 +2,7 @@ use core::fmt;
 
 use super::{Scope, action::Action};
 
-/// The result of an exhaustive search. It depends only on the subject and the scope.
+/// The result of model checking. It depends only on the subject and the scope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Exploration {
@@ -12,16 +12,17 @@ pub struct Exploration {
     pub states: u64,
     /// How many actions were tried, whether they led to a new state or not.
     pub transitions: u64,
-    /// How many different states single nodes were in.
+    /// How many distinct states of individual nodes were seen.
     pub node_states: u64,
-    /// The search has tried all plays of up to this many actions. If the scope is closed, there are no longer ones.
+    /// The search has tried all traces of up to this many actions. If it is [complete](Self::closed), there
+    /// are no longer ones.
     pub depth: u32,
-    /// Whether every state of the scope was visited. Otherwise the search reached the limit of states, or stopped at
-    /// a breach.
+    /// Whether the search is complete: it visited every state in the scope. Otherwise it reached the state
+    /// limit or found a violation.
     pub closed: bool,
     /// How often each kind of action was tried.
     pub coverage: Coverage,
-    /// A shortest play that breaks an invariant, if there is one.
+    /// A shortest trace that violates an invariant, if there is one.
     pub counterexample: Option<Counterexample>,
 }
 
@@ -29,7 +30,7 @@ impl Exploration {
     /// Returns the report if all invariants hold in every state of the scope.
     ///
     /// # Errors
-    /// Returns the report if an invariant is broken, or if the search did not visit every state.
+    /// Returns the report if an invariant is violated, or if the search did not visit every state.
     pub fn proven(self) -> Result<Self, Box<Self>> {
         if self.closed { Ok(self) } else { Err(Box::new(self)) }
     }
@@ -55,15 +56,16 @@ impl fmt::Display for Exploration {
     }
 }
 
-/// A broken invariant, and a shortest play that breaks it.
+/// A violated invariant, and a shortest trace that violates it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Counterexample {
-    /// The broken invariant.
+    /// The violation.
     pub breach: Breach,
-    /// The number of its actions.
+    /// The number of actions in the trace.
     pub actions: u32,
-    /// The play as text: the input and the effects of each step.
+    /// The trace as text: the input and the effects of each step.
+    #[doc(alias = "trace")]
     pub play: Vec<String>,
 }
 
@@ -74,17 +76,18 @@ impl fmt::Display for Counterexample {
     }
 }
 
-/// A broken invariant.
+/// An invariant violation found by model checking.
+#[doc(alias = "violation")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Breach {
     /// The name of the invariant.
     pub invariant: &'static str,
-    /// How it is broken.
+    /// How it is violated.
     pub why: String,
 }
 
 impl Breach {
-    /// A breach of `invariant`.
+    /// Creates a violation of `invariant`.
     pub fn new(invariant: &'static str, why: impl Into<String>) -> Self {
         Self { invariant, why: why.into() }
     }
@@ -119,11 +122,11 @@ coverage! {
     delivered,
     /// Messages delivered that stayed in flight.
     duplicated,
-    /// Wakes that a machine wanted at once.
+    /// Messages dropped.
     dropped,
-    /// Wakes wanted at once.
+    /// Wakes that a state machine requested immediately.
     woken_at_once,
-    /// Deadlines passed.
+    /// Timers that expired.
     deadlines,
     /// Acknowledgements of records.
     persisted,

@@ -1,4 +1,4 @@
-//! A state of the search, in parts that successive states share until they change.
+//! A state of the search. Successive states share the parts that did not change.
 
 use alloc::{collections::VecDeque, rc::Rc};
 use core::{fmt, hash::Hash};
@@ -91,7 +91,8 @@ pub(super) fn name<G: Hash>(sum: u128, left: Left, ghost: &G) -> u128 {
     hasher.finish128().into()
 }
 
-/// One node in a state. It is always up, because a node that is down behaves like one to which nothing happens.
+/// One node in an explored state. It is always up, because a node that is down is equivalent to one that
+/// takes no steps.
 pub struct Node<S: Explored> {
     pub(super) id: NodeId,
     pub(super) machine: S::Machine,
@@ -137,7 +138,7 @@ impl<S: Explored> Node<S> {
         self.id
     }
 
-    /// The machine.
+    /// The state machine.
     pub const fn machine(&self) -> &S::Machine {
         &self.machine
     }
@@ -162,7 +163,7 @@ impl<S: Explored> Node<S> {
         self.incarnation
     }
 
-    /// The commands that this instance has not answered yet.
+    /// The commands that this instance has not responded to yet.
     pub fn unanswered(&self) -> impl Iterator<Item = Tag> {
         self.open.iter().copied()
     }
@@ -175,7 +176,7 @@ impl<S: Explored> Node<S> {
         }
     }
 
-    /// The actions that the node is about to take at once, unless they are delayed.
+    /// The actions that the node takes immediately, unless they are delayed.
     pub(super) fn prompt(&self) -> Slow {
         let waits = self.unsynced.iter().any(|(ticket, _)| ticket.is_some());
         Slow { wake: !self.slow.wake && self.due() == Due::AtOnce, disk: !self.slow.disk && waits }
@@ -236,7 +237,7 @@ impl<S: Explored> fmt::Debug for Node<S> {
     }
 }
 
-/// A view of a state.
+/// A read-only view of an explored state.
 pub struct View<'a, S: Explored> {
     pub(super) scene: &'a Scene<S>,
     pub(super) recorded: &'a [Entry<OpOf<S>>],

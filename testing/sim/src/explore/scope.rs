@@ -2,8 +2,8 @@ use core::{fmt, str::FromStr};
 
 use thiserror::Error;
 
-/// The limits of an exhaustive search: how often each thing may happen in one play. [`Display`](fmt::Display) prints
-/// a scope as text, and [`FromStr`] parses it.
+/// The bounds of model checking: how often each kind of action may occur in one trace.
+/// [`Display`](fmt::Display) prints a scope as text, and [`FromStr`] parses it.
 ///
 /// ```
 /// use quorate_sim::explore::Scope;
@@ -21,17 +21,17 @@ pub struct Scope {
     pub nodes: u8,
     /// How many commands clients submit. Each can go to any node.
     pub commands: u8,
-    /// How many deadlines pass. Wakes that a machine wants at once do not count.
+    /// How many timers expire. Wakes that a state machine requests immediately do not count.
     pub wakes: u8,
     /// How many processes crash and restart from their disks.
     pub crashes: u8,
-    /// How many messages are lost. Most scopes need none, because a message may also stay in flight for ever: see
-    /// [`explore`](super::explore).
+    /// How many messages are lost. Most scopes need none, because a message may also stay in flight forever:
+    /// see [`explore`](super::explore).
     pub drops: u8,
     /// How many messages arrive and stay in flight, so that they can arrive again.
     pub duplicates: u8,
-    /// How often a node delays what it could do at once, that is, wake or hear from its disk. `None`, in text `any`,
-    /// means without limit.
+    /// How often a node may delay an immediate wake or a sync acknowledgement. `None` (`any` in text) means
+    /// no limit.
     pub delays: Option<u8>,
     /// The seed for the subject's configuration and the machines' random numbers.
     pub seed: u64,
@@ -72,11 +72,11 @@ impl fmt::Display for Scope {
     }
 }
 
-/// Why a text is not a scope.
+/// An error from parsing a [`Scope`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ScopeError {
-    /// A part is not a name followed by a number.
+    /// A setting is not a name followed by a number.
     #[error("expected a name and a number, as in `nodes 3`, found `{found}`")]
     Malformed {
         /// The text found instead.
@@ -119,7 +119,7 @@ pub enum ScopeError {
 impl FromStr for Scope {
     type Err = ScopeError;
 
-    /// Parses the parts in any order. Missing ones have their value from [`Scope::default`].
+    /// Parses the settings in any order. Missing ones take their value from [`Scope::default`].
     fn from_str(text: &str) -> Result<Self, ScopeError> {
         let mut scope = Self::default();
         let mut given = Vec::new();

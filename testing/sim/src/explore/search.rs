@@ -1,4 +1,4 @@
-//! A breadth-first search, so that the first failing play is a shortest one.
+//! A breadth-first search, so that the first failing trace is a shortest one.
 
 use super::{
     Explored, Scope,
@@ -16,10 +16,11 @@ struct Birth {
     action: Action,
 }
 
-/// Visits every state that the nodes can reach within the scope, or as many as the scope allows.
+/// Model-checks a subject: visits every state that is reachable within the scope, up to its state limit.
 ///
 /// The result depends only on the two arguments. The search needs memory for the states of two successive depths, and
 /// about 40 bytes for each earlier state.
+#[doc(alias("model_check", "stateright"))]
 pub fn explore<S: Explored>(subject: &S, scope: &Scope) -> Exploration {
     let mut stage = Stage::new(subject, scope);
     let mut report = Exploration {

@@ -21,12 +21,12 @@ use crate::{
     world::draws,
 };
 
-/// Some machines always want to be woken at once. After this many turns the search continues with such a machine as
-/// it is.
+/// Some state machines always request an immediate wake. After this many turns, the search continues without
+/// waiting for them to settle.
 const SETTLING_TURNS_MAX: usize = 1_000;
 
 impl<S: Explored> Stage<'_, S> {
-    /// The first state: every node has started, and has done everything that it wants to do at once.
+    /// The initial state: every node has started and finished its immediate work.
     pub(super) fn begin(&mut self) -> Result<Scene<S>, Breach> {
         let mut scene = self.started()?;
         for _ in 0..SETTLING_TURNS_MAX {
@@ -119,7 +119,7 @@ impl<S: Explored> Stage<'_, S> {
         Ok(machine)
     }
 
-    /// Ends the process and restarts it from its disk, which keeps the first `kept` unsynced records.
+    /// Crashes the process and restarts it from its disk, which keeps the first `kept` unsynced records.
     pub(super) fn restart(&mut self, node: &mut Node<S>, kept: usize) -> Result<(), Breach> {
         let (id, all) = (node.id, node.unsynced.len());
         self.line(|| format!("! {id} crashes, keeps {kept} of {all} unsynced records, starts again"));

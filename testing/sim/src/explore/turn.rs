@@ -35,7 +35,7 @@ pub(super) struct Stage<'a, S: Explored> {
     pub(super) effects: Vec<EffectOf<S>>,
     pub(super) asked: Vec<(Duration, Wanted<CommandOf<S>>)>,
     pub(super) history: History<OpOf<S>>,
-    /// The steps as text, if the play is to be printed.
+    /// The steps as text, if the trace is to be printed.
     pub(super) play: Option<Vec<String>>,
 }
 
@@ -247,7 +247,7 @@ fn copy<S: Explored>(scene: &Scene<S>, node: u8) -> Rc<Node<S>> {
     Rc::new(Node::clone(&scene.nodes[usize::from(node)]))
 }
 
-/// Reports a panic as a breach, because the play that leads to it says more than a backtrace.
+/// Reports a panic as a violation, because the trace that leads to it is more useful than a backtrace.
 pub(super) fn guarded<T>(act: impl FnOnce() -> Result<T, Breach>) -> Result<T, Breach> {
     // Nothing reads the half-changed state after a panic.
     catch_unwind(AssertUnwindSafe(act)).unwrap_or_else(|panic| Err(Breach::new("no panic", message(&*panic))))

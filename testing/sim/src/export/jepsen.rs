@@ -8,7 +8,7 @@ use crate::{
     history::{Entry, History, Kind},
 };
 
-/// Describes an operation for other tools.
+/// An operation that can be exported to Jepsen and Porcupine.
 ///
 /// ```
 /// use quorate_machine::{Tag, Time};
@@ -90,9 +90,9 @@ pub(super) fn kind<Op: Exported>(entry: &Entry<Op>) -> Kind {
 impl<Op: Exported> History<Op> {
     /// Writes the history in Jepsen's format, with one EDN map per entry.
     ///
-    /// Processes are numbered by Jepsen's rules. A number is reused after its operation is done or has certainly
-    /// failed, but never after an unknown outcome. A process with several operations keeps its number. Times are
-    /// nanoseconds of the world's clock.
+    /// Processes are numbered by Jepsen's rules. A number is reused after its operation has succeeded or
+    /// failed, but never after an unknown outcome. A process with several operations keeps its number. Times
+    /// are in nanoseconds of global virtual time.
     pub fn jepsen(&self) -> String {
         let mut processes = Processes::of(self);
         let mut lines = String::new();

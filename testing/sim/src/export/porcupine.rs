@@ -65,10 +65,10 @@ impl<Op: Exported> History<Op> {
     ///             {"ClientId": 0, "Kind": true, "Value": {"f": "write", "value": 3}, "Id": 0}]}
     /// ```
     ///
-    /// Times are nanoseconds of the world's clock. An operation with an unknown outcome has the largest possible
-    /// `Return`, no `Output`, and a `Note`. In the events, where each call needs a return (`Kind` is true), it
-    /// returns `null` at the end. Failed operations are omitted. Operations with equal times overlap. The events keep
-    /// the order of the history.
+    /// Times are in nanoseconds of global virtual time. An operation with an unknown outcome has the largest
+    /// possible `Return`, no `Output`, and a `Note`. In the events, where each call needs a return (`Kind` is
+    /// true), it returns `null` at the end. Failed operations are omitted. Operations with equal times
+    /// overlap. The events keep the order of the history.
     pub fn porcupine(&self) -> String {
         let mut file = File { operations: Vec::new(), events: Vec::new() };
         let mut processes = Processes::of(self);

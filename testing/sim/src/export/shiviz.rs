@@ -12,12 +12,13 @@ const HEADER: &str = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n\n";
 type Clock = BTreeMap<NodeId, u64>;
 
 impl Recording {
-    /// Writes the recording as a log for [ShiViz](https://bestchai.bitbucket.io/shiviz/), which can be uploaded there: the
-    /// first line is the expression for its events, and the second, which is empty, the delimiter of executions.
+    /// Returns the recording as a log that can be uploaded to
+    /// [ShiViz](https://bestchai.bitbucket.io/shiviz/). The first line is the regular expression for events,
+    /// and the second, which is empty, is the delimiter between executions.
     ///
-    /// Each step and each crash has two lines: what happened, then the node and its vector clock. The clocks are kept
-    /// outside the machines. A node's first event in the recording has the number 1. If a message was sent before the
-    /// recording begins, its arrival depends on no other node.
+    /// Each step and each crash takes two lines: a description, then the node and its vector clock. The
+    /// simulator computes the clocks, so the state machines need none. A node's first recorded event has the
+    /// number 1. A message that was sent before the recording began creates no causal dependency.
     pub fn shiviz(&self) -> String {
         let mut clocks: BTreeMap<NodeId, Clock> = BTreeMap::new();
         let mut messages: BTreeMap<u64, Clock> = BTreeMap::new();

@@ -2,24 +2,24 @@ use core::fmt;
 
 use serde::{Serialize, Serializer, ser::SerializeSeq as _};
 
-/// An argument or a result, in terms that EDN and JSON share.
+/// An argument or a result that both EDN and JSON can represent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Value {
     /// Nothing, or unknown: `nil`, `null`.
     Nil,
-    /// A truth value.
+    /// A boolean.
     Bool(bool),
-    /// A number.
+    /// An integer.
     Int(i128),
-    /// A text.
+    /// A string.
     String(String),
-    /// A name, such as `:append` in `[:append 5 1]`. In JSON it is a string.
+    /// A keyword, such as `:append` in `[:append 5 1]`. In JSON it is a string.
     Keyword(String),
-    /// Several values.
+    /// A sequence of values.
     Vector(Vec<Value>),
 }
 
-/// The usual form for one register of many: `[key value]`.
+/// Creates the pair `[key value]`, which Jepsen uses for one of many independent registers.
 pub fn keyed(key: impl Into<Value>, value: impl Into<Value>) -> Value {
     Value::Vector(vec![key.into(), value.into()])
 }

@@ -15,10 +15,10 @@ const fn finding(claimed: bool) -> Finding {
     if claimed { Finding::Kept } else { Finding::NotClaimed }
 }
 
-/// The machine refuses the configurations that the subject lists.
+/// The state machine rejects the configurations in [`Scripted::bad_configs`].
 ///
 /// # Errors
-/// Returns the accepted one.
+/// Returns the index of the configuration that was accepted.
 pub fn refuses_bad_configs<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let rig = Rig::fresh(subject, g)?;
     let configs = subject.bad_configs(NodeId(1));
@@ -31,11 +31,11 @@ pub fn refuses_bad_configs<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Find
     Ok(finding(claimed))
 }
 
-/// With any accepted configuration, nothing that peers, clocks or drivers do causes a panic, records that cannot be
-/// folded, or endless wakes. The machine can recover from what it wrote.
+/// With any accepted configuration, no input causes a panic, a record that cannot be folded into the image,
+/// or a busy loop. The state machine can recover from what it wrote.
 ///
 /// # Errors
-/// Returns what went wrong. A panic is passed on.
+/// Returns what went wrong. A panic is propagated.
 pub fn accepted_configs_are_total<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let mut finding = Finding::NotClaimed;
     for _ in 0..CONFIGS {
@@ -82,10 +82,10 @@ fn wakes_once<S: Scripted>(rig: &mut Rig<'_, S>) -> Result<(), String> {
     }
 }
 
-/// A second copy, right after the first, leaves the digest unchanged, persists nothing and emits nothing.
+/// A duplicate of an idempotent message leaves the digest unchanged, persists nothing and emits nothing.
 ///
 /// # Errors
-/// Returns what the copy caused.
+/// Returns what the duplicate caused.
 pub fn duplicates_are_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let mut rig = Rig::experienced(subject, g)?;
     let mut claimed = false;
@@ -107,7 +107,7 @@ pub fn duplicates_are_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> Result<
     Ok(finding(claimed))
 }
 
-/// As long as nothing becomes durable, no effect leaves that depends on the disk.
+/// While no record is durable, the state machine produces no effect that depends on durability.
 ///
 /// # Errors
 /// Returns the effect.
@@ -150,7 +150,7 @@ pub fn round_trips<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, Str
     Ok(finding(claimed))
 }
 
-/// The encodings are equal to those in the file.
+/// The encodings match the golden file.
 ///
 /// # Errors
 /// Returns the difference, and how to accept it.

@@ -6,7 +6,7 @@ use crate::laws::{
     rig::{Manners, Rig, checkpointed},
 };
 
-/// Tickets leave in strictly ascending order, and all of them were issued.
+/// Tickets are emitted in strictly ascending order, and all of them were issued by the outbox.
 ///
 /// # Errors
 /// Returns the wrong ticket.
@@ -26,7 +26,7 @@ pub fn tickets_rise<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, St
     Ok(Finding::Kept)
 }
 
-/// Acknowledgements that are repeated, outdated or invented have no effect.
+/// Sync acknowledgements that are duplicated, stale or for unknown tickets have no effect.
 ///
 /// # Errors
 /// Returns the effect.
@@ -54,10 +54,10 @@ pub fn foreign_persisted_is_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> R
     Ok(Finding::Kept)
 }
 
-/// A machine that is recovered from a fold of records has a checkpoint with that same fold.
+/// After recovery from an image, the state machine's checkpoint folds to that same image.
 ///
 /// # Errors
-/// Returns the difference, or why the machine refuses the fold.
+/// Returns the difference, or why the state machine rejected the image.
 pub fn recovery_equals_the_fold<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let mut rig = Rig::experienced(subject, g)?;
     rig.play(g, Manners::Tame, |rig, _, effects| {

@@ -3,16 +3,16 @@ use std::path::PathBuf;
 
 use crate::runner;
 
-/// Encodings that must never change, because other versions read them. A text file contains the expected bytes, with
-/// one sample per line: its name, a colon, and hexadecimal digits.
+/// A golden-file test for encodings that must never change, because other versions read them. The file has
+/// one sample per line: its name, a colon, and the bytes in hexadecimal.
 ///
-/// With `LAWS_BLESS=1` in the environment, the file is rewritten. Do this for new samples. Do it for changed or
-/// removed ones only if such bytes were never stored or sent.
+/// With `LAWS_BLESS=1` in the environment, the file is rewritten. Use that to add samples. Change or remove a
+/// sample only if its bytes were never stored or sent.
 ///
 /// ```no_run
 /// use quorate_sim::laws::Golden;
 ///
-/// let golden = Golden::in_file("tests/golden/version.hex") // beside the crate's tests
+/// let golden = Golden::in_file("tests/golden/version.hex") // relative to the crate
 ///     .sample("zero", 0_u64.to_le_bytes())
 ///     .sample("large", u64::MAX.to_le_bytes());
 /// golden.check()?;
@@ -27,7 +27,7 @@ pub struct Golden {
 }
 
 impl Golden {
-    /// Reads the expected bytes from this file. A relative path starts at the crate whose tests run.
+    /// Reads the expected bytes from this file. A relative path is resolved against the crate under test.
     pub fn in_file(file: impl Into<PathBuf>) -> Self {
         Self { file: file.into(), samples: Vec::new(), sealed: false }
     }

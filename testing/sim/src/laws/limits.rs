@@ -9,10 +9,10 @@ use crate::laws::{
     rig::{Manners, Rig, checkpointed, config},
 };
 
-/// Nothing that peers, clocks or drivers do causes a panic.
+/// No input from peers, clocks or drivers causes a panic.
 ///
 /// # Errors
-/// Returns an error if the machine's own records cannot be folded. A panic is passed on.
+/// Returns an error if the state machine's own records cannot be folded. A panic is propagated.
 pub fn total_on_garbage<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let mut rig = Rig::experienced(subject, g)?;
     rig.play(g, Manners::Wild, |rig, _, _| {
@@ -22,7 +22,7 @@ pub fn total_on_garbage<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding
     Ok(Finding::Kept)
 }
 
-/// No step has more effects than the subject says, and no machine sends a message to itself.
+/// No step has more than [`Scripted::effects_max`] effects, and no node sends a message to itself.
 ///
 /// # Errors
 /// Returns the number of effects, or the message.
@@ -41,8 +41,8 @@ pub fn bounded<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String>
     Ok(Finding::Kept)
 }
 
-/// The state keeps the claimed bound, however many messages arrive and however often one is repeated, as long as the
-/// driver keeps its duties.
+/// The state stays within its claimed size, however many messages and duplicates arrive, as long as the
+/// driver keeps its contract.
 ///
 /// # Errors
 /// Returns the size of the state.
@@ -86,10 +86,10 @@ const ROUNDS: usize = 5;
 const CANDIDATES: usize = 16;
 const REPEATS: usize = 1_000;
 
-/// Each command has at most one answer, and nothing else is answered.
+/// Each command gets at most one response, and there is no response without a command.
 ///
 /// # Errors
-/// Returns the superfluous answer.
+/// Returns the unexpected response.
 pub fn answers_once<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let mut rig = Rig::experienced(subject, g)?;
     let mut answered = BTreeSet::new();

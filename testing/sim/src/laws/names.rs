@@ -11,8 +11,8 @@ use crate::{
     subject::{CommandOf, ConfigOf, EffectOf, EventOf, ImageOf, MessageOf, RecordOf, Subject},
 };
 
-/// New names for nodes: a permutation of the first few ids, which may include one that is not in the cluster. All
-/// other ids stay the same.
+/// A permutation of the first few node ids, which may include one that is not in the cluster. All other ids
+/// stay the same.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Renaming {
     /// The new names of n1, n2 and so on.
@@ -29,14 +29,14 @@ impl Renaming {
         Self { names }
     }
 
-    /// The new name of `id`.
+    /// The new id for `id`.
     #[must_use]
     pub fn of(&self, id: NodeId) -> NodeId {
         let place = id.0.checked_sub(1).and_then(|place| usize::try_from(place).ok());
         place.and_then(|place| self.names.get(place)).copied().unwrap_or(id)
     }
 
-    /// Gives `id` its new name.
+    /// Replaces `id` with its new id.
     pub fn rename(&self, id: &mut NodeId) {
         *id = self.of(*id);
     }
@@ -144,8 +144,8 @@ impl<S: Subject> Names<S> {
     }
 }
 
-/// If all nodes have other names, the machine does the same with those names. Only the order of messages to several
-/// peers may depend on their ids.
+/// Symmetry: permuting the node ids permutes the behaviour in the same way. Only the order of messages to
+/// several peers may depend on their ids.
 ///
 /// # Errors
 /// Returns the difference.

@@ -42,7 +42,7 @@ fn same(turn: usize, first: &Act, second: &Act) -> Result<(), String> {
     Err(format!("at turn {turn} the {what} differ: {first} and {second}"))
 }
 
-/// Two instances with the same inputs do the same.
+/// Two instances that get the same inputs behave identically.
 ///
 /// # Errors
 /// Returns the first difference.
@@ -61,7 +61,7 @@ pub fn deterministic<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, S
     Ok(Finding::Kept)
 }
 
-/// A clone does the same as the original, and steps of one do not affect the other.
+/// A clone behaves like the original, and stepping one does not affect the other.
 ///
 /// # Errors
 /// Returns the first difference.
@@ -88,7 +88,8 @@ pub fn forks_identically<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Findin
     Ok(Finding::Kept)
 }
 
-/// If all inputs are later by a constant, so are the deadlines, and nothing else changes.
+/// Shifting the times of all inputs by a constant shifts the deadlines by the same constant, and changes
+/// nothing else.
 ///
 /// # Errors
 /// Returns the first difference.

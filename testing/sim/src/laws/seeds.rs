@@ -6,12 +6,12 @@ use crate::laws::{
     rig::{Manners, Rig, digest},
 };
 
-/// Two instances that differ only in their seeds answer messages, commands and acknowledgements in the same way. They
-/// may want to be woken at different times, and a wake may have different effects. After such a difference, the law
-/// continues with two new instances from what is on disk.
+/// Two instances that differ only in their seeds respond identically to messages, commands and sync
+/// acknowledgements. Their deadlines may differ, and so may the effects of a wake. After such a difference,
+/// the test continues with two new instances that recover from the disk.
 ///
 /// # Errors
-/// Returns the input with different answers.
+/// Returns the input that got different responses.
 pub fn decides_without_its_seed<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     if !subject.decides_without_its_seed() {
         return Ok(Finding::NotClaimed);

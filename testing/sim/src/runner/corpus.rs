@@ -15,7 +15,8 @@ use crate::{
     tally::{Failure, Tally},
 };
 
-/// Runs every `*.plan` file in the folder, ordered by name. A missing folder counts as empty.
+/// Replays a regression corpus: every `*.plan` file in the directory, ordered by name. A missing directory
+/// counts as empty.
 ///
 /// # Errors
 /// Returns the first plan that does not pass or cannot be read.
@@ -37,7 +38,7 @@ fn replay_any(subject: &dyn AnySubject, folder: &Path) -> Result<Tally, CorpusEr
     Ok(tally)
 }
 
-/// Why the replay of a corpus stopped.
+/// The error of [`replay_corpus`].
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CorpusError {

@@ -35,7 +35,7 @@ impl Wanted {
     }
 }
 
-/// Saves the plan in the build's folder for temporary files, or else in the system's. Returns `None` if that fails,
+/// Saves the plan in the build's temporary directory, or else in the system's. Returns `None` if that fails,
 /// because the plan is printed anyway.
 pub(super) fn keep_plan(seed: u64, plan: &Plan) -> Option<PathBuf> {
     let names = [package(), test(), Some(seed.to_string())];
@@ -48,14 +48,14 @@ pub(super) fn keep_plan(seed: u64, plan: &Plan) -> Option<PathBuf> {
     Some(file)
 }
 
-/// Saves the page of a failing run beside its plan.
+/// Saves the diagram of a failing run next to its plan.
 pub(super) fn keep_picture(plan: &Path, page: &str) -> Option<PathBuf> {
     let file = plan.with_extension("html");
     fs::write(&file, page).ok()?;
     Some(file)
 }
 
-/// The build's folder for temporary files, if this is a build's process.
+/// The build's temporary directory, if Cargo started this process.
 fn target_folder() -> Option<PathBuf> {
     let test = env::current_exe().ok()?;
     let built = test.parent().filter(|folder| folder.ends_with("deps"))?;

@@ -13,7 +13,7 @@ use crate::{
     },
 };
 
-/// The smallest plan so far, and how much may still be spent on reducing it.
+/// The smallest plan so far, and the remaining budget for shrinking it.
 pub(super) struct Search<'a> {
     pub(super) subject: &'a dyn AnySubject,
     verdict: &'a Verdict,
@@ -107,8 +107,8 @@ impl<'a> Search<'a> {
         // A panic in the subject itself is another failure.
         let Ok(report) = catch_unwind(AssertUnwindSafe(|| self.subject.run(&plan, 0))) else { return false };
         self.events = self.events.saturating_add(report.events);
-        // Another invariant is probably another mistake. So is the same invariant if it is now stuck instead of
-        // violated, or the reverse.
+        // Another invariant probably means another bug. So does the same invariant if it is now stuck instead
+        // of violated, or the reverse.
         let same = mem::discriminant(&report.verdict) == mem::discriminant(self.verdict)
             && report.verdict.invariant() == self.verdict.invariant();
         if same {

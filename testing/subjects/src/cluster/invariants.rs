@@ -1,4 +1,4 @@
-//! What holds for the log of every protocol.
+//! Invariants of every replicated log, whatever the protocol.
 
 use litemap::LiteMap;
 use quorate_machine::{Effect, NodeId, Tag};

@@ -1,6 +1,6 @@
-//! A cluster of a replicated log with one register service on each node, whatever the protocol. The logs of Raft and Paxos
-//! have the same commands and events, so each of their clusters compiles this folder with its own types, which its `api`
-//! names.
+//! A simulated replicated log with a register service on each node, whatever the protocol. Raft and
+//! Multi-Paxos have the same commands and events, so each compiles this directory with the types in its own
+//! `api` module.
 
 mod invariants;
 mod outcomes;
@@ -34,13 +34,13 @@ pub(super) trait Protocol: Subject {
         None
     }
 
-    /// The voters whose decisions count, unless too many of them may be down for ever.
+    /// The voters whose decisions count, unless too many of them may be down permanently.
     fn deciding(&self, view: &View<'_, Self>) -> Option<Voters>;
 
-    /// What must hold for this protocol only.
+    /// The invariants that are specific to this protocol.
     fn rules(&self) -> Vec<Box<dyn Invariant<Self>>>;
 
-    /// What random plans must reach.
+    /// The coverage marks that random plans must reach.
     fn situations(&self) -> &'static [&'static str] {
         marks::ALL
     }
@@ -49,7 +49,7 @@ pub(super) trait Protocol: Subject {
         false
     }
 
-    /// Sometimes a command that changes the members.
+    /// Sometimes returns a membership change.
     fn change(&self, _: &mut Rng) -> Option<Command> {
         None
     }
@@ -94,7 +94,8 @@ impl Subject for Cluster {
             [u64::MAX, 1, 4, 12][usize::try_from(Rng::new(plan.seed).fork(1).below(4)).unwrap_or(0)];
         let snapshot_every = if plans::has_short_log(plan) { snapshot_every.min(12) } else { snapshot_every };
         let has_disk = Rng::new(plan.seed).fork(2).below(4) == 0;
-        // Each node cuts its snapshots into other parts. Those of one byte take several messages or records.
+        // Each node uses a different chunk size for its snapshots. One-byte chunks take several messages or
+        // records.
         let part_bytes = [24, 8, 1][usize::try_from((plan.seed / 3 + id.0) % 3).unwrap_or(0)];
         Service::new(snapshot_every, part_bytes, has_disk)
     }

@@ -54,12 +54,12 @@ impl Invariant<Cluster> for SameStates {
     }
 }
 
-/// A committed command is at the index that its outcome names. A refused one is not in the log, and no command is
-/// there twice.
+/// A committed command is at the index that its outcome names. A rejected one is not in the log, and no
+/// command is there twice.
 #[derive(Default)]
 struct OutcomesAreTrue {
     log: LiteMap<Index, (LogId, Option<u64>)>,
-    /// The last index of which a client was told, and the values up to there.
+    /// The last index that was acknowledged to a client, and the values up to there.
     told: Index,
     present: Values,
     settled: Settled,

@@ -1,4 +1,4 @@
-//! How long nodes wait for a leader, and how long a leader may lead without a quorum. Mistakes here only cost time.
+//! Invariants about election timeouts and CheckQuorum. Violating them harms only availability.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -61,7 +61,7 @@ impl Invariant<Cluster> for TimeoutsDiffer {
     }
 }
 
-/// A leader steps down if it does not hear from a quorum, or from its own disk (thesis §6.2). It checks this once per
+/// A leader steps down if a quorum, or its own disk, stops responding (thesis §6.2). It checks this once per
 /// heartbeat.
 #[derive(Default)]
 struct LeadersAreFit {

@@ -1,5 +1,5 @@
-//! The application beside each node of a replicated log: one register. Log entries write it, and clients read it at
-//! `Readable`.
+//! The application on each node of a replicated log: one register. Log entries write it, and clients read it
+//! at `Readable`.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use litemap::LiteMap;
@@ -59,7 +59,7 @@ impl Asked {
     }
 }
 
-/// One node's copy of the register, in memory or on the application's own disk.
+/// One node's replica of the register, in memory or on the application's own disk.
 #[derive(Clone, Debug, Hash)]
 pub struct Service {
     pub value: u64,

@@ -1,5 +1,4 @@
-//! Measures groups of any size: how fast news and deaths spread, how often a healthy node is suspected, and how many
-//! bytes this takes.
+//! Measures clusters of any size: dissemination time, failure detection time, false positives and bandwidth.
 
 use core::time::Duration;
 
@@ -16,15 +15,15 @@ pub struct Measured {
     pub loss: u32,
     /// The time until all nodes have a new value of one node.
     pub news: Duration,
-    /// The time until the first node considers a dead one down.
+    /// The time until the first node declares a crashed node down.
     pub first: Duration,
     /// The time until all nodes do.
     pub all: Duration,
     /// How often a healthy node is suspected, per node and hour.
     pub suspected: f64,
-    /// How often any node considers a healthy one down.
+    /// How often a healthy node is declared down (false positives).
     pub false_downs: u64,
-    /// The bytes per second that a node sends while nothing happens.
+    /// The bytes per second that an idle node sends.
     pub bytes: f64,
 }
 
@@ -33,7 +32,7 @@ const QUIET: Duration = Duration::from_secs(60);
 /// Fail if something takes longer.
 const LIMIT: Duration = Duration::from_secs(300);
 
-/// Measures a group of at least three nodes.
+/// Measures a cluster of at least three nodes.
 #[expect(clippy::cast_precision_loss, reason = "figures for a table")]
 pub fn measure(nodes: u32, loss: u32, seed: u64) -> Measured {
     let (latency, chance) =

@@ -9,7 +9,7 @@ use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, View};
 
 use super::{Driven, Group, address, contacts, forgets_soon, message_bytes_max};
 
-/// What one process has heard about the others.
+/// What one process has learned about the others.
 #[derive(Clone, Debug, Default)]
 struct Seen {
     up: BTreeSet<NodeId>,
@@ -60,11 +60,12 @@ pub(super) const fn event<M, R>(effect: &Effect<M, R, Event>) -> Option<&Event> 
     if let Effect::Emit(event) = effect { Some(event) } else { None }
 }
 
-/// A confirmed message has reached all whom its teller knew, except those that it has taken for gone since.
+/// A confirmed broadcast has reached every member that its sender knew, except those that it has since
+/// declared gone.
 #[derive(Debug, Default)]
 pub(super) struct Told {
     heard: LiteMap<Bytes, BTreeSet<NodeId>>,
-    /// Whom each command is for.
+    /// The recipients of each command.
     due: LiteMap<(NodeId, Tag), BTreeSet<NodeId>>,
 }
 
@@ -88,7 +89,7 @@ impl Invariant<Group> for Told {
                 Event::Told { message, .. } => {
                     self.heard.entry(message.clone()).or_default().insert(step.node);
                 }
-                // A node that leaves stops telling.
+                // A node that leaves stops broadcasting.
                 Event::Done { tag } if gossip.summary().is_member => {
                     let due = self.due.remove(&(step.node, *tag)).unwrap_or_default();
                     let message = node.app().told.get(tag);
@@ -167,7 +168,8 @@ fn is_calm(plan: &Plan) -> bool {
     plan.faults.is_empty() && plan.network == healthy && plan.clocks.lateness < Duration::from_millis(5)
 }
 
-/// At rest, all members of the core know exactly the running members of the core, and what they publish.
+/// After recovery, all members of the core know exactly the running members of the core, and what they
+/// publish.
 #[derive(Debug)]
 pub(super) struct Agreement;
 

@@ -1,4 +1,4 @@
-//! Random messages and commands for the laws of machines.
+//! Random messages and commands for the property tests.
 
 use core::time::Duration;
 
@@ -95,7 +95,7 @@ impl Scripted for Group {
         Some(drawn.into_iter().fold(config, |config, (option, value)| options::with(config, option, value)))
     }
 
-    /// The rows with their suspicions and keys, the contacts, and the messages that are being told.
+    /// The member table with its suspicions and keys, the contacts, and the broadcasts in progress.
     fn state_bytes_max(&self, config: &Config) -> Option<usize> {
         let member = 600 + 3 * config.state_bytes_max;
         Some(20_000 + config.members_max * member + 4_200 * (config.message_bytes_max + 300))

@@ -1,4 +1,4 @@
-//! A cluster of `quorate_paxos::log`, with the same register service as Raft's.
+//! A simulated Multi-Paxos cluster (`quorate_paxos::log`), with the same register service as Raft's.
 
 mod acceptors;
 mod changes;
@@ -78,7 +78,7 @@ const PARTS_MAX: u32 = 21;
 /// The log with one register service per node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Cluster {
-    /// Whether clients also change the voters.
+    /// Whether clients also submit membership changes.
     pub changes_voters: bool,
 }
 
@@ -107,7 +107,7 @@ impl Protocol for Cluster {
                 [usize::from(plans::has_short_log(plan) && !self.changes_voters)],
             outstanding_max: pick(if self.changes_voters { &[1, 4, 1_000, 1_000] } else { &[4, 1_000] }),
             snapshot_part_bytes_max: 24,
-            // Enough memory for any state, but not for as many parts as some nodes cut it into.
+            // Enough memory for any state, but not for as many chunks as some nodes split it into.
             snapshot_parts_max: PARTS_MAX,
             log_keep_entries: [pick(&[0, 1, 5, 4_096]), pick(&[0, 1, 5])][usize::from(!is_initial)] as u64,
             outcome_timeout: Duration::from_millis(pick(&[200, 2_000, 2_000, 2_000]) as u64),

@@ -159,7 +159,7 @@ const MARKS: &[&str] = &[
     DELETED,
 ];
 
-/// The simulator's random plans, half of them with many short faults.
+/// The simulator's random fault schedules, half of them with many short faults.
 pub fn plan(seed: u64) -> Plan {
     let bounds = Bounds { commands_max: 60, ..Bounds::default() };
     if seed % 2 == 0 {
@@ -274,7 +274,8 @@ impl App<Registers> for Clients {
     }
 }
 
-/// All votes of all nodes. Each ballot has a single value. After a value is chosen, only later versions follow.
+/// Checks the votes of all nodes: each ballot has a single value, and after a value is chosen, only later
+/// versions follow.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Votes {
     /// The value of each ballot, and the nodes that have voted for it on disk.
@@ -361,7 +362,7 @@ impl Invariant<Cluster> for Votes {
     }
 }
 
-/// What clients have been told so far.
+/// What has been acknowledged to clients so far.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Seen {
     votes: Votes,

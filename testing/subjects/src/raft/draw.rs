@@ -81,7 +81,7 @@ fn bytes(g: &mut Gen, max: u64) -> Bytes {
     (0..length).map(|_| u8::arbitrary(g)).collect()
 }
 
-/// An incarnation and a number in it. The highest incarnation has a meaning of its own.
+/// An incarnation and a sequence number in it. The highest incarnation has a special meaning.
 fn life(g: &mut Gen) -> (u64, u64) {
     let incarnation = if below(g, 8) == 0 { u64::MAX } else { near(g, 1) };
     (incarnation, near(g, 2))

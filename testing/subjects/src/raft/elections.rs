@@ -41,7 +41,7 @@ impl Invariant<Cluster> for VotesAreDeserved {
                         self.ask(Question::Vote, step.node, message.term, last);
                         continue;
                     }
-                    // Otherwise it is a leader's invitation to succeed it.
+                    // Otherwise it is a leadership transfer.
                     Body::PreVoted { granted: true, .. } if matches!(step.kind, StepKind::Receive(_)) => {
                         (Question::PreVote, *to, message.term)
                     }

@@ -1,4 +1,4 @@
-//! A Raft cluster whose members change while clients write and read.
+//! A Raft cluster with membership changes while clients write and read.
 
 #[path = "../cluster/mod.rs"]
 mod cluster;
@@ -78,7 +78,8 @@ mod api {
     }
 }
 
-/// The founding members are the first three nodes. In some plans, one of them runs a version that does not know changes.
+/// The initial members are the first three nodes. In some plans, one of them runs a version without
+/// membership changes.
 const FOUNDING: u64 = 3;
 
 /// Raft with one register service per node. Clients also add, remove and replace members, and make leaders step down.
@@ -123,7 +124,7 @@ impl Protocol for Cluster {
         let raft = super::Cluster.configure(id, plan, applied);
         let raft = quorate_raft::Config {
             voters: Voters::majority(voters).expect("distinct ids"),
-            // A part of a snapshot and a proposal must have room for the members.
+            // A snapshot chunk and a proposal must be large enough for the member list.
             snapshot_part_bytes_max: 200,
             proposal_bytes_max: 200,
             log_bytes_max: raft.log_bytes_max.max(4_000),

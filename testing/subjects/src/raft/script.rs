@@ -1,4 +1,4 @@
-//! Describes Raft for the laws of machines.
+//! Inputs and claims for the property tests.
 #![expect(clippy::wildcard_enum_match_arm, reason = "a claim is about the effects that it names")]
 
 use core::time::Duration;

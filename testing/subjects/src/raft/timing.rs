@@ -1,4 +1,4 @@
-//! When nodes start elections, and how long a leader may lead. Mistakes here only cost time.
+//! Invariants about when nodes start elections. Violating them harms only availability.
 
 use litemap::LiteMap;
 use quorate_machine::{Effect, Machine, NodeId, Time};
@@ -73,7 +73,7 @@ impl Invariant<Cluster> for LeadersAreHeeded {
     }
 }
 
-/// A node that refuses a vote or a PreVote does not postpone its own election (figure 2).
+/// A node that rejects a vote or a pre-vote does not postpone its own election (figure 2).
 #[derive(Default)]
 struct RefusalsCostNothing(LiteMap<NodeId, (u64, Role, Term, Option<Time>)>);
 

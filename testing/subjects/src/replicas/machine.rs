@@ -1,5 +1,5 @@
-//! Replicated registers, in schemes that are correct or wrong in well-known ways. Nothing is written to disk, so a
-//! crashed node stays down.
+//! Replicated registers, in schemes that are correct or have well-known flaws. Nothing is written to disk, so
+//! a crashed node stays down.
 
 use core::{convert::Infallible, hash::Hash as _, time::Duration};
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,15 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_consistency::spec::Access;
 use quorate_machine::{Clock, Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 
-/// How replicas keep their registers.
+/// A replication scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scheme {
     pub via: Via,
     pub stamp: Stamp,
-    /// How many nodes must have stored a write before it is acknowledged. If this is one, the others receive writes
-    /// only now and then.
+    /// The write quorum. If this is one, the other nodes receive writes only by periodic anti-entropy.
     pub write: usize,
-    /// How many nodes a read asks.
+    /// The read quorum.
     pub read: usize,
     pub reads: Reads,
 }
@@ -27,7 +26,7 @@ pub enum Via {
     Any,
     /// The first node.
     Primary,
-    /// The node that a majority follows. They stop following it after they have not heard from it for a while.
+    /// An elected leader. Its followers abandon it after a timeout without messages.
     Holder,
 }
 
@@ -49,7 +48,7 @@ pub enum Reads {
     Found,
     /// With the local value of the node that receives the request, whichever node executes writes.
     Local,
-    /// With the local value of the holder, while its own clock says that it has a lease.
+    /// With the leader's local value, while it has a lease according to its own clock.
     Leased,
 }
 

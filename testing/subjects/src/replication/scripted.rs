@@ -1,4 +1,4 @@
-//! What the laws of machines need to know of a store.
+//! Inputs and claims for the property tests.
 
 use core::{
     hash::{Hash, Hasher},
@@ -192,7 +192,7 @@ impl Scripted for Cluster {
     }
 }
 
-/// How many origins the messages mention: two lives of five nodes, and this node's own.
+/// How many origins the messages mention: two incarnations of five nodes, and this node's own.
 const ORIGINS: usize = 16;
 
 /// How many keys occur.

@@ -19,7 +19,7 @@ use quorate_sim::{
 /// Nodes of a store, each with clients.
 #[derive(Clone, Copy, Debug)]
 pub struct Cluster {
-    /// How many nodes confirm each command.
+    /// How many replicas acknowledge each command.
     pub copies: Copies,
 }
 
@@ -171,7 +171,7 @@ const WHOLE: &str = "a node got all keys";
 const MARKS: &[&str] =
     &[UNKNOWN, NO_ANSWER, SIBLINGS, FULL, UNREAD, LAGGED, SEVERAL, LOST, PURGED, PARTS, WHOLE];
 
-/// The simulator's random plans, half of them with many short faults.
+/// The simulator's random fault schedules, half of them with many short faults.
 pub fn plan(seed: u64) -> Plan {
     let bounds = Bounds { commands_max: 40, ..Bounds::default() };
     if seed % 2 == 0 {
@@ -188,7 +188,7 @@ pub fn plan(seed: u64) -> Plan {
     generate::mix(seed, &churn)
 }
 
-/// The specification of a key: the values that nobody has replaced.
+/// The specification of a key: the set of values that no write has replaced.
 #[derive(Clone, Copy, Debug)]
 pub struct Merged;
 

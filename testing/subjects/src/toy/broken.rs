@@ -1,4 +1,4 @@
-//! A wrapper around the register that makes one classic mistake, or none.
+//! A wrapper around the register that injects one seeded bug, or none.
 #![allow(
     clippy::wildcard_enum_match_arm,
     clippy::std_instead_of_alloc,
@@ -14,15 +14,15 @@ use quorate_machine::{Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId
 
 use super::register::{Config, Event, Message, Register, Version};
 
-/// One classic mistake.
+/// A seeded bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
     /// Sends a version to its peers before it is durable here. After a crash, it sends another value with the same
     /// number.
     SendsBeforeDurable,
-    /// Considers every record durable immediately.
+    /// Treats every record as durable immediately.
     SpeaksBeforeDurable,
-    /// Counts one node's answer twice.
+    /// Counts one node's acknowledgement twice.
     CountsTwice,
     /// With every fourth version, writes a record that empties the image.
     WritesReset,
@@ -30,7 +30,7 @@ pub enum Bug {
     WritesNonsense,
     /// Restarts with an empty image.
     ForgetsImage,
-    /// Refuses to restart from its own image.
+    /// Rejects its own image at a restart.
     RefusesImage,
     /// After a restart, leaves every other version out of its checkpoint.
     CheckpointsHalf,
@@ -60,7 +60,7 @@ pub enum Bug {
     BelievesAnyTicket,
     /// Accepts every configuration.
     AcceptsAnything,
-    /// Messages change its state even if they are repeated.
+    /// Duplicate messages change its state.
     CountsMessages,
     /// Encodes only the lowest byte.
     EncodesShort,
@@ -68,11 +68,11 @@ pub enum Bug {
     EncodesAnew,
     /// Stores every message that it receives.
     Hoards,
-    /// Accepts a configuration without a pause between repetitions.
+    /// Accepts a configuration with a retransmission interval of zero.
     AcceptsNoPause,
     /// Sends only to nodes with a lower id.
     LooksDown,
-    /// Its answers depend on its seed.
+    /// Its responses depend on its seed.
     TossesACoin,
 }
 

@@ -1,4 +1,4 @@
-//! A machine that does nothing. Its messages print as the test wants.
+//! A state machine that does nothing. The test chooses how its messages print.
 
 use core::{convert::Infallible, fmt, hash::Hasher};
 

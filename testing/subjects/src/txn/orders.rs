@@ -1,4 +1,5 @@
-//! Scripts of a careless programmer: the step that charges a price has another type for it than the step that returns it.
+//! Saga scripts with a type mismatch: the step that charges a price uses another type for it than the step
+//! that returns it.
 
 use bytes::Bytes;
 use quorate_machine::Rng;

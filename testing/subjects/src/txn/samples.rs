@@ -1,4 +1,4 @@
-//! Random messages, commands and configurations for the laws of machines.
+//! Random messages, commands and configurations for the property tests.
 
 use core::time::Duration;
 

@@ -105,7 +105,8 @@ impl Invariant<Sites> for SameOutcome {
     }
 }
 
-/// A caller is to commit only what it was asked to prepare, and hears the outcome that its node knows.
+/// An application is asked to commit only what it was asked to prepare, and is notified of the outcome that
+/// its node knows.
 #[derive(Debug, Default)]
 struct AskedAndTold {
     asked: BTreeSet<NodeId>,
@@ -143,7 +144,8 @@ impl Invariant<Sites> for AskedAndTold {
     }
 }
 
-/// A network without losses or delays, on which nodes crash at any moment. One of them survives, or all lose power at once.
+/// A fault schedule with a reliable network, in which nodes crash at any moment. Either one of them survives,
+/// or all lose power at the same time.
 pub fn crashes(seed: u64) -> Plan {
     let mut rng = Rng::new(seed);
     let nodes = u8::try_from(2 + rng.below(4)).unwrap_or(2);
@@ -176,7 +178,8 @@ pub fn crashes(seed: u64) -> Plan {
     plan
 }
 
-/// Node 1 tells node 2 that all have agreed, and crashes. Node 2 is cut off from the others.
+/// A partition that splits the decision: node 1 sends the pre-commit to node 2 and crashes, and node 2 is
+/// partitioned from the others.
 pub fn split() -> Plan {
     "quorate plan 2
 seed 1

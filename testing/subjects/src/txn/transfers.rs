@@ -1,4 +1,5 @@
-//! Accounts on several nodes. Transactions move money between them. Each node has a database that prepares its share.
+//! Bank transfers with two-phase commit (2PC). Each node has an account in a database that prepares its
+//! branch of a transaction.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -189,7 +190,7 @@ fn broken_link(plan: &Plan) -> Option<[NodeId; 2]> {
     })
 }
 
-/// A participant that reaches the coordinator, or another participant that does, hears the outcome.
+/// A participant learns the outcome if it can reach the coordinator, or another participant that can.
 fn nobody_doubts_in_vain(view: &View<'_, Transfers>, ends: [NodeId; 2]) -> Result<(), String> {
     for node in view.nodes() {
         let Some(machine) = node.machine() else { continue };
@@ -219,7 +220,8 @@ fn amount(share: &[u8]) -> i64 {
     i64::from_be_bytes(share.try_into().expect("a share of these tests"))
 }
 
-/// A node's account, in a database that can prepare a change. Everything in it is on disk immediately.
+/// A node's account, in a database that supports prepared transactions. All of its state is durable
+/// immediately.
 #[derive(Clone, Debug, Default)]
 pub struct Account {
     balance: i64,
@@ -244,7 +246,7 @@ impl App<Commit> for Account {
                 let amount = amount(share);
                 let (is_rename, amount) = (amount == RENAME, if amount == RENAME { 0 } else { amount });
                 let reserved: i64 = self.held.values().filter(|amount| **amount < 0).sum();
-                // Whoever is asked again may answer otherwise.
+                // A participant that is asked again may vote differently.
                 let is_reluctant = answers.rng().below(if is_rename { 3 } else { 16 }) == 0;
                 let vote = if self.balance + reserved + amount < 0 || is_reluctant {
                     Vote::No
@@ -310,7 +312,7 @@ impl Invariant<Transfers> for AllOrNothing {
     }
 }
 
-/// One link breaks for good. All else works.
+/// One link breaks permanently. Everything else works.
 fn one_broken_link(seed: u64, bounds: &Bounds) -> Plan {
     let mut plan = generate::calm(seed, bounds);
     let mut rng = Rng::new(seed);
@@ -323,7 +325,7 @@ fn one_broken_link(seed: u64, bounds: &Bounds) -> Plan {
     plan
 }
 
-/// All nodes return, because a transaction waits for each.
+/// A fault schedule in which all nodes recover, because a transaction waits for each participant.
 pub fn plan(seed: u64) -> Plan {
     let bounds = Bounds {
         nodes: 3..=4,

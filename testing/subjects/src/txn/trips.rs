@@ -1,4 +1,5 @@
-//! Sagas that book trips. The services refuse calls, lose answers and fail, but act at most once for each key.
+//! Sagas that book trips. The services reject calls, lose responses and fail, but act at most once for each
+//! idempotency key.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,7 +33,7 @@ pub(super) fn plans() -> Vec<quorate_txn::saga::Plan> {
 
 /// Which steps use the result of which other steps.
 const TAKES: &[(&str, &str)] = &[("bus", "guide"), ("tickets", "bus")];
-/// The stages that have several steps which can be undone.
+/// The stages that have several compensatable steps.
 const SIDE_BY_SIDE: &[&[&str]] = &[&["flight", "hotel"], &["bus", "lunch", "museum"]];
 
 impl Subject for Trips {
@@ -143,7 +144,7 @@ fn image(node: &Sagas) -> Image {
     image
 }
 
-/// Whether the node has an open saga of which nothing is left to undo.
+/// Whether the node has an open saga with nothing left to compensate.
 fn has_undone_all(node: &Sagas) -> bool {
     image(node)
         .sagas
@@ -159,9 +160,9 @@ const fn event<M, R>(effect: &Effect<M, R, Event>) -> Option<&Event> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Applied,
-    /// It has refused the call permanently.
+    /// It has rejected the call permanently.
     Refused,
-    /// The call was undone, perhaps before it arrived.
+    /// The call was compensated, perhaps before it arrived.
     Undone,
 }
 
@@ -174,7 +175,7 @@ pub struct Services {
 }
 
 impl Services {
-    /// Acts at most once for each key, and never after its undo.
+    /// Acts at most once for each key, and never after its compensation.
     fn act(&mut self, run: &Run, rng: &mut Rng) -> Report {
         let at = (run.key.saga, run.key.step);
         let before = self.calls.get(&at).map(|(_, state)| *state);
@@ -222,8 +223,8 @@ impl App<Sagas> for Services {
     }
 }
 
-/// When a saga ends, all its steps have taken effect, or none has. A step is undone only after the steps that used
-/// its result.
+/// When a saga ends, all its steps have taken effect, or none has. A step is compensated only after the steps
+/// that used its result.
 #[derive(Debug)]
 struct AllOrUndone;
 
@@ -278,7 +279,8 @@ impl Invariant<Trips> for SameValues {
     }
 }
 
-/// Only steps that were called are undone. After a restart nobody knows whether they were, but then another step of their stage was.
+/// Only steps that were called are compensated. After a restart that is unknown, but then another step of
+/// their stage was called.
 #[derive(Debug, Default)]
 struct UndoesCalls {
     called: BTreeSet<(Saga, &'static str)>,
@@ -315,7 +317,8 @@ impl Invariant<Trips> for UndoesCalls {
     }
 }
 
-/// All nodes return, because no other node runs their sagas. A call that fails ten times in a row takes some seconds.
+/// A fault schedule in which all nodes recover, because no other node runs their sagas. It leaves time for a
+/// call to fail ten times in a row.
 pub fn plan(seed: u64) -> Plan {
     let liveness = Duration::from_secs(30);
     let bounds = Bounds { nodes: 1..=2, disks_lost_max: 0, liveness, ..Bounds::default() };

@@ -1,4 +1,4 @@
-//! The HTML page: the timeline as SVG, and the reasons beside it. The script only shows and hides parts.
+//! The HTML page: the timeline as SVG, and the reasons next to it. The script only shows and hides parts.
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -27,12 +27,12 @@ const ABOVE: usize = 24;
 const BAR: usize = 18;
 
 impl Explanation {
-    /// Draws the violation as one HTML page that needs no other file, so it opens offline.
+    /// Draws the violation as a timeline, in a self-contained HTML page that opens offline.
     ///
-    /// Lanes are processes, and bars are operations from call to return. Above them are the object's states, if it
-    /// executes the operations in the order of their numbers. Click an operation to see where it was recorded, and
-    /// what it would do in each situation. `#operation=3` at the end of the address selects one. `title` describes
-    /// the history.
+    /// Each lane is a process, and each bar an operation from invocation to return. The numbers give a
+    /// partial linearization, and the top row shows the object's states along it. Click an operation to see
+    /// where it was recorded and what it would do in each state. The URL fragment `#operation=3` selects an
+    /// operation. `title` describes the history.
     pub fn page(&self, title: &str) -> String {
         let layout = Layout::new(self, LABEL_MAX, STATE_MAX);
         let processes = layout.lanes.len();

@@ -110,10 +110,10 @@ impl fmt::Display for Explanation {
 }
 
 impl Explanation {
-    /// Draws a timeline as text. Each process has a lane with its operations from call to return. Numbers show where
-    /// operations take effect, and the states of the object are above. Operations that return later, or never, end
-    /// with `▷`; the unexplained one ends with `✗`. The timeline has as many operations as fit, and always those that
-    /// could come next.
+    /// Draws a timeline as text. Each process has a lane with its operations from invocation to return.
+    /// Numbers mark linearization points, and the top row shows the object's states. Operations that return
+    /// later or never end with `▷`, and the failing one ends with `✗`. The timeline has as many operations as
+    /// fit, and always those that could come next.
     pub fn timeline(&self, columns: usize) -> String {
         let mut shown = self.narrowed(TIMELINE_MAX);
         while Timeline(&shown).width() > columns {

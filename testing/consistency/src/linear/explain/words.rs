@@ -3,7 +3,7 @@ use core::fmt::Debug;
 
 use crate::{history::OpId, spec::Nondeterministic};
 
-/// Describes an object's operations, results and states for an explanation.
+/// Formats an object's operations, results and states for an explanation.
 pub trait Words<S: Nondeterministic> {
     /// The operation.
     fn op(&self, id: OpId, op: &S::Op) -> String;
@@ -17,12 +17,12 @@ pub trait Words<S: Nondeterministic> {
     /// A key; `None` if there is only one object.
     fn key(&self, key: &S::Key) -> Option<String>;
 
-    /// A state in one sentence, which explains why something is not possible.
+    /// A state as a clause, such as "the object holds 3".
     fn holds(&self, state: &S::State) -> String {
         format!("the object holds {}", self.state(state))
     }
 
-    /// The place where an operation was recorded.
+    /// Where an operation was recorded, such as a line number.
     fn whence(&self, id: OpId) -> Option<String> {
         let _ = id;
         None

@@ -3,7 +3,7 @@ use core::fmt;
 
 use crate::txn::{history::TxnId, isolation::Isolation, weak::WeakViolation};
 
-/// A moment of a transaction.
+/// A point in a transaction's execution: its start or its commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Moment {
     /// The transaction.
@@ -23,7 +23,7 @@ pub enum Point {
     Whole,
 }
 
-/// One moment comes before another.
+/// An edge in a proof: one moment must come before another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProofStep<K> {
     /// The earlier one.
@@ -67,7 +67,7 @@ pub enum Reason<K> {
     /// Both write this key, and its writers exclude each other. Premise: the earlier one starts before the later one
     /// commits.
     Conflict(K),
-    /// This is one of two cases.
+    /// This is assumed, as one case of a case split.
     Supposed,
 }
 
@@ -80,7 +80,7 @@ pub struct Lemma<K> {
     pub since: Vec<ProofStep<K>>,
 }
 
-/// Why there is no order.
+/// A proof that no valid commit order exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proof<K> {
     /// All derived steps. Each comes after those that it needs.
@@ -89,7 +89,7 @@ pub struct Proof<K> {
     pub cycle: Vec<ProofStep<K>>,
 }
 
-/// Why a history is not at a level.
+/// Why a history violates an isolation level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Refutation<K> {
@@ -108,8 +108,8 @@ pub enum Refutation<K> {
         /// The cycle if the second one commits first.
         backwards: Proof<K>,
     },
-    /// Every order of these transactions leads to a cycle. There is no shorter reason: the search has tried all of
-    /// them.
+    /// The search tried every order of these transactions, and each leads to a cycle. It found no shorter
+    /// proof.
     Exhausted {
         /// The transactions whose order was tried, sorted by number.
         txns: Vec<TxnId>,
@@ -121,9 +121,9 @@ pub enum Refutation<K> {
 /// The result of checking a history for a level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Solution<K> {
-    /// The history is at this level, and this order explains it.
+    /// The history satisfies the level, with this commit order.
     Holds(super::CommitOrder),
-    /// The history is not at this level, and this is the reason.
+    /// The history violates the level, for this reason.
     Violated(Refutation<K>),
     /// The solver has not decided.
     Unknown(Unresolved),
@@ -178,7 +178,7 @@ impl Solution<u32> {
 }
 
 impl<K> Solution<K> {
-    /// Whether the history is at this level; `None` if this is unknown.
+    /// Whether the history satisfies the level; `None` if this is unknown.
     pub const fn holds(&self) -> Option<bool> {
         match self {
             Self::Holds(_) => Some(true),
@@ -192,7 +192,7 @@ impl<K> Solution<K> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Unresolved {
-    /// The solver has done all its steps. You can let it continue.
+    /// The step budget ran out. You can resume the solver.
     Steps,
     /// The history has too many moments and chains ([`SolverOptions::cells_max`](super::SolverOptions::cells_max)).
     Cells,

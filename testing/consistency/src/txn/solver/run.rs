@@ -41,10 +41,12 @@ impl Default for SolverOptions {
     }
 }
 
-/// Checks a history of registers for a level, in at most this many steps. The verdict is exact or unknown.
+/// Checks a history of register transactions against an isolation level, in at most this many steps. The
+/// verdict is exact or unknown.
 ///
 /// # Errors
 /// If a value is written to a key twice.
+#[doc(alias("serializability", "snapshot isolation"))]
 pub fn solve<K: Clone + Hash + Eq, V: Hash + Eq>(
     history: &History<RegisterOp<K, V>>,
     isolation: Isolation,
@@ -55,11 +57,11 @@ pub fn solve<K: Clone + Hash + Eq, V: Hash + Eq>(
     Ok(solver.solution)
 }
 
-/// A search for a commit order that explains a history of registers at a level, in steps. It is deterministic, and
-/// can continue after any step.
+/// A search for a commit order that satisfies an isolation level, with a step budget. It is deterministic,
+/// and can be resumed after any step.
 ///
-/// A step is a limited amount of work, though not always the same: one conclusion, or the update of one row of
-/// numbers. If some work takes more steps than are left, the next call pays for the rest.
+/// A step is a bounded but variable amount of work: one inference, or the update of one row of the
+/// reachability table. Work that exceeds the remaining steps is charged to the next call.
 pub struct Solver<'a, K> {
     keys: Vec<&'a K>,
     run: Run,
@@ -95,10 +97,10 @@ impl<K> fmt::Debug for Solver<'_, K> {
 }
 
 impl<'a, K: Clone + Hash + Eq> Solver<'a, K> {
-    /// Prepares the search, and decides immediately what needs none. That is whether the history is causally
-    /// consistent, and whether the initial edges have a cycle. With shortcuts, and at all levels except prefix
-    /// consistency, it also decides histories of *mini-transactions* (MTC, ICDE 2025): if each transaction reads a
-    /// key before it writes it, the order of versions is known.
+    /// Prepares the search, and immediately decides what needs no search: whether the history is causally
+    /// consistent, and whether the initial edges have a cycle. With shortcuts, and at all levels except
+    /// prefix consistency, it also decides histories of *mini-transactions* (MTC, ICDE 2025): if each
+    /// transaction reads a key before it writes it, the version order is known.
     ///
     /// # Errors
     /// If a value is written to a key twice.
@@ -176,7 +178,7 @@ impl Run {
         (self.solution, self.work) = (Some(solution), Work::Done);
     }
 
-    /// The history is at the level, because all moments can have this order.
+    /// The history satisfies the level, because all moments can have this order.
     fn end_in(&mut self, order: &[u32]) {
         let (moments, txns) = (&self.polygraph.moments, &self.polygraph.txns);
         let commits = order.iter().filter(|moment| moments.is_commit(**moment));

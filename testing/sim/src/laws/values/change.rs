@@ -5,30 +5,30 @@ use quickcheck::Gen;
 use super::{Values, cases, demand};
 use crate::laws::Finding;
 
-/// Values that can change and answer questions. For instance, a ring gains a node and says where a key lives, or a
-/// detector receives a heartbeat and says which peers it suspects.
+/// Values that can be changed and queried. For example, a hash ring gains a node and is asked for a key's
+/// owner, or a failure detector receives a heartbeat and is asked which peers it suspects.
 pub trait Changing: Values {
     /// A change.
     type Change: Debug;
-    /// A question.
+    /// A query.
     type Question: Debug;
-    /// An answer.
+    /// The result of a query.
     type Answer: Debug + PartialEq;
 
-    /// A change that could happen to this value.
+    /// Generates a change that applies to this value.
     fn change(&self, g: &mut Gen, value: &Self::Value) -> Self::Change;
 
     /// The value after the change.
     fn changed(&self, value: &Self::Value, change: &Self::Change) -> Self::Value;
 
-    /// A question for this value.
+    /// Generates a query for this value.
     fn question(&self, g: &mut Gen, value: &Self::Value) -> Self::Question;
 
-    /// The answer to the question.
+    /// Runs the query.
     fn answer(&self, value: &Self::Value, question: &Self::Question) -> Self::Answer;
 
-    /// Whether the change may turn the first answer into the second. For instance, an added node may only become an
-    /// owner, and a removed one may only lose ownership.
+    /// Whether the change is allowed to turn the first result into the second. For example, an added node may
+    /// only become an owner, and a removed one may only lose ownership.
     fn involves(
         &self,
         change: &Self::Change,
@@ -43,20 +43,20 @@ pub trait Changing: Values {
 pub trait Rising: Values {
     /// The argument.
     type Argument: Debug + PartialOrd;
-    /// The answer. A value that does not equal itself, such as NaN, counts as wrong.
+    /// The result. A value that does not equal itself, such as NaN, is a violation.
     type Answer: Debug + PartialOrd;
 
-    /// An argument.
+    /// Generates an argument.
     fn argument(&self, g: &mut Gen, value: &Self::Value) -> Self::Argument;
 
-    /// The answer for this argument.
+    /// Evaluates the function at this argument.
     fn at(&self, value: &Self::Value, argument: &Self::Argument) -> Self::Answer;
 }
 
-/// A change affects only the answers that it involves.
+/// A change affects only the query results that [`Changing::involves`] allows.
 ///
 /// # Errors
-/// Returns another answer that changed.
+/// Returns the result that should not have changed.
 pub fn changes_only_what_is_involved<V: Changing>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let before = values.value(g);
@@ -77,10 +77,10 @@ pub fn changes_only_what_is_involved<V: Changing>(values: &V, g: &mut Gen) -> Re
 
 const QUESTIONS: usize = 8;
 
-/// A larger argument never has a smaller answer.
+/// Monotonicity: a larger argument never gives a smaller result.
 ///
 /// # Errors
-/// Returns the arguments for which it has.
+/// Returns the arguments for which this fails.
 pub fn answers_never_fall<V: Rising>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let value = values.value(g);

@@ -6,7 +6,7 @@ use siphasher::sip::SipHasher13;
 use super::{Values, cases, demand};
 use crate::laws::{Finding, below};
 
-/// Values with exactly one encoding each.
+/// Values with a canonical encoding: exactly one per value.
 pub trait Coded: Values<Value: Hash> {
     /// Encodes a value.
     fn encode(&self, value: &Self::Value) -> Vec<u8>;
@@ -14,17 +14,17 @@ pub trait Coded: Values<Value: Hash> {
     /// Decodes a value; `None` if the bytes are not valid.
     fn decode(&self, bytes: &[u8]) -> Option<Self::Value>;
 
-    /// The same value, made in another way: in another order, with a change that was undone, or merged with something
-    /// that it already contained. By default it is encoded and decoded.
+    /// An equal value that was constructed differently: in another order, with a change that was reverted, or
+    /// merged with something that it already contained. The default encodes and decodes the value.
     fn remade(&self, _g: &mut Gen, value: &Self::Value) -> Self::Value {
         self.decode(&self.encode(value)).unwrap_or_else(|| value.clone())
     }
 }
 
-/// A value is equal after encoding and decoding.
+/// A value survives a round trip through its encoding.
 ///
 /// # Errors
-/// Returns the value that is not.
+/// Returns the value for which this fails.
 pub fn encodings_return<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let value = values.value(g);
@@ -87,7 +87,8 @@ pub fn decoding_is_total<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, S
     })
 }
 
-/// Only a value's own encoding decodes to it. Padding, trailing bytes, explicit zeros and other orders are refused.
+/// Only a value's canonical encoding decodes to it. Padding, trailing bytes, explicit zeros and other orders
+/// are rejected.
 ///
 /// # Errors
 /// Returns the bytes that were accepted.

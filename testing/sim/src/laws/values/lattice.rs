@@ -3,7 +3,8 @@ use quickcheck::Gen;
 use super::{Ordered, cases, demand};
 use crate::laws::Finding;
 
-/// Ordered values of which any two have a least upper bound. This is the result of merging them.
+/// A join-semilattice: any two values have a least upper bound, which is the result of merging them.
+#[doc(alias("semilattice", "CRDT"))]
 pub trait Lattice: Ordered {
     /// The smallest value that is at least `a` and at least `b`.
     fn join(&self, a: &Self::Value, b: &Self::Value) -> Self::Value;
@@ -18,7 +19,7 @@ pub trait Meet: Lattice {
 /// `a ∨ a = a`.
 ///
 /// # Errors
-/// Which value is not.
+/// Returns the value for which this fails.
 pub fn join_is_idempotent<V: Lattice>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     idempotent(values, g, "join", V::join)
 }
@@ -26,7 +27,7 @@ pub fn join_is_idempotent<V: Lattice>(values: &V, g: &mut Gen) -> Result<Finding
 /// `a ∨ b = b ∨ a`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn join_is_commutative<V: Lattice>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     commutative(values, g, "join", V::join)
 }
@@ -34,7 +35,7 @@ pub fn join_is_commutative<V: Lattice>(values: &V, g: &mut Gen) -> Result<Findin
 /// `(a ∨ b) ∨ c = a ∨ (b ∨ c)`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn join_is_associative<V: Lattice>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     associative(values, g, "join", V::join)
 }
@@ -42,7 +43,7 @@ pub fn join_is_associative<V: Lattice>(values: &V, g: &mut Gen) -> Result<Findin
 /// `a ∧ a = a`.
 ///
 /// # Errors
-/// Which value is not.
+/// Returns the value for which this fails.
 pub fn meet_is_idempotent<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     idempotent(values, g, "meet", V::meet)
 }
@@ -50,7 +51,7 @@ pub fn meet_is_idempotent<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding, S
 /// `a ∧ b = b ∧ a`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn meet_is_commutative<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     commutative(values, g, "meet", V::meet)
 }
@@ -58,7 +59,7 @@ pub fn meet_is_commutative<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding, 
 /// `(a ∧ b) ∧ c = a ∧ (b ∧ c)`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn meet_is_associative<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     associative(values, g, "meet", V::meet)
 }
@@ -66,7 +67,7 @@ pub fn meet_is_associative<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding, 
 /// `a ≤ a ∨ b` and `b ≤ a ∨ b`; and if `a ≤ u` and `b ≤ u`, then `a ∨ b ≤ u`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn join_is_the_least_upper_bound<V: Lattice>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     bound(values, g, "join", V::join, V::at_most)
 }
@@ -74,7 +75,7 @@ pub fn join_is_the_least_upper_bound<V: Lattice>(values: &V, g: &mut Gen) -> Res
 /// `a ∧ b ≤ a` and `a ∧ b ≤ b`; and if `l ≤ a` and `l ≤ b`, then `l ≤ a ∧ b`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn meet_is_the_greatest_lower_bound<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     bound(values, g, "meet", V::meet, |values, a, b| values.at_most(b, a))
 }
@@ -82,7 +83,7 @@ pub fn meet_is_the_greatest_lower_bound<V: Meet>(values: &V, g: &mut Gen) -> Res
 /// If `a ≤ b`, then `a ∨ c ≤ b ∨ c`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn join_is_monotone<V: Lattice>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
@@ -102,7 +103,7 @@ pub fn join_is_monotone<V: Lattice>(values: &V, g: &mut Gen) -> Result<Finding, 
 /// `a ∨ (a ∧ b) = a` and `a ∧ (a ∨ b) = a`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn join_and_meet_absorb<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
@@ -118,7 +119,7 @@ pub fn join_and_meet_absorb<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding,
 /// `a ∧ (b ∨ c) = (a ∧ b) ∨ (a ∧ c)`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn join_and_meet_distribute<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);

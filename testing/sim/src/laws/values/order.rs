@@ -26,7 +26,7 @@ pub trait Growing: Ordered {
 /// `a ≤ a`.
 ///
 /// # Errors
-/// Which value is not.
+/// Returns the value for which this fails.
 pub fn order_is_reflexive<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
@@ -40,7 +40,7 @@ pub fn order_is_reflexive<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding
 /// If `a ≤ b` and `b ≤ a`, then `a = b`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn order_is_antisymmetric<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
@@ -54,7 +54,7 @@ pub fn order_is_antisymmetric<V: Ordered>(values: &V, g: &mut Gen) -> Result<Fin
 /// If `a ≤ b` and `b ≤ c`, then `a ≤ c`.
 ///
 /// # Errors
-/// Which values are not.
+/// Returns the values for which this fails.
 pub fn order_is_transitive<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let b = values.value(g);
@@ -97,7 +97,7 @@ pub fn comparison_agrees<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding,
 /// Any two values are ordered.
 ///
 /// # Errors
-/// Returns the two that are not.
+/// Returns the two values that are incomparable.
 pub fn order_is_total<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let a = values.value(g);
@@ -110,7 +110,7 @@ pub fn order_is_total<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding, St
 /// An increased value is greater than before.
 ///
 /// # Errors
-/// Returns the value that is not.
+/// Returns the value for which this fails.
 pub fn growth_is_strict<V: Growing>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
         let before = values.value(g);

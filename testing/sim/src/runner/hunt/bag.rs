@@ -9,15 +9,15 @@ pub enum Catch {
     Violated(&'static str),
     /// The healed core did not recover, according to this invariant.
     Stuck(&'static str),
-    /// The plan destroyed more disks than the subject claims to survive. Generators should not make such plans, so
-    /// this never counts as success.
+    /// The plan destroyed more disks than the subject claims to tolerate. Generators should not make such
+    /// plans, so this never counts as a catch.
     Unrecoverable,
-    /// A law failed.
+    /// A property test failed.
     Law(&'static str),
-    /// A story failed.
+    /// A scenario test failed.
     Story(&'static str),
-    /// Something other than a machine panicked: the application, an invariant or a story. This never counts as
-    /// success.
+    /// Something other than a state machine panicked: the application, an invariant or a scenario test. This
+    /// never counts as a catch.
     Panicked(String),
 }
 
@@ -49,15 +49,15 @@ impl fmt::Display for Catch {
 /// The results of all hunts for one bug with one generator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bag {
-    /// The generator. Empty for a law or a story.
+    /// The generator. Empty for a property test or a scenario test.
     pub generator: String,
     /// What caught the bug, and how often.
     pub caught: BTreeMap<Catch, usize>,
-    /// How many seeds each successful hunt took. Stories have none.
+    /// How many seeds each successful hunt took. Empty for a scenario test.
     pub seeds: Vec<u64>,
     /// How much wall-clock time each successful hunt took.
     pub took: Vec<Duration>,
-    /// How many hunts failed.
+    /// How many hunts missed the bug.
     pub missed: usize,
 }
 

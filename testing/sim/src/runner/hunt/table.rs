@@ -16,7 +16,7 @@ pub struct Hunted {
 pub struct Row {
     /// Its name.
     pub bug: String,
-    /// One result per generator, or a single one for a law or a story.
+    /// One result per generator, or a single one for a property test or a scenario test.
     pub bags: Vec<Bag>,
     demanded: Vec<&'static str>,
 }
@@ -149,12 +149,12 @@ impl fmt::Display for Hunted {
     }
 }
 
-/// Bugs that were not caught as demanded.
+/// The bugs that were not caught as expected.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Escaped {
     /// The bugs that survived.
     pub survived: Vec<String>,
-    /// The bugs that something else caught.
+    /// The bugs that were caught by something unexpected.
     pub otherwise: Vec<(String, Catch)>,
     /// The results of all hunts.
     pub hunted: Hunted,

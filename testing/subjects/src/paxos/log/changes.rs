@@ -1,4 +1,4 @@
-//! What a reported change of voters promises.
+//! The guarantees of a reported membership change.
 
 use std::collections::BTreeMap;
 
@@ -14,8 +14,8 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(ChangesAreSafe::default())]
 }
 
-/// Once a change is reported, the new voters can go on without the old ones, also after a crash. It has replaced the voters
-/// that were in force where it was submitted, and no later ones.
+/// Once a change is reported, the new voters can continue without the old ones, even after a crash. It has
+/// replaced the voters that were in force where it was submitted, and no later ones.
 #[derive(Default)]
 struct ChangesAreSafe {
     changes: BTreeMap<Index, Voters>,

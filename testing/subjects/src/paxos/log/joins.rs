@@ -1,4 +1,4 @@
-//! Nodes that join: whom they are given as contacts, and schedules in which others catch up from them.
+//! Joining nodes: their contact lists, and fault schedules in which other nodes catch up from them.
 
 use core::time::Duration;
 

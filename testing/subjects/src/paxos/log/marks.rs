@@ -1,4 +1,4 @@
-//! Rare situations that the simulated clusters must reach. Otherwise the tests say nothing about them.
+//! Coverage marks: rare situations that the simulation must reach for the tests to cover them.
 
 use quorate_machine::Effect;
 use quorate_paxos::log::{Body, Event, Index, Log, Message, Record, Refusal, Role, Status};

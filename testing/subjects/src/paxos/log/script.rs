@@ -1,4 +1,4 @@
-//! Describes the log for the laws of machines.
+//! Inputs and claims for the property tests.
 
 use core::time::Duration;
 

@@ -16,7 +16,7 @@ pub(super) fn is_learner(member: &Member, id: NodeId) -> bool {
     members.learners().contains(&id) && !members.voters().contains(id) && member.are_members_settled()
 }
 
-/// A learner stands for no election, and no candidate counts on its vote.
+/// A learner never campaigns, and no candidate asks for its vote.
 struct LearnersFollow;
 
 impl Invariant<Cluster> for LearnersFollow {

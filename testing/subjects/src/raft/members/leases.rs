@@ -51,9 +51,9 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(PromisesAreKept::default())]
 }
 
-/// For an election timeout after it has answered a leader, a node votes for no other node, even across restarts and higher
-/// terms, unless its leader has told it that it stepped down (thesis §6.4.1). This checks the rule itself, because a stale read
-/// needs many coincidences.
+/// For an election timeout after it has responded to a leader, a node votes for no other node, even across
+/// restarts and higher terms, unless that leader has announced that it stepped down (thesis §6.4.1). This
+/// checks the rule itself, because a stale read needs many coincidences.
 #[derive(Default)]
 struct PromisesAreKept {
     /// When each node last answered a leader.
@@ -82,7 +82,7 @@ impl Invariant<Cluster> for PromisesAreKept {
                         self.promised_at.insert(step.node, step.local);
                     }
                 }
-                // An invitation to succeed the leader, which releases the node as well.
+                // A leadership transfer, which also releases the node.
                 Effect::Persist { record: Record::Vote { vote: Some(own), .. }, .. } if *own == step.node => {
                     self.promised_at.remove(own);
                 }

@@ -1,4 +1,5 @@
-//! `Raft` with changes of members and handing over as commands, so that simulated clients can ask for them.
+//! `Raft` with membership changes and leadership transfer as commands, so that simulated clients can request
+//! them.
 
 use core::{hash::Hasher, ops::Deref};
 
@@ -16,11 +17,11 @@ enum Core {
     Node(Adapter),
 }
 
-/// A member of a cluster whose members change. At each start it is either a `Raft` or a `RaftNode`.
+/// A member of a cluster with membership changes. At each start it is either a `Raft` or a `RaftNode`.
 #[derive(Clone, Debug)]
 pub struct Member {
     core: Core,
-    /// Whether the node does not know changes, like those of earlier versions.
+    /// Whether the node behaves like an older version, without membership changes.
     pub is_old: bool,
     /// Whether `Durable::recover` made it, and not `Raft::recover_member`.
     pub(super) is_plain: bool,
@@ -155,7 +156,7 @@ impl Durable for Member {
         // Generic drivers restart a node with `Durable::recover`, whatever made it first.
         let is_restarted_plainly = image.incarnation > 0 && seed % 8 == 1 && config.raft.validate().is_ok();
         let is_plain = config.is_old || is_restarted_plainly;
-        // The driver of some lives writes checkpoints, so that these snapshots are only there.
+        // In some incarnations the driver writes checkpoints, so that these snapshots exist only there.
         let expects_checkpoints = seed % 3 == 0;
         if !is_plain && seed / 8 % 2 == 0 {
             let mut node = Builder::from(config.raft).lease_reads(has_leases).start(image, seed, now)?;
