@@ -25,7 +25,7 @@ pub(crate) fn recovery_equals_the_fold<M: Durable<Error: Debug>>(
     image: &M::Image,
 ) -> Result<(), Breach> {
     if fold_of_checkpoint(machine).map_err(|error| unfoldable(id, &error))? != *image {
-        let why = format!("{id}: right after recovery, its checkpoint folds to another image");
+        let why = format!("{id}: right after recovery, its checkpoint folds to a different image");
         return Err(Breach::new("recovery equals the fold", why));
     }
     Ok(())
@@ -42,7 +42,7 @@ pub(crate) fn unfoldable(id: NodeId, error: &dyn Debug) -> Breach {
 }
 
 pub(crate) fn checkpoint_differs(id: NodeId) -> Breach {
-    let why = format!("{id}: its checkpoint folds to another image than its records");
+    let why = format!("{id}: its checkpoint and its records fold to different images");
     Breach::new("checkpoint equals the fold", why)
 }
 

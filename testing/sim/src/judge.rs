@@ -85,7 +85,7 @@ impl<Op> History<Op> {
                 (Kind::Invoke, _) => builder.invoke(process, op).map_err(Malformed::from),
                 (Kind::Ok, Some(ret)) => builder.ok(process, ret).map_err(Malformed::from),
                 (Kind::Ok, None) => {
-                    return Err(format!("{:?} has an operation done without an answer", entry.process));
+                    return Err(format!("{:?} completed an operation without a result", entry.process));
                 }
                 (Kind::Fail, _) => builder.fail(process),
                 (Kind::Info, _) => builder.info(process),
@@ -171,7 +171,7 @@ impl<M: Nondeterministic<Op: Debug, Ret: Debug, State: Debug, Key: Debug>> Linea
             }
             Verdict::Unknown(why) => {
                 let count = judged.operations().len();
-                let why = format!("{why:?}: {} steps do not decide {count} operations", self.steps_max);
+                let why = format!("{why:?}: no verdict on {count} operations within {} steps", self.steps_max);
                 Err(Objection::undecided(why))
             }
         }

@@ -41,7 +41,7 @@ pub enum PlanErrorReason {
         supported: u64,
     },
     /// A timed fault targets `it`, which is valid only in a fault that a node triggers.
-    #[error("`it` needs a trigger that a node sets off")]
+    #[error("`it` is valid only with an `after` trigger")]
     NobodySetItOff,
     /// The plan has no such node.
     #[error("there is no {node} among {nodes} nodes")]
@@ -134,7 +134,7 @@ fn read_line(plan: &mut Plan, words: &mut Words<'_>) -> Result<(), PlanError> {
             plan.faults.push(fault);
         }
         "command" => {
-            let (at, node, k) = (words.instant()?, words.node()?, words.number("a command's number")?);
+            let (at, node, k) = (words.instant()?, words.node()?, words.number("a command number")?);
             plan.commands.push(PlannedCommand { at, node, k });
         }
         "expect" => {
@@ -144,7 +144,7 @@ fn read_line(plan: &mut Plan, words: &mut Words<'_>) -> Result<(), PlanError> {
                 _ => None,
             })?;
         }
-        other => return Err(place.expected("a plan's key", other)),
+        other => return Err(place.expected("a plan keyword", other)),
     }
     Ok(())
 }
@@ -178,7 +178,7 @@ fn read_link(plan: &Plan, words: &mut Words<'_>) -> Result<LinkPlan, PlanError> 
         let place = words.clone_place();
         let key = words.word();
         if !read_setting(&mut network, key, words)? {
-            return Err(place.expected("a network's setting", key));
+            return Err(place.expected("a network setting", key));
         }
     }
     Ok(LinkPlan { from, to, network })
@@ -350,7 +350,7 @@ impl<'a> Words<'a> {
     }
 
     fn chance(&mut self) -> Result<Chance, PlanError> {
-        self.read("a chance up to 1000000ppm", |word| ppm(word, 1_000_000).map(Chance::ppm))
+        self.read("a probability up to 1000000ppm", |word| ppm(word, 1_000_000).map(Chance::ppm))
     }
 
     fn drift(&mut self) -> Result<u32, PlanError> {
@@ -358,7 +358,7 @@ impl<'a> Words<'a> {
     }
 
     fn span(&mut self) -> Result<Duration, PlanError> {
-        self.read("a span such as 20ms", span)
+        self.read("a duration such as 20ms", span)
     }
 
     fn instant(&mut self) -> Result<Time, PlanError> {

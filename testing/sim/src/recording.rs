@@ -195,8 +195,8 @@ impl Fate {
             Self::Cut => Some("cut"),
             Self::Overflowed => Some("overflow"),
             Self::Missed => Some("missed"),
-            Self::Stray => Some("to nobody"),
-            Self::Prevented => Some("never left"),
+            Self::Stray => Some("unknown receiver"),
+            Self::Prevented => Some("never sent"),
         }
     }
 }
@@ -247,7 +247,7 @@ impl fmt::Display for Happening {
             }
             Self::Checkpointed { node, .. } => write!(f, "   {node} has a new checkpoint"),
             Self::Crashed { node, lost, for_ever } => {
-                let end = if *for_ever { " for ever" } else { "" };
+                let end = if *for_ever { " permanently" } else { "" };
                 write!(f, "   {node} is down{end}, {lost} records lost")
             }
             Self::Fault { text, .. } => write!(f, "   ! {text}"),

@@ -117,7 +117,7 @@ impl fmt::Display for Failure {
         } else {
             writeln!(
                 f,
-                "plan, reduced in {} runs\n  from {}\n  to   {}",
+                "plan, shrunk in {} runs\n  from {}\n  to   {}",
                 self.runs, self.before, self.after
             )?;
         }

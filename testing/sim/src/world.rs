@@ -263,7 +263,7 @@ impl<'a, S: Subject> World<'a, S> {
         let mut rng = self.rng.fork(draws::NOISE).fork(number);
         if is_taken(&body, &framed_with_noise(&body, &mut rng)) {
             return Err(self
-                .violated("corruption is noticed", format!("{message:?} arrived damaged and was accepted")));
+                .violated("corruption is noticed", format!("{message:?} arrived corrupted and was accepted")));
         }
         Ok(())
     }

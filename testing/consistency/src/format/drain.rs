@@ -50,12 +50,12 @@ pub fn without_drains(entries: &[Entry]) -> Result<Vec<Entry>, FormatError> {
                 return Err(refused(Mistake::WrongValue { f: entry.f.clone(), needs: "a list of values" }));
             }
             (Kind::Info | Kind::Invoke, _) => {
-                return Err(refused(Mistake::Part("to say what the drain took: its outcome is unknown")));
+                return Err(refused(Mistake::Part("the drained values, but the outcome is unknown")));
             }
         }
     }
     if let Some(at) = open.into_values().next() {
-        let mistake = Mistake::Part("to say what the drain took: it has no end");
+        let mistake = Mistake::Part("the drained values, but the drain never completes");
         return Err(FormatError { line: entries[at].line, mistake });
     }
     Ok(places.into_iter().flatten().collect())

@@ -31,7 +31,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Entry>, FormatError> {
         let (form, rest) = edn::read(place.rest).map_err(|error| FormatError {
             // The EDN reader also counts other characters than line feeds as line ends.
             line: line + newlines(place.rest.as_bytes().get(..error.ptr.unwrap_or(0)).unwrap_or_default()),
-            mistake: Mistake::Syntax(format!("this is not EDN: {:?}", error.code)),
+            mistake: Mistake::Syntax(format!("invalid EDN: {:?}", error.code)),
         })?;
         entries.extend(entry(line, &form)?);
         place.go_to(rest);
@@ -41,7 +41,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Entry>, FormatError> {
     if place.rest.is_empty() {
         Ok(entries)
     } else {
-        Err(place.syntax("there is more after the end".to_owned()))
+        Err(place.syntax("unexpected trailing text".to_owned()))
     }
 }
 
@@ -76,11 +76,11 @@ pub(super) fn value_before(text: &str, end: Option<char>) -> Result<Value, Mista
     refuse_deep(text).map_err(|error| error.mistake)?;
     let text = numbers::without_suffixes(text);
     let (form, rest) =
-        edn::read(&text).map_err(|error| Mistake::Syntax(format!("this is not EDN: {:?}", error.code)))?;
+        edn::read(&text).map_err(|error| Mistake::Syntax(format!("invalid EDN: {:?}", error.code)))?;
     if rest.trim().is_empty() || end.is_some_and(|end| rest.trim_start_matches(' ').starts_with(end)) {
         convert(&form, 0)
     } else {
-        Err(Mistake::Syntax("there is more after the end".to_owned()))
+        Err(Mistake::Syntax("unexpected trailing text".to_owned()))
     }
 }
 

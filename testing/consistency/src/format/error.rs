@@ -28,16 +28,16 @@ pub enum Mistake {
     #[error("values are nested more than {} deep", super::Value::DEPTH_MAX)]
     Deep,
     /// The history contains an unsupported kind of value.
-    #[error("`{0}` is not a value that a history can hold")]
+    #[error("`{0}` is not a supported value")]
     Unsupported(String),
     /// The text is not valid UTF-8.
-    #[error("this is not UTF-8")]
+    #[error("invalid UTF-8")]
     NotText,
     /// The format records sessions without a real-time order, but this use needs one.
-    #[error("sessions have no order in time, which is needed here")]
+    #[error("this check needs a real-time order, which sessions do not have")]
     Timeless,
     /// The format cannot represent a value.
-    #[error("that format cannot hold {0}")]
+    #[error("the format cannot represent {0}")]
     Unwritable(&'static str),
     /// A part of the entry is missing or wrong.
     #[error("an entry needs {0}")]
@@ -54,7 +54,7 @@ pub enum Mistake {
         needs: &'static str,
     },
     /// The completion names a different operation than the invocation.
-    #[error("the process has invoked another operation than the one that ends here")]
+    #[error("the completion does not match the operation that the process invoked")]
     OtherOperation,
     /// The entry contradicts earlier entries.
     #[error(transparent)]

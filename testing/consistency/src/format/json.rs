@@ -64,7 +64,7 @@ fn wrong(lines: &mut Lines<'_>, rest: &str, what: &str) -> FormatError {
 
 /// Converts an error of the JSON reader, for a text that starts on this line.
 pub(super) fn syntax(line: usize, error: &serde_json::Error) -> FormatError {
-    let mistake = Mistake::Syntax(format!("this is not JSON: {error}"));
+    let mistake = Mistake::Syntax(format!("invalid JSON: {error}"));
     FormatError { line: line + error.line().saturating_sub(1), mistake }
 }
 

@@ -24,7 +24,7 @@ pub struct Object(AnyObject);
 
 /// The initial value is not possible for this kind of object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the first value of a {} must be {needs}", kind.name())]
+#[error("the initial value of a {} must be {needs}", kind.name())]
 pub struct WrongInit {
     /// The kind of the object.
     pub kind: ObjectKind,
@@ -56,7 +56,7 @@ impl Object {
             (ObjectKind::Kv, None | Some(Value::Nil)) => AnyObject::Kv(Kv::new(None)),
             (ObjectKind::Kv, Some(Value::Text(missing))) => AnyObject::Kv(Kv::new(Some(missing.clone()))),
             (ObjectKind::Kv, Some(_)) => return wrong("nil or a string, like '\"\"'"),
-            (_, Some(_)) => return wrong("nothing: this model begins free or empty"),
+            (_, Some(_)) => return wrong("omitted: this model starts unlocked or empty"),
             (ObjectKind::Mutex, None) => AnyObject::Mutex(Keyed::new(Mutex)),
             (ObjectKind::Set, None) => AnyObject::Set(Keyed::new(Set::new())),
             (ObjectKind::Queue, None) => AnyObject::Queue(Keyed::new(FifoQueue::new())),

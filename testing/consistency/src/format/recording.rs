@@ -82,8 +82,8 @@ impl Recording {
         let order = if format.is_of_sessions() { Order::Sessions } else { Order::Time };
         if format != Format::Native && order != self.header.order {
             return Err(at(Mistake::Unwritable(match order {
-                Order::Time => "sessions without an order in time",
-                Order::Sessions => "what came before what in time",
+                Order::Time => "sessions without a real-time order",
+                Order::Sessions => "a real-time order",
             })));
         }
         let text = match format {

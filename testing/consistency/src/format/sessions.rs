@@ -142,7 +142,7 @@ impl Sessions {
                 continue;
             }
             let invoked = open.remove(&entry.process).and_then(|place| entries.get(place));
-            let invoked = invoked.ok_or_else(|| at(Mistake::Unwritable("an end without a beginning")))?;
+            let invoked = invoked.ok_or_else(|| at(Mistake::Unwritable("a completion without an invocation")))?;
             match entry.kind {
                 Kind::Ok => sessions.add_whole(invoked.line, entry.process, numbers(entry).map_err(at)?),
                 Kind::Fail => {
@@ -194,7 +194,7 @@ pub(super) fn read(text: &str, format: Format) -> Result<Sessions, FormatError> 
         Format::Plume => plume::read(text)?,
         Format::Dbcop => dbcop::read(text)?,
         Format::Edn | Format::Json | Format::Etcd | Format::Native => {
-            return Err(FormatError { line: 1, mistake: Mistake::Part("a format of sessions") });
+            return Err(FormatError { line: 1, mistake: Mistake::Part("a session format") });
         }
     };
     if sessions.transactions.is_empty() {

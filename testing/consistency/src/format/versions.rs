@@ -33,12 +33,12 @@ pub fn assemble_versions(entries: &[Entry]) -> Result<Versions, FormatError> {
             }
             Kind::Invoke => {
                 if open.insert(process, done.len()).is_some() {
-                    return Err(at(Mistake::Part("a process that has nothing open")));
+                    return Err(at(Mistake::Part("a process without an open operation")));
                 }
                 done.push(Some((entry, None)));
             }
             Kind::Ok | Kind::Fail | Kind::Info => {
-                let invoked = open.remove(&process).ok_or(Mistake::Part("a process that has something open"));
+                let invoked = open.remove(&process).ok_or(Mistake::Part("a process with an open operation"));
                 let invoked = invoked.map_err(at)?;
                 let one = &mut done[invoked];
                 if one.is_some_and(|(invoked, _)| invoked.f != entry.f) {

@@ -17,14 +17,14 @@ pub enum Malformed {
         open: OpId,
     },
     /// The process has no open operation to complete.
-    #[error("process {process} has no operation that could end")]
+    #[error("process {process} has no open operation")]
     NotInvoked {
         /// The process.
         process: u64,
     },
     /// After an operation with an unknown outcome, its process cannot be used again, because the operation stays
     /// open.
-    #[error("process {process} goes on after its operation {crashed}, whose outcome is unknown")]
+    #[error("process {process} continues after its operation {crashed}, whose outcome is unknown")]
     ProcessCrashed {
         /// The process.
         process: u64,

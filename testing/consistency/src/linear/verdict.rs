@@ -94,7 +94,7 @@ pub struct Witness {
 #[non_exhaustive]
 pub enum Flaw {
     /// The order contains an operation that is not in the history, that failed, or that occurs twice.
-    #[error("operation {op} is in the order although it may not be")]
+    #[error("operation {op} is in the order, but is unknown, failed or duplicated")]
     Superfluous {
         /// The operation.
         op: OpId,
@@ -118,7 +118,7 @@ pub enum Flaw {
         op: OpId,
     },
     /// An operation cannot return its result after those before it.
-    #[error("operation {op} cannot return what it returned where it is in the order")]
+    #[error("operation {op} has an illegal result at its position in the order")]
     Illegal {
         /// The operation.
         op: OpId,

@@ -98,15 +98,15 @@ impl<A: fmt::Display> BankFinding<A> {
         let Self { reader, op, fault } = self;
         let (name, what) = match fault {
             BankFault::UnexpectedAccount(account) => {
-                ("unexpected-key", format!("{account}, which is no account"))
+                ("unexpected-key", format!("{account}, which is not an account"))
             }
-            BankFault::NilBalance(account) => ("nil-balance", format!("no balance of {account}")),
+            BankFault::NilBalance(account) => ("nil-balance", format!("no balance for {account}")),
             BankFault::NegativeBalance(account, balance) => {
-                ("negative-value", format!("a balance of {} of {account}", places.show((*balance).into())))
+                ("negative-value", format!("a balance of {} for {account}", places.show((*balance).into())))
             }
             BankFault::WrongTotal { total, expected } => {
                 let [total, expected] = [total, expected].map(|total| places.show(*total));
-                ("wrong-total", format!("balances of {total} together instead of {expected}"))
+                ("wrong-total", format!("a total of {total} instead of {expected}"))
             }
         };
         format!("{name}: operation {op} of {reader} reads {what}")

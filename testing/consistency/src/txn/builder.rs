@@ -18,14 +18,14 @@ pub enum Malformed {
         open: TxnId,
     },
     /// The process has no open transaction to complete.
-    #[error("process {process} has no transaction that could end")]
+    #[error("process {process} has no open transaction")]
     NotInvoked {
         /// The process.
         process: u64,
     },
     /// After a transaction with an unknown outcome, its process cannot be used again, because the transaction may
     /// still commit.
-    #[error("process {process} goes on after its transaction {crashed}, whose outcome is unknown")]
+    #[error("process {process} continues after its transaction {crashed}, whose outcome is unknown")]
     ProcessCrashed {
         /// The process.
         process: u64,
@@ -33,7 +33,7 @@ pub enum Malformed {
         crashed: TxnId,
     },
     /// A transaction completes with different operations than it was invoked with.
-    #[error("transaction {txn} of process {process} ends with other operations than it was invoked with")]
+    #[error("transaction {txn} of process {process} completes with different operations than it began with")]
     OtherOperations {
         /// The process.
         process: u64,

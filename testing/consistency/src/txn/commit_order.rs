@@ -22,7 +22,7 @@ pub struct CommitOrder {
 #[non_exhaustive]
 pub enum CommitFlaw {
     /// The order contains a transaction that is not in the history, that aborted, or that occurs twice.
-    #[error("{txn} is in the order although it may not be")]
+    #[error("{txn} is in the order, but is unknown, aborted or duplicated")]
     Superfluous {
         /// The transaction.
         txn: TxnId,
@@ -46,7 +46,7 @@ pub enum CommitFlaw {
         txn: TxnId,
     },
     /// A transaction cannot read this value from its snapshot and its own writes.
-    #[error("operation {op} of {txn} reads what was not there in this order")]
+    #[error("operation {op} of {txn} reads a value that is not visible in this order")]
     Read {
         /// The transaction.
         txn: TxnId,

@@ -43,19 +43,19 @@ impl<K: Display, V: Display> Display for Finding<K, V> {
                         write!(f, "and sees {value} of {writer}, which aborted")
                     }
                     (Anomaly::G1b, Some(value), Some(writer)) => {
-                        write!(f, "and sees {value} as the last of {writer}, which went on to write")
+                        write!(f, "and sees {value}, an intermediate write of {writer}")
                     }
                     (Anomaly::FutureRead, Some(value), _) => {
                         write!(f, "and sees {value}, which {reader} writes only later")
                     }
                     (Anomaly::DuplicateElements, Some(value), _) => write!(f, "and sees {value} twice"),
-                    (_, Some(value), _) => write!(f, "and sees {value}, which nobody wrote"),
-                    (_, None, _) => f.write_str("and what it sees does not follow from what it did before"),
+                    (_, Some(value), _) => write!(f, "and sees {value}, which was never written"),
+                    (_, None, _) => f.write_str("and the result contradicts its earlier operations"),
                 }
             }
             Evidence::Reads { key, one, other } => write!(
                 f,
-                ": operation {} of {} and operation {} of {} read {key} in orders of which neither begins the other",
+                ": operation {} of {} and operation {} of {} read {key} in incompatible orders",
                 one.1, one.0, other.1, other.0
             ),
             Evidence::Appends { txn, key, one, other } => {
@@ -68,10 +68,10 @@ impl<K: Display, V: Display> Display for Finding<K, V> {
                 write!(f, ": {other} builds on a version of {key} by {one}, which aborted")
             }
             Evidence::Updates { key, one, other } => {
-                write!(f, ": {one} and {other} both write to the version of {key} that both read")
+                write!(f, ": {one} and {other} both read and then overwrite the same version of {key}")
             }
             Evidence::Versions { key, versions } => {
-                write!(f, ": the versions of {key} would come one before the other:")?;
+                write!(f, ": the versions of {key} form a cycle:")?;
                 versions.iter().chain(versions.first()).enumerate().try_for_each(|(nth, version)| {
                     f.write_str(if nth == 0 { " " } else { ", " })?;
                     match version {
@@ -94,10 +94,10 @@ impl<K: Display, V: Display> Display for Step<K, V> {
                 write!(f, "{to} wrote {after} to {key} after {from} had written {before} (ww)")
             }
             Dependency::Wr { key, value } => {
-                write!(f, "{to} saw in {key} the {value} that {from} wrote (wr)")
+                write!(f, "{to} saw the {value} that {from} wrote to {key} (wr)")
             }
             Dependency::Rw { key, value } => {
-                write!(f, "{from} did not see in {key} the {value} that {to} wrote (rw)")
+                write!(f, "{from} did not see the {value} that {to} wrote to {key} (rw)")
             }
             Dependency::Process => f.write_str("their process ran it first (process)"),
             Dependency::Realtime => write!(f, "it had ended when {to} was invoked (realtime)"),

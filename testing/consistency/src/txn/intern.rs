@@ -12,7 +12,7 @@ type Table<K, V> = HashMap<K, V, BuildHasherDefault<SipHasher13>>;
 /// The same value is written to a key twice, so reads cannot distinguish the two writes. Such a history cannot be
 /// checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("{first} and {second} write one value to one key, so that a read of it tells nothing")]
+#[error("{first} and {second} write the same value to the same key, but writes must be unique")]
 pub struct Ambiguous {
     /// The first writer.
     pub first: TxnId,

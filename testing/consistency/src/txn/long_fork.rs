@@ -21,10 +21,10 @@ use super::{
 #[non_exhaustive]
 pub enum NoLongFork {
     /// A transaction must be a single write, or reads of different keys.
-    #[error("{0} is neither one write nor reads of keys, each once")]
+    #[error("{0} must be a single write, or reads of distinct keys")]
     Shape(TxnId),
     /// A key is written twice.
-    #[error("{first} and {second} write one key")]
+    #[error("{first} and {second} write the same key")]
     WrittenTwice {
         /// The first writer.
         first: TxnId,
@@ -32,7 +32,7 @@ pub enum NoLongFork {
         second: TxnId,
     },
     /// Two transactions read a common key, but their groups of keys differ.
-    #[error("{one} and {other} read one key, but not the same keys, so that they cannot be compared")]
+    #[error("{one} and {other} read overlapping but different groups of keys")]
     OtherKeys {
         /// The first transaction.
         one: TxnId,
@@ -73,7 +73,7 @@ impl<K: Display> Display for LongForkFinding<K> {
                 "long-fork: {one} sees {first} written and {second} not, {other} sees {second} written and {first} not"
             ),
             Self::Garbage { reader, key } => {
-                write!(f, "garbage-read: {reader} sees what was not written to {key}")
+                write!(f, "garbage-read: {reader} reads a value that was never written to {key}")
             }
         }
     }

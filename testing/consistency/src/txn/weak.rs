@@ -304,19 +304,19 @@ impl<K: fmt::Display> fmt::Display for WeakViolation<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ThinAir { reader, op, key } => {
-                write!(f, "thin-air read: operation {op} of {reader} reads from {key} what nobody wrote")
+                write!(f, "thin-air read: operation {op} of {reader} reads a value of {key} that was never written")
             }
             Self::AbortedRead { reader, op, key, writer } => {
                 write!(f, "aborted read: operation {op} of {reader} reads {key} from {writer}, which aborted")
             }
             Self::IntermediateRead { reader, op, key, writer } => write!(
                 f,
-                "intermediate read: operation {op} of {reader} reads of {key} what {writer} itself overwrote"
+                "intermediate read: operation {op} of {reader} reads a value of {key} that {writer} later overwrote"
             ),
             Self::FutureRead { reader, op, key } => {
                 write!(
                     f,
-                    "future read: operation {op} of {reader} reads from {key} what {reader} wrote later"
+                    "future read: operation {op} of {reader} reads a value of {key} that {reader} writes later"
                 )
             }
             Self::OwnWriteMissed { reader, op, key } => {

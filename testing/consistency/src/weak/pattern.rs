@@ -10,19 +10,19 @@ use crate::history::OpId;
 #[non_exhaustive]
 pub enum BadPattern {
     /// `ThinAirRead`: a read returned a value that was never written.
-    #[error("{read} reads what nobody wrote")]
+    #[error("{read} reads a value that was never written")]
     ThinAirRead {
         /// The read.
         read: OpId,
     },
     /// `CyclicCO`: the causal order has a cycle.
-    #[error("the causal order is a cycle: {}", Chain(.cycle))]
+    #[error("the causal order has a cycle: {}", Chain(.cycle))]
     CyclicCo {
         /// Each operation is before the next, and the last one before the first.
         cycle: Vec<OpId>,
     },
     /// `WriteCOInitRead`: a read returned the initial value, although a write of the key is causally before it.
-    #[error("{read} reads the first value although {write} is causally before it")]
+    #[error("{read} reads the initial value although {write} is causally before it")]
     WriteCoInitRead {
         /// The write.
         write: OpId,
@@ -41,13 +41,13 @@ pub enum BadPattern {
     },
     /// `CyclicCF`: no single order of all writes explains all reads. For each read, the other writes of its key in
     /// its causal past must come before the one that it returned.
-    #[error("causal order and conflicts are a cycle: {}", Chain(.cycle))]
+    #[error("the causal order and the conflicts form a cycle: {}", Chain(.cycle))]
     CyclicCf {
         /// Each operation is before the next, and the last one before the first.
         cycle: Vec<OpId>,
     },
     /// `WriteHBInitRead`: a process read the initial value, although it must have seen a write of the key before.
-    #[error("to process {process}, {write} is before {read}, which reads the first value")]
+    #[error("for process {process}, {write} is before {read}, which reads the initial value")]
     WriteHbInitRead {
         /// The process.
         process: u64,
@@ -57,7 +57,7 @@ pub enum BadPattern {
         read: OpId,
     },
     /// `CyclicHB`: no order of all writes explains the reads of one process.
-    #[error("to process {process}, operations are before each other: {}", Chain(.cycle))]
+    #[error("for process {process}, the happens-before order has a cycle: {}", Chain(.cycle))]
     CyclicHb {
         /// The process.
         process: u64,

@@ -27,13 +27,13 @@ pub enum Unsuitable {
         second: OpId,
     },
     /// A write of the initial value. Reads cannot distinguish the two.
-    #[error("operation {op} writes what its key holds at first")]
+    #[error("operation {op} writes the initial value of its key")]
     InitialValue {
         /// The write.
         op: OpId,
     },
     /// A read without a value, or a write with one.
-    #[error("operation {op} cannot return what it returned")]
+    #[error("operation {op} has a result of the wrong kind")]
     WrongReturn {
         /// The operation.
         op: OpId,

@@ -71,7 +71,7 @@ impl Staleness {
 impl fmt::Display for Staleness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Self::Unbounded { read } => write!(f, "{read} reads what nobody had written"),
+            Self::Unbounded { read } => write!(f, "{read} reads a value that had not been written"),
             Self::Bounded { at_most: 1, .. } => f.write_str("no read is stale"),
             Self::Bounded { at_least, at_most, events } => {
                 write!(f, "reads see one of the last {at_least}")?;

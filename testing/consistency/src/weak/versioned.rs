@@ -42,7 +42,7 @@ pub enum VersionError {
         second: usize,
     },
     /// A read covers a version that no write of its key installs.
-    #[error("operation {read} covers a version that nobody installs")]
+    #[error("operation {read} covers a version that no write installs")]
     NeverInstalled {
         /// The read.
         read: usize,
@@ -54,7 +54,7 @@ pub enum VersionError {
 
 /// A read that violates a guarantee. Operations are given by their indexes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("{}: {read} does not cover {write}, although {because} asks for it", .guarantee.name())]
+#[error("{}: {read} does not cover {write}, although {because} requires it", .guarantee.name())]
 pub struct SessionViolation {
     /// The guarantee.
     pub guarantee: Guarantee,

@@ -49,7 +49,7 @@ impl fmt::Display for Exploration {
         };
         writeln!(
             f,
-            "{verdict}: {states} states, {transitions} transitions, depth {depth}, {node_states} states of a node"
+            "{verdict}: {states} states, {transitions} transitions, depth {depth}, {node_states} node states"
         )?;
         coverage.fmt(f)?;
         counterexample.as_ref().map_or(Ok(()), |counterexample| counterexample.fmt(f))

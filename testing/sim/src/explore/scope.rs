@@ -12,7 +12,7 @@ use thiserror::Error;
 /// assert_eq!((scope.nodes, scope.wakes, scope.crashes), (3, 2, 1));
 /// assert_eq!(scope.to_string().parse::<Scope>()?, scope);
 /// assert_eq!("nodes 3, crash 1".parse::<Scope>().unwrap_err().to_string(),
-///     "there is no `crash` in a scope, only nodes, commands, wakes, crashes, drops, duplicates, delays, seed, states");
+///     "unknown setting `crash`; expected one of nodes, commands, wakes, crashes, drops, duplicates, delays, seed, states");
 /// # Ok::<(), quorate_sim::explore::ScopeError>(())
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -84,7 +84,7 @@ pub enum ScopeError {
     },
     /// There is no setting with this name.
     #[error(
-        "there is no `{name}` in a scope, only nodes, commands, wakes, crashes, drops, duplicates, delays, seed, states"
+        "unknown setting `{name}`; expected one of nodes, commands, wakes, crashes, drops, duplicates, delays, seed, states"
     )]
     Unknown {
         /// The name.
@@ -97,13 +97,13 @@ pub enum ScopeError {
         name: String,
     },
     /// The value of `delays` is neither a number nor `any`.
-    #[error("`delays` is a number from 0 to 255 or any, not `{found}`")]
+    #[error("`delays` must be a number from 0 to 255 or `any`, not `{found}`")]
     Delays {
         /// The text found instead.
         found: String,
     },
     /// The value is not a number, or is out of range.
-    #[error("`{name}` is a number from {least} to {most}, not `{found}`")]
+    #[error("`{name}` must be a number from {least} to {most}, not `{found}`")]
     Number {
         /// The name of the setting.
         name: String,

@@ -116,7 +116,7 @@ fn replay<S: Explored>(subject: &S, scope: &Scope, actions: &[Action]) -> Counte
     stage.play = Some(Vec::new());
     let mut played = 0;
     let breach = play(&mut stage, actions, &mut played).err().unwrap_or_else(|| {
-        Breach::new("deterministic", "the same actions break nothing when they run again")
+        Breach::new("deterministic", "the violation did not recur when the trace was replayed")
     });
     Counterexample { breach, actions: played, play: stage.play.take().unwrap_or_default() }
 }

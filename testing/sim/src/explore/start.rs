@@ -122,7 +122,7 @@ impl<S: Explored> Stage<'_, S> {
     /// Crashes the process and restarts it from its disk, which keeps the first `kept` unsynced records.
     pub(super) fn restart(&mut self, node: &mut Node<S>, kept: usize) -> Result<(), Breach> {
         let (id, all) = (node.id, node.unsynced.len());
-        self.line(|| format!("! {id} crashes, keeps {kept} of {all} unsynced records, starts again"));
+        self.line(|| format!("! {id} crashes, keeps {kept} of {all} unsynced records, restarts"));
         make_durable(node, kept)?;
         node.unsynced = VecDeque::new();
         node.out = Outbox::new();

@@ -134,7 +134,7 @@ impl<'a, S: Explored> Stage<'a, S> {
                 change.left.drops -= 1;
                 change.take(scene, usize::from(envelope));
                 let Envelope { from, to, message, .. } = &scene.in_flight[usize::from(envelope)];
-                self.line(|| format!("! n{} never gets {message:?} of n{}", to + 1, from + 1));
+                self.line(|| format!("! n{} never receives {message:?} from n{}", to + 1, from + 1));
             }
             Action::Persisted { node, records } => {
                 let mut node = copy(scene, node);
@@ -187,7 +187,7 @@ impl<'a, S: Explored> Stage<'a, S> {
         let node = copy(scene, to);
         if kept {
             change.left.duplicates -= 1;
-            self.line(|| format!("! n{} will get {message:?} of n{} again", to + 1, from + 1));
+            self.line(|| format!("! n{} will receive {message:?} from n{} again", to + 1, from + 1));
         } else {
             change.take(scene, envelope);
         }

@@ -117,7 +117,7 @@ pub fn nothing_leaks_before_its_ticket<S: Scripted>(subject: &S, g: &mut Gen) ->
     rig.play(g, Manners::Withheld, |rig, _, effects| {
         for effect in effects {
             match rig.subject.depends_on_disk(effect) {
-                Some(true) => return Err(format!("although nothing is durable, it does {effect:?}")),
+                Some(true) => return Err(format!("it produces {effect:?} before any record is durable")),
                 Some(false) => claimed = true,
                 None => {}
             }

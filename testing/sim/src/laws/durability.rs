@@ -17,7 +17,7 @@ pub fn tickets_rise<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, St
         for effect in effects {
             let Effect::Persist { ticket: Some(ticket), .. } = effect else { continue };
             if *ticket <= latest || !rig.out.has_issued(*ticket) {
-                return Err(format!("after {latest:?} comes {effect:?}"));
+                return Err(format!("{effect:?} follows {latest:?}"));
             }
             latest = *ticket;
         }
@@ -43,12 +43,12 @@ pub fn foreign_persisted_is_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> R
         let before = rig.state();
         let effects = rig.feed(rig.now, Input::Persisted(ticket))?;
         if !effects.is_empty() {
-            return Err(format!("{ticket:?} of {issued} issued causes {effects:?}"));
+            return Err(format!("with {issued} tickets issued, {ticket:?} causes {effects:?}"));
         }
         if rig.state() == before {
             Ok(())
         } else {
-            Err(format!("{ticket:?} of {issued} issued changes its state"))
+            Err(format!("with {issued} tickets issued, {ticket:?} changes its state"))
         }
     })?;
     Ok(Finding::Kept)
@@ -68,7 +68,7 @@ pub fn recovery_equals_the_fold<S: Scripted>(subject: &S, g: &mut Gen) -> Result
         if checkpointed(&restarted.machine)? == rig.all {
             Ok(())
         } else {
-            Err("the checkpoint of the recovered machine folds to another image".to_owned())
+            Err("after recovery, the checkpoint folds to a different image".to_owned())
         }
     })?;
     Ok(Finding::Kept)
@@ -84,7 +84,7 @@ pub fn checkpoint_equals_the_fold<S: Scripted>(subject: &S, g: &mut Gen) -> Resu
         if checkpointed(&rig.machine)? == rig.all {
             Ok(())
         } else {
-            Err(format!("after {effects:?} its checkpoint folds to another image than its records"))
+            Err(format!("after {effects:?} its checkpoint and its records fold to different images"))
         }
     })?;
     Ok(Finding::Kept)

@@ -54,7 +54,7 @@ impl Golden {
     /// Returns the differing lines, and how to accept them.
     pub fn check(&self) -> Result<(), String> {
         if let Some((name, _)) = self.samples.iter().find(|(name, _)| !is_fit(name)) {
-            return Err(format!("no sample can be named {name:?}"));
+            return Err(format!("invalid sample name {name:?}"));
         }
         let text = self.text();
         let kept = runner::golden(&self.file, Some(text.as_str()).filter(|_| !self.sealed))
@@ -72,7 +72,7 @@ impl Golden {
             difference.push_str("\n  the same lines in another order, or one of them twice");
         }
         Err(format!(
-            "these encodings are not those in {}:{difference}\nif that is meant: LAWS_BLESS=1 cargo test golden",
+            "the encodings differ from {}:{difference}\nto accept the change: LAWS_BLESS=1 cargo test golden",
             self.file.display()
         ))
     }

@@ -130,12 +130,12 @@ pub fn early_wake_is_a_no_op<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Fi
         let after = rig.state();
         rig.machine = machine;
         if !out.is_empty() {
-            return Err(format!("woken at {early:?}, before {:?}, it does {:?}", before.1, out.effects()));
+            return Err(format!("woken at {early:?}, before {:?}, it produces {:?}", before.1, out.effects()));
         }
         if after == before {
             Ok(())
         } else {
-            Err(format!("woken at {early:?}, before {:?}, it changes; next {:?}", before.1, after.1))
+            Err(format!("woken at {early:?}, before {:?}, its state changes; next deadline {:?}", before.1, after.1))
         }
     })?;
     Ok(Finding::Kept)

@@ -165,7 +165,7 @@ pub fn commutes_with_renaming<S: Scripted>(subject: &S, g: &mut Gen) -> Result<F
         let second = (told(effects), second.machine.deadline());
         if first != second {
             return Err(format!(
-                "at turn {turn}, in the names of {:?}, one does {first:?} and the other {second:?}",
+                "at input {turn}, with ids renamed to {:?}, one produces {first:?} and the other {second:?}",
                 by.names
             ));
         }
@@ -175,7 +175,7 @@ pub fn commutes_with_renaming<S: Scripted>(subject: &S, g: &mut Gen) -> Result<F
     if image == checkpointed(&second.machine)? {
         Ok(Finding::Kept)
     } else {
-        Err(format!("in the names of {:?} their checkpoints fold to different images", by.names))
+        Err(format!("with ids renamed to {:?}, the checkpoints fold to different images", by.names))
     }
 }
 

@@ -39,7 +39,7 @@ fn same(turn: usize, first: &Act, second: &Act) -> Result<(), String> {
     } else {
         return Ok(());
     };
-    Err(format!("at turn {turn} the {what} differ: {first} and {second}"))
+    Err(format!("at input {turn} the {what} differ: {first} and {second}"))
 }
 
 /// Two instances that get the same inputs behave identically.

@@ -50,7 +50,7 @@ fn step_alike<S: Scripted>(
         return Ok(alike);
     }
     Err(format!(
-        "at turn {turn}, with seeds {} and {}, {input:?} is answered by {one} and {other}{}",
+        "at input {turn}, with seeds {} and {}, {input:?} is answered by {one} and {other}{}",
         first.seed,
         second.seed,
         if one == other { ", and leaves different states" } else { "" }

@@ -80,16 +80,16 @@ impl Kind {
     pub(crate) const fn word(self) -> &'static str {
         match self {
             Self::Arrived => "arrived",
-            Self::Twice => "sent on its way twice",
-            Self::Again => "came again",
+            Self::Twice => "duplicated",
+            Self::Again => "delivered again",
             Self::Lost => "lost",
-            Self::Cut => "met a cut",
+            Self::Cut => "dropped by a partition",
             Self::Overflowed => "the link was full",
-            Self::Corrupt => "came damaged, and was thrown away",
+            Self::Corrupt => "corrupted and discarded",
             Self::Missed => "the receiver was down",
             Self::Stray => "there is no such node",
-            Self::Prevented => "never left",
-            Self::UnderWay => "on its way when the run ended",
+            Self::Prevented => "never sent",
+            Self::UnderWay => "in flight when the run ended",
         }
     }
 

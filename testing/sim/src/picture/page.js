@@ -112,7 +112,7 @@ function showState(at) {
     }
     alike.count++;
     alike.pre.textContent += `${text}\n`;
-    alike.details.firstChild.textContent = `${alike.count} ${alike.count === 1 ? 'line' : 'lines'} as before`;
+    alike.details.firstChild.textContent = `${alike.count} ${alike.count === 1 ? 'line' : 'lines'} unchanged`;
   });
   return [make('h3', changes ? 'State: before − and after +' : 'State: unchanged'), box];
 }
@@ -123,14 +123,14 @@ function showMoment(at) {
   if (moment.seq !== undefined) facts.unshift(`#${moment.seq}`);
   const parts = [make('h2', moment.title), make('p', facts.join(' · '))];
   if (at === blamed) parts.push(make('p', document.querySelector('h1').textContent, 'minus'));
-  if (moment.fed !== undefined) parts.push(make('h3', 'Was fed'), make('pre', texts[moment.fed]));
+  if (moment.fed !== undefined) parts.push(make('h3', 'Input'), make('pre', texts[moment.fed]));
   if (moment.sent !== undefined) {
     const from = make('p', 'sent at ');
     from.append(link(`${moments[moment.sent].at} ms`, moment.sent));
     parts.push(from);
   }
   if (isStep(at)) {
-    parts.push(make('h3', moment.done ? 'Did' : 'Did nothing'));
+    parts.push(make('h3', moment.done ? 'Effects' : 'No effects'));
     for (const [verb, text] of moment.done || []) {
       const deed = make('div', undefined, 'deed');
       deed.append(make('b', verb), make('code', texts[text]));
@@ -151,7 +151,7 @@ function showArrow(at) {
     line.append(link(`${moments[end].at} ms`, end));
     parts.push(line);
   }
-  parts.push(make('h3', 'It says'), make('pre', texts[arrow.text]));
+  parts.push(make('h3', 'Contents'), make('pre', texts[arrow.text]));
   mark(byArrow.get(at));
   show(...parts);
 }

@@ -29,7 +29,7 @@ pub(crate) fn page(layout: &Layout<'_>, report: &Report, plan: &Plan) -> String 
     let steps = layout.moments.iter().filter(|moment| matches!(moment.happening, Happening::Stepped(_)));
     let mut shown = format!("{} steps of {} nodes", steps.count(), layout.nodes);
     if layout.left_out > 0 {
-        shown = format!("the latest {shown}; {} earlier moments are left out", layout.left_out);
+        shown = format!("the latest {shown}; {} earlier events are omitted", layout.left_out);
     }
     if layout.moments.is_empty() {
         "nothing was recorded".clone_into(&mut shown);
@@ -173,8 +173,8 @@ fn tell_step<'a>(step: &'a Stepped, texts: &mut Texts<'a>, data: &mut MomentData
     data.title = match &step.fed {
         Fed::Started => format!("{node} starts, incarnation {}", step.incarnation),
         Fed::Received { from, letter, .. } => format!("{node} received message {letter} from {from}"),
-        Fed::Submitted { tag, .. } => format!("{node} was given command {}", tag.0),
-        Fed::Persisted(ticket) => format!("{node} was told that ticket {} is durable", ticket.0),
+        Fed::Submitted { tag, .. } => format!("{node} received command {}", tag.0),
+        Fed::Persisted(ticket) => format!("{node} learned that ticket {} is durable", ticket.0),
         Fed::Woken => format!("{node} was woken"),
     };
     data.seq = (step.fed != Fed::Started).then_some(step.seq);

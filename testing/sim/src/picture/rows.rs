@@ -102,7 +102,7 @@ fn words(happening: &Happening, role: Option<&str>) -> Vec<(&'static str, String
         }
         Happening::Checkpointed { node, .. } => vec![("dim", format!("{node} has a new checkpoint"))],
         Happening::Crashed { node, lost, for_ever } => {
-            let end = if *for_ever { " for ever" } else { "" };
+            let end = if *for_ever { " permanently" } else { "" };
             let records = if *lost == 1 { "record" } else { "records" };
             vec![("who", node.to_string()), ("bad", format!(" is down{end}, {lost} {records} lost"))]
         }
@@ -116,9 +116,9 @@ fn step_words(step: &Stepped, role: Option<&str>) -> Vec<(&'static str, String)>
     let who = node.to_string();
     let (verb, what) = match fed {
         Fed::Started if *incarnation == 0 => (" starts".to_owned(), String::new()),
-        Fed::Started => (" starts again".to_owned(), String::new()),
+        Fed::Started => (" restarts".to_owned(), String::new()),
         Fed::Received { from, text, .. } => (format!(" ← {from} "), compact(text)),
-        Fed::Submitted { text, .. } => (" is asked ".to_owned(), compact(text)),
+        Fed::Submitted { text, .. } => (" command ".to_owned(), compact(text)),
         Fed::Persisted(ticket) => (format!(" persisted {}", ticket.0), String::new()),
         Fed::Woken => (" wakes".to_owned(), String::new()),
     };

@@ -63,7 +63,7 @@ impl fmt::Display for Head<'_> {
         }
         let above = match layout.left_out {
             0 => String::new(),
-            left_out => format!("{left_out} earlier moments are left out"),
+            left_out => format!("{left_out} earlier events are omitted"),
         };
         write!(f, "<text class=\"words dim\" x=\"{}\" y=\"18\">{above}</text>", layout.words())
     }
@@ -301,10 +301,10 @@ impl Legend<'_> {
         let marks = [
             (lane("down".to_owned()), "down"),
             ("<circle class=\"mark\" r=\"4\"/>".to_owned(), "received"),
-            ("<path class=\"mark\" d=\"M0 -6l6 6l-6 6l-6 -6z\"/>".to_owned(), "asked by a client"),
+            ("<path class=\"mark\" d=\"M0 -6l6 6l-6 6l-6 -6z\"/>".to_owned(), "command"),
             (
                 "<rect class=\"mark\" x=\"-3\" y=\"-3\" width=\"7\" height=\"7\"/>".to_owned(),
-                "told of a sync",
+                "sync acknowledged",
             ),
             ("<circle class=\"mark hollow\" r=\"3.5\"/>".to_owned(), "woken"),
             (
@@ -319,16 +319,16 @@ impl Legend<'_> {
         items.extend(marks.map(|(mark, meaning)| (mark, meaning.to_owned())));
         let kinds = [
             (Kind::Arrived, "message"),
-            (Kind::Twice, "came twice"),
-            (Kind::Again, "came again, late"),
+            (Kind::Twice, "duplicated"),
+            (Kind::Again, "replayed"),
             (Kind::Lost, "lost"),
-            (Kind::Cut, "met a cut"),
+            (Kind::Cut, "partitioned"),
             (Kind::Overflowed, "link full"),
             (Kind::Corrupt, "damaged"),
             (Kind::Missed, "receiver down"),
-            (Kind::Stray, "to nobody"),
-            (Kind::Prevented, "never left"),
-            (Kind::UnderWay, "still under way"),
+            (Kind::Stray, "unknown receiver"),
+            (Kind::Prevented, "never sent"),
+            (Kind::UnderWay, "in flight"),
         ];
         let occurs = |kind: Kind| layout.arrows.iter().any(|arrow| arrow.kind == kind);
         for (kind, meaning) in kinds.into_iter().filter(|(kind, _)| occurs(*kind)) {

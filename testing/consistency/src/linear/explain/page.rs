@@ -199,16 +199,16 @@ fn why(explanation: &Explanation) -> String {
     let mut html = Markup(String::new());
     html.put(format_args!("<h2>Why</h2>"));
     let told = match explanation.situations.len() {
-        0 => "There is no search to tell of: the violation was found without one.".into(),
-        1 => "What had returned before can be explained, and then there is one situation. \
-              The red operation cannot return in it."
+        0 => "The violation was found without a search, so there are no states to show.".into(),
+        1 => "The earlier operations are linearizable, and lead to one state. \
+              The red operation is not legal in it."
             .into(),
         count => {
             let count =
-                if explanation.has_all_situations { format!("{count}") } else { format!("{count} and more") };
+                if explanation.has_all_situations { format!("{count}") } else { format!("at least {count}") };
             format!(
-                "What had returned before can be explained, and then there are {count} situations. \
-                 The red operation can return in none of them."
+                "The earlier operations are linearizable, and lead to {count} possible states. \
+                 The red operation is legal in none of them."
             )
         }
     };
@@ -243,7 +243,7 @@ fn card(explanation: &Explanation, situation: &Situation, only: Option<usize>, h
 }
 
 fn legend(explanation: &Explanation, html: &mut Markup) {
-    html.put(format_args!("<h3>What is what</h3><div class=\"key\">"));
+    html.put(format_args!("<h3>Legend</h3><div class=\"key\">"));
     let has = |wanted: &dyn Fn(&Shown) -> bool| {
         explanation
             .operations
@@ -252,27 +252,27 @@ fn legend(explanation: &Explanation, html: &mut Markup) {
             .any(|(at, shown)| at != explanation.culprit && wanted(shown))
     };
     let entries = [
-        (true, "culprit", "", "the operation whose return no order explains"),
+        (true, "culprit", "", "the operation that cannot be linearized"),
         (true, "band", "", "while it was open"),
         (
             has(&|shown| shown.place.is_some()),
             "point",
             "1",
-            "its place in an order that explains what had returned",
+            "its position in a linearization of the earlier operations",
         ),
-        (has(&|shown| shown.place.is_some()), "state", "", "what the object holds then, in that order"),
+        (has(&|shown| shown.place.is_some()), "state", "", "the object's state at that point"),
         (
             has(&|shown| shown.place.is_none()),
             "waiting",
             "",
-            "open, and not in that order: it may still come",
+            "open, and not linearized yet",
         ),
-        (has(&|shown| shown.returned.is_none()), "endless", "", "pending: nobody knows whether it was done"),
+        (has(&|shown| shown.returned.is_none()), "endless", "", "pending: its outcome is unknown"),
     ];
     for (_, class, text, told) in entries.into_iter().filter(|(is_there, ..)| *is_there) {
         html.put(format_args!("<span class=\"swatch {class}\">{text}</span><span>{told}</span>"));
     }
-    html.put(format_args!("</div><p></p><p>Time runs to the right; how far says nothing. Click an operation, or <kbd>←</kbd> <kbd>→</kbd>; <kbd>v</kbd> the red one; <kbd>Esc</kbd> back here.</p>"));
+    html.put(format_args!("</div><p></p><p>Time runs to the right, not to scale. Click an operation, or <kbd>←</kbd> <kbd>→</kbd>; <kbd>v</kbd> the red one; <kbd>Esc</kbd> back here.</p>"));
 }
 
 /// The text for each operation, shown after a click.
@@ -289,12 +289,12 @@ fn details(explanation: &Explanation) -> String {
         row("process", &format!("{}", shown.process));
         row("operation", &format!("{}", shown.id));
         if let Some(whence) = &shown.whence {
-            row("written down", whence);
+            row("recorded at", whence);
         }
         row("called", &format!("event {}", shown.called));
         match shown.returned {
             Some(returned) => row("returned", &format!("event {returned}")),
-            None => row("returned", "never: it may have been done or not"),
+            None => row("returned", "never: its outcome is unknown"),
         }
         match &shown.place {
             Some(place) => {
@@ -302,8 +302,8 @@ fn details(explanation: &Explanation) -> String {
                 row("before it", &place.before);
                 row("after it", &place.after);
             }
-            None if at == explanation.culprit => row("in the order", "it fits nowhere"),
-            None => row("in the order", "not yet: it may still come"),
+            None if at == explanation.culprit => row("in the order", "cannot be linearized"),
+            None => row("in the order", "not linearized yet"),
         }
         html.put(format_args!("</dl>"));
         for situation in &explanation.situations {

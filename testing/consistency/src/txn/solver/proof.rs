@@ -203,9 +203,9 @@ pub enum Unresolved {
 impl fmt::Display for Unresolved {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Steps => "the steps were used up",
+            Self::Steps => "the step limit was reached",
             Self::Cells => "there are too many transactions for so many sessions",
-            Self::Pairs => "too many pairs of writers are in no order",
+            Self::Pairs => "too many pairs of writers are unordered",
         })
     }
 }
@@ -237,7 +237,7 @@ impl<K: fmt::Display> fmt::Display for ProofStep<K> {
             Reason::Conflict(key) => {
                 write!(f, "both write {key}, and {from} has started when {to} commits")
             }
-            Reason::Supposed => f.write_str("that is supposed"),
+            Reason::Supposed => f.write_str("this case assumes it"),
         }
     }
 }
@@ -250,7 +250,7 @@ impl<K: fmt::Display> fmt::Display for Proof<K> {
         }
         let indent = if self.lemmas.is_empty() { "  " } else { "    " };
         if !self.lemmas.is_empty() {
-            f.write_str("  so that there is a circle:\n")?;
+            f.write_str("  which gives a cycle:\n")?;
         }
         self.cycle
             .iter()
@@ -269,7 +269,7 @@ impl<K: fmt::Display> fmt::Display for Refutation<K> {
             Self::Forced(proof) => write!(f, "no order is possible:\n{proof}"),
             Self::EitherWay { one, other, forwards, backwards } => write!(
                 f,
-                "no order is possible, since of {one} and {other} either comes first.\n\
+                "no order is possible, whichever of {one} and {other} comes first.\n\
                  If {one} does:\n{forwards}\nIf {other} does:\n{backwards}"
             ),
             Self::Exhausted { txns, circles } => {
@@ -277,7 +277,7 @@ impl<K: fmt::Display> fmt::Display for Refutation<K> {
                 for (at, txn) in txns.iter().enumerate() {
                     write!(f, "{}{txn}", if at == 0 { "" } else { ", " })?;
                 }
-                write!(f, " were tried, and led to {circles} circles")
+                write!(f, " were tried, and led to {circles} cycles")
             }
         }
     }

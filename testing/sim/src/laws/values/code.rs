@@ -29,7 +29,7 @@ pub fn encodings_return<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, St
     cases(g, |g| {
         let value = values.value(g);
         let back = values.decode(&values.encode(&value));
-        demand(back.as_ref() == Some(&value), || format!("{value:?} comes back as {back:?}"))?;
+        demand(back.as_ref() == Some(&value), || format!("{value:?} round-trips to {back:?}"))?;
         Ok(true)
     })
 }
@@ -46,7 +46,7 @@ pub fn equal_values_encode_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Fi
             let (equal, alike) = (value == other, values.encode(&value) == values.encode(&other));
             demand(equal == alike, || {
                 format!(
-                    "that {value:?} and {other:?} are equal is {equal}, that their encodings are is {alike}"
+                    "{value:?} and {other:?}: equal values: {equal}, equal encodings: {alike}"
                 )
             })?;
         }
@@ -81,7 +81,7 @@ pub fn decoding_is_total<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, S
         let Some(value) = values.decode(&bytes) else { return Ok(true) };
         let back = values.decode(&values.encode(&value));
         demand(back.as_ref() == Some(&value), || {
-            format!("{bytes:02x?} are {value:?}, and that comes back as {back:?}")
+            format!("{bytes:02x?} decode to {value:?}, which round-trips to {back:?}")
         })?;
         Ok(true)
     })
@@ -105,7 +105,7 @@ pub fn decoding_is_strict<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, 
 fn twins<V: Coded>(values: &V, g: &mut Gen) -> Result<(V::Value, V::Value), String> {
     let value = values.value(g);
     let again = values.remade(g, &value);
-    demand(again == value, || format!("{value:?}, made in another way, is {again:?}"))?;
+    demand(again == value, || format!("{value:?}, constructed differently, is {again:?}"))?;
     Ok((value, again))
 }
 

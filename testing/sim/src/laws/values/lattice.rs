@@ -109,9 +109,9 @@ pub fn join_and_meet_absorb<V: Meet>(values: &V, g: &mut Gen) -> Result<Finding,
         let a = values.value(g);
         let b = values.near(g, &a);
         let of_meet = values.join(&a, &values.meet(&a, &b));
-        demand(of_meet == a, || format!("{a:?} joined with its meet with {b:?} is {of_meet:?}"))?;
+        demand(of_meet == a, || format!("{a:?} ∨ ({a:?} ∧ {b:?}) is {of_meet:?}"))?;
         let of_join = values.meet(&a, &values.join(&a, &b));
-        demand(of_join == a, || format!("{a:?} met with its join with {b:?} is {of_join:?}"))?;
+        demand(of_join == a, || format!("{a:?} ∧ ({a:?} ∨ {b:?}) is {of_join:?}"))?;
         Ok(a != b)
     })
 }
@@ -128,7 +128,7 @@ pub fn join_and_meet_distribute<V: Meet>(values: &V, g: &mut Gen) -> Result<Find
         let of_meets = values.join(&values.meet(&a, &b), &values.meet(&a, &c));
         demand(of_join == of_meets, || {
             format!(
-                "{a:?} met with {b:?} joined with {c:?} is {of_join:?}, and joined afterwards {of_meets:?}"
+                "for {a:?}, {b:?}, {c:?}: a ∧ (b ∨ c) is {of_join:?}, but (a ∧ b) ∨ (a ∧ c) is {of_meets:?}"
             )
         })?;
         Ok(a != b && b != c)
@@ -200,7 +200,7 @@ fn bound<V: Lattice>(
         let b = values.near(g, &a);
         let found = with(values, &a, &b);
         demand(within(values, &a, &found) && within(values, &b, &found), || {
-            format!("the {name} of {a:?} and {b:?}, {found:?}, is no bound of both")
+            format!("the {name} of {a:?} and {b:?}, {found:?}, is not a bound of both")
         })?;
         let (by_a, by_b, by_found) = (values.near(g, &a), values.near(g, &b), values.near(g, &found));
         let further = values.near(g, &by_a);
@@ -209,7 +209,7 @@ fn bound<V: Lattice>(
         for other in others.iter().filter(|other| within(values, &a, other) && within(values, &b, other)) {
             met |= a != b;
             demand(within(values, &found, other), || {
-                format!("the {name} of {a:?} and {b:?} is {found:?}, and {other:?} is a nearer bound")
+                format!("the {name} of {a:?} and {b:?} is {found:?}, and {other:?} is a tighter bound")
             })?;
         }
         Ok(met)

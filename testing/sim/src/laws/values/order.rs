@@ -61,7 +61,7 @@ pub fn order_is_transitive<V: Ordered>(values: &V, g: &mut Gen) -> Result<Findin
         let (a, c) = (values.near(g, &b), values.near(g, &b));
         let met = values.at_most(&a, &b) && values.at_most(&b, &c);
         demand(!met || values.at_most(&a, &c), || {
-            format!("{a:?} is at most {b:?}, that at most {c:?}, and the first not at most the last")
+            format!("{a:?} ≤ {b:?} ≤ {c:?}, but not {a:?} ≤ {c:?}")
         })?;
         Ok(met && a != b && b != c)
     })
@@ -88,7 +88,7 @@ pub fn comparison_agrees<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding,
         })?;
         let equal = a == b;
         demand(equal == (found == Some(Ordering::Equal)), || {
-            format!("{a:?} to {b:?} compares as {found:?}; that they are equal is {equal}")
+            format!("{a:?} to {b:?} compares as {found:?}, but `==` returns {equal}")
         })?;
         Ok(!equal)
     })
@@ -102,7 +102,7 @@ pub fn order_is_total<V: Ordered>(values: &V, g: &mut Gen) -> Result<Finding, St
     cases(g, |g| {
         let a = values.value(g);
         let b = values.near(g, &a);
-        demand(values.compare(&a, &b).is_some(), || format!("{a:?} and {b:?} do not compare"))?;
+        demand(values.compare(&a, &b).is_some(), || format!("{a:?} and {b:?} are incomparable"))?;
         Ok(a != b)
     })
 }

@@ -38,7 +38,7 @@ impl fmt::Display for Catch {
         match self {
             Self::Violated(by) => f.write_str(by),
             Self::Stuck(by) => write!(f, "stuck: {by}"),
-            Self::Unrecoverable => f.write_str("a plan that destroys too much"),
+            Self::Unrecoverable => f.write_str("a plan that destroys too many disks"),
             Self::Law(law) => write!(f, "law `{law}`"),
             Self::Story(story) => write!(f, "story: {story}"),
             Self::Panicked(why) => write!(f, "a panic outside the machine: {why}"),

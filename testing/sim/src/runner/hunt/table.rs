@@ -100,7 +100,7 @@ impl Hunted {
     /// seeds and median milliseconds; and the generators that missed them.
     pub fn markdown(&self) -> String {
         let head =
-            "| bug | caught by (times) | soonest with | seeds | ms | not with |\n|---|---|---|---|---|---|\n";
+            "| bug | caught by (times) | best generator | seeds | ms | missed by |\n|---|---|---|---|---|---|\n";
         self.rows.iter().fold(head.to_owned(), |table, row| table + &format!("{row}\n"))
     }
 
