@@ -117,7 +117,7 @@ fn a_file_that_is_not_understood_is_not_judged() {
         (
             "twice.edn",
             format!("{GOOD}{{:process 0, :type :ok, :f :write}}\n"),
-            "line 5: process 0 has no operation",
+            "line 5: process 0 has no open operation",
         ),
         ("empty.edn", "; nothing\n".to_owned(), "line 1: there are no operations"),
         (
@@ -222,7 +222,7 @@ fn registers_are_judged_by_weaker_models() {
     );
     assert_eq!(strongest.status.code(), Some(1));
     let why = stdout(&check(&["--model", "causal", "--init", "0", "--explain", &passing]));
-    assert!(why.contains("line 7 reads the first value although line 1 is causally before it"), "{why}");
+    assert!(why.contains("line 7 reads the initial value although line 1 is causally before it"), "{why}");
     let why = stdout(&check(&["--model", "linearizable", "--init", "0", "--explain", &passing]));
     assert!(
         why.contains("reads see one of the last 2 values that were written, and are late by up to 5 events"),
@@ -305,7 +305,9 @@ fn anomalies_of_registers_are_told() {
     };
     let lost = files.write("lost.edn", &history(&["[[:r x nil] [:w x 1]]", "[[:r x nil] [:w x 2]]"]));
     let told = check(&["--model", "rw-register", "--explain", &lost]);
-    let expected = format!("{lost}\tfalse\n  not cursor-stability\n  lost-update: T0 and T1 both write");
+    let expected = format!(
+        "{lost}\tfalse\n  not cursor-stability\n  lost-update: T0 and T1 both read and then overwrite"
+    );
     assert!(stdout(&told).starts_with(&expected), "{}", stdout(&told));
     assert_eq!(told.status.code(), Some(1));
     // No read shows the order of these writes, but each possible order contradicts the reads.
@@ -351,7 +353,7 @@ fn banks_and_long_forks_are_judged_by_their_values() {
     assert_eq!(
         stdout(&told),
         format!(
-            "{bank}\tfalse\n  not consistent-view\n  wrong-total: operation 0 of T1 reads balances of 7 together instead \
+            "{bank}\tfalse\n  not consistent-view\n  wrong-total: operation 0 of T1 reads a total of 7 instead \
              of 10\n  where T1 line 2\n"
         )
     );

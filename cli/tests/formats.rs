@@ -96,7 +96,7 @@ fn sessions_of_transactions_are_judged_by_level_in_every_format() {
         }
         let refused = convert(&["--to", "edn", file]);
         assert_eq!((refused.status.code(), stdout(&refused)), (Some(1), String::new()));
-        assert!(stderr(&refused).contains("sessions without an order in time"), "{}", stderr(&refused));
+        assert!(stderr(&refused).contains("sessions without a real-time order"), "{}", stderr(&refused));
     }
 }
 
@@ -107,7 +107,7 @@ fn what_came_before_what_is_not_forgotten_by_accident() {
         |kind, value| format!("{{:process 0, :type :{kind}, :f :txn, :value [[:w 1 2] [:r 1 {value}]]}}\n");
     let file = folder.write("txns.edn", txn("invoke", "nil") + &txn("ok", "2"));
     let refused = convert(&["--to", "plume", &file]);
-    assert!(stderr(&refused).contains("what came before what in time"), "{}", stderr(&refused));
+    assert!(stderr(&refused).contains("cannot represent a real-time order"), "{}", stderr(&refused));
     let told = convert(&["--to", "plume", "--forget-time", &file]);
     assert_eq!(stdout(&told), "w(1,2,0,0)\nr(1,2,0,0)\n");
     let native = convert(&["--to", "native", "--forget-time", "--model", "list-append", &file]);
@@ -214,8 +214,8 @@ fn whatever_a_file_holds_it_is_judged_whole_or_not_at_all() {
         ("empty.jsonl", REGISTER.lines().next().unwrap().into(), "line 1: there are no operations"),
         ("empty.txt", b"-----\n=====\n".to_vec(), "line 1: there are no operations"),
         ("cut.plume", b"w(0,1,0,0)\nw(0,2,0,".to_vec(), "line 2: an entry needs to be `w(KEY"),
-        ("cut.json", b"[[{\"events\": [], \"committed\": true}\n".to_vec(), "line 2: this is not JSON"),
-        ("cut.jsonl", [REGISTER, "{\"p\": 0"].concat().into_bytes(), "line 4: this is not JSON"),
+        ("cut.json", b"[[{\"events\": [], \"committed\": true}\n".to_vec(), "line 2: invalid JSON"),
+        ("cut.jsonl", [REGISTER, "{\"p\": 0"].concat().into_bytes(), "line 4: invalid JSON"),
     ] {
         let file = folder.write(name, bytes);
         let told = output(&["check", "--model", "register", &file]);

@@ -72,7 +72,7 @@ fn what_a_format_cannot_hold_is_not_lost() {
     let out = folder.path().join("out");
     let told = output(&["history", "convert", "--to", "json", &word, out.to_str().unwrap()]);
     assert_eq!(told.status.code(), Some(1));
-    assert!(stderr(&told).contains("line 8: that format cannot hold this entry"), "{}", stderr(&told));
+    assert!(stderr(&told).contains("line 8: the format cannot represent this entry"), "{}", stderr(&told));
     assert!(!out.exists());
     let key = write(&folder, "key.edn", "{:process 9, :type :invoke, :f :get, :value nil, :key 1}\n");
     assert_eq!(output(&["history", "convert", "--to", "etcd", &key]).status.code(), Some(1));

@@ -107,7 +107,7 @@ fn what_is_not_decided_is_unknown() {
     let open = ["[[:w :x 1]]", "[[:w :x 2] [:r :y nil]]", "[[:r :x 1] [:w :y 1]]", "[[:r :x 2]]"];
     let open = files.write("open.edn", &jepsen(&open, false));
     let (told, code) = check(&["--level", "serializable", "--steps", "0", "--explain", &open]);
-    assert_eq!((told, code), (format!("{open}\tunknown\n  the steps were used up\n"), Some(2)));
+    assert_eq!((told, code), (format!("{open}\tunknown\n  the step limit was reached\n"), Some(2)));
     let (told, code) = check(&["--weakest", "--steps", "0", &open]);
     assert_eq!((told, code), (format!("{open}\tunknown\n"), Some(2)));
     let (json, _) = check(&["--level", "serializable", "--steps", "0", "--json", &open]);

@@ -113,7 +113,7 @@ fn other_formats_hold_what_is_made() {
     let weakest = output(&["check", "--weakest", &registers]);
     assert_eq!(stdout(&weakest), format!("{registers}\tlinearizable\n"), "{}", stderr(&weakest));
     let refused = output(&["history", "gen", "--model", "set", "--format", "json"]);
-    assert!(stderr(&refused).contains("that format cannot hold this entry"), "{}", stderr(&refused));
+    assert!(stderr(&refused).contains("the format cannot represent this entry"), "{}", stderr(&refused));
     assert_eq!(output(&["history", "gen", "--model", "teapot"]).status.code(), Some(2));
     assert_eq!(
         output(&["history", "gen", "--model", "list-append", "--level", "none"]).status.code(),

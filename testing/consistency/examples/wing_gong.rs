@@ -8,7 +8,8 @@
 
 use std::collections::BTreeSet;
 
-/// An operation with the times of its call and its return. One that has not returned may have taken effect or not.
+/// An operation with the times of its call and its return. One that has not returned may have taken effect or
+/// not.
 #[derive(Clone, Copy, Debug)]
 pub struct Operation {
     pub called: u64,
@@ -23,8 +24,8 @@ pub enum Action {
     Read(u64),
 }
 
-/// Whether all operations can take effect one after the other, each between its call and its return. The register begins
-/// with 0.
+/// Whether all operations can take effect one after the other, each between its call and its return. The
+/// register begins with 0.
 pub fn is_linearizable(history: &[Operation]) -> bool {
     // The linearized operations and the resulting value. Their order does not matter, so each such pair is
     // tried only once (Lowe).

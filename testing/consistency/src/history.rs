@@ -58,8 +58,8 @@ pub struct Operation<O, R> {
 pub(crate) const NEVER: u32 = u32::MAX;
 
 impl<O, R> Operation<O, R> {
-    /// The index of its invocation in the history's events. For an operation that [failed](Outcome::Failed), it is
-    /// the index of the next event.
+    /// The index of its invocation in the history's events. For an operation that [failed](Outcome::Failed),
+    /// it is the index of the next event.
     pub const fn called(&self) -> usize {
         self.called as usize
     }
@@ -125,7 +125,8 @@ impl<O, R> History<O, R> {
         self.operations.get(id.index())
     }
 
-    /// The invocations and returns in order. Failed operations are omitted, and pending ones have only an invocation.
+    /// The invocations and returns in order. Failed operations are omitted, and pending ones have only an
+    /// invocation.
     pub fn events(&self) -> &[Event] {
         &self.events
     }

@@ -1,5 +1,5 @@
-//! Linearizability: is there an order of the operations that respects real time and that the object's specification
-//! allows?
+//! Linearizability: is there an order of the operations that respects real time and that the object's
+//! specification allows?
 
 pub mod explain;
 mod linearizer;

@@ -56,17 +56,17 @@ pub trait Spec {
     /// The initial state of the object with this key.
     fn init(&self, key: &Self::Key) -> Self::State;
 
-    /// The state after `op`, or `None` if `op` cannot return `ret` in this state. If `ret` is `None`, the result is
-    /// unknown, and the state must be right for every possible result.
+    /// The state after `op`, or `None` if `op` cannot return `ret` in this state. If `ret` is `None`, the
+    /// result is unknown, and the state must be right for every possible result.
     fn step(&self, state: &Self::State, op: &Self::Op, ret: Option<&Self::Ret>) -> Option<Self::State>;
 
-    /// The key of the object that `op` uses. Operations on different keys must not affect each other. Then a history
-    /// is linearizable if and only if it is linearizable for each key (Herlihy and Wing, *Linearizability*, theorem
-    /// 1).
+    /// The key of the object that `op` uses. Operations on different keys must not affect each other. Then a
+    /// history is linearizable if and only if it is linearizable for each key (Herlihy and Wing,
+    /// *Linearizability*, theorem 1).
     fn key(&self, op: &Self::Op) -> Self::Key;
 
-    /// Whether `op` with this result changes **no** state in which it is legal. If so, the search orders it as soon
-    /// as it is legal. So this must hold in every state, not only in the current one.
+    /// Whether `op` with this result changes **no** state in which it is legal. If so, the search orders it
+    /// as soon as it is legal. So this must hold in every state, not only in the current one.
     fn is_read_only(&self, op: &Self::Op, ret: Option<&Self::Ret>) -> bool {
         let _ = (op, ret);
         false
@@ -78,9 +78,9 @@ pub trait Spec {
         false
     }
 
-    /// Returns calls that can be exchanged with one another in **every** order, legal or not, without affecting which
-    /// other calls are legal. All calls have the same key. Return only calls that lead from every state to the same
-    /// one.
+    /// Returns calls that can be exchanged with one another in **every** order, legal or not, without
+    /// affecting which other calls are legal. All calls have the same key. Return only calls that lead from
+    /// every state to the same one.
     fn unseen(&self, calls: &[Call<'_, Self::Op, Self::Ret>]) -> Unseen {
         let _ = calls;
         Unseen::default()
@@ -101,8 +101,8 @@ pub trait Spec {
         true
     }
 
-    /// Like [`may_show`](Self::may_show), after `other` has done [something else](Growth::Other) to the state, and
-    /// with only additions in between. `false` must hold for every state that `other` changes.
+    /// Like [`may_show`](Self::may_show), after `other` has done [something else](Growth::Other) to the
+    /// state, and with only additions in between. `false` must hold for every state that `other` changes.
     fn may_show_after(&self, other: &Self::Op, op: &Self::Op, ret: &Self::Ret) -> bool {
         let _ = (other, op, ret);
         true
@@ -127,8 +127,8 @@ pub enum Growth {
     Shows,
 }
 
-/// An object whose operations may lead to one of several states. Every [`Spec`] implements this, with at most one
-/// next state.
+/// An object whose operations may lead to one of several states. Every [`Spec`] implements this, with at most
+/// one next state.
 pub trait Nondeterministic {
     /// The operations.
     type Op;
@@ -142,8 +142,8 @@ pub trait Nondeterministic {
     /// The initial state of the object with this key.
     fn init(&self, key: &Self::Key) -> Self::State;
 
-    /// Appends every possible state after `op` has returned `ret` in this state, or none if it cannot. If `ret` is
-    /// `None`, the result is unknown.
+    /// Appends every possible state after `op` has returned `ret` in this state, or none if it cannot. If
+    /// `ret` is `None`, the result is unknown.
     fn step_all(
         &self,
         state: &Self::State,

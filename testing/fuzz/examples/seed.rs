@@ -122,7 +122,8 @@ fn encoded<T: Serialize>(first: u8, values: &[T]) -> Vec<u8> {
     bytes
 }
 
-/// Generated histories in every format that can hold them, and the same with the number of their model in front.
+/// Generated histories in every format that can hold them, and the same with the number of their model in
+/// front.
 fn histories() -> Vec<(Vec<u8>, Vec<u8>)> {
     let shape = Shape { processes: 3, operations: 6, pending_percent: 10, failed_percent: 5 };
     let mut made = Vec::new();
@@ -252,7 +253,8 @@ fn journals() -> Vec<Vec<u8>> {
     scripts.chain(floors).chain(files).collect()
 }
 
-/// Runs a cluster with a slow network. Returns the inputs of its first node, and the records that this node wrote.
+/// Runs a cluster with a slow network. Returns the inputs of its first node, and the records that this node
+/// wrote.
 fn cluster(seed: u64) -> (Vec<u8>, Vec<u8>) {
     let choice = [2, 1, 6, 9, 13, 0][usize::try_from(seed % 6).unwrap_or(0)]
         | u8::try_from(seed * 16 % 256).unwrap_or(0);

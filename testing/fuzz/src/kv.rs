@@ -134,8 +134,8 @@ fn apply_singly(store: &mut Store, batch: &Batch) -> Vec<Reply> {
     let mut replies = Vec::new();
     for operation in &batch.operations {
         let before = store.usage().bytes;
-        // Time does not pass between the operations. Expired keys remain only if there are more than one batch
-        // removes.
+        // Time does not pass between the operations. Expired keys remain only if there are more than one
+        // batch removes.
         replies.extend(store.apply(Batch { operations: vec![operation.clone()], ..batch.clone() }));
         let (bytes, max) = (store.usage().bytes, batch.memory_bytes_max);
         // As in Redis, operations that free memory later are never rejected. EXPIRE needs a little memory at

@@ -81,8 +81,8 @@ pub fn config(choice: u8, id: NodeId) -> Config {
 /// - a checkpoint folds to the same image as the records;
 /// - the node recovers from a crash that keeps all acknowledged records.
 ///
-/// The first byte selects the configuration. Then follow [`Turn`]s in postcard. Invalid ones are skipped byte by
-/// byte.
+/// The first byte selects the configuration. Then follow [`Turn`]s in postcard. Invalid ones are skipped byte
+/// by byte.
 pub fn machine(data: &[u8]) {
     let Some((choice, rest)) = data.split_first() else { return };
     let mut bench = Bench::new(config(*choice, ID));
@@ -121,7 +121,8 @@ struct Bench {
     unanswered: BTreeSet<Tag>,
     delivered: Index,
     committed: Index,
-    /// The limit for the size of sent messages, from the largest one received: received entries may be sent again.
+    /// The limit for the size of sent messages, from the largest one received: received entries may be sent
+    /// again.
     received_max: usize,
 }
 
@@ -351,7 +352,8 @@ const CHECKPOINT_RECORDS_MAX: u32 = 1 << 20;
 /// Decodes records from arbitrary bytes. They are either rejected or fold to an image. If a node accepts that
 /// image, its checkpoint equals the image, and it can be woken.
 ///
-/// The first byte selects the configuration. Then follow records in postcard. Invalid ones are skipped byte by byte.
+/// The first byte selects the configuration. Then follow records in postcard. Invalid ones are skipped byte
+/// by byte.
 pub fn records(data: &[u8]) {
     let Some((choice, rest)) = data.split_first() else { return };
     let mut image = Image::default();

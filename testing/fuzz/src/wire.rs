@@ -33,8 +33,8 @@ pub enum Piece {
     },
 }
 
-/// Splitting a stream differently gives the same frames, and the same error at the same place. No frame exceeds the
-/// limit. Written again, the frames are equal to the bytes that were read.
+/// Splitting a stream differently gives the same frames, and the same error at the same place. No frame
+/// exceeds the limit. Written again, the frames are equal to the bytes that were read.
 pub fn frame(data: &[u8]) {
     let Some((first, rest)) = data.split_first() else { return };
     let stream = if first % 2 == 0 { rest.to_vec() } else { stream(&decode_all(rest)) };

@@ -47,7 +47,8 @@ replayed! {
     phi_detector: phi::detector,
 }
 
-/// Random scripts for a failure detector. They start with settings that make a model, because random bytes rarely do.
+/// Random scripts for a failure detector. They start with settings that make a model, because random bytes
+/// rarely do.
 #[test]
 fn any_bytes_keep_the_promises_of_detectors() {
     const SCRIPTS: u64 = 4_000;

@@ -1,6 +1,5 @@
-//! Measures the simulator in events per second: the register of `quorate_machine`, five nodes, mild faults, all
-//! invariants on, one thread.
-//! `cargo run --release -p quorate-sim --example speed`
+//! Measures the simulator in events per second: the register of `quorate_machine`, five nodes, mild faults,
+//! all invariants on, one thread. `cargo run --release -p quorate-sim --example speed`
 #![allow(clippy::print_stdout, reason = "an example tells what it measured")]
 #![expect(clippy::disallowed_types, reason = "it measures seconds")]
 

@@ -2,8 +2,8 @@ use quorate_machine::Time;
 
 use crate::{fault::Trigger, plan::Plan};
 
-/// The plan's timed faults and commands, as indexes into the plan. This takes four bytes each, which matters for a
-/// run with millions of commands.
+/// The plan's timed faults and commands, as indexes into the plan. This takes four bytes each, which matters
+/// for a run with millions of commands.
 pub(crate) struct Agenda {
     /// Faults first, then commands, numbered in one sequence. The next one to happen is last.
     places: Vec<u32>,

@@ -7,8 +7,8 @@ use crate::{
     plan::Plan, recording::Recorder, report::Report, run::run_recorded, subject::Subject, world::World,
 };
 
-/// A subject of any type. Code that only needs reports, not the machine, uses this, so that it is compiled once and not
-/// again for every subject.
+/// A subject of any type. Code that only needs reports, not the machine, uses this, so that it is compiled
+/// once and not again for every subject.
 pub(crate) trait AnySubject: Sync {
     /// Runs the plan and records the latest `moments`.
     fn run(&self, plan: &Plan, moments: usize) -> Report;

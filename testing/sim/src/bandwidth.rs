@@ -12,7 +12,8 @@ pub struct Bandwidth {
 }
 
 impl Bandwidth {
-    /// Limits each direction of each link: a message waits until those before it are transmitted. Zero means no limit.
+    /// Limits each direction of each link: a message waits until those before it are transmitted. Zero means
+    /// no limit.
     #[must_use]
     pub const fn link(self, bytes_per_second: u64) -> Self {
         Self { link: Rate(bytes_per_second), ..self }

@@ -1,4 +1,5 @@
-//! Finds the causes of a step: the node's step before it, and the step that sent the message that it received.
+//! Finds the causes of a step: the node's step before it, and the step that sent the message that it
+//! received.
 
 use alloc::collections::BTreeMap;
 

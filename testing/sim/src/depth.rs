@@ -1,8 +1,9 @@
-//! The two tiers of quorate's own tests. Both run the same tests: the quick tier with a sample of each count of seeds
-//! or cases, the full tier (`QUORATE_TEST_DEPTH=full`) with all of it.
+//! The two tiers of quorate's own tests. Both run the same tests: the quick tier with a sample of each count
+//! of seeds or cases, the full tier (`QUORATE_TEST_DEPTH=full`) with all of it.
 //!
-//! Nothing else in this crate depends on the tier, so the tests of its users always run in full. A crate that this one
-//! depends on can still call these functions, through a dev-dependency that has a `path` and no version.
+//! Nothing else in this crate depends on the tier, so the tests of its users always run in full. A crate that
+//! this one depends on can still call these functions, through a dev-dependency that has a `path` and no
+//! version.
 #![expect(clippy::disallowed_methods, reason = "the tier is chosen by the caller of `cargo test`")]
 
 use std::{env, sync::LazyLock};
@@ -22,7 +23,8 @@ pub fn is_full() -> bool {
     *IS_FULL
 }
 
-/// `full` in the full tier. In the quick tier it is a hundredth of that, but at least 2 (or `full`, if that is less).
+/// `full` in the full tier. In the quick tier it is a hundredth of that, but at least 2 (or `full`, if that
+/// is less).
 pub fn scaled<N: Copy + TryFrom<u64> + TryInto<u64>>(full: N) -> N {
     if is_full() {
         return full;

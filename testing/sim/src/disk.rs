@@ -7,8 +7,8 @@ use crate::{
     platter::{Found, Platter},
 };
 
-/// One node's stable storage at the level of records: an image, the unsynced end of the journal, and at most one sync
-/// and one checkpoint in progress.
+/// One node's stable storage at the level of records: an image, the unsynced end of the journal, and at most
+/// one sync and one checkpoint in progress.
 pub(crate) struct Disk<M: Durable> {
     /// All durable records, folded.
     image: M::Image,
@@ -70,7 +70,7 @@ where
         self.platter.is_some()
     }
 
-    /// The bytes, so that a fault can damage them.
+    /// The bytes, so that a fault can corrupt them.
     pub(crate) const fn platter(&mut self) -> Option<&mut Platter> {
         self.platter.as_mut()
     }

@@ -42,7 +42,8 @@ impl Endurance {
         Self { stall_max, ..self }
     }
 
-    /// Breaks `count` random nodes of this set, such as the voters. Nodes whose disks are destroyed count as broken.
+    /// Breaks `count` random nodes of this set, such as the voters. Nodes whose disks are destroyed count as
+    /// broken.
     #[must_use]
     pub const fn breaking(self, count: usize, among: NodeSet) -> Self {
         Self { broken: Some((count, among)), ..self }

@@ -1,4 +1,5 @@
-// Its examples need `quorate-subjects`, which this package cannot have: `examples/pages.rs` in the repository tests them.
+// Its examples need `quorate-subjects`, which this package cannot have: `examples/pages.rs` in the repository
+// tests them.
 #![cfg_attr(not(doctest), doc = include_str!("../docs/exploring.md"))]
 
 mod action;
@@ -38,8 +39,9 @@ pub trait Explored:
     /// state.
     type Ghost: Clone + Default + Hash;
 
-    /// Checks the state after one step of one node. As in [`Invariant::after`](crate::Invariant::after), the node's
-    /// application has received the events, but the messages have not left and the records are not on disk yet.
+    /// Checks the state after one step of one node. As in [`Invariant::after`](crate::Invariant::after), the
+    /// node's application has received the events, but the messages have not left and the records are not on
+    /// disk yet.
     ///
     /// # Errors
     /// Returns the violated invariant and the reason.

@@ -78,8 +78,8 @@ impl fmt::Debug for NodeSet {
 pub enum Trigger {
     /// At this global virtual time.
     At(Time),
-    /// Right after the node handed its n-th record to its disk, with or without a ticket. The record is not synced
-    /// yet. If the fault is a crash, the later effects of the same step never happen.
+    /// Right after the node handed its n-th record to its disk, with or without a ticket. The record is not
+    /// synced yet. If the fault is a crash, the later effects of the same step never happen.
     AfterPersist {
         /// The node.
         node: NodeId,

@@ -141,8 +141,8 @@ pub fn swarm(seed: u64, bounds: &Bounds) -> Plan {
     plan
 }
 
-/// A swarm plan with additional faults triggered by a node's n-th record, message or event. Most are crashes, and
-/// most come early.
+/// A swarm plan with additional faults triggered by a node's n-th record, message or event. Most are crashes,
+/// and most come early.
 pub fn targeted(seed: u64, bounds: &Bounds) -> Plan {
     let mut plan = swarm(seed, bounds);
     let mut rng = Rng::new(seed).fork(TARGETED);

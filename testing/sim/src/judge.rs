@@ -1,6 +1,7 @@
 //! Connects an application's [`History`] with the checkers of [`quorate_consistency`].
 //!
-//! A check that runs out of steps fails the run. Otherwise a test could pass because its history was too hard to check.
+//! A check that runs out of steps fails the run. Otherwise a test could pass because its history was too hard
+//! to check.
 
 use core::fmt::Debug;
 
@@ -171,7 +172,8 @@ impl<M: Nondeterministic<Op: Debug, Ret: Debug, State: Debug, Key: Debug>> Linea
             }
             Verdict::Unknown(why) => {
                 let count = judged.operations().len();
-                let why = format!("{why:?}: no verdict on {count} operations within {} steps", self.steps_max);
+                let why =
+                    format!("{why:?}: no verdict on {count} operations within {} steps", self.steps_max);
                 Err(Objection::undecided(why))
             }
         }

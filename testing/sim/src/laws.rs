@@ -107,8 +107,8 @@ pub trait Scripted: Subject {
         None
     }
 
-    /// The size of a state, by default the number of bytes that the digest hashes. Add what the digest leaves out,
-    /// such as queues of which it hashes only the length.
+    /// The size of a state, by default the number of bytes that the digest hashes. Add what the digest leaves
+    /// out, such as queues of which it hashes only the length.
     fn state_bytes(&self, machine: &Self::Machine) -> usize {
         rig::hashed_bytes(machine)
     }

@@ -91,8 +91,8 @@ impl<M: Clone> Network<M> {
         link.busy_until.max(now)
     }
 
-    /// Decides what happens to the link's n-th message. This depends only on the plan's seed, the link and n, so
-    /// removing a fault elsewhere changes nothing here. Returns the message's number and its fate.
+    /// Decides what happens to the link's n-th message. This depends only on the plan's seed, the link and n,
+    /// so removing a fault elsewhere changes nothing here. Returns the message's number and its fate.
     pub(crate) fn send(
         &mut self,
         now: Time,

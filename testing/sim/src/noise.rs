@@ -18,8 +18,8 @@ pub(crate) fn framed_with_noise(body: &[u8], rng: &mut Rng) -> Vec<u8> {
     framed
 }
 
-/// Whether the bytes parse as a complete frame with a different body. The same bit may flip twice, so the body can
-/// also be intact.
+/// Whether the bytes parse as a complete frame with a different body. The same bit may flip twice, so the
+/// body can also be intact.
 pub(crate) fn is_taken(body: &[u8], bytes: &[u8]) -> bool {
     let read = frame::decode(u32::MAX, &mut BytesMut::from(bytes));
     matches!(read, Ok(Some(read)) if read != body)

@@ -60,9 +60,9 @@ fn quoted(found: &str) -> String {
 impl FromStr for Plan {
     type Err = PlanError;
 
-    /// Parses the output of `Display`. After the first line, the order does not matter. Missing settings have their
-    /// values from [`Plan::default`]; on a `link` line, those of all other links. Blank lines and lines that start
-    /// with `#` are skipped.
+    /// Parses the output of `Display`. After the first line, the order does not matter. Missing settings have
+    /// their values from [`Plan::default`]; on a `link` line, those of all other links. Blank lines and lines
+    /// that start with `#` are skipped.
     fn from_str(text: &str) -> Result<Self, PlanError> {
         let mut plan = Self::default();
         let mut named = Vec::new();
@@ -281,7 +281,8 @@ impl Place {
     }
 }
 
-/// The words of one line. A colon is a word of its own. `named` collects the nodes that occur, with their positions.
+/// The words of one line. A colon is a word of its own. `named` collects the nodes that occur, with their
+/// positions.
 struct Words<'a> {
     line: usize,
     text: &'a str,

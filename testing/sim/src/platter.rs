@@ -21,7 +21,7 @@ pub(crate) struct Platter {
     frames: Vec<Range<usize>>,
     /// How many frames are synced.
     synced: usize,
-    /// Damaged bytes with their positions.
+    /// Corrupted bytes with their positions.
     damage: Vec<(usize, u8)>,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct Platter {
 pub(crate) enum Found {
     /// All synced frames are intact, and so are this many of the unsynced ones.
     Whole { unsynced: usize },
-    /// The format noticed damage.
+    /// The format detected corruption.
     Corrupt,
     /// Synced frames are missing at the end. No later frame exists that could reveal this.
     Short,
@@ -70,8 +70,8 @@ impl Platter {
         self.writer.mark_synced(self.header.first() + self.synced as u64 - 1);
     }
 
-    /// A checkpoint replaces all but the last `kept` frames, which are copied into a new file. `synced` of these are
-    /// synced.
+    /// A checkpoint replaces all but the last `kept` frames, which are copied into a new file. `synced` of
+    /// these are synced.
     pub(crate) fn replace(&mut self, kept: usize, synced: usize) {
         let dropped = self.frames.len().saturating_sub(kept);
         self.rewrite(|nth| nth >= dropped);
@@ -121,7 +121,8 @@ impl Platter {
         true
     }
 
-    /// Applies a crash to the unsynced end, reads the journal back, and truncates it after the last good frame.
+    /// Applies a crash to the unsynced end, reads the journal back, and truncates it after the last good
+    /// frame.
     pub(crate) fn crash(&mut self, loss: Loss, rng: &mut Rng) -> Found {
         let found = self.read_back(self.survivor(loss, rng));
         let Found::Whole { unsynced } = found else { return found };

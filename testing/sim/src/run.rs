@@ -109,8 +109,7 @@ const LOOKS: u32 = 16;
 fn find_rest<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
     let (lost, survivable) = (world.lost, world.subject.disks_lost_max(world.plan));
     if lost.len() > survivable {
-        let why =
-            format!("{lost} lost their disks, but the subject tolerates the loss of only {survivable}");
+        let why = format!("{lost} lost their disks, but the subject tolerates the loss of only {survivable}");
         return Err(Verdict::Unrecoverable { why });
     }
     if let Some(endurance) = world.subject.endurance(world.plan) {

@@ -63,7 +63,8 @@ pub trait Subject: Sync + Sized {
         &[]
     }
 
-    /// Checks a step for rare situations and counts them in `marks`. Only called if [`Subject::marks`] declares any.
+    /// Checks a step for rare situations and counts them in `marks`. Only called if [`Subject::marks`]
+    /// declares any.
     fn mark(&self, _view: &View<'_, Self>, _step: &Step<'_, Self>, _marks: &mut Marks) {}
 
     /// The state machine's role and state as text, for diagrams.
@@ -115,7 +116,8 @@ pub trait Subject: Sync + Sized {
     /// load. For example, a joining node must catch up.
     ///
     /// # Errors
-    /// Returns what is missing. This is called repeatedly in the last quarter of the phase, until it succeeds.
+    /// Returns what is missing. This is called repeatedly in the last quarter of the phase, until it
+    /// succeeds.
     fn under_load(&self, _view: &View<'_, Self>) -> Result<(), String> {
         Ok(())
     }

@@ -87,8 +87,8 @@ pub struct Failure {
 impl core::error::Error for Failure {}
 
 impl Failure {
-    /// Draws the failing run as an HTML page: see [`Report::html`]. For this, the plan runs again with a longer
-    /// recording.
+    /// Draws the failing run as an HTML page: see [`Report::html`]. For this, the plan runs again with a
+    /// longer recording.
     pub fn html<S: Subject>(&self, subject: &S) -> String {
         self.html_of(subject)
     }
@@ -115,11 +115,7 @@ impl fmt::Display for Failure {
         if self.after == self.before {
             writeln!(f, "plan: {}", self.after)?;
         } else {
-            writeln!(
-                f,
-                "plan, shrunk in {} runs\n  from {}\n  to   {}",
-                self.runs, self.before, self.after
-            )?;
+            writeln!(f, "plan, shrunk in {} runs\n  from {}\n  to   {}", self.runs, self.before, self.after)?;
         }
         writeln!(f, "{}", self.plan)?;
         if let Some(picture) = &self.picture {

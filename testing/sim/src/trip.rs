@@ -48,7 +48,8 @@ impl Trips {
         Self { persist, send, event, leader: Countdown::default(), tripped: VecDeque::new() }
     }
 
-    /// Triggers the faults of the node's n-th record. Returns whether one of them ends the process immediately.
+    /// Triggers the faults of the node's n-th record. Returns whether one of them ends the process
+    /// immediately.
     pub(crate) fn on_persist(&mut self, plan: &Plan, at: usize, count: u64) -> bool {
         let due = self.persist[at].due(count);
         due && self.persist[at].trip(plan, at, count, &mut self.tripped)

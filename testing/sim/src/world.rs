@@ -62,8 +62,8 @@ pub(crate) struct World<'a, S: Subject> {
     pub(crate) wanted: Vec<(Duration, Wanted<CommandOf<S>>)>,
 }
 
-/// A future event. If it concerns one instance of a process, it has that instance's number, and later instances
-/// ignore it.
+/// A future event. If it concerns one instance of a process, it has that instance's number, and later
+/// instances ignore it.
 pub(crate) enum What<M: Machine> {
     Deliver(Envelope<M::Message>),
     Wake { node: usize, arming: u64 },
@@ -262,8 +262,10 @@ impl<'a, S: Subject> World<'a, S> {
         let Some(body) = self.subject.encode_message(message) else { return Ok(()) };
         let mut rng = self.rng.fork(draws::NOISE).fork(number);
         if is_taken(&body, &framed_with_noise(&body, &mut rng)) {
-            return Err(self
-                .violated("corruption is noticed", format!("{message:?} arrived corrupted and was accepted")));
+            return Err(self.violated(
+                "corruption is noticed",
+                format!("{message:?} arrived corrupted and was accepted"),
+            ));
         }
         Ok(())
     }

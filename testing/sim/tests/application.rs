@@ -1,4 +1,5 @@
-//! Tests the application beside a machine: it receives events, answers with commands, and has its own disk and clock.
+//! Tests the simulated application: it receives events, responds with commands, and has its own disk and
+//! clock.
 
 use core::{convert::Infallible, time::Duration};
 

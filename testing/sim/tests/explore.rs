@@ -1,5 +1,5 @@
-//! Exhaustive search: the correct register keeps its promises in every interleaving of small clusters, and a shortest
-//! play shows each bug that has one.
+//! Model checking: the correct register satisfies its invariants in every interleaving of small clusters, and
+//! bugs are shown by shortest traces.
 #![expect(clippy::panic, reason = "a test says why it failed")]
 
 use quorate_sim::{
@@ -16,7 +16,7 @@ fn explored(bug: Option<Bug>, text: &str) -> Exploration {
     explore(&Toy { bug }, &scope(text))
 }
 
-/// The size of a closed scope: states, transitions, depth, states of a node.
+/// The size of a complete search: states, transitions, depth, node states.
 type Size = (u64, u64, u32, u64);
 
 const CLOSED: [(&str, Size); 6] = [
@@ -37,9 +37,9 @@ fn the_register_keeps_its_promises_in_every_play() {
     }
 }
 
-/// One node, one command, one crash, counted by hand. Before the crash: idle, writing, written. After it: the same
-/// three again; back with nothing; back with a version that was never reported, before and after reporting it; and
-/// the same two with a version that had been reported.
+/// One node, one command, one crash, counted by hand. Before the crash: idle, writing, written. After it: the
+/// same three again; back with nothing; back with a version that was never reported, before and after
+/// reporting it; and the same two with a version that had been reported.
 #[test]
 fn a_world_that_can_be_counted_by_hand() {
     let report = explored(None, "nodes 1, commands 1, wakes 0, crashes 1");
@@ -48,7 +48,8 @@ fn a_world_that_can_be_counted_by_hand() {
     assert_eq!((crashes_losing_nothing, crashes_losing_records), (3, 1), "each prefix of what is unsynced");
 }
 
-/// The scope that shows each bug, the broken invariant, the number of actions, and the number of states visited.
+/// The scope that shows each bug, the broken invariant, the number of actions, and the number of states
+/// visited.
 const FOUND: [(Bug, &str, &str, u32, u64); 12] = [
     (Bug::SendsBeforeDurable, "nodes 3, commands 2, wakes 1, crashes 1", "written is kept", 7, 764),
     (Bug::SpeaksBeforeDurable, "nodes 3, commands 1, wakes 0, crashes 0", "written is kept", 4, 12),
@@ -148,14 +149,14 @@ fn a_scope_that_is_none_says_what_is_wrong() {
     let is = |text: &str| Some(text.to_owned());
     assert_eq!(error("nodes"), is("expected a name and a number, as in `nodes 3`, found `nodes`"));
     assert_eq!(error("nodes 3, nodes 4"), is("`nodes` is given twice"));
-    assert_eq!(error("nodes 0"), is("`nodes` is a number from 1 to 64, not `0`"));
-    assert_eq!(error("nodes 65"), is("`nodes` is a number from 1 to 64, not `65`"));
-    assert_eq!(error("crashes -1"), is("`crashes` is a number from 0 to 255, not `-1`"));
-    assert_eq!(error("delays some"), is("`delays` is a number from 0 to 255 or any, not `some`"));
-    assert_eq!(error("states 0"), is("`states` is a number from 1 to 4294967295, not `0`"));
+    assert_eq!(error("nodes 0"), is("`nodes` must be a number from 1 to 64, not `0`"));
+    assert_eq!(error("nodes 65"), is("`nodes` must be a number from 1 to 64, not `65`"));
+    assert_eq!(error("crashes -1"), is("`crashes` must be a number from 0 to 255, not `-1`"));
+    assert_eq!(error("delays some"), is("`delays` must be a number from 0 to 255 or `any`, not `some`"));
+    assert_eq!(error("states 0"), is("`states` must be a number from 1 to 4294967295, not `0`"));
     assert!(
         error("wishes 3")
-            .is_some_and(|error| error.starts_with("there is no `wishes` in a scope, only nodes"))
+            .is_some_and(|error| error.starts_with("unknown setting `wishes`; expected one of nodes"))
     );
     assert_eq!("".parse(), Ok(Scope::default()));
     let all = "nodes 2, commands 3, wakes 4, crashes 5, drops 6, duplicates 7, delays 8, seed 9, states 10";

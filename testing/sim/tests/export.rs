@@ -235,8 +235,8 @@ fn a_porcupine_history_as_it_is() {
     assert_eq!(troubled().porcupine(), expected);
 }
 
-/// Keys of a store are separate from values. By Jepsen's convention, a compare-and-set that finds another value has
-/// failed.
+/// Keys of a store are separate from values. By Jepsen's convention, a compare-and-set that finds another
+/// value has failed.
 #[test]
 fn calls_are_written_as_the_tests_of_others_write_them() {
     let mut store = History::new();

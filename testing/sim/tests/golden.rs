@@ -37,6 +37,9 @@ fn a_file_that_is_missing_holds_nothing() {
 #[test]
 fn a_name_that_cannot_be_read_back_is_refused() {
     for name in ["", " a", "a:b", "a\nb", "#a"] {
-        assert!(golden(FILE, &[(name, ZERO)]).is_err_and(|why| why.contains("can be named")), "{name:?}");
+        assert!(
+            golden(FILE, &[(name, ZERO)]).is_err_and(|why| why.contains("invalid sample name")),
+            "{name:?}"
+        );
     }
 }

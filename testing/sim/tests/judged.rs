@@ -1,5 +1,5 @@
-//! Histories of applications, checked by specifications: the conversion for the checkers, the text of verdicts, and
-//! that an undecided history never passes.
+//! Histories of applications, checked by specifications: the conversion for the checkers, the text of
+//! verdicts, and that an undecided history never passes.
 
 use quorate_consistency::{
     Outcome,
@@ -103,7 +103,7 @@ fn to_give_up_is_not_to_pass() {
     for steps in [0, 1, 10] {
         let given_up = store.clone().steps_max(steps).judge(&hard()).expect_err("that is not enough");
         assert!(!given_up.is_violation());
-        assert_eq!(given_up.why(), format!("Steps: {steps} steps do not decide 9 operations"));
+        assert_eq!(given_up.why(), format!("Steps: no verdict on 9 operations within {steps} steps"));
     }
     assert_eq!(store.judge(&hard()), Ok(()), "enough is enough");
 }
@@ -119,9 +119,9 @@ fn what_is_no_history_is_not_judged() {
     let mut ended: History<Op> = History::new();
     record(&mut ended, 1, Kind::Fail, Call::asked(RegisterOp::Read));
     for (history, why) in [
-        (unanswered, "Tag(1) has an operation done without an answer"),
+        (unanswered, "Tag(1) completed an operation without a result"),
         (twice, "process 1 invokes an operation while its operation #0 is open"),
-        (ended, "process 1 has no operation that could end"),
+        (ended, "process 1 has no open operation"),
     ] {
         let refused = register().judge(&history).expect_err("it is none");
         assert_eq!((refused.is_violation(), refused.why()), (false, why));
@@ -167,7 +167,8 @@ fn an_application_may_have_words_of_its_own() {
     assert!(counter.judge(&history).is_err(), "2 was left out");
 }
 
-/// Each process of the application becomes one process of the converted history, with its operations in order.
+/// Each process of the application becomes one process of the converted history, with its operations in
+/// order.
 #[test]
 fn processes_and_outcomes_stay_what_they_are() {
     let mut rng = Rng::new(3);

@@ -1,4 +1,4 @@
-//! The laws of machines on the register, and each law on a register that breaks it.
+//! Runs the state machine property tests on the register.
 
 use quorate_subjects::toy::Toy;
 

@@ -1,5 +1,5 @@
-//! Replicated registers in correct and wrong schemes. Every checker must report what a scheme breaks, and accept what
-//! it keeps.
+//! Replicated registers in correct and flawed schemes. Every checker must report the models that a scheme
+//! violates, and accept those that it satisfies.
 
 use std::collections::BTreeMap;
 
@@ -62,7 +62,8 @@ fn held(history: &History<Op>) -> BTreeMap<Model, bool> {
     let keeps = |guarantee| versions.check(Guarantees::NONE.with(guarantee)).is_ok();
     let linearizable = Linearizer::new(&spec, &judged, Options::default()).run(STEPS).is_linearizable();
     let linearizable = linearizable.expect("it is decided");
-    // A linearizable history is sequential, and one that is not causal is not sequential. So these need no search.
+    // A linearizable history is sequential, and one that is not causal is not sequential. So these need no
+    // search.
     let is_causal = causal(CausalModel::CausalMemory) && causal(CausalModel::CausalConvergent);
     let search =
         || Sequencer::new(&spec, &judged, Options::default()).expect("sessions do one thing at a time");
@@ -97,7 +98,7 @@ fn at_last(history: &History<Op>) -> History<Op> {
     last
 }
 
-/// A scheme and the models that it keeps. It breaks all others.
+/// A scheme and the models that it satisfies. It violates all others.
 struct Row {
     name: &'static str,
     scheme: Scheme,
@@ -200,7 +201,7 @@ fn each_configuration_breaks_what_it_must_and_nothing_else() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// A failure explains why no order fits its history, beside the plan that reproduces it and on its page.
+/// A failure explains the linearizability violation, both in its message and on its HTML page.
 #[test]
 fn a_failure_explains_its_history() {
     let stale = Replicas { scheme: FOLLOWER_READS, roams: false, steps: Some(1_000_000) };
@@ -239,7 +240,5 @@ fn what_could_not_be_decided_has_not_passed() {
     let hasty = Replicas { steps: Some(0), ..whole };
     let failure = check.run_plan(&hasty, &plan(0, Trouble::None)).expect_err("nobody knows");
     assert!(matches!(failure.verdict(), Verdict::Undecided { invariant: "linearizable", .. }), "{failure}");
-    assert!(
-        failure.to_string().starts_with("seed 0: undecided: linearizable: Steps: 0 steps do not decide ")
-    );
+    assert!(failure.to_string().starts_with("seed 0: undecided: linearizable: Steps: no verdict on "));
 }

@@ -39,8 +39,8 @@ fn steps(report: &Report) -> impl Iterator<Item = &Stepped> {
     })
 }
 
-/// How many arrows a complete recording must have: one for each copy that ended, one for each message that was never
-/// sent, and one for each in flight.
+/// How many arrows a complete recording must have: one for each copy that ended, one for each message that
+/// was never sent, and one for each in flight.
 fn arrows_of(report: &Report) -> usize {
     let mut ends: BTreeMap<u64, usize> = BTreeMap::new();
     for moment in &report.recording.moments {
@@ -253,8 +253,8 @@ fn a_long_run_is_shown_from_where_it_fits_and_the_page_says_so() {
     let html = report.html(&plan);
     let moments = data(&html)["moments"].as_array().map_or(0, Vec::len);
     println!("{moments} moments in {} bytes", html.len());
-    assert!(moments == 3_000 && html.contains("17005 earlier moments are left out"));
-    assert!(report.svg(10).contains("19995 earlier moments are left out"));
+    assert!(moments == 3_000 && html.contains("17005 earlier events are omitted"));
+    assert!(report.svg(10).contains("19995 earlier events are omitted"));
     report.recording.moments.clear();
     report.recording.forgotten = 0;
     assert!(report.html(&plan).contains("nothing was recorded"));
@@ -344,10 +344,10 @@ fn a_browser_follows_clicks_and_keys() {
     let told: BTreeMap<&str, &str> = told.lines().filter_map(|line| line.split_once(": ")).collect();
     let says = |name: &str, text: &str| assert!(told[name].contains(text), "{name}: {}", told[name]);
     says("intro", "quorate plan 2");
-    says("row", "n1 was given command 1");
+    says("row", "n1 received command 1");
     says("row", "send n2, message 1");
     says("next", "n2 received message 1 from n1");
-    says("back", "n1 was given command 1");
+    says("back", "n1 received command 1");
     says("violation", "is on 1 of 3 disks");
     says("cause", "n2 received message");
     says("arrow", "Message 1: n1 → n2");

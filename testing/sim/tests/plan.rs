@@ -79,14 +79,14 @@ fn what_is_not_a_plan_is_refused_at_its_line_and_column() {
         (1, 14, "this plan has version 3; this simulator reads versions up to 2".to_owned())
     );
     let plan = |line: &str| error(&format!("# a comment\nquorate plan 1\n\n{line}\n"));
-    assert_eq!(plan("sed 7"), (4, 1, expected("a plan's key", "`sed`")));
+    assert_eq!(plan("sed 7"), (4, 1, expected("a plan keyword", "`sed`")));
     assert_eq!(plan("  seed x"), (4, 8, expected("a seed", "`x`")));
     assert_eq!(plan("seed 7 8"), (4, 8, expected("the end of the line", "`8`")));
     assert_eq!(plan("nodes 65"), (4, 7, expected("a number of nodes from 1 to 64", "`65`")));
     assert_eq!(plan("latency 1ms"), (4, 9, expected("a range such as 1ms..5ms", "`1ms`")));
-    assert_eq!(plan("safety 5"), (4, 8, expected("a span such as 20ms", "`5`")));
-    assert_eq!(plan("safety 99999999999s"), (4, 8, expected("a span such as 20ms", "`99999999999s`")));
-    assert_eq!(plan("loss 1000001ppm"), (4, 6, expected("a chance up to 1000000ppm", "`1000001ppm`")));
+    assert_eq!(plan("safety 5"), (4, 8, expected("a duration such as 20ms", "`5`")));
+    assert_eq!(plan("safety 99999999999s"), (4, 8, expected("a duration such as 20ms", "`99999999999s`")));
+    assert_eq!(plan("loss 1000001ppm"), (4, 6, expected("a probability up to 1000000ppm", "`1000001ppm`")));
     assert_eq!(plan("fault at 1s crash n1"), (4, 13, expected("`:`", "`crash`")));
     assert_eq!(
         plan("fault at 1s: crash n0 down 1s lose all"),
@@ -100,7 +100,7 @@ fn what_is_not_a_plan_is_refused_at_its_line_and_column() {
     assert_eq!(plan("fault after n1 crash 1: pause it for 1s").1, 16);
     assert_eq!(
         plan("fault at 1s: pause it for 1s"),
-        (4, 14, "`it` needs a trigger that a node sets off".to_owned())
+        (4, 14, "`it` is valid only with an `after` trigger".to_owned())
     );
     assert_eq!(plan("command 1s n4 0"), (4, 12, "there is no n4 among 3 nodes".to_owned()));
     assert_eq!(plan("é").1, 1);
@@ -139,8 +139,8 @@ fn every_seed_is_another_run() {
     assert_eq!(fingerprints.len(), 100);
 }
 
-/// Corpora contain seeds and plans, so their meaning must not change, nor depend on the build. Change this number
-/// only together with the register or the version of plans.
+/// Corpora contain seeds and plans, so their meaning must not change, nor depend on the build. Change this
+/// number only together with the register or the version of plans.
 #[test]
 fn what_a_plan_means_is_frozen() {
     let fingerprints =

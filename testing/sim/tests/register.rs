@@ -122,7 +122,7 @@ fn a_crash_after_a_message_prevents_the_others_of_the_same_step() {
     );
 }
 
-/// The core that the run healed, and how many lines of its play contain the text.
+/// The core that the run healed, and how many lines of its trace contain the text.
 fn healed(plan: &Plan, text: &str) -> (String, usize) {
     let report = run_recorded(&Toy::default(), plan, 10_000);
     assert_eq!(report.verdict, Verdict::Passed);
@@ -245,7 +245,7 @@ fn to_destroy_more_than_a_minority_must_be_expected() {
     assert_eq!(survived.invariant(), Some("recoverable"), "{survived}");
 }
 
-/// Writes three versions to every disk, then damages one, then restarts the node.
+/// Writes three versions to every disk, corrupts one disk, and restarts its node.
 fn damaged(damage: &str, seed: u64) -> Report {
     let text = "command 1ms n1 0\ncommand 200ms n1 1\ncommand 400ms n1 2\nsafety 2s\n";
     let crash = "fault at 1s: crash n2 down 10ms lose all\n";

@@ -1,5 +1,8 @@
-//! Every invariant and every law must catch a seeded bug. To print the tables, run
-//! `QUORATE_TEST_DEPTH=full cargo test --profile full -p quorate-sim --test all seeded_bugs -- --nocapture`.
+//! Every invariant and every property test must catch a seeded bug. To print the tables, run:
+//!
+//! ```sh
+//! QUORATE_TEST_DEPTH=full cargo test --profile full -p quorate-sim --test all seeded_bugs -- --nocapture
+//! ```
 
 use core::time::Duration;
 
@@ -41,14 +44,16 @@ const fn toy(bug: Bug) -> Toy {
 fn by_invariant() -> impl Iterator<Item = Seeded<'static>> {
     BY_INVARIANT.into_iter().map(|(bug, invariant, seeds)| {
         let seeded = Seeded::in_plans(format!("{bug:?}"), toy(bug)).by(invariant).within(seeds);
-        // If wakes come late, this bug causes millions of legal steps, which take minutes. So hunt it only once.
+        // If wakes come late, this bug causes millions of legal steps, which take minutes. So hunt it only
+        // once.
         let seeded = if bug == Bug::Crawls { seeded.only_with("mix").times(1) } else { seeded };
         // If the checkpoint is folded first, the image has not returned to an old version yet.
         if bug == Bug::WritesReset { seeded.by("checkpoint equals the fold") } else { seeded }
     })
 }
 
-/// All generators in the full tier. Most of their time goes to hunts that find nothing, so the quick tier has only the mix.
+/// All generators in the full tier. Most of their time goes to hunts that find nothing, so the quick tier has
+/// only the mix.
 fn generators(bounds: &Bounds) -> Vec<Generator<'_>> {
     if depth::is_full() {
         Generator::all(bounds)
@@ -191,7 +196,7 @@ fn what(hunted: &Hunted) -> Vec<Found> {
     bags.map(|bag| (bag.seeds.clone(), caught(bag), bag.missed)).collect()
 }
 
-/// How many failing plans of each bug are reduced.
+/// How many failing plans of each bug are shrunk.
 const SHRUNK: usize = 5;
 
 #[test]

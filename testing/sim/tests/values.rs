@@ -1,5 +1,5 @@
-//! The laws of values on small lattices, a ring and a detector: correct ones, and ones with a single mistake. Each
-//! law must catch such a mistake.
+//! Runs the property tests for values on small lattices, a hash ring and a failure detector, correct and with
+//! seeded bugs. Each test must catch a bug.
 
 use core::{
     cmp::Ordering,
@@ -13,7 +13,7 @@ use quorate_sim::laws::{
     values::{self, Changing, Coded, Growing, Lattice, Meet, Ordered, Rising, Values},
 };
 
-/// Sets of small numbers with one bit each. Optionally with a mistake.
+/// Sets of small numbers with one bit each, optionally with a seeded bug.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sets {
     bug: Option<SetBug>,
@@ -343,7 +343,8 @@ impl Changing for Rings {
 
 quorate_sim::value_laws!(@scaled rings, Rings { by_turns: false }; stable);
 
-/// Suspicion after a silence, for a peer with this many heartbeats. Optionally with a mistake.
+/// The suspicion of a peer with this many heartbeats, by the time since the last. Optionally with a seeded
+/// bug.
 #[derive(Clone, Copy, Debug)]
 enum Silences {
     Whole,
@@ -396,9 +397,9 @@ fn unstable_and_unsteady_answers_are_caught() {
     }
 }
 
-/// A law fails if nothing has met its premise.
+/// A property test fails if no value met its premise.
 #[test]
 fn a_premise_that_is_never_met_is_told() {
     let broken = values::prove("rises", &Silences::Sleeps, values::answers_never_fall);
-    assert!(broken.is_err_and(|broken| broken.to_string().starts_with("rises: nothing that was drawn")));
+    assert!(broken.is_err_and(|broken| broken.to_string().starts_with("rises: no generated value")));
 }

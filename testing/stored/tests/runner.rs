@@ -1,4 +1,5 @@
-//! A Raft log in the journal of a `Runner`: a snapshot and entries in a checkpoint, and more entries after it. `1be35dc3/write.rs` wrote it.
+//! A Raft log in the journal of a `Runner`: a snapshot and entries in a checkpoint, and more entries after
+//! it. `1be35dc3/write.rs` wrote it.
 
 use std::path::Path;
 
@@ -8,7 +9,8 @@ use tokio::task::spawn_blocking;
 
 use crate::running::{copy, soon};
 
-/// Starts the node and proposes a line. Returns the chunks of the snapshot and the committed lines, up to the new one.
+/// Starts the node and proposes a line. Returns the chunks of the snapshot and the committed lines, up to the
+/// new one.
 async fn append(data: &Path, line: &'static str) -> Vec<Bytes> {
     let identity = Identity { cluster: "runner".into(), node: NodeId(1) };
     let folder = Folder::open_for(&data.join("1"), identity, &[NodeId(1)].into()).unwrap();

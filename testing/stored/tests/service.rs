@@ -1,4 +1,5 @@
-//! A service with sessions, a learner and a replaced member; its backup; and a cluster that was restored from it. `1be35dc3/write.rs` wrote them.
+//! A service with sessions, a learner and a replaced member; its backup; and a cluster that was restored from
+//! it. `1be35dc3/write.rs` wrote them.
 
 use std::{fs::File, path::Path};
 
@@ -127,7 +128,8 @@ async fn a_restored_cluster_keeps_the_backup_and_later_writes() {
     stop(&nodes).await;
 }
 
-/// Node 3 has bootstrapped another cluster of the same name. A node that ignored its stored cluster id would accept it.
+/// Node 3 has bootstrapped another cluster of the same name. A node that ignored its stored cluster id would
+/// accept it.
 #[tokio::test]
 async fn a_stored_cluster_id_keeps_other_clusters_out() {
     let data = copy("1be35dc3/restored");

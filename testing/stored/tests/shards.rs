@@ -52,7 +52,8 @@ fn balances(changes: &[(&str, i64)]) -> Balances {
     accounts.0
 }
 
-/// On new addresses, and with the default settings: the layout and the replication factor must come from the stored data.
+/// On new addresses, and with the default settings: the layout and the replication factor must come from the
+/// stored data.
 fn start<const N: usize>(cluster: &str, data: &Path, ids: [u64; N]) -> [Shards<Accounts>; N] {
     let addresses = addresses(ids);
     ids.map(|id| {
@@ -110,7 +111,8 @@ async fn all_accounts_are_kept<const N: usize>(
     status.parts.into_iter().map(|part| part.first).collect()
 }
 
-/// After two splits, and moves to a third node. The writer exited right after the last transaction had returned.
+/// After two splits, and moves to a third node. The writer exited right after the last transaction had
+/// returned.
 #[tokio::test]
 async fn ranges_keep_their_accounts_and_bounds() {
     let changes = [("a", -30), ("z", 30), ("b", -12), ("m", 5), ("y", 7)];

@@ -1,7 +1,8 @@
 use std::{env, path::PathBuf};
 
-/// The path of a file or directory with recorded data of other projects, below the directory that the environment
-/// variable `QUORATE_TEST_DATA` names. Mark a test that calls this `#[ignore = "needs QUORATE_TEST_DATA"]`.
+/// The path of a file or directory with recorded data of other projects, below the directory that the
+/// environment variable `QUORATE_TEST_DATA` names. Mark a test that calls this
+/// `#[ignore = "needs QUORATE_TEST_DATA"]`.
 ///
 /// # Panics
 /// If the variable is not set, or the data is missing.
@@ -11,8 +12,8 @@ pub fn test_data(path: &str) -> PathBuf {
         .expect("QUORATE_TEST_DATA must name the directory with the recorded data of other projects")
 }
 
-/// The path of a file or directory with recorded data of other projects, below the directory that the environment
-/// variable `QUORATE_TEST_DATA` names. Returns `None` if the variable is not set.
+/// The path of a file or directory with recorded data of other projects, below the directory that the
+/// environment variable `QUORATE_TEST_DATA` names. Returns `None` if the variable is not set.
 ///
 /// # Panics
 /// If the variable is set and the data is missing.

@@ -1,5 +1,5 @@
-//! A replicated log with gigabytes of state, links and disks of finite bandwidth, a node that joins, and a voter that stays
-//! broken while clients never pause.
+//! A replicated log with gigabytes of state, links and disks of finite bandwidth, a node that joins, and a
+//! voter that stays broken while clients never pause.
 //!
 //! Not part of the public API: this module may change in any release.
 //!
@@ -40,7 +40,8 @@ pub trait Log:
     fn proposal(payload: Bytes) -> Self::Command;
     fn linearizable_read() -> Self::Command;
     fn compaction(upto: u64, chunks: Vec<Bytes>) -> Self::Command;
-    /// Asks for [`JOINING`] to become a voter, if it is time for that. Events answer with this tag, if at all.
+    /// Asks for [`JOINING`] to become a voter, if it is time for that. Events answer with this tag, if at
+    /// all.
     fn add_voter(&mut self, now: Time, tag: Tag, out: &mut OutboxOf<Self>);
     fn wants_snapshot(&self) -> bool;
     fn progress(&self) -> Progress;
@@ -107,7 +108,8 @@ impl Settings {
     }
 }
 
-/// Random faults for three seconds, then the endurance phase. No disk is lost, so that one voter may be broken.
+/// Random faults for three seconds, then the endurance phase. No disk is lost, so that one voter may be
+/// broken.
 pub fn plan(seed: u64) -> Plan {
     let bounds = Bounds {
         nodes: 4..=4,

@@ -220,8 +220,8 @@ impl App<Core> for Client {
     }
 }
 
-/// No command is applied twice. This finds forwarded batches that arrive twice, and retries of commands that had an
-/// effect.
+/// No command is applied twice. This finds forwarded batches that arrive twice, and retries of commands that
+/// had an effect.
 struct OncePerCommand;
 
 impl Invariant<Kv> for OncePerCommand {

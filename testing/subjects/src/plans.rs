@@ -124,8 +124,8 @@ pub fn mire(seed: u64) -> Plan {
     plan
 }
 
-/// Processes that crash and restart quickly and often, while messages from and to their earlier instances are still
-/// in flight.
+/// Processes that crash and restart quickly and often, while messages from and to their earlier instances are
+/// still in flight.
 pub fn mayflies(seed: u64) -> Plan {
     let mut rng = Rng::new(seed).fork(0x6d61_7966);
     let mut plan = generate::calm(seed, &Bounds { commands_max: 300, ..churn() });

@@ -113,8 +113,8 @@ impl Subject for Replicas {
     }
 }
 
-/// The client sessions of one node. A session that waits for an answer sends no other request, so another session
-/// begins.
+/// The client sessions of one node. A session that waits for an answer sends no other request, so another
+/// session begins.
 #[derive(Debug, Default)]
 pub struct Sessions {
     roams: bool,
@@ -181,8 +181,8 @@ pub fn history(replicas: &Replicas, plan: &Plan) -> History<Op> {
     seen.0
 }
 
-/// The history as session operations on versions. A read covers all versions of its key up to the one that it found,
-/// since these come earlier in the replicas' order.
+/// The history as session operations on versions. A read covers all versions of its key up to the one that it
+/// found, since these come earlier in the replicas' order.
 pub fn sessions(history: &History<Op>) -> Vec<SessionOp<u64, Version>> {
     let mut versions: BTreeMap<u64, Version> = BTreeMap::new();
     let mut installed: BTreeMap<u64, BTreeSet<Version>> = BTreeMap::new();
@@ -264,8 +264,8 @@ pub fn plan(seed: u64, trouble: Trouble) -> Plan {
     let mut plan: Plan = text.parse().expect("a plan");
     let mut rng = Rng::new(seed).fork(0x7365_7373);
     let at = |millis: u64| Time::ZERO + Duration::from_millis(millis);
-    // A session sends its next command after the answer to its last one, even if it moves. If many sessions wait for
-    // long, use fewer commands, because it is hard to decide whether a sequential order exists.
+    // A session sends its next command after the answer to its last one, even if it moves. If many sessions
+    // wait for long, use fewer commands, because it is hard to decide whether a sequential order exists.
     let commands = if matches!(trouble, Trouble::Cut | Trouble::CutAndJump) { 24 } else { 48 };
     for k in 0..commands {
         let node = NodeId(1 + rng.below(3));

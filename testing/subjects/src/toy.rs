@@ -195,8 +195,8 @@ impl Scripted for Toy {
         Some(if self.bug.is_some() { golden.sealed() } else { golden })
     }
 
-    /// A writer among five nodes that has counted all of them. Unsynced records do not count, because the driver
-    /// limits them.
+    /// A writer among five nodes that has counted all of them. Unsynced records do not count, because the
+    /// driver limits them.
     fn state_bytes_max(&self, _: &(Config, Option<Bug>)) -> Option<usize> {
         Some(128)
     }

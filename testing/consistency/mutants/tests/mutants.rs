@@ -47,7 +47,8 @@ const SEEDS: u64 = 20_000;
 /// In how many histories a hunt must find nothing without a mutant.
 const CLEAN_SEEDS: u64 = 200;
 
-/// Draws a history from the seed and judges it. Returns which check failed, and in a history of what.
+/// Generates a history from the seed and checks it. Returns which check failed, and for which kind of
+/// history.
 type Hunt = fn(u64) -> Option<(&'static str, &'static str)>;
 
 /// The hunts that `caught-by` in `mutants.toml` names.
@@ -101,7 +102,7 @@ const SEARCHED: &[(&str, &dyn AnyDomain)] = &[
     ("kv", &domains::Kvs),
 ];
 
-/// Objects whose histories are judged without a search.
+/// Objects whose histories are checked without a search.
 const DECIDED: &[(&str, &dyn AnyDomain)] = &[
     ("register with unique writes", &domains::Registers { unique: true }),
     ("growing set", &domains::Sets { growing: true }),
@@ -146,7 +147,7 @@ fn judge(
         Verdict::Ok(_) if !expected => Some("`oracle`: taken for linearizable"),
         Verdict::Ok(witness) => witness.verify(&spec, history).err().map(|_| "`Witness::verify`"),
         Verdict::Violation(_) if expected => Some("`oracle`: taken for a violation"),
-        // A decision without a search names the first return that no order of the calls before it explains, as the search does.
+        // A shortcut must blame the same return as the search: the first that cannot be linearized.
         Verdict::Violation(found) => {
             options.reductions = Reductions::NONE;
             options.shortcuts = false;

@@ -9,8 +9,8 @@ pub enum FailedCas {
     /// The operation had no effect, like any other failed operation.
     #[default]
     NotDone,
-    /// The operation was executed and found another value. (If the entry has an error instead of its value, it had no
-    /// effect.)
+    /// The operation was executed and found another value. (If the entry has an error instead of its value,
+    /// it had no effect.)
     Mismatch,
 }
 

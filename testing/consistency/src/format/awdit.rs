@@ -4,8 +4,8 @@ use core::fmt::{self, Write as _};
 use super::{FormatError, Mistake, sessions::Sessions};
 use crate::txn::RegisterOp;
 
-/// Reads one line per operation, with `-` lines between transactions and `=` lines between sessions. All transactions
-/// committed.
+/// Reads one line per operation, with `-` lines between transactions and `=` lines between sessions. All
+/// transactions committed.
 pub(super) fn read(text: &str) -> Result<Sessions, FormatError> {
     let mut sessions = Sessions::default();
     let (mut session, mut txn) = (0, 0);
@@ -41,8 +41,8 @@ fn operation(content: &str) -> Result<RegisterOp<u64, u64>, Mistake> {
     }
 }
 
-/// Writes sessions. The format cannot express transactions that did not commit, nor reads of the initial value, so
-/// these are omitted.
+/// Writes sessions. The format cannot express transactions that did not commit, nor reads of the initial
+/// value, so these are omitted.
 pub(super) fn write(sessions: &Sessions) -> Result<String, fmt::Error> {
     let mut text = String::new();
     for (nth, session) in sessions.by_session().iter().enumerate() {

@@ -113,8 +113,8 @@ impl<'a> Case<'a> {
 pub struct Trial<'a>(Linearizer<'a, Object>);
 
 impl Trial<'_> {
-    /// Searches for at most this many more steps. The verdict does not depend on how you divide the steps among
-    /// calls. After [`Verdict::Ok`] or [`Verdict::Violation`] it no longer changes.
+    /// Searches for at most this many more steps. The verdict does not depend on how you divide the steps
+    /// among calls. After [`Verdict::Ok`] or [`Verdict::Violation`] it no longer changes.
     pub fn run(&mut self, steps: u64) -> Verdict<ObjectKey, ObjectState> {
         self.0.run(steps)
     }

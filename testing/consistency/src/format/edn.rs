@@ -38,11 +38,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Entry>, FormatError> {
     }
     place.go_to(&place.rest[1..]);
     place.skip_blank();
-    if place.rest.is_empty() {
-        Ok(entries)
-    } else {
-        Err(place.syntax("unexpected trailing text".to_owned()))
-    }
+    if place.rest.is_empty() { Ok(entries) } else { Err(place.syntax("unexpected trailing text".to_owned())) }
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "whatever else there is or will be is no entry")]
@@ -114,8 +110,8 @@ fn refuse_deep(text: &str) -> Result<(), FormatError> {
     Ok(())
 }
 
-/// How many brackets may be open at once. This is more than a value may have, because an entry may also contain other
-/// data.
+/// How many brackets may be open at once. This is more than a value may have, because an entry may also
+/// contain other data.
 const BRACKETS_MAX: usize = 1024;
 
 /// The position in the text.

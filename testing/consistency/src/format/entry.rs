@@ -54,8 +54,8 @@ impl Entry {
         matches!(self.value, Value::Word(_))
     }
 
-    /// Makes an entry of these fields. Returns `None` for an entry of the nemesis, whose process is a name. All other
-    /// fields are ignored, whatever their values are.
+    /// Makes an entry of these fields. Returns `None` for an entry of the nemesis, whose process is a name.
+    /// All other fields are ignored, whatever their values are.
     pub(super) fn from_fields(
         line: usize,
         mut field: impl FnMut(&str) -> Result<Option<Value>, Mistake>,

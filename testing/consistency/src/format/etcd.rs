@@ -5,8 +5,9 @@ use super::{Entry, FailedCas, FormatError, Header, Kind, Mistake, Recording, edn
 /// The parts of Jepsen that log operations: the second one since 0.3.12.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
-/// Reads the operations in a log of Jepsen, `INFO  jepsen.util - 3 :invoke :write 4`, or in its `history.txt`, which has
-/// the same columns and no prefix. What other parts of Jepsen have logged is skipped, and so is the nemesis.
+/// Reads the operations in a log of Jepsen, `INFO  jepsen.util - 3 :invoke :write 4`, or in its
+/// `history.txt`, which has the same columns and no prefix. What other parts of Jepsen have logged is
+/// skipped, and so is the nemesis.
 pub(super) fn read(text: &str) -> Result<Recording, FormatError> {
     let mut recording = Recording { header: Header::default(), entries: Vec::new() };
     // A message may have several lines, unless it is an operation.

@@ -8,16 +8,17 @@ pub enum Format {
     Edn,
     /// Objects with the same names, in a sequence or in one array. Also porcupine's operations and events.
     Json,
-    /// Lines of Jepsen's logs, `INFO  jepsen.util - 3 :invoke :write 4`, or of its `history.txt`, `3 :invoke :write 4`.
+    /// Lines of Jepsen's logs, `INFO  jepsen.util - 3 :invoke :write 4`, or of its `history.txt`,
+    /// `3 :invoke :write 4`.
     Etcd,
     /// This crate's format, in JSON Lines: a header, then one line per invocation or completion. It can
     /// represent every [value](super::Value).
     Native,
-    /// Sessions of register transactions, in AWDIT's format: `w KEY VALUE` and `r KEY VALUE`, with `-----` between
-    /// transactions and `=====` between sessions.
+    /// Sessions of register transactions, in AWDIT's format: `w KEY VALUE` and `r KEY VALUE`, with `-----`
+    /// between transactions and `=====` between sessions.
     Awdit,
-    /// Operations of register transactions, in the format of Plume and `PolySI`: `w(KEY,VALUE,SESSION,TXN)` and
-    /// `r(KEY,VALUE,SESSION,TXN)`.
+    /// Operations of register transactions, in the format of Plume and `PolySI`: `w(KEY,VALUE,SESSION,TXN)`
+    /// and `r(KEY,VALUE,SESSION,TXN)`.
     Plume,
     /// Sessions of register transactions, in dbcop's JSON format.
     Dbcop,

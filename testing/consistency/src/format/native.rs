@@ -7,9 +7,9 @@
 //! {"p": 0, "t": "ok", "f": "cas", "v": [0, 1]}
 //! ```
 //!
-//! The fields `model`, `init`, `order` and `failed_cas` are optional. So are an entry's value `v`, which is then
-//! `null`, and its key `k`. Values that JSON does not have are objects with one member: `{"word": "x"}`, `{"set":
-//! […]}`, `{"map": [[key, value], …]}`.
+//! The fields `model`, `init`, `order` and `failed_cas` are optional. So are an entry's value `v`, which is
+//! then `null`, and its key `k`. Values that JSON does not have are objects with one member: `{"word": "x"}`,
+//! `{"set": […]}`, `{"map": [[key, value], …]}`.
 
 use alloc::{borrow::ToOwned as _, string::String, string::ToString as _, vec::Vec};
 use core::fmt::{self, Write as _};

@@ -4,8 +4,8 @@ use alloc::{borrow::Cow, string::String, vec::Vec};
 
 use super::{Mistake, Value};
 
-/// Blanks the suffixes of numbers like `12N` and `1.50M`, which Clojure writes and the EDN reader does not know. All
-/// other characters keep their places.
+/// Blanks the suffixes of numbers like `12N` and `1.50M`, which Clojure writes and the EDN reader does not
+/// know. All other characters keep their places.
 pub(super) fn without_suffixes(text: &str) -> Cow<'_, str> {
     let mut found = Vec::new();
     let (mut is_string, mut is_comment, mut start) = (false, false, 0);

@@ -2,8 +2,8 @@
 
 use super::{Entry, FormatError, Header, Kind, Mistake, Order, Recording, entry::UNNAMED};
 
-/// Adds what is missing. Without processes, invocations and completions are those of a single process, and completions
-/// alone have one process each. Completions alone have no order in time.
+/// Adds what is missing. Without processes, invocations and completions are those of a single process, and
+/// completions alone have one process each. Completions alone have no order in time.
 pub(super) fn completed(mut entries: alloc::vec::Vec<Entry>) -> Result<Recording, FormatError> {
     let has_calls = entries.iter().any(|entry| entry.kind == Kind::Invoke);
     let is_unnamed = |entry: &Entry| entry.process == UNNAMED;

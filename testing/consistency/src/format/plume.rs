@@ -4,7 +4,8 @@ use core::fmt::{self, Write as _};
 use super::{FormatError, Mistake, sessions::Sessions};
 use crate::txn::RegisterOp;
 
-/// Reads one line per operation. Transaction −1 did not commit. 0 is a key's initial value, unless it is written.
+/// Reads one line per operation. Transaction −1 did not commit. 0 is a key's initial value, unless it is
+/// written.
 pub(super) fn read(text: &str) -> Result<Sessions, FormatError> {
     let mut sessions = Sessions::default();
     for (line, content) in (1..).zip(text.lines()) {

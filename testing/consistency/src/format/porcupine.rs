@@ -22,7 +22,8 @@ struct Moment<'a> {
 
 /// Reads an object's `events`, a list of `porcupine.Event`, or else its `operations`.
 ///
-/// An event with an unknown outcome has a return without a value, because porcupine needs a return for each call.
+/// An event with an unknown outcome has a return without a value, because porcupine needs a return for each
+/// call.
 pub(super) fn entries(line: usize, map: &Value) -> Result<Vec<Entry>, FormatError> {
     let Some(events) = map.get("events").and_then(Value::list) else {
         let all = map.get("operations").and_then(Value::list).unwrap_or_default();
@@ -72,8 +73,8 @@ pub(super) fn operations(all: &[(usize, &Value)]) -> Result<Vec<Entry>, FormatEr
     assembled(&moments.into_iter().map(|(_, moment)| moment).collect::<Vec<_>>())
 }
 
-/// The process of an operation is its client, if all clients have one operation at a time. Porcupine does not need that, and
-/// clients are often left out; then each operation has a process of its own.
+/// The process of an operation is its client, if all clients have one operation at a time. Porcupine does not
+/// need that, and clients are often left out; then each operation has a process of its own.
 fn assembled(moments: &[Moment<'_>]) -> Result<Vec<Entry>, FormatError> {
     let has_clients = are_sequential(moments);
     let entry = |moment: &Moment<'_>| {

@@ -59,8 +59,8 @@ impl Sessions {
         }
     }
 
-    /// Splits each aborted transaction into one per operation. This does not change the verdict about reads of its
-    /// values.
+    /// Splits each aborted transaction into one per operation. This does not change the verdict about reads
+    /// of its values.
     #[must_use]
     pub(super) fn with_aborted_split(self) -> Self {
         let split = |txn: Txn| {
@@ -142,7 +142,8 @@ impl Sessions {
                 continue;
             }
             let invoked = open.remove(&entry.process).and_then(|place| entries.get(place));
-            let invoked = invoked.ok_or_else(|| at(Mistake::Unwritable("a completion without an invocation")))?;
+            let invoked =
+                invoked.ok_or_else(|| at(Mistake::Unwritable("a completion without an invocation")))?;
             match entry.kind {
                 Kind::Ok => sessions.add_whole(invoked.line, entry.process, numbers(entry).map_err(at)?),
                 Kind::Fail => {

@@ -16,7 +16,8 @@ pub enum Isolation {
     /// Each read returns the latest committed value, and writes become visible at commit. A transaction
     /// cannot write a key that another open transaction has written.
     ReadCommitted,
-    /// Like `ReadCommitted`, but writes are visible to all immediately, and remain even if the transaction aborts.
+    /// Like `ReadCommitted`, but writes are visible to all immediately, and remain even if the transaction
+    /// aborts.
     ReadUncommitted,
 }
 

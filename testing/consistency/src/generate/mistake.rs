@@ -87,8 +87,8 @@ fn entry_is_of_log(entries: &[Entry], read: &Entry) -> bool {
     asked.is_some_and(|asked| asked.value != Value::Nil)
 }
 
-/// Lets another process acquire the mutex right after one has. No release may be open at that time, so nothing can
-/// explain this.
+/// Lets another process acquire the mutex right after one has. No release may be open at that time, so
+/// nothing can explain this.
 fn acquire_twice(entries: &mut Vec<Entry>, rng: &mut Rng) -> Option<usize> {
     let (mut releasing, mut released, mut places) = (0_usize, 0, Vec::new());
     let mut called = BTreeMap::new();

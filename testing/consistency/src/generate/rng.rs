@@ -1,5 +1,5 @@
-/// A pseudorandom number generator with a seed: `SplitMix64` (Steele, Lea and Flood, *Fast Splittable Pseudorandom
-/// Number Generators*, OOPSLA 2014).
+/// A pseudorandom number generator with a seed: `SplitMix64` (Steele, Lea and Flood, *Fast Splittable
+/// Pseudorandom Number Generators*, OOPSLA 2014).
 #[derive(Clone, Debug)]
 pub struct Rng(pub u64);
 

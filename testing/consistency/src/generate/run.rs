@@ -42,8 +42,8 @@ pub enum Happening<O, R> {
     Lose(O),
 }
 
-/// Whether to read a collection with this many elements. Long ones are read less often, so that the size of a history is
-/// linear in its operations.
+/// Whether to read a collection with this many elements. Long ones are read less often, so that the size of a
+/// history is linear in its operations.
 pub(super) fn is_worth_reading(count: usize, rng: &mut Rng) -> bool {
     const OFTEN_MAX: usize = 32;
     count <= OFTEN_MAX || rng.below(count) < OFTEN_MAX

@@ -15,8 +15,9 @@ pub enum TransactionKind {
     ListAppend,
     /// Writes to registers, and reads. No value is written twice.
     RwRegister,
-    /// Like `RwRegister`, with at most two reads and two writes per transaction. Each writes only keys that it has
-    /// read (Gu and others, *Boosting End-to-End Database Isolation Checking via Mini-Transactions*, ICDE 2025).
+    /// Like `RwRegister`, with at most two reads and two writes per transaction. Each writes only keys that
+    /// it has read (Gu and others, *Boosting End-to-End Database Isolation Checking via Mini-Transactions*,
+    /// ICDE 2025).
     Mini,
 }
 

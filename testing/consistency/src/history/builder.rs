@@ -22,8 +22,8 @@ pub enum Malformed {
         /// The process.
         process: u64,
     },
-    /// After an operation with an unknown outcome, its process cannot be used again, because the operation stays
-    /// open.
+    /// After an operation with an unknown outcome, its process cannot be used again, because the operation
+    /// stays open.
     #[error("process {process} continues after its operation {crashed}, whose outcome is unknown")]
     ProcessCrashed {
         /// The process.
@@ -121,8 +121,9 @@ impl<O, R> HistoryBuilder<O, R> {
     /// Records that a process invokes an operation.
     ///
     /// # Errors
-    /// If the process has an open operation, if the outcome of its last one is [unknown](Malformed::ProcessCrashed),
-    /// or if there are too many operations. The builder is then unchanged, and the error returns the operation.
+    /// If the process has an open operation, if the outcome of its last one is
+    /// [unknown](Malformed::ProcessCrashed), or if there are too many operations. The builder is then
+    /// unchanged, and the error returns the operation.
     pub fn invoke(&mut self, process: u64, op: O) -> Result<OpId, Refused<O>> {
         let id = match self.processes.invoke(process, self.operations.len()) {
             Ok(id) => id,

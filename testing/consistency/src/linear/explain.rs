@@ -131,8 +131,8 @@ impl Explanation {
     /// Explains a violation, showing about `operations_max` operations. Those that could come next are always
     /// shown. Returns `None` if the counterexample does not belong to this history.
     ///
-    /// If a [shortcut](crate::Spec::decide) found the violation, there are no situations. To get them, search without
-    /// [shortcuts](crate::Options::shortcuts).
+    /// If a [shortcut](crate::Spec::decide) found the violation, there are no situations. To get them, search
+    /// without [shortcuts](crate::Options::shortcuts).
     pub fn new<S: Nondeterministic>(
         spec: &S,
         history: &History<S::Op, S::Ret>,
@@ -170,8 +170,8 @@ impl Explanation {
         })
     }
 
-    /// Shortens the explanation to about this many operations. It omits the earliest ones, but none that could come
-    /// next.
+    /// Shortens the explanation to about this many operations. It omits the earliest ones, but none that
+    /// could come next.
     #[must_use]
     pub fn narrowed(&self, operations_max: usize) -> Self {
         let candidates = self.situations.iter().flat_map(|situation| &situation.candidates);
@@ -216,8 +216,8 @@ impl Explanation {
     }
 }
 
-/// Selects the operations to show: the unexplained one, those that could come next, then the latest ones of the
-/// order.
+/// Selects the operations to show: the unexplained one, those that could come next, then the latest ones of
+/// the order.
 fn window<K, T>(before: &[OpId], found: &Counterexample<K, T>, operations_max: usize) -> Vec<OpId> {
     let waiting = found.configurations.iter().flat_map(|configuration| &configuration.waiting);
     let mut shown: BTreeSet<OpId> = waiting.copied().chain([found.op]).collect();

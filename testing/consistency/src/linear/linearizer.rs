@@ -103,8 +103,8 @@ impl<'a, S: Nondeterministic> Linearizer<'a, S> {
         Self { spec, history, lanes, open, turn: 0, round, left, verdict: None, steps: 0 }
     }
 
-    /// Searches for at most this many more steps. The verdict does not depend on how you divide the steps among
-    /// calls. After [`Verdict::Ok`] or [`Verdict::Violation`] it no longer changes.
+    /// Searches for at most this many more steps. The verdict does not depend on how you divide the steps
+    /// among calls. After [`Verdict::Ok`] or [`Verdict::Violation`] it no longer changes.
     pub fn run(&mut self, mut steps: u64) -> Verdict<S::Key, S::State> {
         while self.verdict.is_none() {
             let Some(at) = self.open.get(self.turn).copied() else {
@@ -164,7 +164,8 @@ impl<'a, S: Nondeterministic> Linearizer<'a, S> {
         unknown.map_or_else(|| Verdict::Ok(self.witness()), Verdict::Unknown)
     }
 
-    /// Merges the orders of all keys. Each operation comes as early as its key's order and its invocation allow.
+    /// Merges the orders of all keys. Each operation comes as early as its key's order and its invocation
+    /// allow.
     fn witness(&self) -> Witness {
         let mut points = Vec::with_capacity(self.history.operations.len());
         for (nth, lane) in self.lanes.iter().enumerate() {

@@ -17,8 +17,8 @@ pub enum Keep {
     /// not it took effect. For a stale read, the result includes a write that the read should have seen.
     #[default]
     Evidence,
-    /// Any violation, even one that exists only because operations were removed. This is shorter. For a stale read,
-    /// it keeps only the read, because no remaining operation writes its value.
+    /// Any violation, even one that exists only because operations were removed. This is shorter. For a stale
+    /// read, it keeps only the read, because no remaining operation writes its value.
     Violation,
 }
 
@@ -58,7 +58,8 @@ pub struct Minimized<O, R> {
 }
 
 impl Minimizer {
-    /// A single search gets at most this part of the remaining steps, so that a hard one does not use them up.
+    /// A single search gets at most this part of the remaining steps, so that a hard one does not use them
+    /// up.
     const SHARE: u64 = 16;
 
     /// Shrinks a violation. `found` must come from a search of this history.
@@ -69,8 +70,8 @@ impl Minimizer {
         found: &Counterexample<S::Key, S::State>,
     ) -> Minimized<S::Op, S::Ret> {
         let mut work = Work::new(self, spec, history, found);
-        // Remove reads first, while all writes are still there. So each value that was read can be related to its
-        // write.
+        // Remove reads first, while all writes are still there. So each value that was read can be related to
+        // its write.
         work.reduce(Part::Readers);
         let is_minimal = work.reduce(Part::All);
         let (history, kept) = work.left();
@@ -108,8 +109,8 @@ struct Work<'a, S: Nondeterministic> {
 
 impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Work<'a, S> {
     /// Immediately removes operations on other keys (linearizability is local), and those invoked after the
-    /// unexplained return. The returns of operations that were open then remain: they may be the reason why these
-    /// operations explain nothing.
+    /// unexplained return. The returns of operations that were open then remain: they may be the reason why
+    /// these operations explain nothing.
     fn new(
         minimizer: &'a Minimizer,
         spec: &'a S,
@@ -135,8 +136,8 @@ impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Work<'a, S> {
         (0..self.fates.len()).filter(is_in).collect()
     }
 
-    /// Removes ever smaller groups, and finally single operations until none can be removed. Returns whether that is
-    /// certain.
+    /// Removes ever smaller groups, and finally single operations until none can be removed. Returns whether
+    /// that is certain.
     fn reduce(&mut self, part: Part) -> bool {
         let mut size = self.kept(part).len().div_ceil(2).max(1);
         loop {
@@ -183,7 +184,8 @@ impl<'a, S: Nondeterministic<Op: Clone, Ret: Clone>> Work<'a, S> {
                     }
                     Fate::LeftOut | Fate::Gone => None,
                 });
-                // A later return may be unexplained only because operations that were invoked too late are gone.
+                // A later return may be unexplained only because operations that were invoked too late are
+                // gone.
                 let end = self.end;
                 let whole = self.history;
                 let is_early = |id: OpId| {

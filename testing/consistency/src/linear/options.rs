@@ -5,11 +5,11 @@ pub enum Reduction {
     /// An operation that is read-only in every state is linearized as soon as it is legal. This is sound,
     /// because it can be moved there in any linearization.
     ReadsAtOnce,
-    /// A pending operation that would not change the current state is not tried. This is sound, because it can be
-    /// omitted.
+    /// A pending operation that would not change the current state is not tried. This is sound, because it
+    /// can be omitted.
     IdlePending,
-    /// Of several equal pending operations, only the earliest is tried. This is sound, because they can be exchanged,
-    /// and the earliest may be wherever a later one may.
+    /// Of several equal pending operations, only the earliest is tried. This is sound, because they can be
+    /// exchanged, and the earliest may be wherever a later one may.
     EqualPending,
     /// A configuration is skipped if an earlier one differs only in having linearized fewer pending
     /// operations. This is sound, because any continuation from here also works from there.
@@ -78,9 +78,9 @@ pub struct Options {
     /// 128-bit hashes (SipHash-1-3). With hashes, a search that caches m configurations reports a false
     /// violation with a probability of about m² / 2¹²⁹, which is below 10⁻²⁰ for m = 10⁹.
     pub exact: bool,
-    /// How many configurations the memo of one key may hold. Beyond that, the verdict is unknown. Each takes 29 to 57
-    /// bytes, and 16 to 32 more with pending operations (if at most 64 operations are open at once). So with the
-    /// default, a key takes 240 to 750 MB at most. Exact mode also stores the states.
+    /// How many configurations the memo of one key may hold. Beyond that, the verdict is unknown. Each takes
+    /// 29 to 57 bytes, and 16 to 32 more with pending operations (if at most 64 operations are open at once).
+    /// So with the default, a key takes 240 to 750 MB at most. Exact mode also stores the states.
     pub memo_entries_max: usize,
 }
 

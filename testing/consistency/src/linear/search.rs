@@ -28,11 +28,11 @@ pub(crate) enum Status {
 
 /// The depth-first search for one key.
 ///
-/// The search goes from return to return, and tracks which open calls are already ordered. The position and that set
-/// identify all ordered calls. This *window key* is as long as the number of open calls, not as the history (Wing and
-/// Gong, JPDC 1993; Lowe, *Testing for linearizability*, 2017, for the memo and for ordering calls as late as
-/// possible). When a call returns that is not ordered yet, some sequence of open calls must be ordered, with this one
-/// at the end.
+/// The search goes from return to return, and tracks which open calls are already ordered. The position and
+/// that set identify all ordered calls. This *window key* is as long as the number of open calls, not as the
+/// history (Wing and Gong, JPDC 1993; Lowe, *Testing for linearizability*, 2017, for the memo and for
+/// ordering calls as late as possible). When a call returns that is not ordered yet, some sequence of open
+/// calls must be ordered, with this one at the end.
 pub(crate) struct Search<'a, S: Nondeterministic, const N: usize> {
     track: Track<'a, S::Op, S::Ret>,
     options: Options,
@@ -73,9 +73,9 @@ struct Frame<T, const N: usize> {
     trail: usize,
 }
 
-/// First the search looks for an order of all calls. If there is none, it looks for the first unexplained return.
-/// Later returns could rule out states that explain everything before it, so this second search only looks at returns
-/// before the `horizon`.
+/// First the search looks for an order of all calls. If there is none, it looks for the first unexplained
+/// return. Later returns could rule out states that explain everything before it, so this second search only
+/// looks at returns before the `horizon`.
 #[derive(Clone, Copy, Debug)]
 struct Hunt {
     horizon: u32,
@@ -83,8 +83,8 @@ struct Hunt {
     goal: u32,
     /// Whether [looking ahead](Reduction::LookAhead) has skipped a configuration.
     is_cut: bool,
-    /// Once it is known that no order explains all returns: a number of returns that some order explains, and a
-    /// number that none explains.
+    /// Once it is known that no order explains all returns: a number of returns that some order explains, and
+    /// a number that none explains.
     bounds: Option<(u32, u32)>,
 }
 
@@ -122,8 +122,8 @@ impl<T, const N: usize> Default for Furthest<T, N> {
     }
 }
 
-/// The order that led to the first configuration there. To copy it at each return would take quadratic time. So the
-/// common beginning stays in the trail, and only what the trail removes is copied.
+/// The order that led to the first configuration there. To copy it at each return would take quadratic time.
+/// So the common beginning stays in the trail, and only what the trail removes is copied.
 #[derive(Default)]
 struct Kept {
     /// The length of the common beginning.
@@ -312,7 +312,8 @@ impl<'a, S: Nondeterministic, const N: usize> Search<'a, S, N> {
         self.trail.iter().map(|at| self.track.layout.id(*at))
     }
 
-    /// The call with the unexplained return, the configurations there, and the order that leads to the first of them.
+    /// The call with the unexplained return, the configurations there, and the order that leads to the first
+    /// of them.
     pub(crate) fn failure(&self) -> (OpId, Vec<Configuration<S::State>>, Vec<OpId>) {
         (self.track.layout.id(self.furthest.returning), self.configurations(), self.furthest_order())
     }

@@ -12,8 +12,8 @@ use alloc::vec::Vec;
 
 use crate::spec::{Call, Decision};
 
-/// Returns an order of the calls, or else the first return that no order explains. `order` orders the events up to an
-/// index, inclusive. `returns` are indexes with their calls.
+/// Returns an order of the calls, or else the first return that no order explains. `order` orders the events
+/// up to an index, inclusive. `returns` are indexes with their calls.
 fn decide(
     returns: impl Iterator<Item = (usize, usize)>,
     order: impl Fn(usize) -> Option<Vec<usize>>,

@@ -60,8 +60,8 @@ pub struct Counterexample<K, T> {
     /// linearizable. With this return, and the results of the operations that were open at that time, it is
     /// not, whatever happened afterwards.
     pub op: OpId,
-    /// The configurations in which the operation would have to return, at most [`SHOWN_MAX`](Self::SHOWN_MAX). Empty
-    /// if a [shortcut](crate::Spec::decide) found the violation.
+    /// The configurations in which the operation would have to return, at most
+    /// [`SHOWN_MAX`](Self::SHOWN_MAX). Empty if a [shortcut](crate::Spec::decide) found the violation.
     pub configurations: Vec<Configuration<T>>,
     /// A longest partial linearization of this key's operations before that return. It leads to the first
     /// configuration.

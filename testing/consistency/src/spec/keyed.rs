@@ -10,8 +10,8 @@ use crate::format::{
     need::{key, optional},
 };
 
-/// One object of the same kind for each key. All start with the same state, and are independent. The operations are
-/// those of the object, each with its key.
+/// One object of the same kind for each key. All start with the same state, and are independent. The
+/// operations are those of the object, each with its key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Keyed<K, S> {
     /// The specification of each object.

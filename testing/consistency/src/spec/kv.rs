@@ -11,8 +11,8 @@ use crate::format::{
 /// A key-value store of strings. Keys are independent, so each one is checked separately.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Kv<K> {
-    /// The value of a key that was never written: `None`, or an empty string if the store does not distinguish the
-    /// two.
+    /// The value of a key that was never written: `None`, or an empty string if the store does not
+    /// distinguish the two.
     pub missing: Option<String>,
     keys: PhantomData<K>,
 }

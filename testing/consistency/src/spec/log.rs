@@ -103,8 +103,8 @@ impl<K: Clone + Ord, V: Clone + Eq + Hash> Spec for Log<K, V> {
     }
 }
 
-/// `append V` that returns its offset, `read OFFSET` that returns `[OFFSET V]`, `len` that returns a number; with a `:key`
-/// if there are several.
+/// `append V` that returns its offset, `read OFFSET` that returns `[OFFSET V]`, `len` that returns a number;
+/// with a `:key` if there are several.
 #[cfg(feature = "formats")]
 impl Recorded for Log<Value, Value> {
     fn op(&self, entry: &Entry) -> Result<LogOp<Value, Value>, Mistake> {

@@ -71,8 +71,8 @@ impl<V: Clone + Ord + Hash> Spec for Register<V> {
     }
 }
 
-/// Registers by key. An operation reads or writes one of them. For linearizability, each key is checked on its own;
-/// weaker models need all keys together.
+/// Registers by key. An operation reads or writes one of them. For linearizability, each key is checked on
+/// its own; weaker models need all keys together.
 ///
 /// If no value is written twice to a key, and the initial one never, a check takes O(n log n).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -199,8 +199,8 @@ impl Recorded for Register<Value> {
     }
 }
 
-/// `read [K nil]`, `write [K V]`. Or `read` and `write V` with a separate key, or without one if there is a single
-/// register.
+/// `read [K nil]`, `write [K V]`. Or `read` and `write V` with a separate key, or without one if there is a
+/// single register.
 #[cfg(feature = "formats")]
 impl Recorded for Registers<Value, Value> {
     fn op(&self, entry: &Entry) -> Result<Access<Value, Value>, Mistake> {

@@ -14,8 +14,8 @@ use crate::linear::shortcut::{
 
 /// A LIFO stack, initially empty.
 ///
-/// If no value is pushed twice, a check takes O(n log n), unless the verdict depends on what a pending pop has
-/// removed.
+/// If no value is pushed twice, a check takes O(n log n), unless the verdict depends on what a pending pop
+/// has removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stack<V>(PhantomData<V>);
 

@@ -9,8 +9,8 @@ use siphasher::sip::SipHasher13;
 pub struct Unseen {
     /// Their indexes in the list.
     pub calls: Vec<usize>,
-    /// Whether the pending ones among them can be omitted from every legal order, if necessary together with other
-    /// pending calls.
+    /// Whether the pending ones among them can be omitted from every legal order, if necessary together with
+    /// other pending calls.
     pub superfluous: bool,
 }
 
@@ -26,9 +26,9 @@ pub(super) enum Touch<'a, V> {
     Nothing,
 }
 
-/// Returns the writes of values with which no call compares. To every comparison, one such value is like another, so
-/// these writes can be exchanged. If such a write is omitted, a [`Touch::Miss`] may find its value and become
-/// illegal. All other calls stay legal.
+/// Returns the writes of values with which no call compares. To every comparison, one such value is like
+/// another, so these writes can be exchanged. If such a write is omitted, a [`Touch::Miss`] may find its
+/// value and become illegal. All other calls stay legal.
 pub(super) fn unseen<'a, V: Eq + Hash + 'a>(touches: impl Iterator<Item = Touch<'a, V>> + Clone) -> Unseen {
     let hash = |value: &V| {
         let mut hasher = SipHasher13::new();

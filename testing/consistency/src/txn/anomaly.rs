@@ -2,13 +2,13 @@ use core::fmt;
 
 use super::model::{Model, Models};
 
-/// Anomalies in a history of transactions, with Adya's names (*Weak Consistency*, MIT 1999, chapters 3 and 4) and
-/// those of Elle (Kingsbury and Alvaro, VLDB 2020, §4 to §6).
+/// Anomalies in a history of transactions, with Adya's names (*Weak Consistency*, MIT 1999, chapters 3 and 4)
+/// and those of Elle (Kingsbury and Alvaro, VLDB 2020, §4 to §6).
 ///
-/// A transaction *ww*-depends on the writer of the version that it overwrites, and *wr*-depends on the writer of the
-/// version that it reads. A transaction that overwrites a version *rw*-depends (anti-depends) on its readers. The
-/// `Process` variants also use the order of transactions within each process. The `Realtime` variants also use that
-/// one transaction ended before another began.
+/// A transaction *ww*-depends on the writer of the version that it overwrites, and *wr*-depends on the writer
+/// of the version that it reads. A transaction that overwrites a version *rw*-depends (anti-depends) on its
+/// readers. The `Process` variants also use the order of transactions within each process. The `Realtime`
+/// variants also use that one transaction ended before another began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Anomaly {
@@ -20,8 +20,8 @@ pub enum Anomaly {
     GarbageRead,
     /// A list contains a value twice that was appended once.
     DuplicateElements,
-    /// Two reads of a key are not prefixes of one order, or a read contradicts the order in which a transaction
-    /// appended.
+    /// Two reads of a key are not prefixes of one order, or a read contradicts the order in which a
+    /// transaction appended.
     IncompatibleOrder,
     /// A version of a key would have to come before itself.
     CyclicVersions,

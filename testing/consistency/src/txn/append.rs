@@ -50,11 +50,11 @@ pub(super) struct Lists<'a, K, V> {
     pub(super) sights: Vec<Sight<'a, V>>,
     /// The longest read of each key.
     pub(super) longest: Vec<u32>,
-    /// The first version of each key. There is one version for each value of the longest read, and one more for the
-    /// end.
+    /// The first version of each key. There is one version for each value of the longest read, and one more
+    /// for the end.
     pub(super) base: Vec<u32>,
-    /// The element that creates each version from the previous one. `NONE` at the end, and where the value was never
-    /// appended.
+    /// The element that creates each version from the previous one. `NONE` at the end, and where the value
+    /// was never appended.
     pub(super) versions: Vec<u32>,
     /// Whether a transaction has committed, as far as the history shows.
     pub(super) is_live: Vec<bool>,
@@ -163,7 +163,8 @@ impl<'a, K: Hash + Eq, V: Hash + Eq> Lists<'a, K, V> {
         self.base[key as usize] as usize + values
     }
 
-    /// The element of the last value in the read. `NONE` if the list is empty, or the value was never appended.
+    /// The element of the last value in the read. `NONE` if the list is empty, or the value was never
+    /// appended.
     pub(super) fn last_of(&self, sight: &Sight<'a, V>) -> u32 {
         match sight.values.split_last() {
             None => NONE,
@@ -175,8 +176,8 @@ impl<'a, K: Hash + Eq, V: Hash + Eq> Lists<'a, K, V> {
         }
     }
 
-    /// Whether the read returned this value, which was appended somewhere. If the order is known, the position tells
-    /// this without a search.
+    /// Whether the read returned this value, which was appended somewhere. If the order is known, the
+    /// position tells this without a search.
     pub(super) fn is_in(&self, sight: &Sight<'a, V>, value: &'a V) -> bool {
         if !sight.is_prefix {
             return sight.values.contains(value);
@@ -232,8 +233,8 @@ impl<'a, K: Hash + Eq, V: Hash + Eq> Lists<'a, K, V> {
         (edges, nodes)
     }
 
-    /// Appends of committed transactions that were never read, by key. They come after the longest read, in an
-    /// unknown order.
+    /// Appends of committed transactions that were never read, by key. They come after the longest read, in
+    /// an unknown order.
     fn unseen(&self, history: &History<ListOp<K, V>>) -> Fans {
         let is_unseen = |element: &Element<'_, V>| {
             let transaction = history.get(TxnId(element.txn));
@@ -267,7 +268,8 @@ impl<K: Clone, V: Clone> Lists<'_, K, V> {
         let value = element.value.clone();
         match edge.kind {
             WW => {
-                // Elements are sorted by their transactions, so this finds the last append of the earlier one.
+                // Elements are sorted by their transactions, so this finds the last append of the earlier
+                // one.
                 let from = self.elements.partition_point(|other| other.txn < edge.from);
                 let own = self.elements[from..].iter().take_while(|other| other.txn == edge.from);
                 let before = own.filter(|other| other.key == element.key && other.place != NONE).last();

@@ -38,8 +38,8 @@ impl<K: Clone + Hash + Eq, V: Clone + Hash + Eq> Bad<'_, '_, '_, K, V> {
         self.findings.read(anomaly, (sight.txn, sight.op, sight.key), value, writer);
     }
 
-    /// A read must end with what its transaction has read from the key and appended since. If the transaction has
-    /// read the key before, this must be the whole list.
+    /// A read must end with what its transaction has read from the key and appended since. If the transaction
+    /// has read the key before, this must be the whole list.
     fn internal(&mut self) {
         let lists = self.lists;
         for sight in lists.sights.iter().filter(|sight| !sight.is_external) {
@@ -111,8 +111,8 @@ impl<K: Clone + Hash + Eq, V: Clone + Hash + Eq> Bad<'_, '_, '_, K, V> {
         }
     }
 
-    /// Finds values that were never appended, or occur twice. It checks the longest reads, which include all their
-    /// prefixes, and the reads that are not prefixes.
+    /// Finds values that were never appended, or occur twice. It checks the longest reads, which include all
+    /// their prefixes, and the reads that are not prefixes.
     fn strange_values(&mut self) {
         let lists = self.lists;
         let mut in_sight = vec![NONE; lists.elements.len()];
@@ -147,8 +147,8 @@ impl<K: Clone + Hash + Eq, V: Clone + Hash + Eq> Bad<'_, '_, '_, K, V> {
         }
     }
 
-    /// Finds values of aborted transactions: the first one in each read, and the transactions that changed such a
-    /// version.
+    /// Finds values of aborted transactions: the first one in each read, and the transactions that changed
+    /// such a version.
     fn aborted(&mut self) {
         let lists = self.lists;
         let mut first_aborted = vec![usize::MAX; lists.base.len()];

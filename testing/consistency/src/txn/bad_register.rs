@@ -76,8 +76,8 @@ impl<K: Clone + Eq, V: Clone + Eq> Bad<'_, '_, '_, K, V> {
         }
     }
 
-    /// Finds committed transactions that read a version of a key and then wrote it. No two may read the same version,
-    /// and none may read one of a transaction that aborted.
+    /// Finds committed transactions that read a version of a key and then wrote it. No two may read the same
+    /// version, and none may read one of a transaction that aborted.
     fn updates(&mut self) {
         let registers = self.registers;
         let mut by_base = vec![NONE; registers.versions.len() + registers.keys()];

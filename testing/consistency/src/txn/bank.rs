@@ -22,8 +22,8 @@ pub enum BankOp<A> {
         /// The amount.
         amount: i64,
     },
-    /// Reads the balances of all accounts; `None` if one is missing. Reads of transactions that did not commit are
-    /// ignored.
+    /// Reads the balances of all accounts; `None` if one is missing. Reads of transactions that did not
+    /// commit are ignored.
     Read(Vec<(A, Option<i64>)>),
 }
 
@@ -41,8 +41,8 @@ impl<A: PartialEq> Operation for BankOp<A> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Bank<A> {
-    /// The expected total of all balances. If it is `None`, the first read without other faults sets it, so that
-    /// reads are compared with each other.
+    /// The expected total of all balances. If it is `None`, the first read without other faults sets it, so
+    /// that reads are compared with each other.
     pub total: Option<i64>,
     /// The existing accounts, if known.
     pub accounts: Option<BTreeSet<A>>,

@@ -23,8 +23,8 @@ pub enum Malformed {
         /// The process.
         process: u64,
     },
-    /// After a transaction with an unknown outcome, its process cannot be used again, because the transaction may
-    /// still commit.
+    /// After a transaction with an unknown outcome, its process cannot be used again, because the transaction
+    /// may still commit.
     #[error("process {process} continues after its transaction {crashed}, whose outcome is unknown")]
     ProcessCrashed {
         /// The process.
@@ -70,8 +70,8 @@ impl<O: Operation> HistoryBuilder<O> {
     ///
     /// # Errors
     /// If the process has an open transaction, if the outcome of its last one is
-    /// [unknown](Malformed::ProcessCrashed), or if there are too many transactions. The builder is then unchanged,
-    /// and the error returns the operations.
+    /// [unknown](Malformed::ProcessCrashed), or if there are too many transactions. The builder is then
+    /// unchanged, and the error returns the operations.
     pub fn invoke(&mut self, process: u64, ops: Vec<O>) -> Result<TxnId, Refused<Vec<O>, Malformed>> {
         let id = match self.idle(process) {
             Ok(id) => id,
@@ -86,7 +86,8 @@ impl<O: Operation> HistoryBuilder<O> {
     /// Appends an operation to the process's open transaction.
     ///
     /// # Errors
-    /// If the process has no open transaction. The builder is then unchanged, and the error returns the operation.
+    /// If the process has no open transaction. The builder is then unchanged, and the error returns the
+    /// operation.
     pub fn also(&mut self, process: u64, op: O) -> Result<TxnId, Refused<O, Malformed>> {
         let id = match self.busy(process) {
             Ok(id) => id,
@@ -100,8 +101,8 @@ impl<O: Operation> HistoryBuilder<O> {
     /// with the results of the reads, and may be followed by more.
     ///
     /// # Errors
-    /// If the process has no open transaction, or one with other operations. The builder is then unchanged, and the
-    /// error returns the operations.
+    /// If the process has no open transaction, or one with other operations. The builder is then unchanged,
+    /// and the error returns the operations.
     pub fn ok(&mut self, process: u64, ops: Vec<O>) -> Result<TxnId, Refused<Vec<O>, Malformed>> {
         let id = match self.busy_with(process, &ops) {
             Ok(id) => id,

@@ -11,7 +11,8 @@ use super::{
     isolation::Isolation,
 };
 
-/// An order in which transactions commit. It includes all that certainly committed, and some with an unknown outcome.
+/// An order in which transactions commit. It includes all that certainly committed, and some with an unknown
+/// outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitOrder {
     pub(super) order: Vec<TxnId>,
@@ -162,7 +163,8 @@ fn ended_before<O>(history: &History<O>, ranks: &[u32]) -> Vec<u32> {
 /// The writes of each transaction, with their positions in a commit order.
 struct Written<'a, K, V> {
     interned: Interned<'a, K, V>,
-    /// For each write, the rank of its transaction, and whether it is that transaction's last write of the key.
+    /// For each write, the rank of its transaction, and whether it is that transaction's last write of the
+    /// key.
     writes: Vec<(u32, bool)>,
     /// For each key, the ranks of its writers, and their last writes.
     ranks: Vec<Vec<(u32, u32)>>,

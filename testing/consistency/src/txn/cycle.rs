@@ -1,5 +1,5 @@
-//! Finds cycles of dependencies, and classifies them by Adya's names: *Weak Consistency* (MIT, 1999), §3.2 and §4.1
-//! to §4.3.
+//! Finds cycles of dependencies, and classifies them by Adya's names: *Weak Consistency* (MIT, 1999), §3.2
+//! and §4.1 to §4.3.
 
 use alloc::{vec, vec::Vec};
 
@@ -16,7 +16,8 @@ pub(super) const WR: u8 = 2;
 pub(super) const RW: u8 = 4;
 pub(super) const PROCESS: u8 = 8;
 pub(super) const REALTIME: u8 = 16;
-/// Marks an edge from a node that represents several transactions. It has the same dependency as the edge before.
+/// Marks an edge from a node that represents several transactions. It has the same dependency as the edge
+/// before.
 pub(super) const SAME: u8 = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +29,8 @@ enum Class {
     Item,
 }
 
-/// A kind of cycle: its class, and the additional edges (within a process or in real time) of which it needs one.
+/// A kind of cycle: its class, and the additional edges (within a process or in real time) of which it needs
+/// one.
 #[derive(Clone, Copy, Debug)]
 struct Kind {
     anomaly: Anomaly,
@@ -162,8 +164,8 @@ pub(super) fn find(edges: &[Edge], txns: usize, nodes: usize, options: Options) 
             if shown[component] & lesser(kind.class) != 0 {
                 continue;
             }
-            // Snapshot isolation also forbids closed walks that pass a transaction twice (Cerone and Gotsman, JACM
-            // 2018, §4). But a walk that goes twice around a cycle with one rw edge adds no information.
+            // Snapshot isolation also forbids closed walks that pass a transaction twice (Cerone and Gotsman,
+            // JACM 2018, §4). But a walk that goes twice around a cycle with one rw edge adds no information.
             let is_walk_enough =
                 kind.class == Class::Nonadjacent && shown[component] & lesser(Class::Single) == 0;
             let is_wanted = |walk: &[usize]| is_walk_enough || is_simple(&part, txns, walk);
@@ -179,8 +181,8 @@ pub(super) fn find(edges: &[Edge], txns: usize, nodes: usize, options: Options) 
 }
 
 impl Cycles {
-    /// Converts each cycle to steps between transactions. `txns` is the number of transactions, and `why` explains an
-    /// edge between operations.
+    /// Converts each cycle to steps between transactions. `txns` is the number of transactions, and `why`
+    /// explains an edge between operations.
     pub(super) fn told<K, V>(
         self,
         txns: usize,

@@ -8,10 +8,10 @@ use super::{
 
 /// The transactions that come after each version, as groups whose inner order is unknown.
 ///
-/// An edge from each earlier transaction to every member would be too many. So the members of a larger group get a
-/// chain of additional nodes. Each of these leads to one member and to the next node. A second chain runs in the
-/// opposite direction. A member that comes before all others leads to the node before its own, and to the one after
-/// it.
+/// An edge from each earlier transaction to every member would be too many. So the members of a larger group
+/// get a chain of additional nodes. Each of these leads to one member and to the next node. A second chain
+/// runs in the opposite direction. A member that comes before all others leads to the node before its own,
+/// and to the one after it.
 #[derive(Debug)]
 pub(super) struct Fans {
     /// The members with the causes of their edges. Each group is sorted by transaction, without duplicates.
@@ -24,7 +24,8 @@ pub(super) struct Fans {
 }
 
 impl Fans {
-    /// Creates groups from triples of group, transaction and cause. Additional nodes are numbered from `nodes` on.
+    /// Creates groups from triples of group, transaction and cause. Additional nodes are numbered from
+    /// `nodes` on.
     pub(super) fn new(groups: usize, mut members: Vec<(u32, u32, u32)>, nodes: usize) -> Self {
         members.sort_unstable();
         let mut starts = Vec::with_capacity(groups + 1);

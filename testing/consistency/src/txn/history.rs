@@ -45,8 +45,8 @@ pub enum ListOp<K, V> {
 pub enum RegisterOp<K, V> {
     /// Writes the register with this key.
     Write(K, V),
-    /// Reads the register with this key; `None` is the initial value. Reads of transactions that did not commit are
-    /// ignored.
+    /// Reads the register with this key; `None` is the initial value. Reads of transactions that did not
+    /// commit are ignored.
     Read(K, Option<V>),
 }
 
@@ -126,8 +126,8 @@ impl<O> Transaction<O> {
     }
 }
 
-/// Transactions, ordered by invocation. Use a [`HistoryBuilder`](super::HistoryBuilder) to create a history, or
-/// [`History::from_sessions`].
+/// Transactions, ordered by invocation. Use a [`HistoryBuilder`](super::HistoryBuilder) to create a history,
+/// or [`History::from_sessions`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History<O> {
     pub(super) transactions: Vec<Transaction<O>>,
@@ -154,7 +154,8 @@ impl<O> History<O> {
         self.transactions.get(id.index())
     }
 
-    /// The same transactions without their operations. Checks that do not need operations are compiled only once.
+    /// The same transactions without their operations. Checks that do not need operations are compiled only
+    /// once.
     pub(super) fn outline(&self) -> History<()> {
         let outline = |txn: &Transaction<O>| Transaction {
             process: txn.process,
@@ -183,8 +184,8 @@ impl<O> History<O> {
         self
     }
 
-    /// Creates a history of committed transactions. Each session is in order, and the order between sessions is
-    /// unknown.
+    /// Creates a history of committed transactions. Each session is in order, and the order between sessions
+    /// is unknown.
     ///
     /// # Errors
     /// If there are more than [`TRANSACTIONS_MAX`](Self::TRANSACTIONS_MAX).

@@ -9,8 +9,8 @@ use super::history::TxnId;
 
 type Table<K, V> = HashMap<K, V, BuildHasherDefault<SipHasher13>>;
 
-/// The same value is written to a key twice, so reads cannot distinguish the two writes. Such a history cannot be
-/// checked.
+/// The same value is written to a key twice, so reads cannot distinguish the two writes. Such a history
+/// cannot be checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("{first} and {second} write the same value to the same key, but writes must be unique")]
 pub struct Ambiguous {

@@ -1,7 +1,7 @@
 use core::fmt;
 
-/// An isolation level for which checking a history of registers is NP-complete: Biswas and Enea, *On the Complexity
-/// of Checking Transactional Consistency*, OOPSLA 2019, §2.
+/// An isolation level for which checking a history of registers is NP-complete: Biswas and Enea, *On the
+/// Complexity of Checking Transactional Consistency*, OOPSLA 2019, §2.
 ///
 /// As for a [`Level`](super::Level), there must be a total commit order that extends the session order and
 /// puts writers before their readers. Each transaction reads its own writes and a *snapshot*, which is the
@@ -19,7 +19,8 @@ pub enum Isolation {
     StrongSnapshotIsolation,
     /// Every earlier commit.
     Serializable,
-    /// Like `Serializable`. In addition, a transaction that ends before another is invoked also commits before it.
+    /// Like `Serializable`. In addition, a transaction that ends before another is invoked also commits
+    /// before it.
     StrictSerializable,
 }
 
@@ -63,7 +64,8 @@ impl Isolation {
         !matches!(self, Self::Serializable | Self::StrictSerializable)
     }
 
-    /// Whether two writers of one key exclude each other: the later one starts after the earlier one has committed.
+    /// Whether two writers of one key exclude each other: the later one starts after the earlier one has
+    /// committed.
     pub(super) const fn is_exclusive(self) -> bool {
         matches!(self, Self::SnapshotIsolation | Self::StrongSnapshotIsolation)
     }

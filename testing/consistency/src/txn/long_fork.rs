@@ -1,6 +1,6 @@
-//! Jepsen's long fork workload: keys that are written once and read in groups. Parallel snapshot isolation allows
-//! long forks, and snapshot isolation does not (Sovran et al., *Transactional Storage for Geo-Replicated Systems*,
-//! SOSP 2011, §3).
+//! Jepsen's long fork workload: keys that are written once and read in groups. Parallel snapshot isolation
+//! allows long forks, and snapshot isolation does not (Sovran et al., *Transactional Storage for
+//! Geo-Replicated Systems*, SOSP 2011, §3).
 
 use alloc::{vec, vec::Vec};
 use core::{
@@ -81,9 +81,9 @@ impl<K: Display> Display for LongForkFinding<K> {
 
 /// Finds long forks. Each transaction must write a single key, or read all keys of a group.
 ///
-/// Each key is written at most once. So if all reads of a group see one order of writes, then of any two reads, one
-/// sees everything that the other does. Every finding is real, and violates prefix consistency and snapshot
-/// isolation. The time is that of sorting the reads of each group. The options have no effect here.
+/// Each key is written at most once. So if all reads of a group see one order of writes, then of any two
+/// reads, one sees everything that the other does. Every finding is real, and violates prefix consistency and
+/// snapshot isolation. The time is that of sorting the reads of each group. The options have no effect here.
 ///
 /// # Errors
 /// If a transaction has another form, if a key is written twice, or if groups overlap.

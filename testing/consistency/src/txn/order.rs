@@ -18,8 +18,8 @@ pub(super) fn process_edges(history: &History<()>, is_live: &[bool], kind: u8, e
 }
 
 /// Adds edges that imply all of real time. Each transaction comes after the *frontier* at its invocation. The
-/// frontier has the transactions that have ended, except those that ended before another one in it was invoked. It is
-/// never larger than the number of processes.
+/// frontier has the transactions that have ended, except those that ended before another one in it was
+/// invoked. It is never larger than the number of processes.
 pub(super) fn realtime_edges(history: &History<()>, is_live: &[bool], kind: u8, edges: &mut Vec<Edge>) {
     if !history.has_real_time {
         return;

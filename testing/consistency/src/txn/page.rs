@@ -1,5 +1,5 @@
-//! Draws anomalies as an HTML page. Each has a row with its transactions. For a cycle, the row says what leads from
-//! one to the next.
+//! Draws anomalies as an HTML page. Each has a row with its transactions. For a cycle, the row says what
+//! leads from one to the next.
 
 use alloc::{format, string::String, vec, vec::Vec};
 use core::fmt::Display;
@@ -19,7 +19,8 @@ use crate::{
 const BODY: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 
-/// The largest number of findings, the largest number of operations per transaction, and their largest length.
+/// The largest number of findings, the largest number of operations per transaction, and their largest
+/// length.
 const FINDINGS_MAX: usize = 100;
 const OPERATIONS_MAX: usize = 24;
 const OPERATION_MAX: usize = 60;

@@ -1,5 +1,5 @@
-//! Infers the order of writes from reads of registers to which each value is written only once: Kingsbury and Alvaro,
-//! *Elle: Inferring Isolation Anomalies from Experimental Observations*, VLDB 2020, §5.2.
+//! Infers the order of writes from reads of registers to which each value is written only once: Kingsbury and
+//! Alvaro, *Elle: Inferring Isolation Anomalies from Experimental Observations*, VLDB 2020, §5.2.
 
 use alloc::vec::Vec;
 use core::hash::Hash;
@@ -26,15 +26,16 @@ pub(super) struct Write<'a, V> {
     pub(super) version: u32,
 }
 
-/// The last value that a transaction writes to a key. Earlier writes of the same transaction create no version.
+/// The last value that a transaction writes to a key. Earlier writes of the same transaction create no
+/// version.
 #[derive(Debug)]
 pub(super) struct Version {
     pub(super) key: u32,
     pub(super) txn: u32,
     /// The last write.
     pub(super) last: u32,
-    /// The version that the transaction read before its first write of the key; `NONE` if there is none, or if it did
-    /// not commit.
+    /// The version that the transaction read before its first write of the key; `NONE` if there is none, or
+    /// if it did not commit.
     pub(super) base: u32,
 }
 
@@ -232,14 +233,15 @@ impl<K: Clone, V: Clone> Registers<'_, K, V> {
 
 /// Checks a read-write register workload for anomalies, using the dependencies that its reads reveal.
 ///
-/// The reader of a value depends on its writer. The order of two values of a key is often unknown. The initial value
-/// comes before all others, and a value that a transaction reads comes before the one that it then writes. (Otherwise
-/// writer and reader would each come before the other, which read committed forbids.) [`Options::sequential_keys`]
-/// and [`Options::linearizable_keys`] also use sessions and real time. Every anomaly is real, if these assumptions
-/// are true. If values were written without reading the key first, a report without anomalies proves nothing.
+/// The reader of a value depends on its writer. The order of two values of a key is often unknown. The
+/// initial value comes before all others, and a value that a transaction reads comes before the one that it
+/// then writes. (Otherwise writer and reader would each come before the other, which read committed forbids.)
+/// [`Options::sequential_keys`] and [`Options::linearizable_keys`] also use sessions and real time. Every
+/// anomaly is real, if these assumptions are true. If values were written without reading the key first, a
+/// report without anomalies proves nothing.
 ///
-/// Without cycles, the time and memory are linear in the length of the history. With one of these options, they also
-/// grow with the number of concurrent transactions.
+/// Without cycles, the time and memory are linear in the length of the history. With one of these options,
+/// they also grow with the number of concurrent transactions.
 ///
 /// # Errors
 /// If a value is written to a key twice.

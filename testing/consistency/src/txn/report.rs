@@ -12,15 +12,15 @@ use super::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Options {
-    /// How many edges the search for cycles may visit. Beyond that, the report is [truncated](Report::is_truncated):
-    /// there is a cycle, but some kinds may be missing.
+    /// How many edges the search for cycles may visit. Beyond that, the report is
+    /// [truncated](Report::is_truncated): there is a cycle, but some kinds may be missing.
     pub edges_max: u64,
-    /// For registers: assumes that each key is sequentially consistent on its own. So if a process uses two versions
-    /// of a key, their order is known. Anomalies then violate the isolation *or* this assumption.
+    /// For registers: assumes that each key is sequentially consistent on its own. So if a process uses two
+    /// versions of a key, their order is known. Anomalies then violate the isolation *or* this assumption.
     pub sequential_keys: bool,
-    /// For registers: assumes that each key is linearizable on its own. So if one transaction ended before another
-    /// began, the order of the versions that they used is known. Without real time, only sessions give an order.
-    /// Anomalies then violate the isolation *or* this assumption.
+    /// For registers: assumes that each key is linearizable on its own. So if one transaction ended before
+    /// another began, the order of the versions that they used is known. Without real time, only sessions
+    /// give an order. Anomalies then violate the isolation *or* this assumption.
     pub linearizable_keys: bool,
 }
 
@@ -137,7 +137,8 @@ impl<K: Clone, V: Clone> Findings<'_, K, V> {
     }
 }
 
-/// The operations or transactions that show an anomaly. Operations are numbered from 0 within their transaction.
+/// The operations or transactions that show an anomaly. Operations are numbered from 0 within their
+/// transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Evidence<K, V> {
@@ -174,8 +175,8 @@ pub enum Evidence<K, V> {
         /// The second value.
         other: V,
     },
-    /// Two transactions that changed a key. For a dirty update, the first one aborted and the second one changed its
-    /// version. For a lost update, both changed the same version.
+    /// Two transactions that changed a key. For a dirty update, the first one aborted and the second one
+    /// changed its version. For a lost update, both changed the same version.
     Updates {
         /// The key.
         key: K,
@@ -188,7 +189,8 @@ pub enum Evidence<K, V> {
     Versions {
         /// The key.
         key: K,
-        /// Each value would come before the next, and the last one before the first. `None` is the initial value.
+        /// Each value would come before the next, and the last one before the first. `None` is the initial
+        /// value.
         versions: Vec<Option<V>>,
     },
     /// A cycle of dependencies. Each step begins where the last one ended.

@@ -2,7 +2,8 @@ use alloc::{vec, vec::Vec};
 
 use super::graph::{Components, Graph};
 
-/// Decides which closed walks to find. It is an automaton with eight states, whose input is the kinds of edges.
+/// Decides which closed walks to find. It is an automaton with eight states, whose input is the kinds of
+/// edges.
 pub(super) trait Rule {
     /// The state after the first edge; `None` if a walk may not begin with it.
     fn first(&self, kind: u8) -> Option<u8>;

@@ -124,8 +124,8 @@ fn facts<K, V, O>(registers: &Registers<'_, K, V>, history: &History<O>, options
     known
 }
 
-/// The first and the last version that each committed transaction uses. Versions of aborted or unknown writers are
-/// skipped.
+/// The first and the last version that each committed transaction uses. Versions of aborted or unknown
+/// writers are skipped.
 fn touches<K, V, O>(registers: &Registers<'_, K, V>, history: &History<O>) -> Vec<Touch> {
     let txns = history.transactions();
     let of_live = |version: u32| {
@@ -156,8 +156,9 @@ fn touches<K, V, O>(registers: &Registers<'_, K, V>, history: &History<O>) -> Ve
     touches
 }
 
-/// If one transaction begins after another has ended, it uses the same version or a later one. It is enough to
-/// compare it with the transactions that have ended, except those that ended before another of these began.
+/// If one transaction begins after another has ended, it uses the same version or a later one. It is enough
+/// to compare it with the transactions that have ended, except those that ended before another of these
+/// began.
 fn in_real_time<O>(touches: &[Touch], history: &History<O>, add: &mut impl FnMut(u32, u32)) {
     let txn = |touch: &Touch| &history.transactions()[touch.txn as usize];
     let mut events = Vec::with_capacity(touches.len() * 2);
@@ -189,7 +190,8 @@ struct Reduction {
     backwards: Graph,
     /// Versions from this number on are initial.
     initial: usize,
-    /// For each version, the length of the longest path from a version that has only an initial one before it.
+    /// For each version, the length of the longest path from a version that has only an initial one before
+    /// it.
     depth: Vec<u32>,
     /// For each version, the last one for which it was visited.
     looked_at: Vec<u32>,

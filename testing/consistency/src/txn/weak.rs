@@ -10,12 +10,12 @@ use super::{
     weak_input::WeakInput,
 };
 
-/// An isolation level that is weaker than serializability and can be checked in polynomial time: Biswas and Enea, *On
-/// the Complexity of Checking Transactional Consistency*, OOPSLA 2019, §2.
+/// An isolation level that is weaker than serializability and can be checked in polynomial time: Biswas and
+/// Enea, *On the Complexity of Checking Transactional Consistency*, OOPSLA 2019, §2.
 ///
-/// There must be a total commit order that contains the order of each session, and has writers before their readers.
-/// If a transaction reads a key from t₁ and *sees* another writer t₂ of this key, then t₂ commits before t₁. The
-/// levels differ in which transactions a reader sees.
+/// There must be a total commit order that contains the order of each session, and has writers before their
+/// readers. If a transaction reads a key from t₁ and *sees* another writer t₂ of this key, then t₂ commits
+/// before t₁. The levels differ in which transactions a reader sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Level {
     /// The transactions from which it has read before.
@@ -35,8 +35,8 @@ impl Level {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WeakOptions {
-    /// How many edges to visit in order to find *short* cycles. This does not affect verdicts: beyond the limit, the
-    /// report just contains any cycle.
+    /// How many edges to visit in order to find *short* cycles. This does not affect verdicts: beyond the
+    /// limit, the report just contains any cycle.
     pub edges_max: u64,
 }
 
@@ -157,8 +157,8 @@ pub struct WeakReport<K> {
 /// Checks a history of register transactions against a weak isolation level. The verdict is exact.
 ///
 /// This has the best known running time (Møldrup and Pavlogiannis, *AWDIT: An Optimal Weak Database Isolation
-/// Tester*, PLDI 2025). With n operations and k sessions, it is O(n^1.5) for read committed and read atomic, and
-/// O(n·k) times a binary search for causal.
+/// Tester*, PLDI 2025). With n operations and k sessions, it is O(n^1.5) for read committed and read atomic,
+/// and O(n·k) times a binary search for causal.
 ///
 /// # Errors
 /// If a value is written to a key twice.
@@ -304,7 +304,10 @@ impl<K: fmt::Display> fmt::Display for WeakViolation<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ThinAir { reader, op, key } => {
-                write!(f, "thin-air read: operation {op} of {reader} reads a value of {key} that was never written")
+                write!(
+                    f,
+                    "thin-air read: operation {op} of {reader} reads a value of {key} that was never written"
+                )
             }
             Self::AbortedRead { reader, op, key, writer } => {
                 write!(f, "aborted read: operation {op} of {reader} reads {key} from {writer}, which aborted")

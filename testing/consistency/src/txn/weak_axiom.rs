@@ -1,5 +1,5 @@
-//! The commit order that each level demands. For each read, it adds only as many edges as are needed to imply the
-//! others.
+//! The commit order that each level demands. For each read, it adds only as many edges as are needed to imply
+//! the others.
 
 use alloc::{vec, vec::Vec};
 
@@ -14,8 +14,8 @@ pub(super) const SESSION: u8 = 1;
 pub(super) const READ: u8 = 2;
 pub(super) const FORCED: u8 = 4;
 
-/// The reader sees `earlier`, which writes the same key as the transaction from which it reads. So `earlier` commits
-/// before that one.
+/// The reader sees `earlier`, which writes the same key as the transaction from which it reads. So `earlier`
+/// commits before that one.
 fn force(
     input: &WeakInput,
     earlier: u32,
@@ -45,12 +45,13 @@ struct Nearest {
     other: u32,
 }
 
-/// Read committed (Biswas and Enea, §2.2): if a transaction reads from t₂ and then a key that t₂ writes from t₁, t₂ commits before t₁.
+/// Read committed (Biswas and Enea, §2.2): if a transaction reads from t₂ and then a key that t₂ writes from
+/// t₁, t₂ commits before t₁.
 ///
-/// This goes backwards through the reads of a transaction. At the first read from t₂, it adds an edge for each key
-/// that t₂ writes, to the writer of the nearest later read from another transaction. That writer's own edge leads to
-/// the next one, so one edge per key is enough. It iterates over the keys that t₂ writes or over those that the
-/// transaction reads, whichever are fewer. This gives O(n^1.5).
+/// This goes backwards through the reads of a transaction. At the first read from t₂, it adds an edge for
+/// each key that t₂ writes, to the writer of the nearest later read from another transaction. That writer's
+/// own edge leads to the next one, so one edge per key is enough. It iterates over the keys that t₂ writes or
+/// over those that the transaction reads, whichever are fewer. This gives O(n^1.5).
 pub(super) fn read_committed_edges(
     input: &WeakInput,
     edges: &mut Vec<Edge>,
@@ -113,8 +114,8 @@ impl SortedWrites {
         Self { ranges, all }
     }
 
-    /// Calls `each` for each key that this transaction writes and that is in `others`, and perhaps for more of its
-    /// keys.
+    /// Calls `each` for each key that this transaction writes and that is in `others`, and perhaps for more
+    /// of its keys.
     fn each_common(&self, txn: u32, others: &[u32], mut each: impl FnMut(u32)) {
         let Some(range) = self.ranges.get(txn as usize) else { return };
         let own = &self.all[range.clone()];
@@ -126,9 +127,9 @@ impl SortedWrites {
     }
 }
 
-/// Read atomic (Biswas and Enea, §2.2): if a transaction reads a key from t₁, then every other writer of the key that
-/// comes before it in its session, or from which it reads, commits before t₁. Of the session, the latest writer is
-/// enough.
+/// Read atomic (Biswas and Enea, §2.2): if a transaction reads a key from t₁, then every other writer of the
+/// key that comes before it in its session, or from which it reads, commits before t₁. Of the session, the
+/// latest writer is enough.
 pub(super) fn read_atomic_edges(
     input: &WeakInput,
     edges: &mut Vec<Edge>,
@@ -232,7 +233,8 @@ impl Pasts {
         self.free.push(self.row[txn as usize]);
     }
 
-    /// Everything that leads to `from` also leads to `to`, and so does `from` itself. It is the `nth` of its session.
+    /// Everything that leads to `from` also leads to `to`, and so does `from` itself. It is the `nth` of its
+    /// session.
     fn join(&mut self, from: u32, to: u32, session: usize, nth: u32) {
         let (from_at, to_at) = (self.range(from).start, self.range(to).start);
         for at in 0..self.width {
@@ -245,8 +247,8 @@ impl Pasts {
     }
 }
 
-/// Causal consistency (Biswas and Enea, §2.2): if a transaction reads a key from t₁, then every other writer of the
-/// key that leads to the reader commits before t₁. Of each session, the latest such writer is enough.
+/// Causal consistency (Biswas and Enea, §2.2): if a transaction reads a key from t₁, then every other writer
+/// of the key that leads to the reader commits before t₁. Of each session, the latest such writer is enough.
 pub(super) fn causal_edges(
     input: &WeakInput,
     graph: &Graph,

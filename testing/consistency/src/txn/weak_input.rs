@@ -149,7 +149,8 @@ impl WeakInput {
         Ok((input, interned.keys))
     }
 
-    /// Checks one read by the axioms of every level (Møldrup and Pavlogiannis, *AWDIT*, PLDI 2025, read consistency).
+    /// Checks one read by the axioms of every level (Møldrup and Pavlogiannis, *AWDIT*, PLDI 2025, read
+    /// consistency).
     fn see(&mut self, history: &History<()>, writes: &[Write], read: &Read) {
         let Read { reader, op, key, .. } = *read;
         let place = op as usize;

@@ -7,11 +7,12 @@ use crate::{
     spec::{Access, RegisterRet, Registers},
 };
 
-/// A history of registers in which each value is written to its key at most once. So each read has a known write from
-/// which it *reads*. Causal models and session guarantees need this.
+/// A history of registers in which each value is written to its key at most once. So each read has a known
+/// write from which it *reads*. Causal models and session guarantees need this.
 ///
-/// Writes with an unknown outcome count as executed. This changes no verdict: such a write is the last operation of
-/// its process, and puts nothing in order unless it was read. Reads with an unknown outcome are ignored.
+/// Writes with an unknown outcome count as executed. This changes no verdict: such a write is the last
+/// operation of its process, and puts nothing in order unless it was read. Reads with an unknown outcome are
+/// ignored.
 #[derive(Clone, Debug)]
 pub struct RegisterHistory {
     /// The operations, grouped by process, each in its own order.
@@ -59,8 +60,8 @@ impl RegisterHistory {
     /// Finds the write from which each read returned its value.
     ///
     /// # Errors
-    /// If a process has two operations open at once, if two writes of a key have the same value, if a write has the
-    /// initial value, or if a result does not fit its operation.
+    /// If a process has two operations open at once, if two writes of a key have the same value, if a write
+    /// has the initial value, or if a result does not fit its operation.
     pub fn new<K: Ord + Hash, V: Ord + Hash>(
         spec: &Registers<K, V>,
         history: &History<Access<K, V>, RegisterRet<V>>,

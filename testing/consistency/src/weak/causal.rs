@@ -30,9 +30,10 @@ impl CausalModel {
 }
 
 impl RegisterHistory {
-    /// Checks the history for a model. CC takes O(operations × processes). CCv takes additional time for each read,
-    /// in proportion to the writers of its key. PRAM and CM take the time of CC for each process, multiplied by the
-    /// length of the longest series of conclusions. That is usually short, but O(n³) in total at worst.
+    /// Checks the history for a model. CC takes O(operations × processes). CCv takes additional time for each
+    /// read, in proportion to the writers of its key. PRAM and CM take the time of CC for each process,
+    /// multiplied by the length of the longest series of conclusions. That is usually short, but O(n³) in
+    /// total at worst.
     ///
     /// # Errors
     /// Returns the first bad pattern that was found.
@@ -79,12 +80,12 @@ impl RegisterHistory {
         clocks
     }
 
-    /// Checks CC (§5, table 3). Also returns the conflicts: pairs of writes of which the first is causally before a
-    /// read from the second.
+    /// Checks CC (§5, table 3). Also returns the conflicts: pairs of writes of which the first is causally
+    /// before a read from the second.
     ///
-    /// For each process, only its latest write before a read matters, because the earlier ones are before the latest.
-    /// Along the reads of one process, this latest write only moves forward. So finding it takes linear time in the
-    /// number of writes, once per process.
+    /// For each process, only its latest write before a read matters, because the earlier ones are before the
+    /// latest. Along the reads of one process, this latest write only moves forward. So finding it takes
+    /// linear time in the number of writes, once per process.
     fn check_co(&self) -> Result<(Clocks, Vec<(u32, u32)>), BadPattern> {
         let clocks = self.causal_order()?;
         let mut conflicts = Vec::new();

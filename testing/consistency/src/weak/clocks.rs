@@ -1,7 +1,7 @@
 use alloc::{vec, vec::Vec};
 
-/// For each operation, how many operations of each process come before it, including itself. Every relation here
-/// contains the order within each process. So these numbers describe completely what comes before.
+/// For each operation, how many operations of each process come before it, including itself. Every relation
+/// here contains the order within each process. So these numbers describe completely what comes before.
 pub(crate) struct Clocks {
     width: usize,
     cells: Vec<u32>,

@@ -35,9 +35,9 @@ struct Known<V> {
     reads: BTreeMap<u64, (OpId, usize, V)>,
 }
 
-/// Checks eventual convergence, as far as a finite history can show it (Vogels, *Eventually Consistent*, CACM 2009).
-/// After the last write to a key has returned, the last reads of all processes must agree. Only reads that were
-/// invoked after that return count. Values need not be unique.
+/// Checks eventual convergence, as far as a finite history can show it (Vogels, *Eventually Consistent*, CACM
+/// 2009). After the last write to a key has returned, the last reads of all processes must agree. Only reads
+/// that were invoked after that return count. Values need not be unique.
 ///
 /// A [`Divergence`] is not a proof: the history may have ended before the replicas had time to converge.
 ///

@@ -54,8 +54,8 @@ impl Graph {
         if order.len() == self.len() { Ok(order) } else { Err(self.cycle(&missing)) }
     }
 
-    /// Every node with a missing predecessor has one that is also missing a predecessor. So going back must lead to a
-    /// cycle.
+    /// Every node with a missing predecessor has one that is also missing a predecessor. So going back must
+    /// lead to a cycle.
     fn cycle(&self, missing: &[u32]) -> Vec<u32> {
         let is_left = |node: u32| missing[node as usize] > 0;
         let mut before = vec![NONE; self.len()];

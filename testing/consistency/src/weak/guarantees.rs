@@ -1,5 +1,5 @@
-/// A session guarantee (Terry, Demers, Petersen, Spreitzer, Theimer and Welch, *Session Guarantees for Weakly Consistent
-/// Replicated Data*, PDIS 1994, §3).
+/// A session guarantee (Terry, Demers, Petersen, Spreitzer, Theimer and Welch, *Session Guarantees for Weakly
+/// Consistent Replicated Data*, PDIS 1994, §3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Guarantee {
     /// A read sees the earlier writes of its session.

@@ -4,8 +4,9 @@ use thiserror::Error;
 
 use crate::history::OpId;
 
-/// Why a history is not causal: the bad patterns of Bouajjani, Enea, Guerraoui and Hamza, *On Verifying Causal Consistency*,
-/// POPL 2017, table 3. *co* is the causal order, the closure of each process's own order and of *reads-from*.
+/// Why a history is not causal: the bad patterns of Bouajjani, Enea, Guerraoui and Hamza, *On Verifying
+/// Causal Consistency*, POPL 2017, table 3. *co* is the causal order, the closure of each process's own order
+/// and of *reads-from*.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum BadPattern {
@@ -21,7 +22,8 @@ pub enum BadPattern {
         /// Each operation is before the next, and the last one before the first.
         cycle: Vec<OpId>,
     },
-    /// `WriteCOInitRead`: a read returned the initial value, although a write of the key is causally before it.
+    /// `WriteCOInitRead`: a read returned the initial value, although a write of the key is causally before
+    /// it.
     #[error("{read} reads the initial value although {write} is causally before it")]
     WriteCoInitRead {
         /// The write.
@@ -39,14 +41,15 @@ pub enum BadPattern {
         /// The read.
         read: OpId,
     },
-    /// `CyclicCF`: no single order of all writes explains all reads. For each read, the other writes of its key in
-    /// its causal past must come before the one that it returned.
+    /// `CyclicCF`: no single order of all writes explains all reads. For each read, the other writes of its
+    /// key in its causal past must come before the one that it returned.
     #[error("the causal order and the conflicts form a cycle: {}", Chain(.cycle))]
     CyclicCf {
         /// Each operation is before the next, and the last one before the first.
         cycle: Vec<OpId>,
     },
-    /// `WriteHBInitRead`: a process read the initial value, although it must have seen a write of the key before.
+    /// `WriteHBInitRead`: a process read the initial value, although it must have seen a write of the key
+    /// before.
     #[error("for process {process}, {write} is before {read}, which reads the initial value")]
     WriteHbInitRead {
         /// The process.

@@ -50,13 +50,14 @@ pub struct Stuck {
     pub waiting: Vec<OpId>,
 }
 
-/// A search for a legal order of all operations that keeps the order within each process (Lamport, *How to Make a
-/// Multiprocessor Computer That Correctly Executes Multiprocess Programs*, IEEE Trans. Comput. 1979). It works in
-/// steps, is deterministic, and can continue after any step.
+/// A search for a legal order of all operations that keeps the order within each process (Lamport, *How to
+/// Make a Multiprocessor Computer That Correctly Executes Multiprocess Programs*, IEEE Trans. Comput. 1979).
+/// It works in steps, is deterministic, and can continue after any step.
 ///
-/// Unlike linearizability, sequential consistency is not local (Herlihy and Wing, TOPLAS 1990, §3.3), so all keys are
-/// searched together. The memo stores the position of each process and the state. So for n operations of p processes,
-/// a search takes at most about (n / p)ᵖ steps per state. The problem is NP-complete (Gibbons and Korach, 1997).
+/// Unlike linearizability, sequential consistency is not local (Herlihy and Wing, TOPLAS 1990, §3.3), so all
+/// keys are searched together. The memo stores the position of each process and the state. So for n
+/// operations of p processes, a search takes at most about (n / p)ᵖ steps per state. The problem is
+/// NP-complete (Gibbons and Korach, 1997).
 pub struct Sequencer<'a, S: Nondeterministic> {
     spec: &'a S,
     history: &'a History<S::Op, S::Ret>,
@@ -191,8 +192,8 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
         self.lanes[process].get(self.here.places[process] as usize).copied()
     }
 
-    /// The states after the next operation of a process. For a pending operation, only those that differ from the
-    /// current state.
+    /// The states after the next operation of a process. For a pending operation, only those that differ from
+    /// the current state.
     fn step_all(&self, process: usize, states: &mut Vec<S::State>) {
         let Some((id, key)) = self.next(process) else { return };
         let Some(operation) = self.history.get(id) else { return };

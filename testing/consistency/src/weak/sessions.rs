@@ -1,10 +1,10 @@
 //! Checks session guarantees when only the values of reads are known.
 //!
-//! For each of its reads, a session sees some order of writes, in which the read returns the last write of its key.
-//! With monotonic reads, there is a single order for all reads, along which the session moves. The guarantees say
-//! which writes must come before others in it. To decide whether such an order exists, this uses the closure that
-//! `view.rs` describes. Here it works on any partial order, because without monotonic writes, not even the writes of
-//! one process form a chain.
+//! For each of its reads, a session sees some order of writes, in which the read returns the last write of
+//! its key. With monotonic reads, there is a single order for all reads, along which the session moves. The
+//! guarantees say which writes must come before others in it. To decide whether such an order exists, this
+//! uses the closure that `view.rs` describes. Here it works on any partial order, because without monotonic
+//! writes, not even the writes of one process form a chain.
 
 use alloc::{collections::BTreeSet, vec, vec::Vec};
 use core::ops::Range;
@@ -16,8 +16,9 @@ use super::{
     pattern::BadPattern,
 };
 
-/// Each operation has four nodes: itself, and one in each of three chains along its process. The chains contain
-/// earlier writes, later writes and earlier reads. So "all of those before" takes only one edge per operation.
+/// Each operation has four nodes: itself, and one in each of three chains along its process. The chains
+/// contain earlier writes, later writes and earlier reads. So "all of those before" takes only one edge per
+/// operation.
 const WRITTEN: u32 = 1;
 const TO_WRITE: u32 = 2;
 const WAS_READ: u32 = 3;
@@ -27,9 +28,9 @@ impl RegisterHistory {
     /// set of guarantees, a read must return a value that was written, and not one that its own session
     /// writes later.
     ///
-    /// Read your writes, monotonic reads and monotonic writes together are PRAM. All four are causal memory, CM
-    /// (Brzezinski, Sobaniec and Wawrzyniak, *From Session Causality to Causal Consistency*, PDP 2004). This takes at
-    /// least O(n²). For all four, [`CausalModel::CausalMemory`](crate::CausalModel) is faster.
+    /// Read your writes, monotonic reads and monotonic writes together are PRAM. All four are causal memory,
+    /// CM (Brzezinski, Sobaniec and Wawrzyniak, *From Session Causality to Causal Consistency*, PDP 2004).
+    /// This takes at least O(n²). For all four, [`CausalModel::CausalMemory`](crate::CausalModel) is faster.
     ///
     /// # Errors
     /// Returns the contradiction: `ThinAirRead`, `WriteHbInitRead` or `CyclicHb`.

@@ -1,10 +1,10 @@
 //! Measures how stale the reads of registers are. Each value must be written only once.
 //!
-//! A history is *k-atomic* if some order of its operations keeps real time, and each read returns one of the last k
-//! written values (Aiyer, Alvisi and Bazzi, *On the availability of non-strict quorum systems*, DISC 2005). It is
-//! *Δ-atomic* if it becomes linearizable when each read may begin earlier by Δ (Golab, Li and Shah, *Analyzing
-//! consistency properties for fun and profit*, PODC 2011, §3). A linearizable history is 1-atomic, and Δ-atomic for Δ
-//! = 0.
+//! A history is *k-atomic* if some order of its operations keeps real time, and each read returns one of the
+//! last k written values (Aiyer, Alvisi and Bazzi, *On the availability of non-strict quorum systems*, DISC
+//! 2005). It is *Δ-atomic* if it becomes linearizable when each read may begin earlier by Δ (Golab, Li and
+//! Shah, *Analyzing consistency properties for fun and profit*, PODC 2011, §3). A linearizable history is
+//! 1-atomic, and Δ-atomic for Δ = 0.
 
 mod backward;
 mod row;
@@ -29,8 +29,8 @@ pub enum Staleness {
         /// The history is k-atomic for this k. If `at_least` is smaller, the steps did not suffice; see
         /// [`exact`](Self::exact).
         at_most: usize,
-        /// The history becomes linearizable if each read may begin earlier by this many events, and not by fewer. An
-        /// event is a call or a return.
+        /// The history becomes linearizable if each read may begin earlier by this many events, and not by
+        /// fewer. An event is a call or a return.
         events: u64,
     },
     /// A read returned a value that was written only later. This is not staleness.
@@ -86,17 +86,18 @@ impl fmt::Display for Staleness {
 
 /// Measures how stale the reads of a history are.
 ///
-/// To decide 1-atomicity, and by how many events reads are late, takes O(n log² n). 2-atomicity takes polynomial
-/// time: at each point, the search tries at most the writes that are open together, and each choice determines what
-/// comes before it (Golab, Hurwitz and Li, *On the k-atomicity-verification problem*, ICDCS 2013, §4). For larger k,
-/// no polynomial algorithm is known, so this is a search. It orders one write per step, and does at most `steps` of
-/// them. If these do not suffice, the result has [bounds](Staleness::Bounded).
+/// To decide 1-atomicity, and by how many events reads are late, takes O(n log² n). 2-atomicity takes
+/// polynomial time: at each point, the search tries at most the writes that are open together, and each
+/// choice determines what comes before it (Golab, Hurwitz and Li, *On the k-atomicity-verification problem*,
+/// ICDCS 2013, §4). For larger k, no polynomial algorithm is known, so this is a search. It orders one write
+/// per step, and does at most `steps` of them. If these do not suffice, the result has
+/// [bounds](Staleness::Bounded).
 ///
 /// A write with an unknown outcome counts if it was read.
 ///
 /// # Errors
-/// If two writes of a key have the same value, if a write has the initial value, or if a result does not fit its
-/// operation.
+/// If two writes of a key have the same value, if a write has the initial value, or if a result does not fit
+/// its operation.
 pub fn measure_staleness<K: Ord + Hash, V: Ord + Hash>(
     spec: &Registers<K, V>,
     history: &History<Access<K, V>, RegisterRet<V>>,
@@ -122,7 +123,8 @@ struct Cluster {
     id: Option<OpId>,
     /// `None` if the value is never written.
     begin: Option<Instant>,
-    /// The latest time at which the write took effect: its own return, or that of a read that returned its value.
+    /// The latest time at which the write took effect: its own return, or that of a read that returned its
+    /// value.
     end: Instant,
     /// When the reads began.
     reads: Vec<Instant>,
@@ -187,8 +189,8 @@ fn of_key<V>(values: BTreeMap<&V, Cluster>, steps: &mut u64) -> Staleness {
     if let Some(read) = clusters.iter().filter(is_early).filter_map(|cluster| cluster.first).min() {
         return Staleness::Unbounded { read: read.1 };
     }
-    // Remove writes that were not read and may have had no effect. They would only increase the distance between
-    // others.
+    // Remove writes that were not read and may have had no effect. They would only increase the distance
+    // between others.
     clusters.retain(|cluster| cluster.end != Instant::MAX);
     let events = lateness(&clusters);
     if events == 0 {
@@ -214,8 +216,8 @@ fn lateness(clusters: &[Cluster]) -> u64 {
     low
 }
 
-/// Whether the clusters are linearizable if reads begin earlier by this many events. This checks their zones, as in
-/// [`zones`](crate::linear::shortcut::zones).
+/// Whether the clusters are linearizable if reads begin earlier by this many events. This checks their zones,
+/// as in [`zones`](crate::linear::shortcut::zones).
 fn is_atomic(clusters: &[Cluster], earlier: u64) -> bool {
     let earlier = if earlier == 0 { 0 } else { earlier * 2 + 1 };
     let zone = |cluster: &Cluster| {

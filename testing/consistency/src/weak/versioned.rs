@@ -150,8 +150,8 @@ impl VersionedHistory {
         self.covers[at as usize] = writes;
     }
 
-    /// Checks these guarantees exactly. The time for a read is proportional to the versions that it and the previous
-    /// read cover. For each session whose writes it covers, it takes at most the same time again.
+    /// Checks these guarantees exactly. The time for a read is proportional to the versions that it and the
+    /// previous read cover. For each session whose writes it covers, it takes at most the same time again.
     ///
     /// # Errors
     /// Returns the first missing write for each read and each guarantee that it violates.
@@ -193,8 +193,8 @@ impl VersionedHistory {
         if violations.is_empty() { Ok(()) } else { Err(violations) }
     }
 
-    /// Finds a missing write that must be covered because the read covers another one, and returns both. Of each
-    /// session, the latest covered write demands everything that the earlier ones do.
+    /// Finds a missing write that must be covered because the read covers another one, and returns both. Of
+    /// each session, the latest covered write demands everything that the earlier ones do.
     fn missing_before(
         &self,
         guarantee: Guarantee,

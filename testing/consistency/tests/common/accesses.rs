@@ -61,8 +61,8 @@ fn ret(step: Step) -> RegisterRet<u8> {
     if step.0 { RegisterRet::Written } else { RegisterRet::Value(step.2) }
 }
 
-/// Every history of processes with these numbers of operations, on two keys. Each write has its own value. Each read
-/// returns the initial value, one that is written to its key, or one that is never written.
+/// Every history of processes with these numbers of operations, on two keys. Each write has its own value.
+/// Each read returns the initial value, one that is written to its key, or one that is never written.
 pub fn every(sizes: &[usize], mut each: impl FnMut(&[Vec<Step>])) {
     let count: usize = sizes.iter().sum();
     for kinds in 0..4_usize.pow(count as u32) {
@@ -121,9 +121,9 @@ pub fn any(rng: &mut Rng, processes: usize, operations: usize, keys: usize) -> V
 /// A write in flight: its key, its value, and what its process had seen.
 type Sent = (char, u8, Vec<usize>);
 
-/// Simulates processes with one replica each, exactly as weak as the model. Writes arrive in the order of each
-/// process (PRAM) or in causal order. A read returns the value that arrived last (PRAM, CM), the last one in a single
-/// order of all writes (CCv), or any value that no other seen write has replaced (CC).
+/// Simulates processes with one replica each, exactly as weak as the model. Writes arrive in the order of
+/// each process (PRAM) or in causal order. A read returns the value that arrived last (PRAM, CM), the last
+/// one in a single order of all writes (CCv), or any value that no other seen write has replaced (CC).
 pub fn simulated(rng: &mut Rng, model: CausalModel, processes: usize, operations: usize) -> Vec<Vec<Step>> {
     let mut sent: Vec<Vec<Sent>> = vec![Vec::new(); processes];
     let mut seen = vec![vec![0; processes]; processes];
@@ -164,8 +164,8 @@ pub fn simulated(rng: &mut Rng, model: CausalModel, processes: usize, operations
     steps
 }
 
-/// Checks session guarantees by a definition that tries every order of all writes: one order for each read of a
-/// session, or with monotonic reads one for all of them.
+/// Checks session guarantees by a definition that tries every order of all writes: one order for each read of
+/// a session, or with monotonic reads one for all of them.
 pub fn sessions(oracle: &Oracle, guarantees: Guarantees) -> bool {
     let (steps, owner) = (&oracle.steps, &oracle.owner);
     let write = |at: usize| steps[at].0;
@@ -199,7 +199,8 @@ pub fn sessions(oracle: &Oracle, guarantees: Guarantees) -> bool {
     })
 }
 
-/// Decides what a model allows by definitions that try all orders of a few operations. Sets of operations are bits.
+/// Decides what a model allows by definitions that try all orders of a few operations. Sets of operations are
+/// bits.
 pub struct Oracle {
     pub steps: Vec<Step>,
     pub owner: Vec<usize>,
@@ -223,8 +224,8 @@ impl Oracle {
         (0..self.len()).map(before).collect()
     }
 
-    /// Whether these operations have an order that agrees with `before`, and in which each of the reads in `seen` is
-    /// legal.
+    /// Whether these operations have an order that agrees with `before`, and in which each of the reads in
+    /// `seen` is legal.
     pub fn has_order(&self, of: u16, before: &[u16], seen: u16) -> bool {
         self.go(of, before, seen, [0; 3])
     }
@@ -282,7 +283,8 @@ impl Oracle {
         (0..self.len()).all(|at| past[at] >> at & 1 == 0).then_some(past)
     }
 
-    /// Like [`Self::causal`], with only the smallest causal order. If any order satisfies the model, this one does.
+    /// Like [`Self::causal`], with only the smallest causal order. If any order satisfies the model, this one
+    /// does.
     pub fn causal_by_least(&self, model: CausalModel) -> bool {
         if model == CausalModel::Pram {
             self.pram()

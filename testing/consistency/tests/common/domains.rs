@@ -39,7 +39,8 @@ pub struct Bags;
 #[derive(Clone, Copy, Debug)]
 pub struct Logs;
 
-/// Calls a generic function for every domain, always with the same erased type, so that it is compiled only once.
+/// Calls a generic function for every domain, always with the same erased type, so that it is compiled only
+/// once.
 #[allow(unused_macros, reason = "each test file uses its own part")]
 macro_rules! for_every_domain {
     ($function:ident) => {{

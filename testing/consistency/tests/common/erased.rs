@@ -71,7 +71,7 @@ impl<T: fmt::Debug + Ord + Hash + 'static> AnyNamed for T {
     }
 }
 
-/// Fails if the value belongs to another domain, because that is a mistake in the test.
+/// Panics if the value belongs to another domain, which is a bug in the test.
 fn typed<T: 'static>(any: &dyn Any) -> &T {
     any.downcast_ref().unwrap()
 }

@@ -177,8 +177,8 @@ pub(crate) struct Long {
     pub(crate) ops: usize,
     /// Whether each transaction reads a key before it writes it (mini-transactions).
     pub(crate) is_mini: bool,
-    /// Whether transactions start at one moment and commit at a later one, unless a key that they write has changed
-    /// in between.
+    /// Whether transactions start at one moment and commit at a later one, unless a key that they write has
+    /// changed in between.
     pub(crate) has_snapshots: bool,
     pub(crate) unknown_percent: usize,
     /// One of this many transactions has a read that returns the previous value.
@@ -283,10 +283,10 @@ pub(crate) fn long(rng: &mut Rng, shape: Long) -> Registers {
     builder.finish()
 }
 
-/// A series of puzzles with these numbers of variables and clauses. For each variable, two transactions write a key,
-/// and two others read it, one from each. If one writer comes first, its reader comes before the other writer. For
-/// each clause, these are connected to a cycle that closes if all literals are false. So every level gives the same
-/// answer, and trying all assignments finds it.
+/// A series of puzzles with these numbers of variables and clauses. For each variable, two transactions write
+/// a key, and two others read it, one from each. If one writer comes first, its reader comes before the other
+/// writer. For each clause, these are connected to a cycle that closes if all literals are false. So every
+/// level gives the same answer, and trying all assignments finds it.
 pub(crate) fn puzzles(rng: &mut Rng, shapes: &[(usize, usize)]) -> (Registers, bool) {
     let mut builder = HistoryBuilder::new();
     let (mut keys, mut values, mut holds) = (0_u8, 0_u32, true);
@@ -300,7 +300,8 @@ pub(crate) fn puzzles(rng: &mut Rng, shapes: &[(usize, usize)]) -> (Registers, b
             txns.push(vec![Op::Read(keys, Some(other))]);
             (keys, values) = (keys + 1, other);
         }
-        // For each literal, the next ones in some clause. A false literal is an edge from its reader to its writer.
+        // For each literal, the next ones in some clause. A false literal is an edge from its reader to its
+        // writer.
         let mut next = vec![Vec::new(); variables * 2];
         for _ in 0..clauses {
             let mut literals: Vec<usize> = Vec::new();

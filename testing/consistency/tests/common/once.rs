@@ -1,4 +1,5 @@
-//! Queues and stacks to which each value is added only once, and a register with many writes that are rarely read.
+//! Queues and stacks to which each value is added only once, and a register with many writes that are rarely
+//! read.
 
 use quorate_consistency::spec::{
     CasOp, CasRegister, CasRet, FifoQueue, QueueOp, QueueRet, Stack, StackOp, StackRet, UnorderedQueue,

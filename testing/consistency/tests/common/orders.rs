@@ -1,5 +1,5 @@
-//! Oracles that try every order of a small history of registers, for every isolation level, and comparisons with the
-//! solver.
+//! Oracles that try every order of a small history of registers, for every isolation level, and comparisons
+//! with the solver.
 #![allow(dead_code, reason = "each test file uses its own part")]
 
 use std::collections::BTreeMap;
@@ -155,8 +155,8 @@ fn may_come(
     })
 }
 
-/// Simulates a store instead: transactions start and commit one after the other, and read what had been committed
-/// when they started. At serializable levels they do everything at one moment.
+/// Simulates a store instead: transactions start and commit one after the other, and read what had been
+/// committed when they started. At serializable levels they do everything at one moment.
 pub(crate) fn store_oracle(history: &Registers, isolation: Isolation) -> bool {
     worlds(history).into_iter().any(|world| {
         known(history, &world).is_some_and(|known| {
@@ -226,7 +226,7 @@ fn play(
     })
 }
 
-/// Returns a mistake of the solver in a history whose answer is known.
+/// Describes the solver's error, if it gets a history with a known verdict wrong.
 pub(crate) fn puzzle_mistake(
     history: &Registers,
     holds: bool,
@@ -249,7 +249,7 @@ pub(crate) fn puzzle_mistake(
     })
 }
 
-/// Returns a mistake of the solver in a history, found by the oracle.
+/// Describes the solver's error, if it disagrees with the oracle.
 pub(crate) fn solver_mistake(history: &Registers, options: SolverOptions) -> Option<&'static str> {
     let mut verdicts = BTreeMap::new();
     for isolation in Isolation::ALL {

@@ -1,5 +1,5 @@
-//! Finds all dependencies and anomalies of transactions on registers, directly by the definitions and one pair at a
-//! time.
+//! Finds all dependencies and anomalies of transactions on registers, directly by the definitions and one
+//! pair at a time.
 
 use std::collections::BTreeSet;
 
@@ -377,7 +377,7 @@ fn nonadjacent_walk(edges: &[Edge], flavour: usize) -> bool {
     })
 }
 
-/// Returns a mistake of the check for registers, found by the definitions and by oracles that try every order.
+/// Describes the register checker's error, if it disagrees with the definitions or the brute-force oracles.
 pub(super) fn register_mistake(history: &Registers, options: Options) -> Option<&'static str> {
     let report = check_rw_register(history, options).unwrap();
     assert_eq!(report, check_rw_register(history, options).unwrap(), "it is not deterministic");
@@ -391,7 +391,8 @@ pub(super) fn register_mistake(history: &Registers, options: Options) -> Option<
             "definitions: one too many"
         });
     }
-    // A component with a cycle that has one rw edge may also have one with several, which only a longer walk shows.
+    // A component with a cycle that has one rw edge may also have one with several, which only a longer walk
+    // shows.
     let is_extra = |anomaly: Anomaly| CLASSES[3].contains(&anomaly) && facts.violated() == report.violated();
     if let Some(missed) = facts.anomalies.difference(&anomalies).find(|anomaly| !is_extra(**anomaly)) {
         return Some(if is_cycle(*missed) {

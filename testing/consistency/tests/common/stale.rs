@@ -18,8 +18,8 @@ pub struct Stay {
     pub to: usize,
 }
 
-/// A few operations on `keys` registers with the initial value 0. Reads usually return a value from a few writes
-/// before.
+/// A few operations on `keys` registers with the initial value 0. Reads usually return a value from a few
+/// writes before.
 pub fn drawn(rng: &mut Rng, operations: usize, keys: usize) -> StaleHistory {
     let mut builder = HistoryBuilder::new();
     let mut running: Vec<Option<(u8, Option<u8>)>> = vec![None; 1 + rng.below(4)];

@@ -8,12 +8,13 @@ use super::common::{Rng, txn::Registers};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Isolation {
-    /// Writes are visible immediately, and undone after an abort. No other transaction can write the key in between.
+    /// Writes are visible immediately, and undone after an abort. No other transaction can write the key in
+    /// between.
     ReadUncommitted,
     /// Reads return the last committed value.
     ReadCommitted,
-    /// Reads return what had been committed when the transaction began. No other transaction has written the same
-    /// keys since.
+    /// Reads return what had been committed when the transaction began. No other transaction has written the
+    /// same keys since.
     Snapshot,
     /// Like `Snapshot`, and no other transaction has written a key that this one read.
     Serializable,

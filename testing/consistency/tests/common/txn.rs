@@ -42,8 +42,8 @@ fn permutations(items: &mut [usize], from: usize, each: &mut dyn FnMut(&[usize])
     false
 }
 
-/// The writers of each transaction's reads from others: the index of the read, the key, and the writer (`None` for
-/// the initial value). `Err` if a read is wrong in any order.
+/// The writers of each transaction's reads from others: the index of the read, the key, and the writer
+/// (`None` for the initial value). `Err` if a read is wrong in any order.
 type Origins = BTreeMap<usize, Vec<(usize, u8, Option<usize>)>>;
 
 fn origins(history: &Registers, world: &[usize]) -> Result<Origins, ()> {
@@ -198,7 +198,8 @@ fn run<O: Replayed>(txn: &Transaction<O>, mut state: State) -> Option<State> {
     Some(state)
 }
 
-/// Whether any serial order of all committed transactions, and some with an unknown outcome, explains a history.
+/// Whether any serial order of all committed transactions, and some with an unknown outcome, explains a
+/// history.
 pub fn serial_oracle<O: Replayed>(history: &History<O>, order: Order) -> bool {
     fn go<O: Replayed>(history: &History<O>, order: Order, left: &[usize], state: &State) -> bool {
         left.is_empty()
@@ -212,8 +213,9 @@ pub fn serial_oracle<O: Replayed>(history: &History<O>, order: Order) -> bool {
     worlds(history).iter().any(|world| go(history, order, world, &State::new()))
 }
 
-/// Whether any order of starts and commits explains it. Each transaction reads what had been committed at its start,
-/// and no transaction commits a key that another one has committed since (Berenson et al., SIGMOD 1995, §4.2).
+/// Whether any order of starts and commits explains it. Each transaction reads what had been committed at its
+/// start, and no transaction commits a key that another one has committed since (Berenson et al., SIGMOD
+/// 1995, §4.2).
 pub fn snapshot_oracle<O: Replayed>(history: &History<O>) -> bool {
     struct Going {
         at: usize,
@@ -298,8 +300,8 @@ fn filled(ops: &[ListOp<u8, u32>], state: &mut State) -> Vec<ListOp<u8, u32>> {
     ops.iter().map(fill).collect()
 }
 
-/// Fills in reads from known versions: a prefix of each list, the same in all reads of the transaction, followed by
-/// its own appends.
+/// Fills in reads from known versions: a prefix of each list, the same in all reads of the transaction,
+/// followed by its own appends.
 fn loose(rng: &mut Rng, ops: &[ListOp<u8, u32>], versions: &State) -> Vec<ListOp<u8, u32>> {
     let mut view = State::new();
     for (key, values) in versions {
@@ -451,7 +453,7 @@ pub fn as_registers(history: &Lists) -> Registers {
     })
 }
 
-/// Returns a mistake of the check for weak levels, found by the oracle.
+/// Describes the error of the checker for weak levels, if it disagrees with the oracle.
 pub fn weak_mistake(history: &Registers, options: WeakOptions) -> Option<&'static str> {
     for level in Level::ALL.into_iter().rev() {
         let report = check_weak(history, level, options).unwrap();
@@ -484,8 +486,8 @@ fn stronger_held(history: &Registers, level: Level, options: WeakOptions) -> boo
         .any(|other| check_weak(history, other, options).unwrap().order.is_some())
 }
 
-/// Whether the order of all versions is known: there are no unknown outcomes, and at most one append per key was
-/// never read.
+/// Whether the order of all versions is known: there are no unknown outcomes, and at most one append per key
+/// was never read.
 fn is_whole(history: &Lists) -> bool {
     let ops = |status: Status| {
         let txns = history.transactions().iter().filter(move |txn| txn.status == status);
@@ -504,8 +506,8 @@ fn is_whole(history: &Lists) -> bool {
     ops(Status::Unknown).next().is_none() && unseen.values().all(|count| *count < 2)
 }
 
-/// Returns a mistake of the check for lists, found by the oracles. If the order of all versions is known, the check
-/// must find every violation.
+/// Describes the list checker's error, if it disagrees with the oracles. If the order of all versions is
+/// known, it must find every violation.
 pub fn list_mistake(history: &Lists, options: Options) -> Option<&'static str> {
     let is_whole = is_whole(history);
     let report = check_list_append(history, options).unwrap();

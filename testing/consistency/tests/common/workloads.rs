@@ -17,10 +17,10 @@ pub(super) const TOTAL: i64 = 40;
 
 pub(super) type BankHistory = History<BankOp<u8>>;
 
-/// The mistake of a bank.
+/// A seeded bug of a bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Banking {
-    /// No mistake.
+    /// No bug.
     Right,
     /// Reads happen between the two halves of a transfer.
     Torn,
@@ -61,7 +61,7 @@ pub(super) fn bank(rng: &mut Rng, banking: Banking, transactions: usize) -> Bank
     builder.finish()
 }
 
-/// Returns a mistake of the check for banks.
+/// Describes the bank checker's error, if there is one.
 pub(super) fn bank_mistake(history: &BankHistory, bank: &Bank<u8>) -> Option<&'static str> {
     let mut expected = Vec::new();
     for (txn, transaction) in history.transactions().iter().enumerate() {
@@ -112,7 +112,7 @@ pub(super) fn groups(rng: &mut Rng, transactions: usize) -> Registers {
     builder.finish()
 }
 
-/// Returns a mistake of the check for long forks, found by an oracle that tries every order.
+/// Describes the long-fork checker's error, if it disagrees with the brute-force oracle.
 pub(super) fn long_fork_mistake(history: &Registers, options: Options) -> Option<&'static str> {
     let findings = check_long_fork(history, options).unwrap();
     let saw = |id: TxnId, key: u8| {

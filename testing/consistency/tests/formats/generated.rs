@@ -1,5 +1,5 @@
-//! Generated histories: correct ones are accepted, planted mistakes are found, and databases have the isolation level
-//! that they claim.
+//! Generated histories: correct ones are accepted, planted violations are found, and databases have the
+//! isolation level that they claim.
 
 use quorate_consistency::{
     Options as Searched,

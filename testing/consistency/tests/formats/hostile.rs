@@ -1,5 +1,5 @@
-//! Any file gives either an error with its line or a complete history. It never causes a panic, and is never read
-//! only in part.
+//! Any file gives either an error with its line or a complete history. It never causes a panic, and is never
+//! read only in part.
 
 use quorate_consistency::format::{Format, Mistake, Recording, Value, read, text};
 use quorate_sim::depth;
@@ -148,7 +148,8 @@ fn whatever_else_jepsen_writes_beside_an_entry_is_of_no_concern() {
     let json = "[{\"process\": \"nemesis\", \"type\": \"info\", \"f\": \"bump\", \"value\": 0.5},
         {\"process\": 0, \"type\": \"invoke\", \"f\": \"read\", \"value\": null, \"time\": 1.5, \"error\": {\"a\": 0.1}}]";
     assert_eq!(read(json, Format::guess(json)).unwrap().len(), 1);
-    // All parts that an entry needs must be valid. A string that contains a number is not the name of a process.
+    // All parts that an entry needs must be valid. A string that contains a number is not the name of a
+    // process.
     for bad in [":process 0, :type :invoke, :f :write, :value 1/2", ":process \"0\", :type :invoke, :f :read"]
     {
         assert!(read(&format!("{{{bad}}}"), Format::Edn).is_err(), "{bad}");

@@ -1,4 +1,4 @@
-//! The crate's own format can hold every recording, and is recognised.
+//! The native format can represent every recording, and is detected.
 
 use quorate_consistency::format::{
     Entry, FailedCas, Format, Header, Kind, Mistake, Order, Recording, Value, read, write,
@@ -59,7 +59,7 @@ fn it_holds_every_recording() {
         assert_eq!(Format::guess(&text), Format::Native);
         assert_eq!(Recording::read(&text, Format::Native).unwrap(), recording, "{text}");
         entries += count;
-        // The other formats can hold the recording, or refuse it.
+        // The other formats either represent the recording or reject it.
         for (format, held) in
             [Format::Edn, Format::Json, Format::Etcd, Format::Dbcop].into_iter().zip(&mut others)
         {

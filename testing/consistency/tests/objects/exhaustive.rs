@@ -1,5 +1,6 @@
-//! Every history with up to three processes and four operations on a register with compare-and-set, with the values 0
-//! and 1 and pending operations. Each is compared with an oracle that tries every order of every subset.
+//! Every history with up to three processes and four operations on a register with compare-and-set, with the
+//! values 0 and 1 and pending operations. Each is compared with an oracle that tries every order of every
+//! subset.
 
 use quorate_consistency::{
     History, HistoryBuilder, Linearizer, Options, Reductions, Verdict, check,
@@ -14,8 +15,8 @@ enum End {
     Return(usize),
 }
 
-/// All orders of the beginnings and ends of this many operations. At most three are open at once, and some never
-/// return.
+/// All orders of the beginnings and ends of this many operations. At most three are open at once, and some
+/// never return.
 fn shapes(operations: usize) -> Vec<Vec<End>> {
     let mut whole = Vec::new();
     let mut work = vec![(Vec::new(), 0, Vec::new())];

@@ -1,5 +1,5 @@
-//! For every specification, with every reduction on and off: histories of correct objects are linearizable, and the
-//! verdict for changed ones is that of the oracle.
+//! For every specification, with every reduction on and off: histories of correct objects are linearizable,
+//! and the verdict for changed ones is that of the oracle.
 
 use crate::common::{
     Domain, HistoryOf, Rng, SMALL, changed, domains::for_every_domain, erased::Erased, oracle, right,

@@ -1,4 +1,4 @@
-//! Invalid events are refused and change nothing. Intervals become events.
+//! Invalid events are rejected and change nothing. Intervals become events.
 
 use quorate_consistency::{
     Event, History, HistoryBuilder, Interval, Malformed, OpId, Outcome, Verdict, check,

@@ -1,4 +1,4 @@
-//! Reduced violations are still violations, and no more operations can be removed.
+//! Shrunk violations are still violations, and no more operations can be removed.
 
 use crate::common::{
     Domain, HistoryOf, OpOf, RetOf, Rng, SMALL, Shape, changed,

@@ -8,8 +8,8 @@ use quorate_consistency::{
 };
 use quorate_sim::depth;
 
-/// Feeds the events of a history to both. Operations that never return are given up early, late or never, and some
-/// that return are reported as failed.
+/// Feeds the events of a history to both. Operations that never return are given up early, late or never, and
+/// some that return are reported as failed.
 fn agrees<D: Domain>(domain: &D, seed: u64, shape: Shape, options: Options) -> Option<usize> {
     let (spec, mut rng) = (domain.spec(), Rng(seed));
     let mut history = right(domain, &mut rng, shape);
@@ -38,7 +38,8 @@ fn agrees<D: Domain>(domain: &D, seed: u64, shape: Shape, options: Options) -> O
                 assert_eq!(one.map_err(Malformed::from), other.map_err(Malformed::from));
             }
         }
-        // A failed operation disappears from the complete check, which may happen after a violation was found.
+        // A failed operation disappears from the complete check, which may happen after a violation was
+        // found.
         let so_far = builder.clone().finish();
         let expected = match check(&spec, &so_far) {
             Verdict::Ok(_) => Standing::Linearizable,

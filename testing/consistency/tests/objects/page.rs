@@ -154,7 +154,7 @@ fn a_browser_follows_addresses_clicks_and_keys() {
     says("clicked", "Read → Value(2)");
     says("next", "Write(3) → Written");
     says("back", "Read → Value(2)");
-    says("culprit", "it fits nowhere");
+    says("culprit", "cannot be linearized");
     says("culprit", "the object holds 1000000");
     says("last", "|#operation=62|");
     says("again", "there are 2 situations");

@@ -1,5 +1,5 @@
-//! Recorded histories of other projects, compared with the verdicts that these state, and histories of our own in the
-//! same formats. The former are not part of this repository.
+//! Recorded histories of other projects, compared with the verdicts that these state, and histories of our
+//! own in the same formats. The former are not part of this repository.
 
 use std::{
     collections::BTreeMap,

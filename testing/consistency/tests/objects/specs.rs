@@ -1,4 +1,4 @@
-//! The laws of specifications: what they say about an operation must hold in every state.
+//! Property tests of the specifications: their hints about an operation must hold in every state.
 
 use std::collections::BTreeMap;
 
@@ -249,8 +249,8 @@ fn a_domain_without_its_types_is_judged_step_by_step_as_with_them() {
         }
         println!("{name}: {at_once} of 2000 are judged at once");
     }
-    // These have everything that a specification can provide: unseen calls, shortcuts, keys, and states that only
-    // grow.
+    // These have everything that a specification can provide: unseen calls, shortcuts, keys, and states that
+    // only grow.
     one("cas-register of many values", &ManyValues);
     one("register", &Registers { unique: true });
     one("kv", &Kvs);

@@ -1,4 +1,5 @@
-//! The staleness of reads, compared with oracles that try every order; and the difference between the two bounds.
+//! The staleness of reads, compared with oracles that try every order; and the difference between the two
+//! bounds.
 
 use crate::common::{
     Rng,
@@ -88,7 +89,7 @@ fn staleness_is_told_in_words() {
     let mut builder = HistoryBuilder::new();
     builder.invoke(1, Access::Read(0)).unwrap();
     builder.ok(1, RegisterRet::Value(7)).unwrap();
-    assert_eq!(told(builder.finish()), "#0 reads what nobody had written");
+    assert_eq!(told(builder.finish()), "#0 reads a value that had not been written");
 }
 
 #[test]

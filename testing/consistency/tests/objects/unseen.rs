@@ -1,5 +1,5 @@
-//! Pending writes that no operation reads: with and without the reduction, compared with the oracle; and how much the
-//! reduction saves.
+//! Pending writes that no operation reads: with and without the reduction, compared with the oracle; and how
+//! much the reduction saves.
 
 use crate::common::{
     Domain, HistoryOf, Rng, Shape, changed,
@@ -63,7 +63,8 @@ fn what_nobody_sees_is_judged_as_the_oracle_does() {
     );
 }
 
-/// How many pending writes have values that no other operation uses, and whether no compare-and-set has failed.
+/// How many pending writes have values that no other operation uses, and whether no compare-and-set has
+/// failed.
 fn pending_unseen(history: &HistoryOf<ManyValues>) -> (usize, bool) {
     let operations = history.operations();
     let asks = |value: u8| {

@@ -19,8 +19,8 @@ use quorate_sim::depth;
 
 type Op = RegisterOp<u8, u32>;
 
-/// Parses transactions such as `r x0, w y1`. Bars separate concurrent ones of different processes, and `;` begins the
-/// next transaction of the same process.
+/// Parses transactions such as `r x0, w y1`. Bars separate concurrent ones of different processes, and `;`
+/// begins the next transaction of the same process.
 fn history(text: &str) -> Registers {
     let op = |op: &str| {
         let (kind, key) = (op.as_bytes()[0], op.as_bytes()[2]);
@@ -44,8 +44,8 @@ fn in_turn(text: &str) -> Registers {
     builder.finish()
 }
 
-/// The levels that hold: causal consistency, prefix consistency, snapshot isolation without and with real time,
-/// serializability without and with real time.
+/// The levels that hold: causal consistency, prefix consistency, snapshot isolation without and with real
+/// time, serializability without and with real time.
 fn held(history: &Registers) -> String {
     let causal = check_weak(history, Level::Causal, WeakOptions::default()).unwrap().order.is_some();
     let mut held = String::from(if causal { "c" } else { "-" });

@@ -7,7 +7,8 @@ use quorate_subjects::browse;
 
 type Lists = History<ListOp<String, u32>>;
 
-/// Read skew between two transactions, with the order of versions from a third one, and a read of an aborted value.
+/// Read skew between two transactions, with the order of versions from a third one, and a read of an aborted
+/// value.
 fn skewed(key: &str) -> (Lists, Report<String, u32>) {
     let append = |key: &str, value| ListOp::Append(key.to_owned(), value);
     let read = |key: &str, values: &[u32]| ListOp::Read(key.to_owned(), values.to_vec());

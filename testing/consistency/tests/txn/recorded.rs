@@ -1,5 +1,5 @@
-//! Recorded transactions of other projects with the verdicts that these state, small histories for every anomaly, and
-//! histories that are refused.
+//! Other projects' recorded transactions with their published verdicts, small histories for every anomaly,
+//! and histories that are rejected.
 
 use std::fs;
 
@@ -149,7 +149,8 @@ fn the_lattice_is_monotone() {
         assert_eq!(weakest.and_stronger().weakest(), weakest);
         assert!(weakest.and_stronger().has(Model::StrictSerializable));
     }
-    // A model that forbids a kind of cycle also forbids it with fewer rw edges, and without sessions and real time.
+    // A model that forbids a kind of cycle also forbids it with fewer rw edges, and without sessions and real
+    // time.
     for (less, more) in [
         (A::G0, A::G1c),
         (A::G1c, A::GSingle),

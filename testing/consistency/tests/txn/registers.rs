@@ -151,8 +151,8 @@ fn ops(text: &str) -> Vec<Op> {
     text.split(' ').map(one).collect()
 }
 
-/// The anomalies of overlapping transactions, which are separated by bars. A `!` marks one that aborts, and a `?` one
-/// with an unknown outcome.
+/// The anomalies of overlapping transactions, which are separated by bars. A `!` marks one that aborts, and a
+/// `?` one with an unknown outcome.
 fn overlapping(text: &str) -> Vec<Anomaly> {
     let mut builder = HistoryBuilder::new();
     let bare = |txn: &str| ops(txn.trim_matches(|c| "!? ".contains(c)));
@@ -173,8 +173,8 @@ fn overlapping(text: &str) -> Vec<Anomaly> {
 fn every_anomaly_has_a_small_history() {
     use Anomaly as A;
     let table: &[(&str, &[Anomaly])] = &[
-        // No anomalies: own reads, initial values, writes without reads in any order, and values that no transaction
-        // read.
+        // No anomalies: own reads, initial values, writes without reads in any order, and values that no
+        // transaction read.
         ("wx1 rx1 rx1 | rx1 rx1", &[]),
         ("rx_ wx1 rx1 wx2 rx2 | rx2", &[]),
         ("wx1 | wx2 | rx1 | rx2", &[]),
@@ -222,8 +222,8 @@ fn every_anomaly_has_a_small_history() {
     }
 }
 
-/// The anomalies of transactions one after the other, with these processes, with each assumption about keys and
-/// without.
+/// The anomalies of transactions one after the other, with these processes, with each assumption about keys
+/// and without.
 fn in_turn(txns: &[(u64, &str)]) -> [Vec<Anomaly>; 3] {
     let mut builder = HistoryBuilder::new();
     for (process, txn) in txns {
@@ -271,5 +271,5 @@ fn findings_say_what_is_wrong() {
     assert!(report.findings.iter().any(|finding| finding.evidence == versions), "{report:?}");
     let told: Vec<String> = report.findings.iter().map(ToString::to_string).collect();
     println!("{}", told.join("\n"));
-    assert_eq!(told[1], "cyclic-versions: the versions of x would come one before the other: 1, 2, 1");
+    assert_eq!(told[1], "cyclic-versions: the versions of x form a cycle: 1, 2, 1");
 }

@@ -1,5 +1,5 @@
-//! Prefix consistency, snapshot isolation and serializability of registers: small histories, compared with oracles
-//! that try every order.
+//! Prefix consistency, snapshot isolation and serializability of registers: small histories, compared with
+//! oracles that try every order.
 
 use crate::{
     common::{Rng, txn::Registers},

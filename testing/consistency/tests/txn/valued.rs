@@ -73,7 +73,7 @@ fn each_fault_of_a_bank_is_named() {
     }
     let found = lenient.check(&builder.finish());
     let told: Vec<_> = found.iter().map(ToString::to_string).collect();
-    assert_eq!(told, ["wrong-total: operation 0 of T2 reads balances of 4 together instead of 3"]);
+    assert_eq!(told, ["wrong-total: operation 0 of T2 reads a total of 4 instead of 3"]);
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn what_is_no_history_of_long_forks_is_refused() {
         judge(vec![vec![w('x')], vec![w('y')], vec![r('x'), none('y')], vec![r('y'), none('x')]]);
     assert_eq!(forked.unwrap(), ["long-fork: T2 sees x written and y not, T3 sees y written and x not"]);
     let (garbage, _) = judge(vec![vec![r('x')]]);
-    assert_eq!(garbage.unwrap(), ["garbage-read: T0 sees what was not written to x"]);
+    assert_eq!(garbage.unwrap(), ["garbage-read: T0 reads a value that was never written to x"]);
 }
 
 #[test]
@@ -151,11 +151,8 @@ fn recorded_workloads_are_read_and_judged() {
         findings.iter().map(|finding| finding.shown(bank_places(&history))).collect::<Vec<_>>()
     };
     assert_eq!(total(1_000), [""; 0], "hundredths are counted, so sums are exact");
-    assert_eq!(
-        total(-5),
-        ["wrong-total: operation 0 of T0 reads balances of 10.00 together instead of -0.05"]
-    );
-    // The names of JSON are text.
+    assert_eq!(total(-5), ["wrong-total: operation 0 of T0 reads a total of 10.00 instead of -0.05"]);
+    // JSON keys are strings.
     let json = r#"{"process": 0, "type": "invoke", "f": "read", "value": null}
         {"process": 0, "type": "ok", "f": "read", "value": {"0": 2, "x": 8, "01": 0}}"#;
     let found = assemble_bank(&read(json, Format::Json).unwrap()).unwrap();

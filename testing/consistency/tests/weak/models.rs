@@ -70,7 +70,8 @@ fn litmus_tests_have_the_verdicts_that_are_known() {
         // Two readers that see two writes in opposite orders, and two writers that do.
         ("w x1 | w x2 | r x1, r x2 | r x2, r x1", "nnnyyy"),
         ("w x1, r x2 | w x2, r x1", "nnnyyy"),
-        // The first is convergent but not causal memory. The second is causal, but neither of these, nor PRAM.
+        // The first is convergent but not causal memory. The second is causal, but neither of these, nor
+        // PRAM.
         ("w z1, w x1, w y1 | w x2, r z0, r y1, r x2", "nnynyn"),
         ("w x1 | w x2, r x1, r x2", "nnnnyn"),
         ("w x1, r x0", "nnnnnn"),
@@ -160,8 +161,8 @@ fn eight_operations_are_what_every_order_says() {
     }
 }
 
-/// Checks the definition: tries every order that keeps the order within each process, with and without pending
-/// operations.
+/// Checks the definition: tries every order that keeps the order within each process, with and without
+/// pending operations.
 fn has_sequential_order<S: Nondeterministic>(spec: &S, history: &History<S::Op, S::Ret>) -> bool {
     let mut processes: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
     for (at, operation) in history.operations().iter().enumerate() {
@@ -330,13 +331,13 @@ fn bad_patterns_name_their_operations() {
     };
     let told = |text: &str, model| found(text, model).to_string();
     // Operations are numbered round by round.
-    assert_eq!(told("r x7", CausalModel::Pram), "#0 reads what nobody wrote");
+    assert_eq!(told("r x7", CausalModel::Pram), "#0 reads a value that was never written");
     assert!(
         matches!(found("r x1, w y1 | r y1, w x1", CausalModel::Causal), BadPattern::CyclicCo { cycle } if cycle.len() == 4)
     );
     assert_eq!(
         told("w x1, w y1 | r y1, r x0", CausalModel::Causal),
-        "#3 reads the first value although #0 is causally before it"
+        "#3 reads the initial value although #0 is causally before it"
     );
     assert_eq!(
         told("w x1, w x2, w y3 | r y3, r x1", CausalModel::Causal),
@@ -348,7 +349,7 @@ fn bad_patterns_name_their_operations() {
     ));
     assert_eq!(
         told("w z1, w x1, w y1 | w x2, r z0, r y1, r x2", CausalModel::CausalMemory),
-        "to process 1, #0 is before #3, which reads the first value"
+        "for process 1, #0 is before #3, which reads the initial value"
     );
     assert!(matches!(
         found("w x1 | w x2, r x1, r x2", CausalModel::CausalMemory),
@@ -360,7 +361,7 @@ fn bad_patterns_name_their_operations() {
 fn what_tells_nothing_is_refused_and_nothing_is_judged() {
     let refused = |text: &str| RegisterHistory::new(&SPEC, &in_rounds(&parse(text))).unwrap_err().to_string();
     assert_eq!(refused("w x1, r x1 | w x1"), "operations #0 and #1 write the same value to the same key");
-    assert_eq!(refused("w x1, w x0"), "operation #1 writes what its key holds at first");
+    assert_eq!(refused("w x1, w x0"), "operation #1 writes the initial value of its key");
     RegisterHistory::new(&SPEC, &in_rounds(&parse("w x1 | w y1"))).unwrap();
 
     let interval = |process, op, called, returned| Interval { process, op, called, returned };

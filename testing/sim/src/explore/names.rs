@@ -2,7 +2,8 @@ use hashbrown::{HashTable, hash_table::Entry};
 
 /// The set of visited states, as 128-bit hashes.
 ///
-/// Among a billion different states, the chance that two share a hash, so that the search misses one, is one in 10²⁰.
+/// Among a billion different states, the chance that two share a hash, so that the search misses one, is one
+/// in 10²⁰.
 pub(super) struct Names(HashTable<u128>);
 
 impl Names {

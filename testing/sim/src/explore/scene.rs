@@ -19,8 +19,8 @@ pub(super) struct Scene<S: Explored> {
     pub(super) in_flight: Vec<Envelope<MessageOf<S>>>,
     pub(super) left: Left,
     pub(super) ghost: S::Ghost,
-    /// The sum of the hashes of nodes and messages. It does not depend on their order, and can be updated for one
-    /// part without looking at the others.
+    /// The sum of the hashes of nodes and messages. It does not depend on their order, and can be updated for
+    /// one part without looking at the others.
     pub(super) sum: u128,
     pub(super) name: u128,
 }
@@ -126,8 +126,8 @@ pub(super) struct Slow {
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Due {
     Never,
-    /// As soon as it has processed its inputs. A deadline one nanosecond later means the same: the machine has more
-    /// to do.
+    /// As soon as it has processed its inputs. A deadline one nanosecond later means the same: the machine
+    /// has more to do.
     AtOnce,
     Later,
 }
@@ -182,8 +182,8 @@ impl<S: Explored> Node<S> {
         Slow { wake: !self.slow.wake && self.due() == Due::AtOnce, disk: !self.slow.disk && waits }
     }
 
-    /// Hashes everything that affects the node's later steps, except for instants and the numbers of tickets and
-    /// instances.
+    /// Hashes everything that affects the node's later steps, except for instants and the numbers of tickets
+    /// and instances.
     pub(super) fn rehash(&mut self) {
         let mut hasher = SipHasher13::new();
         let due = self.due();
@@ -264,8 +264,8 @@ impl<'a, S: Explored> View<'a, S> {
             .map(move |envelope| (id(envelope.from), id(envelope.to), &*envelope.message))
     }
 
-    /// What the node's application recorded in the history during this step. If a check needs earlier entries, keep
-    /// them in the ghost.
+    /// What the node's application recorded in the history during this step. If a check needs earlier
+    /// entries, keep them in the ghost.
     pub const fn recorded(&self) -> &'a [Entry<OpOf<S>>] {
         self.recorded
     }

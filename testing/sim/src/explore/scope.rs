@@ -12,7 +12,8 @@ use thiserror::Error;
 /// assert_eq!((scope.nodes, scope.wakes, scope.crashes), (3, 2, 1));
 /// assert_eq!(scope.to_string().parse::<Scope>()?, scope);
 /// assert_eq!("nodes 3, crash 1".parse::<Scope>().unwrap_err().to_string(),
-///     "unknown setting `crash`; expected one of nodes, commands, wakes, crashes, drops, duplicates, delays, seed, states");
+///     "unknown setting `crash`; expected one of nodes, commands, wakes, crashes, drops, \
+///      duplicates, delays, seed, states");
 /// # Ok::<(), quorate_sim::explore::ScopeError>(())
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

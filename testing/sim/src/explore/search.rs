@@ -18,8 +18,8 @@ struct Birth {
 
 /// Model-checks a subject: visits every state that is reachable within the scope, up to its state limit.
 ///
-/// The result depends only on the two arguments. The search needs memory for the states of two successive depths, and
-/// about 40 bytes for each earlier state.
+/// The result depends only on the two arguments. The search needs memory for the states of two successive
+/// depths, and about 40 bytes for each earlier state.
 #[doc(alias("model_check", "stateright"))]
 pub fn explore<S: Explored>(subject: &S, scope: &Scope) -> Exploration {
     let mut stage = Stage::new(subject, scope);

@@ -63,8 +63,8 @@ impl<S: Explored> Change<S> {
         self.taken = Some(envelope);
     }
 
-    /// Whether a message arrived and changed nothing. Such a message stays in flight: the scene before it allows
-    /// every action that the scene after it does.
+    /// Whether a message arrived and changed nothing. Such a message stays in flight: the scene before it
+    /// allows every action that the scene after it does.
     pub(super) fn is_void(&self, before: &Scene<S>, action: Action) -> bool {
         let arrives = matches!(action, Action::Deliver { .. } | Action::Copy { .. });
         let same = |(at, node): &(usize, Rc<Node<S>>)| before.nodes[*at].hash == node.hash;
@@ -111,8 +111,8 @@ impl<'a, S: Explored> Stage<'a, S> {
         }
     }
 
-    /// Applies the action to the scene and returns the difference. The scene itself is unchanged, unless a machine
-    /// panicked.
+    /// Applies the action to the scene and returns the difference. The scene itself is unchanged, unless a
+    /// machine panicked.
     pub(super) fn turn(&mut self, scene: &mut Scene<S>, action: Action) -> Result<Change<S>, Breach> {
         guarded(|| self.turn_unguarded(scene, action))
     }

@@ -1,5 +1,5 @@
-//! Exports calls to the specifications of [`quorate_consistency`] with the names that Jepsen's and porcupine's own
-//! tests use.
+//! Exports calls to the specifications of [`quorate_consistency`] with the names that Jepsen's and
+//! porcupine's own tests use.
 
 use quorate_consistency::spec::{
     Access, CasOp, CasRet, KvOp, KvRet, ListOp, ListRet, RegisterOp, RegisterRet,
@@ -71,8 +71,8 @@ impl<V: Clone + Into<Value>> Exported for Call<CasOp<V>, CasRet<V>> {
     }
 }
 
-/// `get`, `put V`, `append V`, `delete`, `cas [FROM TO]`, each with its key. The first three are those of porcupine's
-/// store.
+/// `get`, `put V`, `append V`, `delete`, `cas [FROM TO]`, each with its key. The first three are those of
+/// porcupine's store.
 impl<K: Clone + Into<Value>> Exported for Call<KvOp<K>, KvRet> {
     fn f(&self) -> &str {
         match self.op {

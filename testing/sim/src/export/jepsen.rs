@@ -51,8 +51,8 @@ pub trait Exported {
     /// The name of the function, such as `read`, `write`, `cas` or `txn`.
     fn f(&self) -> &str;
 
-    /// The argument of an invocation, or the result. For one register of many, use [`keyed`](super::keyed) to include
-    /// the key.
+    /// The argument of an invocation, or the result. For one register of many, use [`keyed`](super::keyed) to
+    /// include the key.
     fn value(&self) -> Value;
 
     /// The key, if it has a field of its own, as in a key-value store.
@@ -60,8 +60,8 @@ pub trait Exported {
         None
     }
 
-    /// Whether the operation ran and changed nothing, because its condition did not hold. Jepsen writes `:fail` for
-    /// this.
+    /// Whether the operation ran and changed nothing, because its condition did not hold. Jepsen writes
+    /// `:fail` for this.
     fn is_refused(&self) -> bool {
         false
     }

@@ -4,8 +4,8 @@ use quorate_machine::Tag;
 
 use crate::history::{Entry, History, Kind};
 
-/// Numbers processes by Jepsen's rule: a process does one operation at a time, and none after an unknown outcome. A
-/// process with several operations keeps its number. The others share as few numbers as possible.
+/// Numbers processes by Jepsen's rule: a process does one operation at a time, and none after an unknown
+/// outcome. A process with several operations keeps its number. The others share as few numbers as possible.
 #[derive(Default)]
 pub(crate) struct Processes {
     /// The processes that have a number at the moment, or keep one.

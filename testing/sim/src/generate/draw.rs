@@ -128,8 +128,8 @@ pub(super) fn clog(from: NodeId, to: NodeId, span: Duration) -> Fault {
     Fault::Clog { from: NodeSet::EMPTY.with(from), to: NodeSet::EMPTY.with(to), both: false, span }
 }
 
-/// Cuts the nodes into two sides, in one or both directions. One of three cuts has a bridge, a node on neither side
-/// that reaches both.
+/// Cuts the nodes into two sides, in one or both directions. One of three cuts has a bridge, a node on
+/// neither side that reaches both.
 fn some_partition(rng: &mut Rng, nodes: u8, who: Who, span: Duration) -> Fault {
     let all = NodeSet::first(nodes);
     let bridge = some_node(rng, nodes);
@@ -142,7 +142,7 @@ fn some_partition(rng: &mut Rng, nodes: u8, who: Who, span: Duration) -> Fault {
     Fault::Cut { from, to, both: rng.below(2) == 0, span }
 }
 
-/// Wipes or damages disks in one of four plans, within the bounds and at most those of a minority.
+/// Wipes or corrupts disks in one of four plans, within the bounds and at most those of a minority.
 pub(super) fn some_losses_of_disks(plan: &mut Plan, bounds: &Bounds, rng: &mut Rng) {
     let most = bounds.disks_lost_max.min(plan.nodes.saturating_sub(1) / 2);
     if most == 0 || rng.below(4) > 0 {
@@ -159,7 +159,7 @@ pub(super) fn some_losses_of_disks(plan: &mut Plan, bounds: &Bounds, rng: &mut R
             damage => {
                 let fault = if damage == 1 { Fault::Rot { who } } else { Fault::Misdirect { who } };
                 plan.faults.push((at, fault));
-                // The node notices damage only at its next start, so restart it.
+                // The node detects corruption only at its next start, so restart it.
                 let (down, loss) = (some_part(rng, bounds.outage_max), some_loss(rng, bounds));
                 plan.faults.push((some_instant(rng, bounds), Fault::Crash { who, down, loss }));
             }

@@ -48,8 +48,8 @@ pub fn accepted_configs_are_total<S: Scripted>(subject: &S, g: &mut Gen) -> Resu
 
 const CONFIGS: usize = 3;
 
-/// Returns whether the random configuration is accepted. It is drawn again for each start, because configurations
-/// cannot be cloned.
+/// Returns whether the random configuration is accepted. It is drawn again for each start, because
+/// configurations cannot be cloned.
 fn some_config_is_total<S: Scripted>(subject: &S, g: &mut Gen) -> Result<bool, String> {
     let Rig { plan, id, now, seed, .. } = Rig::fresh(subject, g)?;
     let (size, drawn) = (g.size(), u64::arbitrary(g));

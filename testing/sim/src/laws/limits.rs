@@ -69,8 +69,8 @@ pub fn bounded_state<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, S
     Ok(Finding::Kept)
 }
 
-/// Looks for a message that makes the state grow even when it is repeated. If a queue has no limit, there is such a
-/// message.
+/// Looks for a message that makes the state grow even when it is repeated. If a queue has no limit, there is
+/// such a message.
 fn greedy<S: Scripted>(rig: &Rig<'_, S>, g: &mut Gen) -> Option<InputOf<S::Machine>> {
     let mut candidates = (0..CANDIDATES).map(|_| rig.some_receive(g, Manners::Tame));
     candidates.find(|input| {
@@ -130,12 +130,19 @@ pub fn early_wake_is_a_no_op<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Fi
         let after = rig.state();
         rig.machine = machine;
         if !out.is_empty() {
-            return Err(format!("woken at {early:?}, before {:?}, it produces {:?}", before.1, out.effects()));
+            return Err(format!(
+                "woken at {early:?}, before {:?}, it produces {:?}",
+                before.1,
+                out.effects()
+            ));
         }
         if after == before {
             Ok(())
         } else {
-            Err(format!("woken at {early:?}, before {:?}, its state changes; next deadline {:?}", before.1, after.1))
+            Err(format!(
+                "woken at {early:?}, before {:?}, its state changes; next deadline {:?}",
+                before.1, after.1
+            ))
         }
     })?;
     Ok(Finding::Kept)

@@ -42,8 +42,8 @@ impl Renaming {
     }
 }
 
-/// Where a machine's values contain node ids. Each field renames the ids in one kind of value, in place. The default
-/// renames nothing. The sender and the receiver of a message are renamed automatically.
+/// Where a machine's values contain node ids. Each field renames the ids in one kind of value, in place. The
+/// default renames nothing. The sender and the receiver of a message are renamed automatically.
 ///
 /// ```
 /// use quorate_machine::NodeId;

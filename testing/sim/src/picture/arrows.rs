@@ -42,11 +42,11 @@ pub(crate) enum Kind {
     Again,
     /// It was lost on the way.
     Lost,
-    /// A cut stopped it.
+    /// A partition dropped it.
     Cut,
     /// The link was full.
     Overflowed,
-    /// It arrived damaged.
+    /// It arrived corrupted.
     Corrupt,
     /// The receiver was down.
     Missed,
@@ -212,8 +212,8 @@ fn between<'a>(
     Arrow { kind, letter, text, from, to, sent: Some(sent.at), ended: Some(at), line: [tail, ends], begins }
 }
 
-/// A short arrow from the step that sent the message towards the receiver. It is longer for distant receivers, but
-/// ends before the next lane.
+/// A short arrow from the step that sent the message towards the receiver. It is longer for distant
+/// receivers, but ends before the next lane.
 fn stub<'a>(layout: &Layout<'_>, letter: u64, sent: &Sent<'a>, kind: Kind) -> Arrow<'a> {
     let (x, y) = place(layout, sent.from, sent.at);
     let is_member = (1..=u64::from(layout.nodes)).contains(&sent.to.0);

@@ -199,8 +199,8 @@ pub(crate) fn gaps(moments: &[Moment], rows: &[Row], bottom: i32) -> Vec<Gap> {
     gaps
 }
 
-/// Takes out the records that a sync up to this ticket made durable. A record without a ticket counts with the next
-/// ticket.
+/// Takes out the records that a sync up to this ticket made durable. A record without a ticket counts with
+/// the next ticket.
 fn durable(open: &mut Vec<Unsynced>, upto: Option<Ticket>) -> Vec<Unsynced> {
     let covered = |record: &Unsynced| record.ticket.is_some_and(|ticket| Some(ticket) <= upto);
     let upto = open.iter().rposition(covered).map_or(0, |at| at + 1);

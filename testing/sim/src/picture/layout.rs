@@ -132,8 +132,8 @@ const fn is_step(moment: &Moment) -> bool {
     matches!(moment.happening, Happening::Stepped(_))
 }
 
-/// The moment of the violation. A violation ends the run at its moment. If it was found after the run, as for a
-/// history that is not linearizable, there is no such moment.
+/// The moment of the violation. A violation ends the run at its moment. If it was found after the run, as for
+/// a history that is not linearizable, there is no such moment.
 fn blamed(report: &Report, moments: &[Moment]) -> Option<usize> {
     let Verdict::Violated { .. } = report.verdict else { return None };
     let end = Time::ZERO + report.virtual_time;

@@ -324,7 +324,7 @@ impl Legend<'_> {
             (Kind::Lost, "lost"),
             (Kind::Cut, "partitioned"),
             (Kind::Overflowed, "link full"),
-            (Kind::Corrupt, "damaged"),
+            (Kind::Corrupt, "corrupted"),
             (Kind::Missed, "receiver down"),
             (Kind::Stray, "unknown receiver"),
             (Kind::Prevented, "never sent"),

@@ -61,8 +61,8 @@ pub(crate) fn span(span: Duration) -> String {
     }
 }
 
-/// Wraps the text into lines of at most `chars` characters, between words if possible. Cuts everything after the last
-/// line.
+/// Wraps the text into lines of at most `chars` characters, between words if possible. Cuts everything after
+/// the last line.
 pub(crate) fn wrap(text: &str, chars: usize, lines_max: usize) -> Vec<String> {
     let words = text.split_whitespace().flat_map(|word| {
         let word: Vec<char> = word.chars().collect();

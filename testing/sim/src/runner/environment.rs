@@ -96,8 +96,8 @@ pub(crate) fn laws_seed() -> Option<u64> {
     }
 }
 
-/// The text of a file of golden bytes, or an empty one if there is no file. With `LAWS_BLESS` in the environment, it
-/// first writes the new text.
+/// The text of a file of golden bytes, or an empty one if there is no file. With `LAWS_BLESS` in the
+/// environment, it first writes the new text.
 pub(crate) fn golden(file: &Path, new: Option<&str>) -> io::Result<String> {
     if let Some(new) = new.filter(|_| env::var_os("LAWS_BLESS").is_some()) {
         if let Some(folder) = file.parent() {

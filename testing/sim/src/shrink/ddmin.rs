@@ -1,6 +1,8 @@
-//! Delta debugging: A. Zeller, R. Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002, section 3.
+//! Delta debugging: A. Zeller, R. Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002,
+//! section 3.
 
-/// Keeps as little of `0..len` as `fails` allows. At the end, no single item can be removed, as far as was tried.
+/// Keeps as little of `0..len` as `fails` allows. At the end, no single item can be removed, as far as was
+/// tried.
 ///
 /// `fails` gets the items that would be kept, in ascending order. If it returns true, only these are kept.
 pub(super) fn ddmin(len: usize, mut fails: impl FnMut(&[usize]) -> bool) {

@@ -35,8 +35,8 @@ pub(super) fn parts(fault: &mut Fault) -> Vec<Part<'_>> {
 /// A number that can be smaller.
 pub(super) enum Quantity<'a> {
     Span(&'a mut Duration),
-    /// The delay of a message or a sync. Without any delay, causes and effects fall on one instant, where even
-    /// correct machines may loop.
+    /// The delay of a message or a sync. Without any delay, causes and effects fall on one instant, where
+    /// even correct machines may loop.
     Delay(&'a mut Duration),
     Instant(&'a mut Time),
     /// The number of a record, message, event or leader; at least 1.
@@ -141,8 +141,8 @@ pub(super) fn named(mut fault: Fault) -> NodeSet {
     named
 }
 
-/// The plan without the node. Later nodes move up by one number, and everything that concerned only this node is
-/// removed.
+/// The plan without the node. Later nodes move up by one number, and everything that concerned only this node
+/// is removed.
 pub(super) fn without_node(plan: &Plan, gone: NodeId) -> Plan {
     let mut smaller = plan.clone();
     smaller.nodes = plan.nodes.saturating_sub(1);

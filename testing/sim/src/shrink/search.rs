@@ -30,8 +30,8 @@ pub(super) struct Search<'a> {
     progressed: bool,
 }
 
-/// The number of events that count as one run. Otherwise a few runs that never end would cost as much as all others
-/// together.
+/// The number of events that count as one run. Otherwise a few runs that never end would cost as much as all
+/// others together.
 const EVENTS_PER_RUN: u64 = 10_000;
 
 impl<'a> Search<'a> {

@@ -25,7 +25,8 @@ pub(crate) fn holds(image: &Image, index: Index, entry: &Entry) -> bool {
     covered || nth.is_some_and(|nth| image.entries.get(nth) == Some(entry))
 }
 
-/// If two logs have an entry with the same index from the same leader, they are equal up to that entry (Raft §5.3).
+/// If two logs have an entry with the same index from the same leader, they are equal up to that entry (Raft
+/// §5.3).
 #[derive(Default)]
 struct LogMatching {
     known: LiteMap<LogId, (Term, Payload)>,

@@ -22,8 +22,8 @@ pub(crate) fn events<'a>(step: &'a Step<'_, Cluster>) -> impl Iterator<Item = &'
     })
 }
 
-/// Applications that have applied entries up to the same index are in the same state, whether from entries or from a
-/// snapshot.
+/// Applications that have applied entries up to the same index are in the same state, whether from entries or
+/// from a snapshot.
 #[derive(Default)]
 struct SameStates {
     known: LiteMap<Index, (u64, u64)>,
@@ -140,8 +140,8 @@ impl Values {
     }
 }
 
-/// The index up to which every disk has a snapshot instead of entries. Earlier entries no longer matter, so the
-/// invariants forget them. Their memory then does not grow with the length of a run.
+/// The index up to which every disk has a snapshot instead of entries. Earlier entries no longer matter, so
+/// the invariants forget them. Their memory then does not grow with the length of a run.
 #[derive(Default)]
 pub(crate) struct Settled {
     upto: Index,

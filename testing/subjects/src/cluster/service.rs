@@ -9,16 +9,16 @@ use quorate_sim::{Answers, App, Call};
 
 use super::api::{Command, Entry, Event, Index, Log, Refusal, names_voters, number, term_of};
 
-/// The operations on the register, with their results. No value is written twice, and the initial value 0 is never
-/// written.
+/// The operations on the register, with their results. No value is written twice, and the initial value 0 is
+/// never written.
 pub(super) type Op = Call<RegisterOp<u64>, RegisterRet<u64>>;
 
 /// The request of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Asked {
     Read,
-    /// Several writes in one command are ordered but not atomic. Each is an operation of its own, and all stay open
-    /// until the command ends.
+    /// Several writes in one command are ordered but not atomic. Each is an operation of its own, and all
+    /// stay open until the command ends.
     Write(Vec<u64>),
 }
 

@@ -5,8 +5,8 @@ use litemap::LiteMap;
 use quorate_gossip::{Command, Config, ConfigError, Event, Gossip, Message};
 use quorate_machine::{Durable, Effect, InputOf, Machine, NodeId, Outbox, OutboxOf, Time};
 
-/// A member with its driver, which sends only to addresses that the machine has reported. An address is a number,
-/// which replaces the receiver's id.
+/// A member with its driver, which sends only to addresses that the machine has reported. An address is a
+/// number, which replaces the receiver's id.
 #[derive(Clone, Debug)]
 pub struct Driven {
     gossip: Gossip,

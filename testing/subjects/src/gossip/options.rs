@@ -1,5 +1,5 @@
-//! The options of a [`Builder`] inside a [`Config`]. [`Driven`](super::Driven) is released and starts from the latter, so they follow its
-//! address: `7;fanout=2`.
+//! The options of a [`Builder`] inside a [`Config`]. [`Driven`](super::Driven) is released and starts from
+//! the latter, so they follow its address: `7;fanout=2`.
 
 use core::time::Duration;
 

@@ -1,5 +1,5 @@
-//! A cluster of `quorate_paxos::registers`. The clients on each node read registers and replace the values that they
-//! have read.
+//! A cluster of `quorate_paxos::registers`. The clients on each node read registers and replace the values
+//! that they have read.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -555,12 +555,14 @@ fn some_value(g: &mut Gen) -> Option<Bytes> {
     }
 }
 
-/// Usually the number itself, because commands and messages with another version or ballot have little effect.
+/// Usually the number itself, because commands and messages with another version or ballot have little
+/// effect.
 fn some_number(g: &mut Gen, number: u64) -> u64 {
     if below(g, 2) == 0 { number } else { near(g, number) }
 }
 
-/// A ballot close to the one that the node has promised. During an attempt of its own, this is the attempt's ballot.
+/// A ballot close to the one that the node has promised. During an attempt of its own, this is the attempt's
+/// ballot.
 fn some_ballot(g: &mut Gen, promised: Ballot) -> Ballot {
     let node = if below(g, 2) == 0 { promised.node } else { some_node(g, 5) };
     Ballot { round: some_number(g, promised.round), node }

@@ -87,8 +87,8 @@ fn life(g: &mut Gen) -> (u64, u64) {
     (incarnation, near(g, 2))
 }
 
-/// A message of any kind. Purely random messages rarely elect a leader, and soon depose it. So a vote usually answers
-/// the latest request, and a leader usually receives messages of its own term.
+/// A message of any kind. Purely random messages rarely elect a leader, and soon depose it. So a vote usually
+/// answers the latest request, and a leader usually receives messages of its own term.
 pub fn message(g: &mut Gen, scene: Scene) -> Message {
     let wanted = below(g, 3) == 0;
     match scene.role {

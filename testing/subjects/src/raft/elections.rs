@@ -13,8 +13,8 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(VotesAreDeserved::default()), Box::new(TermsHaveCandidates::default())]
 }
 
-/// A node votes only for a candidate that has asked for it and whose log is at least as up to date as its own (Raft
-/// §5.4.1). The same holds for a PreVote (thesis §9.6).
+/// A node votes only for a candidate that has asked for it and whose log is at least as up to date as its own
+/// (Raft §5.4.1). The same holds for a PreVote (thesis §9.6).
 #[derive(Default)]
 struct VotesAreDeserved(LiteMap<(Question, NodeId, Term), LogId>);
 
@@ -73,7 +73,8 @@ impl VotesAreDeserved {
     }
 }
 
-/// Every term was started by a candidate whose PreVote a quorum had granted (thesis §9.6). Nothing else increases the term.
+/// Every term was started by a candidate whose PreVote a quorum had granted (thesis §9.6). Nothing else
+/// increases the term.
 #[derive(Default)]
 struct TermsHaveCandidates(BTreeSet<Term>);
 

@@ -56,8 +56,8 @@ fn quorum_of_disks(view: &View<'_, Cluster>, holds: impl Fn(&Image) -> bool) -> 
     view.nodes().filter(|node| holds(node.image())).count() > view.nodes().len() / 2
 }
 
-/// Election Safety (Raft §5.2): one leader per term. Also the reason for it: a leader has the votes of a quorum on
-/// disk.
+/// Election Safety (Raft §5.2): one leader per term. Also the reason for it: a leader has the votes of a
+/// quorum on disk.
 fn one_leader_per_term(
     view: &View<'_, Cluster>,
     node: NodeId,
@@ -83,7 +83,8 @@ fn one_vote_per_term(node: NodeId, term: Term, candidate: NodeId, seen: &mut See
     Err(Breach::new("one vote per term", why))
 }
 
-/// All nodes deliver the same entries, and each one is on the disks of a quorum (Raft §5.4.3, State Machine Safety).
+/// All nodes deliver the same entries, and each one is on the disks of a quorum (Raft §5.4.3, State Machine
+/// Safety).
 fn committed_for_ever(
     view: &View<'_, Cluster>,
     node: NodeId,

@@ -27,8 +27,8 @@ fn quorum_of_disks(view: &View<'_, Cluster>, holds: impl Fn(&Image) -> bool) -> 
     is_quorum(view, |node| holds(node.image()))
 }
 
-/// Election Safety (Raft §5.2): one leader per term. Also the reason for it: a leader has the votes of a quorum on
-/// disk.
+/// Election Safety (Raft §5.2): one leader per term. Also the reason for it: a leader has the votes of a
+/// quorum on disk.
 #[derive(Default)]
 struct OneLeaderPerTerm(LiteMap<Term, NodeId>);
 
@@ -56,8 +56,8 @@ impl Invariant<Cluster> for OneLeaderPerTerm {
     }
 }
 
-/// A node votes for at most one candidate per term, including after restarts, and only after the vote is on disk
-/// (Raft §5.2).
+/// A node votes for at most one candidate per term, including after restarts, and only after the vote is on
+/// disk (Raft §5.2).
 #[derive(Default)]
 struct OneVotePerTerm(LiteMap<(NodeId, Term), NodeId>);
 
@@ -130,8 +130,8 @@ fn term_on(image: &Image, index: Index) -> Option<Term> {
     image.entries.get(usize::try_from(nth).ok()?).map(|entry| entry.term)
 }
 
-/// All nodes deliver the same entries. Each one is on the disks of a quorum at that time, and in the log of every
-/// later leader (Raft §5.4.3, Leader Completeness and State Machine Safety).
+/// All nodes deliver the same entries. Each one is on the disks of a quorum at that time, and in the log of
+/// every later leader (Raft §5.4.3, Leader Completeness and State Machine Safety).
 #[derive(Default)]
 struct Committed {
     known: BTreeMap<Index, (Entry, Term)>,
@@ -161,8 +161,8 @@ impl Committed {
         Err(format!("{node} delivers {index:?} {entry:?}, which no quorum has on disk"))
     }
 
-    /// A leader has all entries that were committed in earlier terms. One that was elected after a later term began
-    /// need not have more.
+    /// A leader has all entries that were committed in earlier terms. One that was elected after a later term
+    /// began need not have more.
     fn lead(&self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
         let Some(raft) = view.node(node).and_then(|node| node.machine()) else { return Ok(()) };
         let status = raft.status();
@@ -209,8 +209,8 @@ impl Invariant<Cluster> for Committed {
     }
 }
 
-/// A leader counts replicas only to commit entries of its own term (Raft §5.4.2). This checks the rule itself,
-/// because figure 8 needs too many coincidences to wait until an entry is really lost.
+/// A leader counts replicas only to commit entries of its own term (Raft §5.4.2). This checks the rule
+/// itself, because figure 8 needs too many coincidences to wait until an entry is really lost.
 #[derive(Default)]
 struct CommitsOwnTerm(LiteMap<NodeId, (Term, Index)>);
 

@@ -61,8 +61,8 @@ mod api {
         log.members().voters().has_quorum(is_in)
     }
 
-    /// Whether these nodes are a majority of some voters, on one side of a change. Which voters decided is known only to
-    /// the leader of that time, and the members may have changed since.
+    /// Whether these nodes are a majority of some voters, on one side of a change. Which voters decided is
+    /// known only to the leader of that time, and the members may have changed since.
     pub(super) fn is_quorum(
         view: &View<'_, super::Cluster>,
         is_in: impl Fn(&Node<super::Cluster>) -> bool,
@@ -82,11 +82,13 @@ mod api {
 /// membership changes.
 const FOUNDING: u64 = 3;
 
-/// Raft with one register service per node. Clients also add, remove and replace members, and make leaders step down.
+/// Raft with one register service per node. Clients also add, remove and replace members, and make leaders
+/// step down.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Cluster;
 
-/// [`five_nodes`](crate::plans::five_nodes), half of them for leases: their clocks do not jump, and drift up to the limit.
+/// [`five_nodes`](crate::plans::five_nodes), half of them for leases: their clocks do not jump, and drift up
+/// to the limit.
 pub fn plan(seed: u64) -> Plan {
     let mut plan = crate::plans::five_nodes(seed);
     if leases::are_drawn(seed) {
@@ -109,7 +111,8 @@ const fn has_one_contact(id: NodeId, plan: &Plan) -> bool {
     id.0 > FOUNDING && plan.seed / 8 % 2 == 0
 }
 
-/// The nodes that are up and know who the members are, or once were. A joining node knows only its contacts at first.
+/// The nodes that are up and know who the members are, or once were. A joining node knows only its contacts
+/// at first.
 fn informed<'a>(view: &View<'a, Cluster>) -> impl Iterator<Item = &'a Member> {
     let up = view.nodes().iter().filter_map(|node| Some((node.id(), node.machine()?)));
     up.filter(|(id, member)| id.0 <= FOUNDING || member.members().at() > Index::ZERO)

@@ -1,5 +1,5 @@
-//! A cluster of `RaftNode`s, with invariants for the commands and events that `Raft` lacks. Elections, commits and reads are checked by
-//! [`members`](super::members), in which half of the nodes are of this type.
+//! A cluster of `RaftNode`s, with invariants for the commands and events that `Raft` lacks. Elections,
+//! commits and reads are checked by [`members`](super::members), in which half of the nodes are of this type.
 
 use bytes::Bytes;
 use litemap::LiteMap;

@@ -16,8 +16,8 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(OldLeadersAreSilent::default()), Box::new(ReadsAreConfirmed::default())]
 }
 
-/// No leader answers a read if it was replaced before the read was asked (thesis §6.4, step 3). The next leader has
-/// rarely acknowledged a write by then, so that the clients rarely see the difference.
+/// No leader answers a read if it was replaced before the read was asked (thesis §6.4, step 3). The next
+/// leader has rarely acknowledged a write by then, so that the clients rarely see the difference.
 #[derive(Default)]
 struct OldLeadersAreSilent {
     latest: Term,
@@ -49,8 +49,9 @@ impl Invariant<Cluster> for OldLeadersAreSilent {
     }
 }
 
-/// A leader answers a read only after a quorum has answered a round of messages that began after the read arrived
-/// (thesis §6.4, step 3), or with leases less than a lease before that. This checks the rule itself, because an early answer is wrong only after many coincidences.
+/// A leader answers a read only after a quorum has answered a round of messages that began after the read
+/// arrived (thesis §6.4, step 3), or with leases less than a lease before that. This checks the rule itself,
+/// because an early answer is wrong only after many coincidences.
 #[derive(Default)]
 struct ReadsAreConfirmed {
     /// The rounds that each leader has announced, and when.

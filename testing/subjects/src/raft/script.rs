@@ -138,8 +138,8 @@ impl Scripted for Cluster {
     }
 }
 
-/// The parts of a message that must be on disk before a new node sends them: votes, terms on which others rely,
-/// entries, and the number of its restart.
+/// The parts of a message that must be on disk before a new node sends them: votes, terms on which others
+/// rely, entries, and the number of its restart.
 pub(super) fn promises(message: &Message) -> bool {
     match message.body {
         Body::Vote { .. }

@@ -29,8 +29,8 @@ fn votes<'a>(step: &'a Step<'_, Cluster>) -> impl Iterator<Item = NodeId> + 'a {
     })
 }
 
-/// For an election timeout after it has heard from its leader, a node neither starts an election (Raft §5.2) nor
-/// votes for another node (thesis §4.2.3).
+/// For an election timeout after it has heard from its leader, a node neither starts an election (Raft §5.2)
+/// nor votes for another node (thesis §4.2.3).
 #[derive(Default)]
 struct LeadersAreHeeded {
     clocks: Clocks,

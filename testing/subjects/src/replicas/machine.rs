@@ -331,8 +331,8 @@ impl Replica {
         }
     }
 
-    /// A lease guarantees that no other node has written. A write of this node that is still in progress may fail, so
-    /// it does not count.
+    /// A lease guarantees that no other node has written. A write of this node that is still in progress may
+    /// fail, so it does not count.
     fn read_by_lease(&mut self, now: Time, op: u64, out: &mut OutboxOf<Self>) {
         let fresh = self.followed.values().filter(|at| **at + LEASE > now).count() + 1;
         let writes = self.open.values().any(|open| open.phase == Phase::Stores);

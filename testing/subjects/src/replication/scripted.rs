@@ -106,7 +106,8 @@ impl Scripted for Cluster {
         })
     }
 
-    /// Besides the keys: the records that wait for the disk, the changes that wait for others, and the commands.
+    /// Besides the keys: the records that wait for the disk, the changes that wait for others, and the
+    /// commands.
     fn state_bytes_max(&self, config: &Config) -> Option<usize> {
         let clock = 24 * ORIGINS;
         let changes = 4 * clock + 3 * 500;

@@ -1,5 +1,5 @@
-//! A cluster of `quorate_replication::store`. The clients on each node add values to keys, read them, and merge what they have
-//! read.
+//! A cluster of `quorate_replication::store`. The clients on each node add values to keys, read them, and
+//! merge what they have read.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

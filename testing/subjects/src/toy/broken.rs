@@ -17,8 +17,8 @@ use super::register::{Config, Event, Message, Register, Version};
 /// A seeded bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
-    /// Sends a version to its peers before it is durable here. After a crash, it sends another value with the same
-    /// number.
+    /// Sends a version to its peers before it is durable here. After a crash, it sends another value with the
+    /// same number.
     SendsBeforeDurable,
     /// Treats every record as durable immediately.
     SpeaksBeforeDurable,

@@ -128,7 +128,8 @@ impl Subject for Transfers {
         }
     }
 
-    /// The core has all nodes, because a transaction waits for all its participants. A broken link stays broken.
+    /// The core has all nodes, because a transaction waits for all its participants. A broken link stays
+    /// broken.
     fn core(&self, plan: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
         broken_link(plan).iter().flatten().fold(healthy, |core, end| core.without(*end))
     }

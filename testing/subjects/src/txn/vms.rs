@@ -1,4 +1,5 @@
-//! Sagas that create virtual machines, with a step for each disk that the input asks for. Clients cancel them at any moment.
+//! Sagas that create virtual machines, with a step for each disk that the input asks for. Clients cancel them
+//! at any moment.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -221,8 +222,8 @@ fn events<'a>(step: &'a Step<'_, Vms>) -> impl Iterator<Item = &'a Event> {
     step.effects.iter().filter_map(|effect| if let Effect::Emit(event) = effect { Some(event) } else { None })
 }
 
-/// After a cancellation is accepted, no action is called and the saga does not complete, whatever crashes follow. Neither the pivot nor a
-/// step after it is ever compensated.
+/// After a cancellation is accepted, no action is called and the saga does not complete, whatever crashes
+/// follow. Neither the pivot nor a step after it is ever compensated.
 #[derive(Debug, Default)]
 struct CancellationsHold(BTreeSet<Saga>);
 
@@ -251,7 +252,8 @@ impl Invariant<Vms> for CancellationsHold {
     }
 }
 
-/// A saga ends with all its effects and their results, or with no effect and a true reason. A step gets the results of all disks.
+/// A saga ends with all its effects and their results, or with no effect and a true reason. A step gets the
+/// results of all disks.
 #[derive(Debug)]
 struct TrueOutcomes;
 

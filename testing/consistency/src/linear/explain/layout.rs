@@ -1,5 +1,5 @@
-//! The layout of a timeline, in columns as wide as a character. Operations further to the right are later, but
-//! distances have no meaning.
+//! The layout of a timeline, in columns as wide as a character. Operations further to the right are later,
+//! but distances have no meaning.
 
 use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
 
@@ -111,8 +111,8 @@ impl<'a> Layout<'a> {
     }
 }
 
-/// The ends and effects of operations in the order of time. An operation takes effect when it and all earlier ones of
-/// the order have been invoked.
+/// The ends and effects of operations in the order of time. An operation takes effect when it and all earlier
+/// ones of the order have been invoked.
 fn marks(explanation: &Explanation) -> Vec<(usize, Mark)> {
     let operations = &explanation.operations;
     let mut marks = Vec::new();

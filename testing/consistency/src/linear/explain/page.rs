@@ -18,8 +18,8 @@ const SCRIPT: &str = include_str!("page.js");
 const LABEL_MAX: usize = 32;
 const STATE_MAX: usize = 20;
 
-/// In pixels: the width of a column; the heights of the strip with the states, of a lane, and in a lane of the space
-/// above the bar and of the bar.
+/// In pixels: the width of a column; the heights of the strip with the states, of a lane, and in a lane of
+/// the space above the bar and of the bar.
 const COLUMN: usize = 8;
 const STRIP: usize = 46;
 const LANE: usize = 54;
@@ -261,12 +261,7 @@ fn legend(explanation: &Explanation, html: &mut Markup) {
             "its position in a linearization of the earlier operations",
         ),
         (has(&|shown| shown.place.is_some()), "state", "", "the object's state at that point"),
-        (
-            has(&|shown| shown.place.is_none()),
-            "waiting",
-            "",
-            "open, and not linearized yet",
-        ),
+        (has(&|shown| shown.place.is_none()), "waiting", "", "open, and not linearized yet"),
         (has(&|shown| shown.returned.is_none()), "endless", "", "pending: its outcome is unknown"),
     ];
     for (_, class, text, told) in entries.into_iter().filter(|(is_there, ..)| *is_there) {

@@ -26,8 +26,8 @@ pub(crate) enum Ending<R> {
 
 /// The operations on one key while they happen. A breadth-first search keeps all explanations at once.
 ///
-/// An open operation counts as pending. When its end is known, the explanations from before its call are still valid.
-/// So the search goes back to that call, and no further.
+/// An open operation counts as pending. When its end is known, the explanations from before its call are
+/// still valid. So the search goes back to that call, and no further.
 pub(crate) struct Lane<S: Nondeterministic> {
     /// The operations that are open somewhere in the stored events.
     operations: BTreeMap<OpId, (S::Op, Ending<S::Ret>)>,

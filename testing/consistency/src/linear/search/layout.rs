@@ -1,8 +1,8 @@
-//! Determines when each call is open, and assigns its slot. Nothing here depends on the object, so it is compiled
-//! only once.
+//! Determines when each call is open, and assigns its slot. Nothing here depends on the object, so it is
+//! compiled only once.
 //!
-//! Pending operations have slots of their own, because they are compared by inclusion, which would be wrong for a slot that a returned operation has
-//! used.
+//! Pending operations have slots of their own, because they are compared by inclusion, which would be wrong
+//! for a slot that a returned operation has used.
 
 use alloc::{vec, vec::Vec};
 use core::ops::Range;
@@ -18,8 +18,8 @@ const ALONE: u16 = u16::MAX;
 
 /// The calls of one key, prepared for the search.
 ///
-/// Every open call has a slot. Calls that return take the lowest free one, and free it again. Pending calls keep
-/// theirs, which are counted from the top. So a slot never belongs to calls of both kinds.
+/// Every open call has a slot. Calls that return take the lowest free one, and free it again. Pending calls
+/// keep theirs, which are counted from the top. So a slot never belongs to calls of both kinds.
 #[derive(Default)]
 pub(crate) struct Layout {
     pub(super) calls: Vec<Laid>,
@@ -29,8 +29,8 @@ pub(crate) struct Layout {
     open: Vec<Candidate>,
     /// The pending calls, ordered by invocation.
     pending: Vec<Candidate>,
-    /// For each return: of the calls that are invoked later and [show](Growth::Shows) the state, the one that returns
-    /// first. Empty if there is none.
+    /// For each return: of the calls that are invoked later and [show](Growth::Shows) the state, the one that
+    /// returns first. Empty if there is none.
     next_shows: Vec<u32>,
     /// The calls that do [something other](Growth::Other) than add to the state, ordered by invocation.
     others: Vec<u32>,
@@ -234,7 +234,8 @@ impl Layout {
         itself.into_iter().chain(self.open[range(call.stop.readers)].iter().copied())
     }
 
-    /// The calls to try when this one must return: first itself, then the others by their return, then pending ones.
+    /// The calls to try when this one must return: first itself, then the others by their return, then
+    /// pending ones.
     pub(crate) fn candidates(&self, at: u32) -> Candidates<'_> {
         let call = &self.calls[at as usize];
         let itself = (!call.is_read_only).then_some(Candidate { at, slot: call.slot, twin: ALONE });

@@ -7,8 +7,8 @@ use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use super::bits::Bits;
 use crate::linear::Options;
 
-/// The configurations that were tried: a position, the open calls that are ordered, and the state. For each of them,
-/// the memo stores which sets of pending calls were ordered.
+/// The configurations that were tried: a position, the open calls that are ordered, and the state. For each
+/// of them, the memo stores which sets of pending calls were ordered.
 pub(crate) struct Memo<T, const N: usize> {
     prints: Prints<N>,
     /// In exact mode, the configurations behind the fingerprints.
@@ -59,10 +59,11 @@ impl<T: Clone + Eq + Hash, const N: usize> Memo<T, N> {
     }
 }
 
-/// The fingerprints of configurations. They don't depend on the type of the state, so this is compiled only once.
+/// The fingerprints of configurations. They don't depend on the type of the state, so this is compiled only
+/// once.
 struct Prints<const N: usize> {
-    /// One table for every [`PLACES`] positions. The search goes back by few positions at a time, so it uses tables
-    /// that are still in the processor's caches.
+    /// One table for every [`PLACES`] positions. The search goes back by few positions at a time, so it uses
+    /// tables that are still in the processor's caches.
     tables: Vec<HashTable<Entry>>,
     /// The number of entries in all tables.
     len: usize,

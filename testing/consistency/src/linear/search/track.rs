@@ -56,9 +56,9 @@ impl<'a, O, R> Track<'a, O, R> {
         Some(track)
     }
 
-    /// Assumes that this call returns now, in this state. Returns whether some call that returns before `horizon`,
-    /// and is not ordered yet, can then no longer return what it did. A function says which slots are taken, so that
-    /// the code is the same for all widths.
+    /// Assumes that this call returns now, in this state. Returns whether some call that returns before
+    /// `horizon`, and is not ordered yet, can then no longer return what it did. A function says which slots
+    /// are taken, so that the code is the same for all widths.
     pub(crate) fn is_hopeless<S>(
         &self,
         spec: &S,

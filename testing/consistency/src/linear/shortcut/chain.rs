@@ -1,9 +1,10 @@
 //! Sets to which each value is added only once, and that are read as a whole.
 //!
-//! All reads must form a chain by inclusion, which puts the calls into groups. First come the additions of all
-//! elements in the smallest read, then the reads that return exactly these, then the additions of the new elements in
-//! the next larger read, and so on. Elements that no read contains come last. Within a group, any order is valid. So
-//! the calls are linearizable if and only if no call of a later group returns before one of an earlier group begins.
+//! All reads must form a chain by inclusion, which puts the calls into groups. First come the additions of
+//! all elements in the smallest read, then the reads that return exactly these, then the additions of the new
+//! elements in the next larger read, and so on. Elements that no read contains come last. Within a group, any
+//! order is valid. So the calls are linearizable if and only if no call of a later group returns before one
+//! of an earlier group begins.
 
 use alloc::{collections::BTreeMap, collections::BTreeSet, vec::Vec};
 

@@ -1,5 +1,5 @@
-//! The common part of queues and stacks in which each value is put only once. So each value has one put and at most
-//! one take.
+//! The common part of queues and stacks in which each value is put only once. So each value has one put and
+//! at most one take.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
@@ -50,8 +50,8 @@ pub(crate) struct Take {
     pub(crate) to: Instant,
 }
 
-/// Checks the calls, which are ordered by invocation. `order` orders the calls up to an index. Returns `None` if a
-/// value is put twice, or if the verdict depends on what a pending take has removed.
+/// Checks the calls, which are ordered by invocation. `order` orders the calls up to an index. Returns `None`
+/// if a value is put twice, or if the verdict depends on what a pending take has removed.
 pub(crate) fn judge<V: Ord>(
     calls: &[Span<'_, V>],
     order: impl Fn(&Contents) -> Option<Vec<usize>>,
@@ -103,8 +103,8 @@ struct Ends {
 }
 
 impl Contents {
-    /// The calls up to this index, inclusive. Returns `None` if a value was taken twice or without a put, or if a
-    /// take found nothing although the object was never empty.
+    /// The calls up to this index, inclusive. Returns `None` if a value was taken twice or without a put, or
+    /// if a take found nothing although the object was never empty.
     fn new<V>(numbers: &[usize], calls: &[Span<'_, V>], until: usize) -> Option<Self> {
         let mut ends = vec![Ends::default(); numbers.iter().max().map_or(0, |max| max + 1)];
         let mut empty = Vec::new();
@@ -138,8 +138,8 @@ impl Contents {
         Some(contents)
     }
 
-    /// Finds an instant for each take that found nothing. Returns `None` if the object was certainly not empty at any
-    /// instant of such a take.
+    /// Finds an instant for each take that found nothing. Returns `None` if the object was certainly not
+    /// empty at any instant of such a take.
     fn find_empty(&mut self, takes: Vec<(usize, Instant, Instant)>) -> Option<()> {
         let mut stays: Vec<_> = self.values.iter().filter_map(Value::stay).collect();
         stays.sort_unstable();
@@ -162,7 +162,8 @@ impl Contents {
 }
 
 impl Ends {
-    /// Omits calls that may have had no effect and change nothing. Returns `None` if the calls contradict each other.
+    /// Omits calls that may have had no effect and change nothing. Returns `None` if the calls contradict
+    /// each other.
     fn keep(self, values: &mut Vec<Value>) -> Option<()> {
         let is_done = self.take.is_some_and(|take| take.to != OPEN);
         let Some((put, put_from, put_to)) = self.put else { return (!is_done).then_some(()) };

@@ -1,15 +1,16 @@
 //! FIFO queues in which each value is put only once: Henzinger, Sezgin and Vafeiadis, *Aspect-oriented
 //! linearizability proofs*, CONCUR 2013, §4.
 //!
-//! There are four kinds of violations. A value is taken without a put before (`VFresh`), or twice (`VRepeat`). Two
-//! values are put in one order and taken in the other (`VOrd`); here, values that are never taken come last. A take
-//! finds nothing although the queue was never empty (`VWit`). [`Contents`] detects all but the third. For that, this
-//! module orders the values one by one. The next is one that no other value must precede.
+//! There are four kinds of violations. A value is taken without a put before (`VFresh`), or twice
+//! (`VRepeat`). Two values are put in one order and taken in the other (`VOrd`); here, values that are never
+//! taken come last. A take finds nothing although the queue was never empty (`VWit`). [`Contents`] detects
+//! all but the third. For that, this module orders the values one by one. The next is one that no other value
+//! must precede.
 //!
-//! This finds an order if there is one. Puts are ordered by intervals of time, and so are takes. So every cycle of
-//! "must be put before" and "must be taken before" can be shortened until it has only two values. A take that finds
-//! nothing counts as a value that is put and taken at a single instant. Since the queue may be empty at that instant,
-//! it is in no such cycle.
+//! This finds an order if there is one. Puts are ordered by intervals of time, and so are takes. So every
+//! cycle of "must be put before" and "must be taken before" can be shortened until it has only two values. A
+//! take that finds nothing counts as a value that is put and taken at a single instant. Since the queue may
+//! be empty at that instant, it is in no such cycle.
 
 use alloc::{vec, vec::Vec};
 
@@ -52,7 +53,7 @@ fn items(contents: &Contents) -> Vec<Item> {
     let stays = contents.values.iter().filter(|value| value.take.is_none()).map(|value| value.put_to);
     let first_to_stay = stays.min().unwrap_or(OPEN);
     let value = |value: &super::contents::Value| {
-        // It must be taken before a value that stays for ever, even if the take returns later.
+        // It must be taken before a value that is never taken, even if the take returns later.
         let taken = value.take.filter(|take| take.to != OPEN || value.put_from < first_to_stay);
         Item {
             put: Some(value.put),
@@ -70,8 +71,8 @@ fn items(contents: &Contents) -> Vec<Item> {
     contents.values.iter().map(value).chain(contents.empty.iter().map(nothing)).collect()
 }
 
-/// Sorts the indexes of two lists of spans. No index comes after one whose span, in either list, begins after its own
-/// has ended.
+/// Sorts the indexes of two lists of spans. No index comes after one whose span, in either list, begins after
+/// its own has ended.
 fn sort(puts: &[(Instant, Instant)], takes: &[(Instant, Instant)]) -> Option<Vec<usize>> {
     let mut ready = Vec::new();
     // How many of the two lists allow each value to be next.

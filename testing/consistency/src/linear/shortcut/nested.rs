@@ -1,21 +1,21 @@
-//! Stacks in which each value is pushed only once, in O(n log n). The rule is that of Abdulla et al., *Efficient
-//! Linearizability Monitoring*, PLDI 2025. The algorithm with this running time is our own.
+//! Stacks in which each value is pushed only once, in O(n log n). The rule is that of Abdulla et al.,
+//! *Efficient Linearizability Monitoring*, PLDI 2025. The algorithm with this running time is our own.
 //!
-//! A value *stays* from the end of its push to the beginning of its pop. During that time it is certainly on the
-//! stack.
+//! A value *stays* from the end of its push to the beginning of its pop. During that time it is certainly on
+//! the stack.
 //!
-//! 1. A value that does not stay is pushed and popped at a single moment. Any moment that both calls allow will do,
-//!    and it does not affect other values.
-//! 2. At a moment at which no value stays, the stack may be empty. Every value can be pushed and popped before that
-//!    moment, or pushed and popped after it. If some order allows this, all orders do, so both sides are checked on
-//!    their own. Pops that found nothing are at such moments.
-//! 3. If some value stays at each moment from `a` to `b`, the stack is never empty in between, and one value is at
-//!    its bottom all that time. Its push can be before `a`, where the first of these pushes returns, and its pop after
-//!    `b`, where the last of these pops begins. Any value for which this holds will do, because a stack does not depend
-//!    on what is below. The other values are then checked in the same way.
+//! 1. A value that does not stay is pushed and popped at a single moment. Any moment that both calls allow
+//!    will do, and it does not affect other values.
+//! 2. At a moment at which no value stays, the stack may be empty. Every value can be pushed and popped
+//!    before that moment, or pushed and popped after it. If some order allows this, all orders do, so both
+//!    sides are checked on their own. Pops that found nothing are at such moments.
+//! 3. If some value stays at each moment from `a` to `b`, the stack is never empty in between, and one value
+//!    is at its bottom all that time. Its push can be before `a`, where the first of these pushes returns,
+//!    and its pop after `b`, where the last of these pops begins. Any value for which this holds will do,
+//!    because a stack does not depend on what is below. The other values are then checked in the same way.
 //!
-//! A pop that is open at the end ends after all others. It is optional: it is omitted if a value below it is never
-//! popped, and otherwise put at the end.
+//! A pop that is open at the end ends after all others. It is optional: it is omitted if a value below it is
+//! never popped, and otherwise put at the end.
 
 use alloc::{vec, vec::Vec};
 
@@ -94,8 +94,8 @@ struct Stack {
     cells: Vec<(usize, usize)>,
     /// How many blocks stay in each cell.
     cover: Cover,
-    /// The earliest push (reversed) of the remaining blocks, except for those that are already known to be early
-    /// enough.
+    /// The earliest push (reversed) of the remaining blocks, except for those that are already known to be
+    /// early enough.
     early: Tournament,
     /// The latest pop of the blocks that are early enough.
     late: Tournament,
@@ -137,7 +137,8 @@ impl Stack {
         Self { blocks, marks, cells, cover, early, late }
     }
 
-    /// The parts between which the stack may be empty, and the pops that found it empty. The last ones come first.
+    /// The parts between which the stack may be empty, and the pops that found it empty. The last ones come
+    /// first.
     fn begin(&self, empty: &[(usize, Instant)]) -> Vec<Task> {
         let mut tasks: Vec<_> = empty.iter().map(|(call, at)| (*at, Task::Empty(*call, *at))).collect();
         self.parts(0, self.marks.len(), |from, to| tasks.push((self.marks[from].0, Task::Part(from, to))));

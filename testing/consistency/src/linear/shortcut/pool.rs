@@ -1,7 +1,7 @@
 //! Unordered queues in which each value is put only once.
 //!
-//! Values affect each other only through takes that found nothing. So each value is put as late as possible and taken
-//! as early as possible. Then it is in the queue only when it must be.
+//! Values affect each other only through takes that found nothing. So each value is put as late as possible
+//! and taken as early as possible. Then it is in the queue only when it must be.
 
 use alloc::vec::Vec;
 

@@ -43,9 +43,11 @@ impl Tournament {
     }
 }
 
-/// Counts how many spans cover each position. Finds the next position that is covered, or is not, in O(log n).
+/// Counts how many spans cover each position. Finds the next position that is covered, or is not, in O(log
+/// n).
 pub(crate) struct Cover {
-    /// For each node: how many spans cover all of it, and the smallest and largest additional count in its halves.
+    /// For each node: how many spans cover all of it, and the smallest and largest additional count in its
+    /// halves.
     nodes: Vec<Node>,
     leaves: usize,
 }

@@ -1,11 +1,11 @@
-//! Registers to which each value is written only once, in O(n log n): Gibbons and Korach, *Testing shared memories*,
-//! SIAM J. Comput. 1997, §4.
+//! Registers to which each value is written only once, in O(n log n): Gibbons and Korach, *Testing shared
+//! memories*, SIAM J. Comput. 1997, §4.
 //!
-//! The *cluster* of a value is its write with the reads that returned it. The zone of a cluster is between its first
-//! return and its last call. If the return comes first, the zone is *forward*: the register must have had the value
-//! all that time. If the call comes first, the zone is *backward*: a single moment is enough. The calls are
-//! linearizable if and only if no read precedes its write, no two forward zones overlap, and no backward zone is
-//! inside a forward one.
+//! The *cluster* of a value is its write with the reads that returned it. The zone of a cluster is between
+//! its first return and its last call. If the return comes first, the zone is *forward*: the register must
+//! have had the value all that time. If the call comes first, the zone is *backward*: a single moment is
+//! enough. The calls are linearizable if and only if no read precedes its write, no two forward zones
+//! overlap, and no backward zone is inside a forward one.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
@@ -23,16 +23,16 @@ pub(crate) enum Access<'a, V> {
 /// A call with the indexes of its beginning and return.
 type Span<'a, V> = (Access<'a, V>, usize, Option<usize>);
 
-/// Checks the calls, which are ordered by invocation. Returns `None` if a value is written twice, or the initial
-/// value again.
+/// Checks the calls, which are ordered by invocation. Returns `None` if a value is written twice, or the
+/// initial value again.
 pub(crate) fn judge<V: Ord>(initial: &V, calls: &[Span<'_, V>]) -> Option<Decision> {
     let values = number(initial, calls)?;
     let returns = calls.iter().enumerate().filter_map(|(at, call)| Some((call.2?, at)));
     super::decide(returns, |until| Zones::new(&values, calls, until).order())
 }
 
-/// The cluster of each call. Number 0 belongs to the initial value. Reads of a value that was never written have
-/// their own cluster.
+/// The cluster of each call. Number 0 belongs to the initial value. Reads of a value that was never written
+/// have their own cluster.
 fn number<V: Ord>(initial: &V, calls: &[Span<'_, V>]) -> Option<Vec<usize>> {
     let mut clusters: BTreeMap<&V, usize> = BTreeMap::new();
     clusters.insert(initial, 0);
@@ -60,8 +60,8 @@ fn number<V: Ord>(initial: &V, calls: &[Span<'_, V>]) -> Option<Vec<usize>> {
 /// The cluster of a value.
 #[derive(Clone, Debug)]
 struct Cluster {
-    /// The call that writes it, and where this call begins. The initial value has no such call, and begins before all
-    /// others.
+    /// The call that writes it, and where this call begins. The initial value has no such call, and begins
+    /// before all others.
     write: Option<usize>,
     written: Option<usize>,
     first_return: usize,

@@ -26,11 +26,11 @@ pub(super) struct Agenda {
 pub(super) struct TooMany;
 
 impl Agenda {
-    /// If no transaction reads either of two writes, their order does not matter, unless the writers exclude each
-    /// other.
+    /// If no transaction reads either of two writes, their order does not matter, unless the writers exclude
+    /// each other.
     ///
-    /// Take everything that is known, and everything that could still be derived, as the edges of one graph. Every
-    /// cycle is within a strongly connected component. So each component can be searched on its own.
+    /// Take everything that is known, and everything that could still be derived, as the edges of one graph.
+    /// Every cycle is within a strongly connected component. So each component can be searched on its own.
     pub(super) fn new(
         polygraph: &Polygraph,
         reach: &Reach,

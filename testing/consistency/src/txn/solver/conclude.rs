@@ -1,24 +1,25 @@
 //! Derives new edges from known ones.
 //!
-//! Assume that `r` reads a key from `v`, and that `w` is another transaction that writes this key. Then `w` commits
-//! before `v`, or after `r` has read. This gives three rules:
+//! Assume that `r` reads a key from `v`, and that `w` is another transaction that writes this key. Then `w`
+//! commits before `v`, or after `r` has read. This gives three rules:
 //!
-//! 1. If `w` has committed when `r` reads, then `w` comes before `v` (Biswas and Enea, §2; their axioms have this form).
+//! 1. If `w` has committed when `r` reads, then `w` comes before `v` (Biswas and Enea, §2; their axioms have
+//!    this form).
 //! 2. If `v` commits before `w`, then `r` reads before `w` commits: Adya's anti-dependency.
-//! 3. If writers of one key exclude each other, and `v` has started when `w` commits, then `v` commits before `w`
-//!    starts.
+//! 3. If writers of one key exclude each other, and `v` has started when `w` commits, then `v` commits before
+//!    `w` starts.
 //!
-//! These are all conclusions from a pair of writers. If `w` before `v` would close a cycle, then the opposite is
-//! already known, or follows from the third rule, or from the first one with a reader of `w`. For each chain, the
-//! latest `w` (or `v`) is enough, because the earlier ones come before it.
+//! These are all conclusions from a pair of writers. If `w` before `v` would close a cycle, then the opposite
+//! is already known, or follows from the third rule, or from the first one with a reader of `w`. For each
+//! chain, the latest `w` (or `v`) is enough, because the earlier ones come before it.
 
 use super::{
     polygraph::{Cause, Polygraph},
     reach::{Conflict, Reach},
 };
 
-/// Derives one edge, or does a part of that. Returns the amount of work, or `None` if there is nothing left to
-/// derive.
+/// Derives one edge, or does a part of that. Returns the amount of work, or `None` if there is nothing left
+/// to derive.
 pub(super) fn step(polygraph: &Polygraph, reach: &mut Reach) -> Result<Option<u64>, Conflict> {
     let moments = &polygraph.moments;
     if let Some(moment) = reach.next_grown() {

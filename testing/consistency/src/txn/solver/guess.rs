@@ -13,9 +13,9 @@ pub(super) struct Guess {
     pub(super) is_right: bool,
 }
 
-/// Runs the transactions one after the other, without backtracking. The next one is always the one that probably came
-/// first, of those that are possible. A transaction may not write a key while the current version still has readers.
-/// If all transactions wait, the guess is wrong, and one of them writes anyway.
+/// Runs the transactions one after the other, without backtracking. The next one is always the one that
+/// probably came first, of those that are possible. A transaction may not write a key while the current
+/// version still has readers. If all transactions wait, the guess is wrong, and one of them writes anyway.
 pub(super) fn guess(polygraph: &Polygraph, reach: Option<&Reach>) -> Guess {
     let mut play = Play::new(polygraph, reach);
     let mut is_right = true;
@@ -92,7 +92,8 @@ impl<'a> Play<'a> {
         play
     }
 
-    /// The probable commit order. It comes from the hint, or else from the number of moments that must come before.
+    /// The probable commit order. It comes from the hint, or else from the number of moments that must come
+    /// before.
     fn ranked(&self) -> Vec<u32> {
         if self.polygraph.hint.iter().any(|hint| *hint > 0) {
             return self.polygraph.hint.iter().map(|hint| hint.saturating_add(1)).collect();

@@ -7,12 +7,13 @@ use crate::txn::{
     intern::{NONE, number},
 };
 
-/// The moments at which transactions take effect. At a level with snapshots, each transaction has two: it starts and
-/// reads at one, and commits and writes at a later one. Otherwise it does everything at a single moment.
+/// The moments at which transactions take effect. At a level with snapshots, each transaction has two: it
+/// starts and reads at one, and commits and writes at a later one. Otherwise it does everything at a single
+/// moment.
 ///
-/// Each moment has a position in a *chain*, whose moments are known to follow one another. A chain is a session, or
-/// several if the end of one is known to come before the beginning of the next. So the moments before a given one can
-/// be stored as one number per chain.
+/// Each moment has a position in a *chain*, whose moments are known to follow one another. A chain is a
+/// session, or several if the end of one is known to come before the beginning of the next. So the moments
+/// before a given one can be stored as one number per chain.
 #[derive(Debug)]
 pub(super) struct Moments {
     is_split: bool,

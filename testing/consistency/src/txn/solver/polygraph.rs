@@ -32,7 +32,8 @@ pub(super) enum Cause {
         key: u32,
         reader: u32,
     },
-    /// The earlier one reads the key from the writer. The later one comes after the writer and also writes it.
+    /// The earlier one reads the key from the writer. The later one comes after the writer and also writes
+    /// it.
     Unseen {
         key: u32,
         writer: u32,
@@ -196,8 +197,8 @@ fn all_reads(input: &WeakInput, live: &[u32], number: &[u32], writes: &ByTxn<u32
     reads
 }
 
-/// Counts the readers of each version. For each version, and each key's initial value, also finds the last readers
-/// per chain.
+/// Counts the readers of each version. For each version, and each key's initial value, also finds the last
+/// readers per chain.
 fn all_readers(
     reads: &ByTxn<Read>,
     author: &[u32],

@@ -34,8 +34,8 @@ pub struct ProofStep<K> {
     pub reason: Reason<K>,
 }
 
-/// Why a moment comes before another. `Version`, `Unseen` and `Conflict` need a premise, which the [`Lemma`] for the
-/// step proves.
+/// Why a moment comes before another. `Version`, `Unseen` and `Conflict` need a premise, which the [`Lemma`]
+/// for the step proves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason<K> {
     /// A transaction starts before it commits.
@@ -48,24 +48,24 @@ pub enum Reason<K> {
     Read(K),
     /// The earlier one reads the initial value of this key, and the later one writes it.
     Initial(K),
-    /// Both write this key, and the reader reads it from the later one. Premise: the earlier one commits before the
-    /// reader reads.
+    /// Both write this key, and the reader reads it from the later one. Premise: the earlier one commits
+    /// before the reader reads.
     Version {
         /// The key.
         key: K,
         /// The reader.
         reader: TxnId,
     },
-    /// The earlier one reads this key from the writer, and the later one also writes it. Premise: the writer commits
-    /// before the later one does.
+    /// The earlier one reads this key from the writer, and the later one also writes it. Premise: the writer
+    /// commits before the later one does.
     Unseen {
         /// The key.
         key: K,
         /// The writer.
         writer: TxnId,
     },
-    /// Both write this key, and its writers exclude each other. Premise: the earlier one starts before the later one
-    /// commits.
+    /// Both write this key, and its writers exclude each other. Premise: the earlier one starts before the
+    /// later one commits.
     Conflict(K),
     /// This is assumed, as one case of a case split.
     Supposed,
@@ -194,9 +194,11 @@ impl<K> Solution<K> {
 pub enum Unresolved {
     /// The step budget ran out. You can resume the solver.
     Steps,
-    /// The history has too many moments and chains ([`SolverOptions::cells_max`](super::SolverOptions::cells_max)).
+    /// The history has too many moments and chains
+    /// ([`SolverOptions::cells_max`](super::SolverOptions::cells_max)).
     Cells,
-    /// Too many pairs of writers have no order ([`SolverOptions::pairs_max`](super::SolverOptions::pairs_max)).
+    /// Too many pairs of writers have no order
+    /// ([`SolverOptions::pairs_max`](super::SolverOptions::pairs_max)).
     Pairs,
 }
 

@@ -20,8 +20,8 @@ pub(super) struct Added {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Conflict {
     pub(super) moment: u32,
-    /// The [assumptions](super::suppose) that led to it, with one bit each. Assumptions that are 64 apart share a
-    /// bit.
+    /// The [assumptions](super::suppose) that led to it, with one bit each. Assumptions that are 64 apart
+    /// share a bit.
     pub(super) blame: u64,
 }
 
@@ -41,13 +41,14 @@ pub(super) struct Mark {
 
 /// For each moment and each chain, how many moments of the chain come before it.
 ///
-/// Moments are first processed in an order that agrees with the initial edges. So most of what comes before a moment
-/// is known by then.
+/// Moments are first processed in an order that agrees with the initial edges. So most of what comes before a
+/// moment is known by then.
 #[derive(Debug)]
 pub(super) struct Reach {
     width: usize,
     past: Vec<u32>,
-    /// For each of these numbers, the assumptions on which it depends. Empty as long as there are no assumptions.
+    /// For each of these numbers, the assumptions on which it depends. Empty as long as there are no
+    /// assumptions.
     blame: Vec<u64>,
     is_awake: Vec<bool>,
     pub(super) added: Vec<Added>,

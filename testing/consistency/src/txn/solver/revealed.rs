@@ -20,15 +20,16 @@ const EDGES_MAX: u64 = 1 << 26;
 /// Returns an order of all moments, or a proof that there is none. Returns `None` if the order of versions is
 /// unknown. This takes linear time.
 ///
-/// A transaction that reads a key and then writes it creates the next version. No other version may come between,
-/// because all levels except prefix consistency forbid lost updates. If all writers of a key read it first, its
-/// versions form a single line from the initial value on (MTC, *Boosting End-to-End Database Isolation Checking via
-/// Mini-Transactions*, ICDE 2025). This is also true if one writer has not read the key, and no transaction has read
-/// the initial value and written: then that writer comes first.
+/// A transaction that reads a key and then writes it creates the next version. No other version may come
+/// between, because all levels except prefix consistency forbid lost updates. If all writers of a key read it
+/// first, its versions form a single line from the initial value on (MTC, *Boosting End-to-End Database
+/// Isolation Checking via Mini-Transactions*, ICDE 2025). This is also true if one writer has not read the
+/// key, and no transaction has read the initial value and written: then that writer comes first.
 ///
-/// In addition, each version must be read before the next one is written. The level's order exists if and only if
-/// these edges have no cycle. In an order without a cycle, nothing can come between a version and the next one,
-/// because each writer of a key comes after the one from which it has read, and after all other readers of that one.
+/// In addition, each version must be read before the next one is written. The level's order exists if and
+/// only if these edges have no cycle. In an order without a cycle, nothing can come between a version and the
+/// next one, because each writer of a key comes after the one from which it has read, and after all other
+/// readers of that one.
 pub(super) fn revealed(polygraph: &Polygraph) -> Option<Result<Vec<u32>, Proof<u32>>> {
     if polygraph.isolation == crate::txn::Isolation::Prefix {
         return None;

@@ -27,11 +27,12 @@ use crate::txn::{
 pub struct SolverOptions {
     /// Whether to use the [shortcuts](Solver::new), and to try a guess first.
     pub shortcuts: bool,
-    /// The solver stores one number for each moment of each transaction and each chain of sessions. This limits how
-    /// many. Each takes 5 bytes, and 13 once a search begins. Beyond the limit, the verdict is unknown.
+    /// The solver stores one number for each moment of each transaction and each chain of sessions. This
+    /// limits how many. Each takes 5 bytes, and 13 once a search begins. Beyond the limit, the verdict is
+    /// unknown.
     pub cells_max: usize,
-    /// How many pairs of writers may be without an order when the search begins. Each takes about 100 bytes. Beyond
-    /// the limit, the verdict is unknown.
+    /// How many pairs of writers may be without an order when the search begins. Each takes about 100 bytes.
+    /// Beyond the limit, the verdict is unknown.
     pub pairs_max: usize,
 }
 
@@ -117,8 +118,8 @@ impl<'a, K: Clone + Hash + Eq> Solver<'a, K> {
         Ok(solver)
     }
 
-    /// Searches for at most this many more steps. The verdict does not depend on how you divide the steps among
-    /// calls. After [`Solution::Holds`] or [`Solution::Violated`] it no longer changes.
+    /// Searches for at most this many more steps. The verdict does not depend on how you divide the steps
+    /// among calls. After [`Solution::Holds`] or [`Solution::Violated`] it no longer changes.
     pub fn run(&mut self, steps: u64) -> &Solution<K> {
         self.run.go_on(steps);
         self.tell();

@@ -12,8 +12,8 @@ use super::{
 };
 use crate::txn::history::TxnId;
 
-/// How many pairs to try for a short proof, in which both orders lead directly to a cycle; and how many steps each
-/// pair gets.
+/// How many pairs to try for a short proof, in which both orders lead directly to a cycle; and how many steps
+/// each pair gets.
 const EITHER_MAX: usize = 256;
 const EITHER_STEPS: u64 = 1 << 14;
 
@@ -35,9 +35,9 @@ pub(super) enum Progress {
     Exhausted,
 }
 
-/// Searches the parts one after the other. A cycle removes assumptions up to the latest one on which it depends
-/// (*conflict-directed backjumping*, Prosser, Computational Intelligence 9(3), 1993). The pair of that assumption is
-/// then tried first.
+/// Searches the parts one after the other. A cycle removes assumptions up to the latest one on which it
+/// depends (*conflict-directed backjumping*, Prosser, Computational Intelligence 9(3), 1993). The pair of
+/// that assumption is then tried first.
 #[derive(Debug)]
 pub(super) struct Suppose {
     agenda: Agenda,

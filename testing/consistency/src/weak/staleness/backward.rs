@@ -1,10 +1,11 @@
 //! Orders writes from the last to the first.
 //!
-//! A remaining write can be the last one unless another begins after its end. Then every remaining read that begins
-//! after its end must come after it, and is placed there. If such a read returned the value of another write, that
-//! write is *owed*: it must be among the next `k - 1`. If no write is owed, all placed writes are complete with their
-//! reads, so the rest does not depend on their order. The search therefore never goes back beyond such a point. With
-//! `k = 2`, the owed write comes next, so there are choices only at these points.
+//! A remaining write can be the last one unless another begins after its end. Then every remaining read that
+//! begins after its end must come after it, and is placed there. If such a read returned the value of another
+//! write, that write is *owed*: it must be among the next `k - 1`. If no write is owed, all placed writes are
+//! complete with their reads, so the rest does not depend on their order. The search therefore never goes
+//! back beyond such a point. With `k = 2`, the owed write comes next, so there are choices only at these
+//! points.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,7 +1,7 @@
 use alloc::vec::Vec;
 
-/// A list of numbers. Any of them can be removed, and inserted again in the reverse order (Knuth, *Dancing links*,
-/// 2000).
+/// A list of numbers. Any of them can be removed, and inserted again in the reverse order (Knuth, *Dancing
+/// links*, 2000).
 #[derive(Clone, Debug)]
 pub(super) struct Row {
     before: Vec<u32>,

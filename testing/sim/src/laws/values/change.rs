@@ -38,8 +38,8 @@ pub trait Changing: Values {
     ) -> bool;
 }
 
-/// Values that are a monotone function of an argument, such as a suspicion that grows with the time since the last
-/// heartbeat.
+/// Values that are a monotone function of an argument, such as a suspicion that grows with the time since the
+/// last heartbeat.
 pub trait Rising: Values {
     /// The argument.
     type Argument: Debug + PartialOrd;

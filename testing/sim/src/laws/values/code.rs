@@ -34,7 +34,8 @@ pub fn encodings_return<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, St
     })
 }
 
-/// Two values have the same encoding if and only if they are equal. A value that was made in another way is equal.
+/// Two values have the same encoding if and only if they are equal. A value that was made in another way is
+/// equal.
 ///
 /// # Errors
 /// Returns the values for which this fails.
@@ -45,9 +46,7 @@ pub fn equal_values_encode_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Fi
         for other in [again, other] {
             let (equal, alike) = (value == other, values.encode(&value) == values.encode(&other));
             demand(equal == alike, || {
-                format!(
-                    "{value:?} and {other:?}: equal values: {equal}, equal encodings: {alike}"
-                )
+                format!("{value:?} and {other:?}: equal values: {equal}, equal encodings: {alike}")
             })?;
         }
         Ok(true)

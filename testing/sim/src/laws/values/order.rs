@@ -10,8 +10,8 @@ pub trait Ordered: Values {
     /// Compares two values; `None` if they are concurrent.
     fn compare(&self, a: &Self::Value, b: &Self::Value) -> Option<Ordering>;
 
-    /// Whether `a` is at most `b`. By default this calls [`compare`](Self::compare). Better implement the definition
-    /// here in a simple, slow way, so that the laws compare the two.
+    /// Whether `a` is at most `b`. By default this calls [`compare`](Self::compare). Better implement the
+    /// definition here in a simple, slow way, so that the laws compare the two.
     fn at_most(&self, a: &Self::Value, b: &Self::Value) -> bool {
         self.compare(a, b).is_some_and(Ordering::is_le)
     }
@@ -60,9 +60,7 @@ pub fn order_is_transitive<V: Ordered>(values: &V, g: &mut Gen) -> Result<Findin
         let b = values.value(g);
         let (a, c) = (values.near(g, &b), values.near(g, &b));
         let met = values.at_most(&a, &b) && values.at_most(&b, &c);
-        demand(!met || values.at_most(&a, &c), || {
-            format!("{a:?} ≤ {b:?} ≤ {c:?}, but not {a:?} ≤ {c:?}")
-        })?;
+        demand(!met || values.at_most(&a, &c), || format!("{a:?} ≤ {b:?} ≤ {c:?}, but not {a:?} ≤ {c:?}"))?;
         Ok(met && a != b && b != c)
     })
 }

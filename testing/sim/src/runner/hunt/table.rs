@@ -3,8 +3,8 @@ use core::{cmp::Reverse, fmt, time::Duration};
 
 use crate::runner::hunt::bag::{Bag, Catch};
 
-/// The results of all hunts. [`Display`](fmt::Display) prints a Markdown table of all bugs, and a matrix of bugs and
-/// generators.
+/// The results of all hunts. [`Display`](fmt::Display) prints a Markdown table of all bugs, and a matrix of
+/// bugs and generators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hunted {
     rows: Vec<Row>,
@@ -96,16 +96,15 @@ impl Hunted {
         &self.rows
     }
 
-    /// A Markdown table of all bugs: what caught them and how often; the fastest generator, with its median number of
-    /// seeds and median milliseconds; and the generators that missed them.
+    /// A Markdown table of all bugs: what caught them and how often; the fastest generator, with its median
+    /// number of seeds and median milliseconds; and the generators that missed them.
     pub fn markdown(&self) -> String {
-        let head =
-            "| bug | caught by (times) | best generator | seeds | ms | missed by |\n|---|---|---|---|---|---|\n";
+        let head = "| bug | caught by (times) | best generator | seeds | ms | missed by |\n|---|---|---|---|---|---|\n";
         self.rows.iter().fold(head.to_owned(), |table, row| table + &format!("{row}\n"))
     }
 
-    /// For each bug that was hunted in plans, and each generator: the median number of seeds, the median milliseconds
-    /// and, if some hunts failed, the number of hunts.
+    /// For each bug that was hunted in plans, and each generator: the median number of seeds, the median
+    /// milliseconds and, if some hunts failed, the number of hunts.
     pub fn matrix(&self) -> String {
         let rows: Vec<_> =
             self.rows.iter().filter(|row| row.bags.iter().any(|bag| !bag.generator.is_empty())).collect();

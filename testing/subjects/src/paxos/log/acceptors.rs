@@ -39,8 +39,8 @@ impl Invariant<Cluster> for LeadersHavePromises {
     }
 }
 
-/// What an acceptor tells a candidate or a leader is on its disk: a promise with the latest vote, or a vote with its
-/// log.
+/// What an acceptor tells a candidate or a leader is on its disk: a promise with the latest vote, or a vote
+/// with its log.
 struct AnswersAreOnDisk;
 
 impl Invariant<Cluster> for AnswersAreOnDisk {
@@ -77,8 +77,8 @@ impl Invariant<Cluster> for AnswersAreOnDisk {
     }
 }
 
-/// For an election timeout after it has answered its leader, a node neither starts an election nor promises a ballot
-/// to another node.
+/// For an election timeout after it has answered its leader, a node neither starts an election nor promises a
+/// ballot to another node.
 #[derive(Default)]
 struct LeadersAreHeeded {
     clocks: Clocks,

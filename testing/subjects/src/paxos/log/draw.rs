@@ -86,8 +86,8 @@ fn life(g: &mut Gen) -> (u64, u64) {
     (near(g, 1), near(g, 2))
 }
 
-/// A message of any kind. Purely random messages rarely elect a leader, so a promise usually answers the latest
-/// request.
+/// A message of any kind. Purely random messages rarely elect a leader, so a promise usually answers the
+/// latest request.
 pub(super) fn message(g: &mut Gen, scene: Scene) -> Message {
     let wanted = below(g, 3) == 0;
     let body = match scene.role {

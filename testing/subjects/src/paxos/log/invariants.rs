@@ -28,8 +28,8 @@ pub(super) fn quorum_of_disks(
     voters.has_quorum(|id| view.node(id).is_some_and(&holds))
 }
 
-/// All nodes deliver the same entries. Each delivered entry is on the disks of a quorum of its voters, and in the log
-/// of every leader with a later ballot.
+/// All nodes deliver the same entries. Each delivered entry is on the disks of a quorum of its voters, and in
+/// the log of every leader with a later ballot.
 struct Committed {
     cluster: Cluster,
     /// Each entry, with a ballot that is not below the one that committed it.
@@ -70,8 +70,8 @@ impl Committed {
         Err(format!("{node} delivers {index:?} {entry:?}, which no quorum of {voters:?} has on disk"))
     }
 
-    /// A leader has all entries that were committed in lower ballots, up to the end of its epoch. Other voters decide
-    /// the later ones.
+    /// A leader has all entries that were committed in lower ballots, up to the end of its epoch. Other
+    /// voters decide the later ones.
     fn lead(&self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
         let Some(log) = view.node(node).and_then(|node| node.machine()) else { return Ok(()) };
         let status = log.status();

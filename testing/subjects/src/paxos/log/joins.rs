@@ -27,8 +27,8 @@ pub fn plan(seed: u64) -> Plan {
     if seed % 3 == 2 { detour(seed) } else { plans::five_nodes(seed) }
 }
 
-/// An initial member is cut off from the others, so it catches up from nodes that have joined. It crashes after one of
-/// its first records, and is isolated for long enough to elect itself if it could.
+/// An initial member is cut off from the others, so it catches up from nodes that have joined. It crashes
+/// after one of its first records, and is isolated for long enough to elect itself if it could.
 fn detour(seed: u64) -> Plan {
     let mut rng = Rng::new(seed).fork(0x6465_746f);
     let mut plan = generate::calm(seed, &Bounds { nodes: 5..=5, disks_lost_max: 0, ..plans::churn() });
@@ -46,8 +46,8 @@ pub(super) fn all(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(ContactsAreNoVoters(cluster))]
 }
 
-/// An initial member stores the true initial voters, and no other node stores itself as one. A snapshot that is sent names
-/// the true ones, or only its sender.
+/// An initial member stores the true initial voters, and no other node stores itself as one. A snapshot that
+/// is sent names the true ones, or only its sender.
 struct ContactsAreNoVoters(Cluster);
 
 impl Invariant<Cluster> for ContactsAreNoVoters {

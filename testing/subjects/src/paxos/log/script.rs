@@ -64,8 +64,8 @@ impl Scripted for Cluster {
         true
     }
 
-    /// The log, which may be twice as large on a follower; two snapshots and a third that is being received; and
-    /// commands that wait or are forwarded.
+    /// The log, which may be twice as large on a follower; two snapshots and a third that is being received;
+    /// and commands that wait or are forwarded.
     fn state_bytes_max(&self, config: &Config) -> Option<usize> {
         let parts = usize::try_from(config.snapshot_parts_max).ok()?;
         let snapshots = 3 * parts * (config.snapshot_part_bytes_max + 16);
@@ -119,8 +119,8 @@ impl Scripted for Cluster {
     }
 }
 
-/// The parts of a message that must be on disk before a new node sends them: ballots, promises, entries, and the
-/// number of its restart.
+/// The parts of a message that must be on disk before a new node sends them: ballots, promises, entries, and
+/// the number of its restart.
 fn promises(message: &Message) -> bool {
     match message.body {
         Body::Prepare

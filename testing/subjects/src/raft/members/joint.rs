@@ -11,8 +11,9 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(NewVotersAreReady::default())]
 }
 
-/// A leader enters joint consensus only when every joining node and a quorum of the new voters have acknowledged, to this
-/// leader, the entry that began the change. Otherwise the change could stop a cluster that works (thesis §4.2.1).
+/// A leader enters joint consensus only when every joining node and a quorum of the new voters have
+/// acknowledged, to this leader, the entry that began the change. Otherwise the change could stop a cluster
+/// that works (thesis §4.2.1).
 #[derive(Default)]
 struct NewVotersAreReady {
     /// By term and follower.

@@ -13,7 +13,8 @@ use crate::plans::ELECTION_TIMEOUT;
 /// The largest drift, in either direction, at which no clock runs a third faster than another.
 const DRIFT_PPM_MAX: u32 = 142_000;
 
-/// The outcome timeout of the clusters that use leases. [`Config`](super::Config) is released and cannot get a field for them.
+/// The outcome timeout of the clusters that use leases. [`Config`](super::Config) is released and cannot get
+/// a field for them.
 pub(super) const OUTCOME_TIMEOUT: Duration = Duration::from_millis(2_100);
 
 pub(super) fn are_drawn(seed: u64) -> bool {
@@ -32,7 +33,8 @@ pub(super) fn allow(plan: &mut Plan) {
     plan.clocks.drift_ppm = DRIFT_PPM_MAX;
 }
 
-/// Pauses the initial members in turn while old messages return, so that elections begin while a leader may hold its lease.
+/// Pauses the initial members in turn while old messages return, so that elections begin while a leader may
+/// hold its lease.
 pub(super) fn strain(plan: &mut Plan) {
     let mut rng = Rng::new(plan.seed).fork(0x7374_7261);
     (plan.network.replay, plan.network.replay_span) = (Chance::ppm(400_000), 2 * ELECTION_TIMEOUT);

@@ -43,7 +43,8 @@ pub enum Command {
         upto: Index,
         parts: Vec<Bytes>,
     },
-    /// Changes the members to the nodes whose bits are set. Bit 0 is node 1 as a voter, and bit 5 is node 1 as a learner. With both, it votes.
+    /// Changes the members to the nodes whose bits are set. Bit 0 is node 1 as a voter, and bit 5 is node 1
+    /// as a learner. With both, it votes.
     Change {
         target: u64,
     },

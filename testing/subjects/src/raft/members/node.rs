@@ -1,4 +1,5 @@
-//! A `RaftNode` with the commands and events of [`Member`], so that all invariants of this cluster apply to it.
+//! A `RaftNode` with the commands and events of [`Member`], so that all invariants of this cluster apply to
+//! it.
 
 use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 use quorate_raft::{
