@@ -22,7 +22,7 @@ pub struct Register {
     durable: Version,
     /// Records that are not durable yet.
     unsynced: VecDeque<(Ticket, Version)>,
-    /// The writer's state: the nodes that store `latest`, the command to answer, and when to send again.
+    /// The writer's state: the nodes that store `latest`, the outstanding command, and when to retransmit.
     stored_by: Vec<NodeId>,
     waiting: Option<Tag>,
     resend_at: Option<Time>,
@@ -37,11 +37,11 @@ pub struct Config {
     pub writer: NodeId,
     /// All nodes.
     pub members: Vec<NodeId>,
-    /// How long to wait for answers before sending again.
+    /// How long to wait for responses before retransmitting.
     pub resend_after: Duration,
 }
 
-/// A value with its version number. Only the writer makes new versions.
+/// A value with its version number. Only the writer creates new versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
     /// The version number, from 1.
@@ -122,10 +122,10 @@ impl Register {
 
     fn on_store(&mut self, from: NodeId, version: Version, out: &mut OutboxOf<Self>) {
         if from != self.config.writer || self.is_writer() {
-            return; // ignore nonsense from a peer
+            return; // ignore an invalid message
         }
         if version.number > self.latest.number {
-            self.persist(version, out); // on_persisted sends the answer, not earlier
+            self.persist(version, out); // on_persisted sends the response, not earlier
         } else if version.number <= self.durable.number {
             out.send(from, Message::Stored { number: version.number });
         }
@@ -146,10 +146,10 @@ impl Register {
             self.durable = self.unsynced.pop_front().map_or(self.durable, |(_, version)| version);
         }
         if self.durable == before {
-            return; // a repeated acknowledgement
+            return; // a duplicate acknowledgement
         }
         if self.is_writer() {
-            self.resend_at = Some(now); // the next Wake, which comes at once, sends to the peers
+            self.resend_at = Some(now); // the next Wake, which comes immediately, sends to the peers
             self.count(self.config.id, out); // the writer's own copy counts from now on
         } else {
             out.send(self.config.writer, Message::Stored { number: self.durable.number });
@@ -219,7 +219,7 @@ impl Durable for Register {
             unsynced: VecDeque::new(),
             stored_by: if writer { vec![config.id] } else { vec![] },
             waiting: None,
-            // The previous instance may not have reached all peers, so send again from the first Wake on.
+            // The previous instance may not have reached all peers, so retransmit from the first Wake on.
             resend_at: (writer && image.number > 0).then_some(now),
             config,
         })
@@ -230,7 +230,7 @@ impl Durable for Register {
     }
 }
 
-/// Three nodes in one thread. The first two messages are lost, so that the writer sends again.
+/// Three nodes in one thread. The first two messages are lost, so that the writer retransmits.
 fn main() -> Result<(), Infallible> {
     let ids = [1, 2, 3].map(NodeId);
     let mut lab: Lab<Register> = Lab::new();

@@ -43,8 +43,8 @@ pub enum Effect<M, R, E> {
     },
     /// Append this record to the write-ahead log (WAL), in order.
     Persist {
-        /// Acknowledge this ticket once the record is durable. `None` if nothing waits for it: it may become durable
-        /// with the next synced record.
+        /// Acknowledge this ticket once the record is durable. `None` if nothing waits for it: it may become
+        /// durable with the next synced record.
         ticket: Option<Ticket>,
         /// The record.
         record: R,

@@ -21,8 +21,8 @@ pub struct Tag(pub u64);
 
 /// Identifies a record that an [`Outbox`](crate::Outbox) has issued, until it is durable.
 ///
-/// Tickets increase strictly. They have no meaning outside the instance that issued them, so messages and records never
-/// contain them.
+/// Tickets increase strictly. They have no meaning outside the instance that issued them, so messages and
+/// records never contain them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 

@@ -89,7 +89,8 @@ impl Rng {
         range.start.saturating_add(Duration::from_nanos(self.below(width)))
     }
 
-    /// True with the given probability. Always uses one draw, so that the sequence does not depend on the probability.
+    /// True with the given probability. Always uses one draw, so that the sequence does not depend on the
+    /// probability.
     pub fn chance(&mut self, chance: Chance) -> bool {
         if chance == Chance::NEVER {
             self.pass();

@@ -10,8 +10,9 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(60 * 60);
 
 /// Drives a state machine from your own event loop: feed it inputs, and [`poll`](Self::poll) for effects.
 ///
-/// It owns the state machine and its [`Outbox`], gives each command a [`Tag`], and runs the timers. Effects wait in a queue,
-/// so you can submit a command or confirm a record while you handle one. It does no I/O and reads no clock.
+/// It owns the state machine and its [`Outbox`], gives each command a [`Tag`], and runs the timers. Effects
+/// wait in a queue, so you can submit a command or confirm a record while you handle one. It does no I/O and
+/// reads no clock.
 ///
 /// ```
 /// use quorate_machine::{Effect, NodeId, Stepper, Time};
@@ -53,20 +54,22 @@ impl<M: Machine> Stepper<M> {
         Self { machine, out: Outbox::new(), effects: VecDeque::new(), last_tag: Tag(0) }
     }
 
-    /// The state machine, for its status. That can be ahead of the effects that [`poll`](Self::poll) has returned so far.
+    /// The state machine, for its status. That can be ahead of the effects that [`poll`](Self::poll) has
+    /// returned so far.
     pub const fn machine(&self) -> &M {
         &self.machine
     }
 
-    /// Submits a command. Exactly one event will carry the returned tag. A new stepper uses the same tags again.
+    /// Submits a command. Exactly one event will carry the returned tag. A new stepper uses the same tags
+    /// again.
     pub fn submit(&mut self, now: Time, command: M::Command) -> Tag {
         self.last_tag.0 += 1;
         self.step(now, Input::Submit { tag: self.last_tag, command });
         self.last_tag
     }
 
-    /// Submits a command that is a method of the state machine, such as `Log::change_voters_when_ready` of `quorate-paxos`.
-    /// `submit` receives the tag to pass to that method.
+    /// Submits a command that is a method of the state machine, such as `Log::change_voters_when_ready` of
+    /// `quorate-paxos`. `submit` receives the tag to pass to that method.
     ///
     /// # Errors
     /// If the method rejects the command. Then no event will carry the tag.
@@ -79,8 +82,8 @@ impl<M: Machine> Stepper<M> {
         Ok(self.last_tag)
     }
 
-    /// Passes on a message from a peer. The transport must guarantee that `from` is the real sender, and that the message was sent to
-    /// this node's id: another node may have had its address before.
+    /// Passes on a message from a peer. The transport must guarantee that `from` is the real sender, and that
+    /// the message was sent to this node's id: another node may have had its address before.
     pub fn receive(&mut self, now: Time, from: NodeId, message: M::Message) {
         self.machine.receive(now, from, message, &mut self.out);
         self.effects.extend(self.out.drain());
@@ -91,10 +94,11 @@ impl<M: Machine> Stepper<M> {
         self.step(now, Input::Persisted(ticket));
     }
 
-    /// The next effect to perform. Call it until it returns `None`, then wait for an input or the [`timeout`](Self::timeout).
+    /// The next effect to perform. Call it until it returns `None`, then wait for an input or the
+    /// [`timeout`](Self::timeout).
     ///
-    /// If no effect is queued and the deadline has passed, it wakes the state machine first. Protocols batch what arrived since
-    /// they were last woken, so feed all inputs that are ready before you poll.
+    /// If no effect is queued and the deadline has passed, it wakes the state machine first. Protocols batch
+    /// what arrived since they were last woken, so feed all inputs that are ready before you poll.
     pub fn poll(&mut self, now: Time) -> Option<EffectOf<M>> {
         if self.effects.is_empty() && self.machine.deadline().is_some_and(|deadline| deadline <= now) {
             self.step(now, Input::Wake);
@@ -117,8 +121,8 @@ impl<M: Machine> Stepper<M> {
 }
 
 impl<M: Durable> Stepper<M> {
-    /// Shortens the write-ahead log (WAL): `replace_wal` must atomically replace all of it by the given records. Once they are
-    /// durable, pass the returned ticket to [`persisted`](Self::persisted).
+    /// Shortens the write-ahead log (WAL): `replace_wal` must atomically replace all of it by the given
+    /// records. Once they are durable, pass the returned ticket to [`persisted`](Self::persisted).
     ///
     /// You can call it at any time. The new records cover all earlier ones, and [`poll`](Self::poll) no
     /// longer returns those that are still queued. **Never append a record that you polled before the
@@ -126,7 +130,8 @@ impl<M: Durable> Stepper<M> {
     /// have already polled first. If another thread writes the WAL, `replace_wal` can just put the records
     /// into that thread's queue, which keeps the order and does not block your loop.
     ///
-    /// To copy the state without replacing the WAL, call [`Durable::checkpoint`] on the [`machine`](Self::machine).
+    /// To copy the state without replacing the WAL, call [`Durable::checkpoint`] on the
+    /// [`machine`](Self::machine).
     ///
     /// ```
     /// # use quorate_machine::{Effect, NodeId, Stepper, Time};
@@ -145,7 +150,8 @@ impl<M: Durable> Stepper<M> {
     /// ```
     ///
     /// # Errors
-    /// That of `replace_wal`. The stepper is then unchanged, and can continue if the old WAL is still in place.
+    /// That of `replace_wal`. The stepper is then unchanged, and can continue if the old WAL is still in
+    /// place.
     pub fn checkpoint<E>(
         &mut self,
         replace_wal: impl FnOnce(Vec<M::Record>) -> Result<(), E>,

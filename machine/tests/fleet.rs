@@ -9,8 +9,8 @@ use quorate_machine::{
 };
 use quorate_sim::depth;
 
-/// Adds up the numbers it receives, asks to be woken `command` nanoseconds after a command, and reports durable
-/// records.
+/// Adds up the numbers it receives, asks to be woken `command` nanoseconds after a command, and reports
+/// durable records.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Member {
     seen: u64,

@@ -1,6 +1,6 @@
 use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
 
-/// A node that sends texts, and writes down those that it receives.
+/// A node that sends texts, and stores those that it receives.
 #[derive(Default)]
 pub(crate) struct Note {
     pub(crate) texts: Vec<&'static str>,

@@ -1,4 +1,4 @@
-//! The outbox: order, tickets, memory, and embedded machines.
+//! The outbox: order, tickets, memory, and embedded state machines.
 
 use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Tag, Ticket, Time};
 

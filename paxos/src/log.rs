@@ -12,7 +12,7 @@
 //! | `election` | leader election, and the log that a new leader adopts |
 //! | `leader`, `commit` | sending the log, counting votes, delivering entries |
 //! | `initial`, `epoch`, `readiness`, `change` | the initial voters, and membership changes |
-//! | `catch_up`, `serve`, `snapshot`, `compaction` | fetching what is committed from any node, and log compaction |
+//! | `catch_up`, `serve`, `snapshot`, `compaction` | catching up from any node, and log compaction |
 //! | `propose`, `forward`, `read` | commands from submission to outcome |
 //! | `capacity` | memory limits and backpressure |
 //! | `disk`, `record`, `recover` | the write-ahead log (WAL) and recovery |

@@ -1,8 +1,8 @@
 //! Single-decree Paxos, as in Lamport's *Paxos Made Simple*. The other modules of this crate build on these
 //! rules.
 //!
-//! Several nodes may each propose a value; at most one value is ever **chosen**. Each node is a proposer and an
-//! acceptor. A proposer tries in numbered attempts, called ballots, of two phases:
+//! Several nodes may each propose a value; at most one value is ever **chosen**. Each node is a proposer and
+//! an acceptor. A proposer tries in numbered attempts, called ballots, of two phases:
 //!
 //! | | the proposer sends | an acceptor responds with |
 //! |---|---|---|
@@ -71,8 +71,8 @@ impl Ballot {
     /// Below every ballot that a node uses.
     pub const ZERO: Self = Self { round: 0, node: NodeId(0) };
 
-    /// The lowest ballot of `node` that is above this one. Saturates at the highest round, which only a faulty peer can
-    /// reach.
+    /// The lowest ballot of `node` that is above this one. Saturates at the highest round, which only a
+    /// faulty peer can reach.
     #[must_use]
     pub const fn next(self, node: NodeId) -> Self {
         Self { round: self.round.saturating_add(1), node }
@@ -220,8 +220,8 @@ impl<V: Clone> Proposer<V> {
         self.promises.outcome(voters) == Outcome::Won
     }
 
-    /// The value to send with *accept*: that of the latest vote reported, because it may be chosen already. Only if no
-    /// acceptor of the quorum has voted is the proposer free to propose its `own` value.
+    /// The value to send with *accept*: that of the latest vote reported, because it may be chosen already.
+    /// Only if no acceptor of the quorum has voted is the proposer free to propose its `own` value.
     ///
     /// `None` before a quorum has promised. Once there is a value, it stays the same.
     pub fn propose(&mut self, voters: &Voters, own: V) -> Option<&V> {

@@ -1,4 +1,5 @@
-//! What an embedding program relies on: progress, the message size limit, configuration files and ids as text.
+//! What an embedding program relies on: progress, the message size limit, configuration files and ids as
+//! text.
 #![expect(clippy::unwrap_used, reason = "a test fails by a panic")]
 
 use core::{cell::Cell, time::Duration};
@@ -51,7 +52,8 @@ fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
     lab.run(SECOND);
     assert_eq!(seen(&lab, late), (Index(0), Some(true), true));
 
-    // The request that follows the snapshot is lost, so only the acknowledgement shows that the transfer has ended.
+    // The request that follows the snapshot is lost, so only the acknowledgement shows that the transfer has
+    // ended.
     lab.lose(|_, _, message| matches!(message.body, Body::Fetch { after: Index(1), .. }));
     lab.crash(follower);
     lab.run(SECOND);
@@ -59,7 +61,8 @@ fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
     assert_eq!(seen(&lab, follower), (Index(1), Some(false), false));
 }
 
-/// The worst case for the encoding: as many voters as possible, on both sides of a joint quorum, with the longest ids.
+/// The worst case for the encoding: as many voters as possible, on both sides of a joint quorum, with the
+/// longest ids.
 #[test]
 fn no_encoded_message_or_record_exceeds_the_limit() {
     const LIMIT: usize = 2_000;

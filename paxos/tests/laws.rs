@@ -1,4 +1,4 @@
-//! The laws of `quorate_sim::machine_laws!`, on the machines of Paxos.
+//! The property tests of `quorate_sim::machine_laws!`, on the Paxos log.
 
 use quorate_subjects::paxos::log::Cluster;
 

@@ -1,4 +1,4 @@
-//! The laws of `quorate_sim::machine_laws!`, on registers.
+//! The property tests of `quorate_sim::machine_laws!`, on registers.
 
 use quorate_subjects::paxos::registers::Cluster;
 

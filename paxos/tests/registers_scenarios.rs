@@ -104,7 +104,8 @@ impl Lab {
         self.work(due.map_or(Duration::ZERO, |due| due.since(self.net.now())));
     }
 
-    /// Lets node 1 make an attempt, in which these nodes promise, those vote, and node 5 has promised a higher ballot.
+    /// Lets node 1 make an attempt, in which these nodes promise, those vote, and node 5 has promised a
+    /// higher ballot.
     fn attempt(&mut self, promise: &[u64], vote: &[u64]) {
         let ballot = prepared(self)[0];
         let is_with = |among: &[u64], from, to| among.contains(&from) || among.contains(&to);
@@ -116,7 +117,7 @@ impl Lab {
         self.pass();
     }
 
-    /// Ends a process, which starts again from its disk.
+    /// Crashes a node, and restarts it from its disk.
     fn restart(&mut self, id: u64) {
         self.net.delay_disk(NodeId(id), Duration::ZERO);
         self.net.start(NodeId(id), self.configs[&id].clone()).expect("a valid configuration");
@@ -198,7 +199,7 @@ fn prepared(lab: &Lab) -> Vec<Ballot> {
 pub(crate) fn a_vote_of_a_minority_is_not_read_and_then_lost() {
     let mut lab = Lab::new(3);
     let tag = lab.submit(1, swap(0, "x"));
-    // Node 1 votes for its value, but nobody else hears of it.
+    // Node 1 votes for its value, but no other node receives it.
     lab.deliver(|_, _, body| !is_accept(body));
     lab.flight.clear();
     // Node 2 finds the vote: it must get the value chosen before it returns it, or node 3 could miss it.
@@ -238,7 +239,7 @@ pub(crate) fn an_overtaken_swap_has_not_happened() {
     assert_eq!(lab.outcome(tag), Some(Event::Stale { tag, version: 1, value: Some(text("y")) }));
 }
 
-/// Two versions later nobody can tell whose the first one was.
+/// Two versions later, it is unknown which swap wrote the first one.
 #[test]
 pub(crate) fn a_swap_that_was_overtaken_twice_is_unknown() {
     let mut lab = Lab::new(3);
@@ -267,8 +268,8 @@ pub(crate) fn a_swap_recognises_its_first_attempt() {
     assert_eq!(lab.outcome(tag), Some(Event::Value { tag, version: 1, value: Some(text("x")) }));
 }
 
-/// The first attempt follows a value that is not chosen after all. The second one finds an empty register, but the vote of the
-/// first one could still be found and win, unless a later ballot rules it out.
+/// The first attempt follows a value that is not chosen after all. The second one finds an empty register,
+/// but the vote of the first one could still be found and win, unless a later ballot rules it out.
 #[test]
 pub(crate) fn an_earlier_attempt_does_not_win_after_the_outcome() {
     let mut lab = Lab::new(5);
@@ -330,7 +331,7 @@ pub(crate) fn an_answer_to_an_earlier_ballot_does_not_count() {
     assert!(lab.flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.flight);
 }
 
-/// An answer to a read of an earlier life may miss what was written since.
+/// A response to a read of an earlier incarnation may miss what was written since.
 #[test]
 pub(crate) fn an_answer_to_an_earlier_incarnation_does_not_count() {
     let mut lab = Lab::new(3);
@@ -345,7 +346,8 @@ pub(crate) fn an_answer_to_an_earlier_incarnation_does_not_count() {
     assert_eq!(lab.outcome(tag), None);
 }
 
-/// What is not on disk is forgotten, also that a ballot was used. The next incarnation must not use it again.
+/// A crash loses what is not on disk, including that a ballot was used. The next incarnation must not reuse
+/// it.
 #[test]
 pub(crate) fn a_restarted_node_uses_new_ballots() {
     let mut lab = Lab::new(3);
@@ -459,13 +461,13 @@ pub(crate) fn a_lost_message_is_repeated() {
     }
 }
 
-/// Each ballot defeats the other one, unless they wait for times that differ.
+/// Each ballot preempts the other one, unless their backoffs differ.
 #[test]
 pub(crate) fn two_nodes_do_not_defeat_each_other_for_ever() {
     let mut lab = Lab::new(3);
     let tags = [1, 2].map(|id| lab.submit(id, swap(0, "x")));
     while tags.iter().any(|tag| lab.outcome(*tag).is_none()) {
-        // Promises first: whoever has one is defeated before it can use it.
+        // Deliver promises first, so that each proposer is preempted before it can use them.
         lab.deliver(|_, _, body| !is_accept(body));
         lab.deliver(|_, _, _| true);
         lab.pass();
@@ -483,7 +485,7 @@ pub(crate) fn the_highest_rounds_are_not_used_up_by_one_message() {
     assert_eq!(lab.status(1).counters.leaps, 1);
     assert!(matches!(lab.run(1, swap(0, "x"), &[1, 3]), Event::Value { .. }));
 
-    // A node that has used them up can still read, and refuses to swap.
+    // A node that has used them up can still read, and rejects swaps.
     let image = Image { rounds: u64::MAX, ..lab.image(1) };
     lab.net.replace_disk(NodeId(1), image);
     lab.restart(1);
@@ -530,7 +532,7 @@ pub(crate) fn a_full_node_helps_to_read_what_others_have() {
     assert!(matches!(full, Event::Refused { refusal: Refusal::Full, .. }), "{full:?}");
 }
 
-/// Each node has voted for another one of the last two.
+/// The nodes have voted for different registers as their last two.
 #[test]
 pub(crate) fn registers_that_are_created_at_once_do_not_block_each_other() {
     let mut lab = Lab::with(2, |config| config.registers_max = 1);

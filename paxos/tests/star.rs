@@ -1,5 +1,5 @@
-//! A cluster in which only one node still reaches a quorum, and its log is older than those of the others. No node whose log is
-//! up to date can lead, so Raft stalls.
+//! A cluster in which only one node still reaches a quorum, and its log is older than those of the others. No
+//! node whose log is up to date can lead, so Raft stalls.
 
 use core::time::Duration;
 
@@ -14,7 +14,7 @@ const BROKEN_AT: Time = Time::from_nanos(2_500_000_000);
 
 #[derive(Default)]
 struct Watch {
-    /// Who led when the network broke.
+    /// The leader at the time of the partition.
     leader: Option<NodeId>,
     /// The longest time after that without an acknowledged write.
     pause: Duration,

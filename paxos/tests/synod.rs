@@ -36,7 +36,7 @@ impl World {
         }
     }
 
-    /// The worlds in which a message has arrived at one more node.
+    /// The states in which a message has arrived at one more node.
     fn after(&self, voters: &Voters, message: &Message) -> Vec<Self> {
         let mut next = vec![];
         match message {
@@ -72,7 +72,7 @@ impl World {
         next
     }
 
-    /// The values that a majority has voted for in one ballot, and those that a proposer takes for chosen.
+    /// The values that a majority has voted for in one ballot, and those that a proposer considers chosen.
     fn chosen(&self, voters: &Voters) -> BTreeSet<&'static str> {
         let mut chosen = BTreeSet::new();
         for proposer in &self.proposers {

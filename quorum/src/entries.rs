@@ -1,7 +1,7 @@
 //! The public interface of `Entries`, which is the same in both logs.
 
-/// Implements the methods and traits of `struct Entries(Batch<Entry>)`. The three types, `Vec` and the feature `serde` are the
-/// caller's. Not part of the public API.
+/// Implements the methods and traits of `struct Entries(Batch<Entry>)`. The three types, `Vec` and the
+/// feature `serde` are the caller's. Not part of the public API.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! impl_entries {

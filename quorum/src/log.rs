@@ -1,10 +1,10 @@
-//! What the replicated logs of `quorate-raft` and `quorate-paxos` share: bookkeeping that neither paper describes. Elections,
-//! replication and commitment are in those crates.
+//! What the replicated logs of `quorate-raft` and `quorate-paxos` share: bookkeeping that neither paper
+//! describes. Elections, replication and commitment are in those crates.
 //!
 //! Not part of the public API: this module may change in any release.
 //!
-//! Both crates import it as `shared`, and their mutant builds copy this module under that name. So its files refer to each
-//! other through `super`, and to nothing else in this crate.
+//! Both crates import it as `shared`, and their mutant builds copy this module under that name. So its files
+//! refer to each other through `super`, and to nothing else in this crate.
 
 pub mod backlog;
 pub mod batch;

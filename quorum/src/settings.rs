@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Deserializer};
 
-/// Implements `Deserialize` for the `Config` in scope, given its fields after `id` and `voters` in their order. Missing ones
-/// get the values of `Config::new`.
+/// Implements `Deserialize` for the `Config` in scope, given its fields after `id` and `voters` in their
+/// order. Missing ones get the values of `Config::new`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! deserialize_with_defaults {

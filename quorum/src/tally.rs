@@ -17,8 +17,8 @@ pub enum Outcome {
 
 /// Counts the votes of one election as they arrive. Takes two words and allocates nothing.
 ///
-/// Use one tally with the same [`Voters`] throughout, because it identifies them by their slots. If the voters change,
-/// start a new one.
+/// Use one tally with the same [`Voters`] throughout, because it identifies them by their slots. If the
+/// voters change, start a new one.
 ///
 /// ```
 /// use quorate_machine::NodeId;

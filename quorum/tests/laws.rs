@@ -1,4 +1,4 @@
-//! Laws of quorums, compared with simple models that count, sort and enumerate.
+//! Properties of quorums, compared with simple models that count, sort and enumerate.
 
 #![expect(clippy::unwrap_used, reason = "a failed helper fails the test")]
 #![expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]

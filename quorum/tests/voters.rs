@@ -1,4 +1,4 @@
-//! Making sets of voters, and the errors.
+//! Creating sets of voters, and the errors.
 
 use quorate_machine::NodeId;
 use quorate_quorum::{QuorumError, Voters};

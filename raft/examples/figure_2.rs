@@ -1,9 +1,11 @@
-//! Raft on a few pages: the rules of figure 2 in D. Ongaro and J. Ousterhout's *In Search of an Understandable Consensus Algorithm
-//! (Extended Version)*, in our words and with its names and section numbers. `cargo run -p quorate-raft --example figure_2` tells a story.
+//! Raft on a few pages: the rules of figure 2 in D. Ongaro and J. Ousterhout's *In Search of an
+//! Understandable Consensus Algorithm (Extended Version)*, in our words and with its names and section
+//! numbers. `cargo run -p quorate-raft --example figure_2` runs a short scenario.
 //!
-//! It trusts its peers, and writes and sends more than it must. `src` has the same rules without that, and what the figure
-//! leaves out: snapshots (`snapshot.rs`), reads (`read.rs`), calmer elections (`election.rs`), new members (`change.rs`).
-#![allow(clippy::print_stdout, missing_docs, reason = "it tells a story, with the names of the paper")]
+//! It trusts its peers, and writes and sends more than necessary. `src` implements the same rules without
+//! these shortcuts, and adds what the figure leaves out: snapshots (`snapshot.rs`), reads (`read.rs`),
+//! pre-vote (`election.rs`) and membership changes (`change.rs`).
+#![allow(clippy::print_stdout, missing_docs, reason = "an example that prints, with the names of the paper")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::{convert::Infallible, hash, mem, ops::Range, time::Duration};
@@ -18,7 +20,7 @@ pub struct Server {
     id: NodeId,
     others: Vec<NodeId>,
     state: State,
-    /// This and the next field are in memory only: after a restart they begin at zero.
+    /// This and the next field are volatile: after a restart they begin at zero.
     commit_index: usize,
     last_applied: usize,
     role: Role,
@@ -30,16 +32,16 @@ pub struct Server {
     on_disk: Ticket,
 }
 
-/// What must be on disk before a server answers any RPC.
+/// Persistent state, which must be on disk before a server responds to any RPC.
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct State {
     pub current_term: u64,
     pub voted_for: Option<NodeId>,
-    /// The entries, each with the term in which a leader took it. The first one has the index 1.
+    /// The entries, each with the term in which a leader appended it. The first one has the index 1.
     pub log: Vec<(u64, String)>,
 }
 
-/// What a leader knows of the others is in memory only, and begins anew with each election.
+/// A leader's state about the others is volatile, and is reset with each election.
 #[derive(Clone, Debug, Hash)]
 enum Role {
     Follower,
@@ -73,26 +75,28 @@ impl Machine for Server {
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match (input, &self.role) {
             (Input::Receive { from, message: (term, rpc) }, _) => self.on_rpc(now, from, term, rpc, out),
-            // A leader appends what a client wants to its own log first (§5.3).
+            // A leader appends a client's command to its own log first (§5.3).
             (Input::Submit { tag: client, command }, Role::Leader { .. }) => {
                 self.state.log.push((self.state.current_term, command));
                 out.persist(self.state.clone());
                 out.emit(Event::Taken { client, index: Some(self.state.log.len()) });
-                self.due = now; // to send it at once
+                self.due = now; // to send it immediately
             }
             (Input::Submit { tag: client, .. }, _) => out.emit(Event::Taken { client, index: None }),
             (Input::Persisted(ticket), _) => self.on_disk = ticket.max(self.on_disk),
             (Input::Wake, _) if now < self.due => {}
             (Input::Wake, Role::Leader { next_index, .. }) => {
                 self.due = now + HEARTBEAT;
-                // Each follower is sent what it lacks, from its next_index on (§5.3). If it lacks nothing, that is a heartbeat.
+                // Each follower is sent what it lacks, from its next_index on (§5.3). If it lacks nothing,
+                // that is a heartbeat.
                 for (to, next) in next_index.clone() {
                     let prev_log = self.place(next - 1);
                     let (entries, leader_commit) = (self.state.log[next - 1..].to_vec(), self.commit_index);
                     self.send(to, Rpc::AppendEntries { prev_log, entries, leader_commit }, out);
                 }
             }
-            // Nobody has led for too long, so this server is a candidate: in a new term it votes for itself and asks all others (§5.2).
+            // The election timeout has passed, so this server becomes a candidate: in a new term it votes for
+            // itself and requests the others' votes (§5.2).
             (Input::Wake, Role::Follower | Role::Candidate { .. }) => {
                 self.state.current_term += 1;
                 self.state.voted_for = Some(self.id);
@@ -125,7 +129,7 @@ impl Machine for Server {
 
 impl Server {
     fn on_rpc(&mut self, now: Time, from: NodeId, term: u64, rpc: Rpc, out: &mut OutboxOf<Self>) {
-        // Whoever hears of a higher term takes it over, and follows (§5.1).
+        // A server that sees a higher term adopts it, and becomes a follower (§5.1).
         if term > self.state.current_term {
             (self.state.current_term, self.state.voted_for) = (term, None);
             out.persist(self.state.clone());
@@ -134,7 +138,8 @@ impl Server {
             }
         }
         match (rpc, &mut self.role) {
-            // What comes from an old term is refused (§5.1). The reply has the newer term, so the sender steps down.
+            // A request from an old term is rejected (§5.1). The reply has the newer term, so the sender
+            // steps down.
             _ if term < self.state.current_term => self.send(from, Rpc::Vote { granted: false }, out),
             // One vote per term, and only for a candidate whose log is not behind this one (§5.2, §5.4).
             (Rpc::RequestVote { last_log }, _) => {
@@ -152,7 +157,7 @@ impl Server {
                 if votes.insert(from) && 2 * votes.len() > self.others.len() + 1 {
                     let next_index = self.others.iter().map(|id| (*id, self.state.log.len() + 1)).collect();
                     self.role = Role::Leader { next_index, match_index: BTreeMap::new() };
-                    self.due = now; // so that the others hear of it at once
+                    self.due = now; // send the first heartbeat immediately
                     out.emit(Event::Leads { term });
                 }
             }
@@ -164,7 +169,7 @@ impl Server {
                     let index = prev.min(self.state.log.len() + 1);
                     return self.send(from, Rpc::Appended { success: false, index }, out);
                 }
-                // The first entry of another term, and all after it, give way to the leader's (§5.3).
+                // The first conflicting entry and all after it are replaced by the leader's (§5.3).
                 let both = self.state.log[prev..].iter().zip(&entries);
                 let known = both.take_while(|(existing, new)| existing.0 == new.0).count();
                 if known < entries.len() {
@@ -172,7 +177,7 @@ impl Server {
                     self.state.log.extend_from_slice(&entries[known..]);
                     out.persist(self.state.clone());
                 }
-                // The leader has committed more, but what this server knows to be equal ends with the new entries.
+                // Adopt the leader's commit index, but only as far as the logs are known to match.
                 let index = prev + entries.len();
                 self.commit_index = self.commit_index.max(leader_commit.min(index));
                 self.send(from, Rpc::Appended { success: true, index }, out);
@@ -181,11 +186,12 @@ impl Server {
             (Rpc::Appended { success: false, index }, Role::Leader { next_index, .. }) => {
                 next_index.insert(from, index);
             }
-            // The follower has everything up to `index` (§5.3). A late answer lowers that for a moment.
+            // The follower has everything up to `index` (§5.3). A late response lowers that for a moment.
             (Rpc::Appended { success: true, index }, Role::Leader { next_index, match_index }) => {
                 next_index.insert(from, index + 1);
                 match_index.insert(from, index);
-                // An entry of the current term that a majority has is committed, with all before it (§5.3, §5.4).
+                // An entry of the current term that a majority has is committed, with all before it (§5.3,
+                // §5.4).
                 for n in self.commit_index + 1..=index {
                     let stored_by = 1 + match_index.values().filter(|matched| **matched >= n).count();
                     if 2 * stored_by > self.others.len() + 1 && self.state.log[n - 1].0 == term {
@@ -230,7 +236,7 @@ impl Durable for Server {
     }
 }
 
-/// Three servers elect a leader. It crashes, and goes on with what is on its disk.
+/// Three servers elect a leader. It crashes, and recovers from its disk.
 fn main() {
     let mut lab: Lab<Server> = Lab::new();
     for starting in [vec![1, 2, 3], vec![3]] {

@@ -1,12 +1,15 @@
-//! A replicated sum with its own socket, write-ahead log (WAL) and event loop. In three terminals, for the ids 1 to 3:
+//! A replicated sum with its own socket, write-ahead log (WAL) and event loop. In three terminals, for the
+//! ids 1 to 3:
 //!
 //! ```text
-//! cargo run -p quorate-raft --example raft_udp -- 1 127.0.0.1:7001 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+//! cargo run -p quorate-raft --example raft_udp -- \
+//!     1 127.0.0.1:7001 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
 //! ```
 //!
-//! The arguments are the node's id and address, and the addresses of the initial members 1, 2, 3. Type a number to add it, `read`,
-//! `remove 2`, or `add 4 127.0.0.1:7004` after starting node 4 with the same list. Kill any node and start it again: its WAL is the file
-//! `raft-ID.wal`. Datagrams are not authenticated, so this is for a trusted network.
+//! The arguments are the node's id and address, and the addresses of the initial members 1, 2, 3. Type a
+//! number to add it, `read`, `remove 2`, or `add 4 127.0.0.1:7004` after starting node 4 with the same list.
+//! Kill any node and start it again: its WAL is the file `raft-ID.wal`. Datagrams are not authenticated, so
+//! this is for a trusted network.
 #![allow(clippy::print_stdout, clippy::disallowed_methods, clippy::disallowed_types, reason = "I/O")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "the other events are for information")]
 

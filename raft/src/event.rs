@@ -10,7 +10,8 @@ use crate::{
     snapshot::Snapshot,
 };
 
-/// A command for [`Raft`](crate::Raft). Each ends in exactly one event with its tag. Superseded by [`node::Command`](crate::node::Command).
+/// A command for [`Raft`](crate::Raft). Each ends in exactly one event with its tag. Superseded by
+/// [`node::Command`](crate::node::Command).
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub enum Command {
     /// Replicates one proposal. Works on any node: a follower forwards it to the leader.
@@ -31,11 +32,12 @@ pub enum Command {
     },
 }
 
-/// An event of [`Raft`](crate::Raft). Handle events in order. Superseded by [`node::Event`](crate::node::Event).
+/// An event of [`Raft`](crate::Raft). Handle events in order. Superseded by
+/// [`node::Event`](crate::node::Event).
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
-    /// These entries are committed and on this node's disk: apply them in order. One instance delivers every entry
-    /// exactly once, or a snapshot that includes it.
+    /// These entries are committed and on this node's disk: apply them in order. One instance delivers every
+    /// entry exactly once, or a snapshot that includes it.
     Committed {
         /// The index of the first entry.
         first: Index,

@@ -30,7 +30,8 @@ impl HandOver {
 }
 
 impl Raft {
-    /// Leadership transfer; superseded by [`Command::TransferLeadership`](crate::node::Command::TransferLeadership).
+    /// Leadership transfer; superseded by
+    /// [`Command::TransferLeadership`](crate::node::Command::TransferLeadership).
     ///
     /// If this node is the leader, another voter takes over as soon as it has the whole log. New proposals
     /// wait for the new leader. If no successor is ready within an election timeout, this node remains the

@@ -1,6 +1,7 @@
 use core::{fmt, num::ParseIntError, str::FromStr};
 
-/// The number of a term, a period with at most one leader (Raft §5.1). 0 is the time before the first election.
+/// The number of a term, a period with at most one leader (Raft §5.1). 0 is the time before the first
+/// election.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Term(pub u64);

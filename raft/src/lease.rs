@@ -15,7 +15,8 @@ impl Raft {
     /// another's, or stands still while a virtual machine is suspended or migrated. Without leases, clocks
     /// cannot make a read wrong.
     ///
-    /// Superseded by [`Builder::lease_reads`](crate::node::Builder::lease_reads), which cannot be forgotten at a restart.
+    /// Superseded by [`Builder::lease_reads`](crate::node::Builder::lease_reads), which cannot be forgotten
+    /// at a restart.
     pub fn use_leases(&mut self, now: Time) {
         self.quiet_until = Some(now + self.config.election_timeout);
     }
@@ -24,8 +25,9 @@ impl Raft {
         self.quiet_until.is_some()
     }
 
-    /// Whether a leader may hold a lease that counts on this node not to vote: the node has received its message within an election
-    /// timeout, or may have just before a restart. A higher term changes nothing, since that leader may not know of it.
+    /// Whether a leader may hold a lease that counts on this node not to vote: the node has received its
+    /// message within an election timeout, or may have just before a restart. A higher term changes nothing,
+    /// since that leader may not know of it.
     pub(crate) fn is_bound_by_lease(&self, now: Time) -> bool {
         self.quiet_until.is_some_and(|until| now < until || self.has_leader_contact(now))
     }

@@ -7,8 +7,8 @@ use crate::{
     id::{Index, LogId, Term},
 };
 
-/// A message between nodes. Each carries its sender's term: a higher one makes the receiver a follower, a lower one
-/// means that the message is outdated (Raft §5.1).
+/// A message between nodes. Each carries its sender's term: a higher one makes the receiver a follower, a
+/// lower one means that the message is outdated (Raft §5.1).
 ///
 /// ```
 /// use quorate_raft::{Body, Message, NodeId, Term};
@@ -114,8 +114,8 @@ pub enum Body {
         /// The latest `ReadIndex` round that the follower has seen.
         round: u64,
     },
-    /// Proposals submitted at a follower. Only the leader of the message's term may append them, and it does so at most
-    /// once.
+    /// Proposals submitted at a follower. Only the leader of the message's term may append them, and it does
+    /// so at most once.
     Forward {
         /// The follower's incarnation. Sequence numbers restart in each.
         incarnation: u64,

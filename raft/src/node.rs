@@ -1,4 +1,5 @@
-//! A Raft node for your own event loop: create it with a [`Builder`], submit [`Command`]s, and handle [`Event`]s.
+//! A Raft node for your own event loop: create it with a [`Builder`], submit [`Command`]s, and handle
+//! [`Event`]s.
 //!
 //! The [guide](crate::guide) has the driver loop, restarts, snapshots, membership changes and reads.
 
@@ -27,8 +28,9 @@ use crate::Raft;
 
 /// One node of a Raft cluster, as a sans-IO state machine. Drive it with a [`Stepper`](crate::Stepper).
 ///
-/// It dereferences to [`Raft`] for everything that only reads: [`status`](Raft::status), [`members`](Raft::members),
-/// [`progress`](Raft::progress). Its messages and records are those of `Raft`, so a running cluster can switch node by node.
+/// It dereferences to [`Raft`] for everything that only reads: [`status`](Raft::status),
+/// [`members`](Raft::members), [`progress`](Raft::progress). Its messages and records are those of `Raft`, so
+/// a running cluster can switch node by node.
 ///
 /// ```
 /// use quorate_raft::{Effect, Image, NodeId, Stepper, Time, node::{Builder, Command, Event}};

@@ -12,8 +12,8 @@ use crate::{
     state::Raft,
 };
 
-/// Samples of a leader's commit index. They measure a follower's lag in time, so that it does not matter how large the
-/// entries are, or how fast the link is.
+/// Samples of a leader's commit index. They measure a follower's lag in time, so that it does not matter how
+/// large the entries are, or how fast the link is.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RecentCommits {
     sampled_at: Time,

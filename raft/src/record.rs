@@ -26,8 +26,8 @@ use crate::{
 pub enum Record {
     /// The node has started for the n-th time.
     Incarnation(u64),
-    /// The current term and the vote in it (Raft figure 2: `currentTerm`, `votedFor`). One record holds both, so that a
-    /// crash cannot separate them.
+    /// The current term and the vote in it (Raft figure 2: `currentTerm`, `votedFor`). One record holds both,
+    /// so that a crash cannot separate them.
     Vote {
         /// The term.
         term: Term,

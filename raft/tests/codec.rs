@@ -1,5 +1,5 @@
-//! Messages and records encoded with postcard: decoding returns the original, and the size bounds hold. `golden_bytes`
-//! in `laws.rs` checks that the bytes never change.
+//! Messages and records encoded with postcard: decoding returns the original, and the size bounds hold.
+//! `golden_bytes` in `laws.rs` checks that the bytes never change.
 #![expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
 
 use std::sync::Arc;

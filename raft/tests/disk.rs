@@ -1,4 +1,4 @@
-//! A candidate whose disk has not acknowledged its vote, and a leader whose disk stops answering.
+//! A candidate whose disk has not acknowledged its vote, and a leader whose disk stalls.
 
 use core::time::Duration;
 
@@ -33,7 +33,7 @@ fn a_leader_whose_disk_stops_answering_steps_down() {
     lab.run(Duration::from_secs(1));
     while lab.next_event(Duration::ZERO).is_some() {}
 
-    // Both followers keep answering, so the leader has a quorum, but its disk does not answer.
+    // Both followers keep responding, so the leader has a quorum, but its disk stalls.
     lab.delay_disk(leader, Duration::MAX);
     lab.submit(leader, Command::Propose("x".into()));
     let begun = lab.now();
@@ -44,8 +44,8 @@ fn a_leader_whose_disk_stops_answering_steps_down() {
     assert_eq!((status.counters.abdications, status.term), (1, Term(1)));
 }
 
-/// The candidate has not asked for these votes yet. If it counted them, it could lead a term that it forgets after a
-/// crash.
+/// The candidate has not asked for these votes yet. If it counted them, it could lead a term that it forgets
+/// after a crash.
 #[test]
 fn a_candidate_is_not_elected_before_its_own_vote_is_durable() {
     let mut lab: Lab<Raft> = Lab::new();

@@ -1,4 +1,5 @@
-//! `examples/figure_2.rs` in simulated clusters, with crashes, partitions, and messages that are lost, repeated and late.
+//! `examples/figure_2.rs` in simulated clusters, with crashes, partitions, and messages that are lost,
+//! duplicated and late.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,7 +36,7 @@ impl Subject for Cluster {
         matches!(event, Event::Leads { .. })
     }
 
-    /// In the end, all follow one leader, so that nobody begins a new term.
+    /// In the end, all follow one leader, so that no node begins a new term.
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
         let core = view.nodes().iter().filter(|node| view.core().contains(node.id()));
         let terms: BTreeSet<_> = core.map(|node| node.image().current_term).collect();
@@ -77,8 +78,8 @@ impl Subject for Cluster {
     }
 }
 
-/// "If two logs contain an entry with the same index and term, then the logs are identical in all entries up through the
-/// given index."
+/// "If two logs contain an entry with the same index and term, then the logs are identical in all entries up
+/// through the given index."
 fn match_each_other(one: &State, other: &State) -> bool {
     let last_common = one.log.iter().zip(&other.log).rposition(|(one, other)| one.0 == other.0);
     last_common.is_none_or(|last| one.log[..=last] == other.log[..=last])

@@ -43,7 +43,7 @@ fn propose(lab: &mut Lab<Raft>, bytes: usize) -> Option<Event> {
     outcome(lab, tag)
 }
 
-/// Hands over a state of so many parts of ten bytes.
+/// Submits a snapshot with this many chunks of ten bytes.
 fn compact(lab: &mut Lab<Raft>, id: NodeId, parts: usize) -> Option<Event> {
     let command = Command::Compact { upto: delivered(lab, id), parts: vec!["ten bytes.".into(); parts] };
     let tag = lab.submit(id, command);
@@ -73,7 +73,8 @@ fn a_log_has_a_least_size() {
     assert_eq!(with(42), Ok(()));
 }
 
-/// The application compacts its log only when `should_compact` says so: the log never gets full, and about as much is written for snapshots as for the log.
+/// The application compacts its log only when `should_compact` says so: the log never gets full, and about as
+/// much is written for snapshots as for the log.
 #[test]
 fn a_log_that_is_compacted_when_the_node_says_so_never_refuses() {
     let mut lab = cluster(&IDS, |config| config.log_bytes_max = 20_000);
@@ -97,7 +98,7 @@ fn what_a_snapshot_includes_makes_room_if_there_is_none() {
     assert!(a_full_log_has_room_after_its_snapshot());
 }
 
-/// The entries that are kept for followers would leave no room for the proposal that was refused.
+/// The entries that are retained for followers would leave no capacity for the rejected proposal.
 pub(crate) fn a_full_log_has_room_after_its_snapshot() -> bool {
     let mut lab = cluster(&IDS[..1], |config| config.log_bytes_max = 1_000);
     let first = propose(&mut lab, 300);
@@ -126,8 +127,8 @@ pub(crate) fn a_short_log_takes_long_appends() -> bool {
     matches!(proposed, Some(Event::Proposed { .. })) && delivered(&lab, short) == delivered(&lab, IDS[0])
 }
 
-/// The third node starts when the others have compacted their logs. Returns whether it gets the snapshot of a hundred parts, and whether it says
-/// that its limits forbid it.
+/// The third node starts when the others have compacted their logs. Returns whether it gets the snapshot of a
+/// hundred chunks, and whether it reports that its limits forbid it.
 fn receive(adjust: impl Fn(&mut Config)) -> (bool, bool) {
     let mut lab = Lab::new();
     for id in [IDS[0], IDS[1]] {
@@ -154,7 +155,7 @@ pub(crate) fn a_large_snapshot_is_refused() -> bool {
     receive(|config| (config.snapshot_part_bytes_max, config.snapshot_parts_max) = (10, 50)) == (false, true)
 }
 
-/// Its own parts would be shorter, or longer and fewer.
+/// Its own chunks would be shorter, or longer and fewer.
 pub(crate) fn parts_may_have_another_length() -> bool {
     receive(|config| config.snapshot_part_bytes_max = 1) == (true, false)
         && receive(|config| (config.snapshot_part_bytes_max, config.snapshot_parts_max) = (10_000, 1))

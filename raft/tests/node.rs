@@ -175,7 +175,7 @@ fn a_campaign_elects_a_node_of_a_new_cluster_before_any_timeout() {
     assert_eq!(rejection(&mut lab, A, &Command::Campaign), Refusal::LeaderMayBeAlive);
 }
 
-/// The leader's lease rests on `B` alone, and `C` would vote for `B`.
+/// The leader's lease depends on `B` alone, and `C` would vote for `B`.
 pub fn a_campaign_does_not_end_a_lease() -> bool {
     let mut lab = cluster(|builder| builder.lease_reads(true));
     lab.lose(|from, to, _| [from, to] == [A, C] || [from, to] == [C, A]);
@@ -189,7 +189,8 @@ pub fn a_campaign_does_not_end_a_lease() -> bool {
     node(&lab, B).status().committed <= index
 }
 
-/// Polls a single node for so long, and answers each request for a snapshot with `compact`. Returns the events.
+/// Polls a single node for this long, and responds to each request for a snapshot with `compact`. Returns the
+/// events.
 fn poll(
     node: &mut Stepper<RaftNode>,
     now: &mut Time,

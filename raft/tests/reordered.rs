@@ -1,4 +1,4 @@
-//! Networks whose messages overtake each other.
+//! Networks that reorder messages.
 
 use core::{cell::Cell, time::Duration};
 use std::rc::Rc;
@@ -64,7 +64,7 @@ pub(crate) fn overtaken_parts_are_sent_about_once() -> bool {
     let (count, mut rng) = (Rc::clone(&sent), Rng::new(1));
     lab.lose(move |_, _, message| {
         count.set(count.get() + u32::from(matches!(message.body, Body::Snapshot { .. })));
-        count.get() > 10 * PARTS // else a leader that repeats too much would never come to an end
+        count.get() > 10 * PARTS // stops a leader that retransmits too much
     });
     lab.delay(move |_, _, _| Duration::from_micros(1_000 + rng.below(100)));
     lab.start(IDS[2], config(IDS[2])).expect("a valid configuration");

@@ -13,7 +13,8 @@ pub struct Node {
 }
 
 impl Node {
-    /// Replays the WAL, which is empty at the first start. `seed` must be random: it spreads the election timeouts.
+    /// Replays the WAL, which is empty at the first start. `seed` must be random: it spreads the election
+    /// timeouts.
     pub fn start(config: Config, wal: Vec<Record>, seed: u64, now: Time) -> Result<Self, RecoverError> {
         let mut image = Image::default();
         for record in &wal {

@@ -22,7 +22,7 @@ use quorate_subjects::{
     paxos::{log, registers},
 };
 
-/// The tests that must catch a mutant which random clusters meet too rarely, or which only costs time.
+/// The tests for mutants that random clusters trigger too rarely, or that affect only performance.
 const TESTS: &[(&str, fn())] = quorate_paxos::named_tests!();
 
 #[test]

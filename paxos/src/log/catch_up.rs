@@ -89,8 +89,8 @@ impl Log {
         }
     }
 
-    /// The sender of the incomplete snapshot, unless it has been unresponsive for two election timeouts and a quarter of the
-    /// time that the transfer has taken.
+    /// The sender of the incomplete snapshot, unless it has been unresponsive for two election timeouts and a
+    /// quarter of the time that the transfer has taken.
     fn snapshot_source(&self, now: Time) -> Option<NodeId> {
         let partial = self.partial.as_ref()?;
         let source = self.source.filter(|source| source.node == partial.from)?;
@@ -99,7 +99,8 @@ impl Log {
         (now.since(source.contact_at) < patience).then_some(source.node)
     }
 
-    /// The node that has sent something new within the longest election timeout, unless another one is preferred.
+    /// The node that has sent something new within the longest election timeout, unless another one is
+    /// preferred.
     pub(crate) fn recent_source(&self, now: Time) -> Option<NodeId> {
         let recent = self.config.election_timeout.saturating_mul(2);
         let is_reliable = self.partial.as_ref().is_none_or(|partial| !partial.is_restarted);

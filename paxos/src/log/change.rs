@@ -13,7 +13,8 @@ use super::{
 };
 use crate::{shared::backlog::Queued, shared::timeout::Retry};
 
-/// A change that this node has proposed. The old voters have committed it, but the new ones may not know that yet.
+/// A change that this node has proposed. The old voters have committed it, but the new ones may not know that
+/// yet.
 #[derive(Clone, Debug)]
 pub(crate) struct Change {
     tag: Tag,

@@ -1,4 +1,5 @@
-//! Log compaction: a node writes its application's snapshot to disk in batches, and then removes the log up to it.
+//! Log compaction: a node writes its application's snapshot to disk in batches, and then removes the log up
+//! to it.
 
 use alloc::vec::Vec;
 

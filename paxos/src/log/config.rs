@@ -19,7 +19,8 @@ use super::{
 /// use quorate_paxos::{NodeId, Voters, log::Config};
 ///
 /// let lan = Config::new("n1".parse()?, Voters::majority([1, 2, 3].map(NodeId))?);
-/// let wan = Config { election_timeout: Duration::from_secs(1), heartbeat: Duration::from_millis(150), ..lan };
+/// let (election_timeout, heartbeat) = (Duration::from_secs(1), Duration::from_millis(150));
+/// let wan = Config { election_timeout, heartbeat, ..lan };
 /// wan.validate()?;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
@@ -45,8 +46,8 @@ pub struct Config {
     pub election_timeout: Duration,
     /// The interval at which a leader sends heartbeats. A longer one delays retransmissions.
     pub heartbeat: Duration,
-    /// A leader whose disk has not acknowledged a record for this long steps down, so that a node with a working disk can
-    /// lead. Set it well above the slowest sync of a healthy disk.
+    /// A leader whose disk has not acknowledged a record for this long steps down, so that a node with a
+    /// working disk can lead. Set it well above the slowest sync of a healthy disk.
     pub disk_timeout: Duration,
     /// How long a command may wait for its outcome. After that, a read is rejected. A proposal ends as
     /// unknown, or is rejected if it was never sent.
@@ -133,16 +134,19 @@ impl Config {
         }
     }
 
-    /// Limits every message and record to `bytes` in a compact encoding such as postcard, for a transport with a size limit.
-    /// Use the same limit on every node. Below 1,493 bytes no snapshot chunk fits, and [`validate`](Self::validate) fails.
+    /// Limits every message and record to `bytes` in a compact encoding such as postcard, for a transport
+    /// with a size limit. Use the same limit on every node. Below 1,493 bytes no snapshot chunk fits, and
+    /// [`validate`](Self::validate) fails.
     ///
-    /// Sets `batch_bytes_max`, and `proposal_bytes_max` to the most that fits. Lowers `snapshot_part_bytes_max` if necessary, and
-    /// raises `snapshot_parts_max` to match. Entries and snapshots that a node has stored under a higher limit keep their size.
+    /// Sets `batch_bytes_max`, and `proposal_bytes_max` to the most that fits. Lowers
+    /// `snapshot_part_bytes_max` if necessary, and raises `snapshot_parts_max` to match. Entries and
+    /// snapshots that a node has stored under a higher limit keep their size.
     ///
     /// ```
     /// use quorate_paxos::{NodeId, Voters, log::Config};
     ///
-    /// let config = Config::new(NodeId(1), Voters::majority([1, 2, 3].map(NodeId))?).with_max_message_bytes(60_000);
+    /// let voters = Voters::majority([1, 2, 3].map(NodeId))?;
+    /// let config = Config::new(NodeId(1), voters).with_max_message_bytes(60_000);
     /// config.validate()?;
     /// assert_eq!((config.proposal_bytes_max, config.snapshot_part_bytes_max), (59_808, 58_508));
     /// # Ok::<(), Box<dyn std::error::Error>>(())

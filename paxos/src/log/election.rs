@@ -138,7 +138,8 @@ impl Log {
         }
     }
 
-    /// Counts a promise. Returns whether it matters: only the first one of each voter does, until a quorum has promised.
+    /// Counts a promise. Returns whether it matters: only the first one of each voter does, until a quorum
+    /// has promised.
     fn count_promise(&mut self, node: NodeId, (vote, last): (Vote, Index)) -> bool {
         let State::Preparing(preparing) = &mut self.state else { return false };
         let counts = preparing.copied.is_none()

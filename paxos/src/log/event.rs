@@ -38,7 +38,8 @@ pub enum Command {
     /// that is [`Event::Unknown`], a prefix of them may be committed. The whole list must fit into
     /// `batch_bytes_max`.
     ProposeAll(Vec<Bytes>),
-    /// A membership change: the old voters decide up to this entry, the new ones all that follow. Works on any voter.
+    /// A membership change: the old voters decide up to this entry, the new ones all that follow. Works on
+    /// any voter.
     ///
     /// If no quorum of the new voters is up and has the log, the cluster stops until there is one.
     /// [`Log::change_voters_when_ready`](super::Log::change_voters_when_ready) prevents that.
@@ -69,7 +70,9 @@ pub enum Command {
 /// while let Some((id, event)) = lab.next_event(Duration::from_secs(1)) {
 ///     match event {
 ///         _ if id != NodeId(3) => {}
-///         Event::Committed { entries, .. } => state.extend(entries.iter().filter_map(|it| it.payload.data().cloned())),
+///         Event::Committed { entries, .. } => {
+///             state.extend(entries.iter().filter_map(|it| it.payload.data().cloned()));
+///         }
 ///         Event::Restore { snapshot } => state = snapshot.parts().to_vec(),
 ///         _ => {} // outcomes of commands, and changes of role or membership
 ///     }
@@ -79,8 +82,8 @@ pub enum Command {
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
-    /// These entries are committed and on this node's disk: apply them in order. One instance delivers every entry exactly
-    /// once, or a snapshot that includes it.
+    /// These entries are committed and on this node's disk: apply them in order. One instance delivers every
+    /// entry exactly once, or a snapshot that includes it.
     #[doc(alias = "Decided")]
     Committed {
         /// The index of the first entry.
@@ -100,8 +103,8 @@ pub enum Event {
         /// The entry of the (last) proposal.
         at: LogId,
     },
-    /// Serve the read now: every write that was acknowledged on any node before the read was submitted has been delivered
-    /// here.
+    /// Serve the read now: every write that was acknowledged on any node before the read was submitted has
+    /// been delivered here.
     Readable {
         /// The caller's tag.
         tag: Tag,
@@ -201,8 +204,8 @@ pub enum Refusal {
     /// Another membership change was committed after this one was submitted, and this one would revert it.
     #[error("the voters have changed since this change was submitted")]
     Outdated,
-    /// No quorum of the new voters has responded in time, or a joining node is still behind, so the membership change could
-    /// have stopped the cluster. Retry while joining nodes catch up.
+    /// No quorum of the new voters has responded in time, or a joining node is still behind, so the
+    /// membership change could have stopped the cluster. Retry while joining nodes catch up.
     #[error("the new voters are unreachable or have not caught up")]
     NotReady,
 }

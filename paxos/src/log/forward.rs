@@ -236,8 +236,8 @@ impl Log {
         self.slots.entries_from(kept).take(known).cloned()
     }
 
-    /// The ballot has ended, and only its leader can respond to the batch. Waits for that until it is overdue, two heartbeats at
-    /// most, because later proposals wait as well.
+    /// The ballot has ended, and only its leader can respond to the batch. Waits for that until it is
+    /// overdue, two heartbeats at most, because later proposals wait as well.
     pub(crate) fn abandon_forwards(&mut self, out: &mut OutboxOf<Self>) {
         let now = self.clock.latest();
         let Some(batch) = &mut self.proposals.forwards.sent else { return };

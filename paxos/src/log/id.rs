@@ -7,7 +7,8 @@ use crate::synod::Ballot;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Index(pub u64);
 
-/// Identifies an entry. Two logs that both hold it are equal up to there, because a leader proposes only at the end of its log.
+/// Identifies an entry. Two logs that both hold it are equal up to there, because a leader proposes only at
+/// the end of its log.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct LogId {

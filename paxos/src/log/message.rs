@@ -46,7 +46,8 @@ pub enum Body {
         /// The end of the log that it has voted for, as far as it is on disk.
         last: Index,
     },
-    /// Phase 2: asks for a vote for the leader's log up to the last of `entries`. Without entries, a heartbeat.
+    /// Phase 2: asks for a vote for the leader's log up to the last of `entries`. Without entries, a
+    /// heartbeat.
     Accept {
         /// The entry before the first one in `entries`.
         prev: LogId,

@@ -2,8 +2,8 @@
 //! of the new voters is up and has the log. Otherwise the change would halt the cluster, and no later one
 //! could revert it.
 //!
-//! It also waits for each joining node that responds, because one that is far behind would make the quorum larger and not help
-//! to reach it. Those that do not respond may be started later.
+//! It also waits for each joining node that responds, because one that is far behind would make the quorum
+//! larger and not help to reach it. Those that do not respond may be started later.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use core::hash::{Hash, Hasher};
@@ -128,7 +128,8 @@ impl Log {
         }
     }
 
-    /// `node` is up, and has the log on disk up to `durable`. Once enough nodes have, the change is queued like a proposal.
+    /// `node` is up, and has the log on disk up to `durable`. Once enough nodes have, the change is queued
+    /// like a proposal.
     pub(crate) fn count_ready(&mut self, now: Time, node: NodeId, durable: Index) {
         let Readiness { waiting, round: Some(round) } = &mut self.proposals.readiness else { return };
         let Some(Waiting { voters, .. }) = waiting.front() else { return };

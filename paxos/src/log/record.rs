@@ -14,8 +14,8 @@ use crate::synod::Ballot;
 
 /// The latest vote of a node: its log is a prefix of the log of this ballot's leader.
 ///
-/// Ordered by epoch, then by ballot. A later epoch begins with what the earlier one has decided, so votes of the earlier one
-/// say nothing about it.
+/// Ordered by epoch, then by ballot. A later epoch begins with what the earlier one has decided, so votes of
+/// the earlier one say nothing about it.
 #[doc(alias = "accepted_round")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

@@ -1,4 +1,5 @@
-//! Serving nodes that catch up. A node sends what is committed, or its snapshot, and keeps what a transfer still needs.
+//! Serving nodes that catch up. A node sends what is committed, or its snapshot, and keeps what a transfer
+//! still needs.
 
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -19,7 +20,8 @@ use crate::shared::retention::{Compaction, Position, Retention};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Serving {
     retention: Retention,
-    /// The snapshot that each is receiving. It may be older than the latest one, but the log has the entries after it.
+    /// The snapshot that each is receiving. It may be older than the latest one, but the log has the entries
+    /// after it.
     transfers: Vec<(NodeId, Snapshot)>,
 }
 
@@ -82,7 +84,8 @@ impl Log {
         }
         let after = after.max(base);
         let last = if copies_vote { self.slots.last_sealed() } else { self.committed };
-        // A response shows that this node has the log up to `after` on disk. A membership change waits for that.
+        // A response shows that this node has the log up to `after` on disk. A membership change waits for
+        // that.
         if after > last.min(self.disk.log) {
             return;
         }

@@ -1,4 +1,5 @@
-//! Snapshots: the application takes them to compact the log, and a node that needs compacted entries fetches them.
+//! Snapshots: the application takes them to compact the log, and a node that needs compacted entries fetches
+//! them.
 
 use alloc::{sync::Arc, vec::Vec};
 use core::fmt;
@@ -23,7 +24,8 @@ pub(crate) type Assembly = crate::shared::snapshot::Assembly<Bytes, { Record::OV
 pub struct Snapshot {
     /// The last entry that the state includes.
     pub last: LogId,
-    /// The voters that decide the entry after that. Before the first membership change, a joining node has its contacts here.
+    /// The voters that decide the entry after that. Before the first membership change, a joining node has
+    /// its contacts here.
     pub epoch: Epoch,
     pub(crate) parts: Arc<[Bytes]>,
 }
@@ -76,8 +78,9 @@ impl Log {
         self.measure_log();
     }
 
-    /// Installs a snapshot fetched from another node. If the log holds the snapshot's last entry, the entries after it stay:
-    /// they may be part of a vote that counts. The application receives the snapshot once it is on disk.
+    /// Installs a snapshot fetched from another node. If the log holds the snapshot's last entry, the entries
+    /// after it stay: they may be part of a vote that counts. The application receives the snapshot once it
+    /// is on disk.
     pub(crate) fn install(&mut self, snapshot: Snapshot, out: &mut OutboxOf<Self>) {
         self.complete_compaction(out);
         let last = snapshot.last;

@@ -82,15 +82,17 @@ pub struct Progress {
     pub id: NodeId,
     /// The follower has acknowledged this leader's log up to this index. Zero until it does.
     pub matched: Index,
-    /// When this leader last received a response from the follower. `None` if it has received none since its election.
+    /// When this leader last received a response from the follower. `None` if it has received none since its
+    /// election.
     pub last_contact: Option<Time>,
     /// Whether this leader has begun to send it a snapshot that it has not confirmed yet.
     pub is_receiving_snapshot: bool,
 }
 
 impl Log {
-    /// The replication progress of each other voter, ordered by id: for metrics, and to find dead nodes. Empty unless this node
-    /// leads. Joining nodes are not listed, because they fetch the log from any member.
+    /// The replication progress of each other voter, ordered by id: for metrics, and to find dead nodes.
+    /// Empty unless this node leads. Joining nodes are not listed, because they fetch the log from any
+    /// member.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -150,8 +152,8 @@ impl Log {
         }
     }
 
-    /// The ballot of the leader that proposed the entry at `index`. `None` if the log does not hold it; the last compacted entry
-    /// is still known.
+    /// The ballot of the leader that proposed the entry at `index`. `None` if the log does not hold it; the
+    /// last compacted entry is still known.
     pub fn ballot_at(&self, index: Index) -> Option<Ballot> {
         self.slots.term_at(index).filter(|_| index <= self.slots.last_sealed())
     }

@@ -70,8 +70,8 @@ impl Config {
         }
     }
 
-    /// A hash of the voters, which is part of every message. Nodes that disagree about the voters must not count each other's
-    /// votes, since their majorities may have no node in common.
+    /// A hash of the voters, which is part of every message. Nodes that disagree about the voters must not
+    /// count each other's votes, since their majorities may have no node in common.
     pub fn voters_hash(&self) -> u64 {
         let size = self.voters.incoming().count() as u64;
         let ids = self.voters.incoming().chain(self.voters.outgoing()).map(|id| id.0);

@@ -14,8 +14,8 @@ pub enum Record {
     Incarnation {
         /// How many times the node has started.
         number: u64,
-        /// The highest round that this incarnation may use. The next one begins above it, so that no ballot is used
-        /// twice.
+        /// The highest round that this incarnation may use. The next one begins above it, so that no ballot
+        /// is used twice.
         rounds: u64,
         /// The [`Config::voters_hash`](super::Config::voters_hash) of this incarnation.
         voters: u64,

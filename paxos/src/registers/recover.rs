@@ -65,7 +65,8 @@ impl Durable for Registers {
 }
 
 impl Registers {
-    /// The first `Wake` of an incarnation: records its number and the rounds that it may use. Commands wait for that.
+    /// The first `Wake` of an incarnation: records its number and the rounds that it may use. Commands wait
+    /// for that.
     pub(crate) fn start(&mut self, out: &mut OutboxOf<Self>) {
         self.stored.incarnation = self.stored.incarnation.saturating_add(1);
         self.stored.voters = self.voters;

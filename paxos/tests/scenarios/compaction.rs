@@ -12,7 +12,8 @@ const LOG_BYTES: usize = 2_000;
 const PARTS: usize = 800;
 const PART: &[u8] = &[0; 100];
 
-/// Three voters, of which one is down, and a state that takes 2 s to transfer. Returns the leader and the node that is down.
+/// Three voters, of which one is down, and a state that takes 2 s to transfer. Returns the leader and the
+/// node that is down.
 fn with_a_large_state() -> (Lab, NodeId, NodeId) {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| {
         (config.log_bytes_max, config.log_keep_entries) = (LOG_BYTES, 0);
@@ -58,7 +59,8 @@ pub fn a_node_catches_up_although_a_transfer_outlasts_many_compactions() {
     }
 }
 
-/// The only contact loses its transfers in each restart. The leader offers its log while a membership change waits.
+/// The only contact loses its transfers in each restart. The leader offers its log while a membership change
+/// waits.
 #[test]
 pub fn a_joining_node_leaves_a_sender_that_keeps_restarting() {
     let (mut lab, leader, down) = with_a_large_state();
@@ -122,7 +124,7 @@ pub fn a_node_that_restarts_gets_the_latest_snapshot() {
     assert_eq!((status.snapshot, status.counters.installs), (lab.status(leader).snapshot, 1));
 }
 
-/// The receiver has all parts, and its disk has been writing them for more than 100 election timeouts.
+/// The receiver has all chunks, and its disk has been writing them for more than 100 election timeouts.
 fn with_a_slow_disk(joins: bool) -> (Lab, NodeId, NodeId) {
     let (mut lab, leader, down) = with_a_large_state();
     let node = if joins { id(4) } else { down };
@@ -162,7 +164,8 @@ pub fn no_log_is_kept_for_a_node_that_dies_while_it_writes_the_snapshot() {
     assert!(lab.status(leader).log_bytes <= LOG_BYTES);
 }
 
-/// The entries after the snapshot fill the joining node's log, and its application takes seconds to compact that.
+/// The entries after the snapshot fill the joining node's log, and its application takes seconds to compact
+/// that.
 #[test]
 pub fn a_joining_node_with_a_full_log_stays_with_its_sender() {
     let (mut lab, leader, _) = with_a_large_state();

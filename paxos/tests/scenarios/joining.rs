@@ -71,7 +71,7 @@ pub fn the_contacts_in_a_received_snapshot_are_not_the_voters() {
     }
 }
 
-/// Version 0.1.0 believes the voters in a snapshot, so a joining node must not name any other node there.
+/// Version 0.1.0 trusts the voters in a snapshot, so a joining node must not name any other node there.
 #[test]
 pub fn a_joining_node_sends_no_contacts_as_voters() {
     let (mut lab, last) = with_a_lagging_member();

@@ -53,7 +53,7 @@ impl Lab {
         self.log(id).status()
     }
 
-    /// Who leads in the highest ballot.
+    /// The leader of the highest ballot.
     pub(super) fn leader(&self) -> Option<NodeId> {
         let up = self.configs.keys().filter_map(|id| Some(self.net.node(*id)?.status()));
         up.filter(|it| it.role == Role::Leader).max_by_key(|it| (it.epoch, it.ballot)).map(|it| it.id)
@@ -72,7 +72,7 @@ impl Lab {
         self.events.get(&id).map_or(&[], Vec::as_slice)
     }
 
-    /// Ends a process. What was not synced is lost, and the application begins anew.
+    /// Crashes a node. What was not synced is lost, and the application starts empty.
     pub(super) fn crash(&mut self, id: NodeId) {
         self.net.crash(id);
         self.events.remove(&id);
@@ -82,7 +82,7 @@ impl Lab {
         self.net.start(id, self.configs[&id].clone()).expect("a valid node");
     }
 
-    /// Starts a node that is no member, and knows these.
+    /// Starts a joining node with these contacts.
     pub(super) fn join(&mut self, id: NodeId, known: &[u64]) {
         self.configs.insert(id, Config { joins: true, ..Config::new(id, voters(known)) });
         self.start(id);
@@ -115,7 +115,7 @@ impl Lab {
         }
     }
 
-    /// Lets time pass until somebody leads.
+    /// Lets time pass until a node leads.
     pub(super) fn elect(&mut self) -> NodeId {
         for _ in 0..3_000 {
             if let Some(leader) = self.leader() {

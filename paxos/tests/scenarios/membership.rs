@@ -52,7 +52,7 @@ pub fn the_command_commits_before_the_new_voter_is_started() {
     assert_eq!(outcome(&lab, id(2), proposal), Some("proposed"));
 }
 
-/// The new leader has not yet missed the old one.
+/// The new leader has not yet noticed that the old one is down.
 #[test]
 pub fn a_new_leader_does_not_count_on_a_dead_voter() {
     let mut lab = Lab::new(3);

@@ -33,10 +33,10 @@ fn outcome(lab: &Lab, node: NodeId, tag: quorate_machine::Tag) -> Option<&'stati
     })
 }
 
-/// omnipaxos 0.2 never sends the last message of a kind again, so that its nodes wait for ever.
+/// omnipaxos 0.2 never retransmits the last message of a kind, so that its nodes wait forever.
 #[test]
 pub fn a_lost_message_of_any_kind_is_repaired() {
-    // Two nodes cannot do without each other.
+    // With two nodes, both are needed for a quorum.
     for (nodes, (name, sample), nth) in [2, 3].into_iter().flat_map(|nodes| {
         samples::messages().flat_map(move |sample| (0..4).map(move |nth| (nodes, sample.clone(), nth)))
     }) {
@@ -63,8 +63,8 @@ pub fn a_lost_message_of_any_kind_is_repaired() {
     }
 }
 
-/// Long after the election, a follower gets a proposal, and another one a read. Both hear of this and later commits without
-/// waiting for a heartbeat.
+/// Long after the election, a follower gets a proposal, and another one a read. Both learn of this and later
+/// commits without waiting for a heartbeat.
 #[test]
 pub fn followers_with_clients_learn_of_commits_at_once() {
     let soon = Duration::from_millis(10); // a heartbeat comes every 50
@@ -85,7 +85,7 @@ pub fn followers_with_clients_learn_of_commits_at_once() {
     }
 }
 
-/// A promise that arrives after the leader has gone on once took back what was committed.
+/// A promise that arrives after the leader has continued must not revert committed entries.
 #[test]
 pub fn a_late_promise_lowers_nothing() {
     let mut lab = Lab::new(3);
@@ -94,7 +94,7 @@ pub fn a_late_promise_lowers_nothing() {
     lab.pass(ELECTION);
     lab.crash(first);
 
-    // The promise of the old leader, which knows the most, stays on the way while the others elect and commit.
+    // The promise of the old leader, which has the longest log, is delayed while the others elect and commit.
     lab.start(first);
     lab.net.lose(move |from, _, message| from == first && matches!(message.body, Body::Promised { .. }));
     let second = lab.elect();
@@ -117,7 +117,8 @@ pub fn a_late_promise_lowers_nothing() {
     assert_eq!(lab.leader(), Some(second));
 }
 
-/// In omnipaxos 0.2 a leader that has missed its own removal decides values with the answers of the next members.
+/// In omnipaxos 0.2 a leader that has missed its own removal decides values with the responses of the next
+/// members.
 #[test]
 pub fn a_removed_node_decides_nothing() {
     let mut lab = Lab::with(&[1, 2, 3, 4], &[1, 2, 3], |_| {});
@@ -138,7 +139,7 @@ pub fn a_removed_node_decides_nothing() {
     lab.propose(next, "b");
     lab.pass(ELECTION);
 
-    // Back again, it proposes at once, and campaigns as long as it believes to be a voter.
+    // After reconnecting, it proposes immediately, and campaigns as long as it considers itself a voter.
     lab.net.lose(|_, _, _| false);
     let tag = lab.propose(removed, "stale");
     lab.pass(20 * ELECTION);
@@ -150,7 +151,7 @@ pub fn a_removed_node_decides_nothing() {
     assert_eq!(lab.leader(), Some(next), "the removed node has disturbed nobody");
 }
 
-/// A promise on a disk that never answers is never given, so a crash can't break it.
+/// A promise is never sent while the disk hangs, so a crash can't break it.
 #[test]
 pub fn a_promise_that_is_not_on_disk_was_never_given() {
     let mut lab = Lab::new(3);
@@ -195,7 +196,7 @@ pub fn compacted_entries_are_not_decided_again() {
     assert_eq!(lab.status(behind).committed, Index(3));
 }
 
-/// A node that reaches no leader fetches what is committed from its neighbours.
+/// A node that reaches no leader fetches what is committed from its neighbors.
 #[test]
 pub fn a_node_cut_off_from_the_leader_catches_up_through_others() {
     let mut lab = Lab::new(3);
@@ -233,7 +234,7 @@ pub fn nothing_follows_a_change_of_voters_in_its_epoch() {
     assert!([3, 4, 5].map(id).contains(&leader));
 }
 
-/// Once a change is reported, the old voters can be stopped for good.
+/// Once a change is reported, the old voters can be stopped permanently.
 #[test]
 pub fn the_new_voters_can_go_on_without_the_old_ones() {
     let mut lab = Lab::with(&[1, 2, 3, 4, 5, 6], &[1, 2, 3], |_| {});
@@ -257,7 +258,7 @@ pub fn the_new_voters_can_go_on_without_the_old_ones() {
     assert_eq!(lab.applied(leader), ["a", "b"]);
 }
 
-/// A newcomer that is a voter before it starts, and knows only the leader, gets the log from it.
+/// A joining node that is a voter before it starts, and knows only the leader, gets the log from it.
 #[test]
 pub fn a_newcomer_that_knows_only_the_leader_is_served() {
     let mut lab = Lab::with(&[1, 2, 3], &[1], |_| {});
@@ -303,7 +304,7 @@ pub fn a_member_that_stays_reads_what_the_new_ones_write() {
     assert_eq!(lab.applied(stays), ["a"]);
 }
 
-/// The members that a newcomer knows from its log were replaced and stopped.
+/// The members that a joining node knows from its log were replaced and stopped.
 #[test]
 pub fn a_newcomer_asks_the_member_that_it_is_given() {
     let mut lab = Lab::with(&[1, 2, 3], &[1], |_| {});
@@ -343,7 +344,8 @@ pub fn a_log_that_was_larger_has_room_after_a_restart() {
     }
 }
 
-/// Entries that stay after a snapshot leave room for the proposal that was refused. The snapshot may have any number of parts.
+/// Entries that are retained after a snapshot leave capacity for the rejected proposal. The snapshot may have
+/// any number of chunks.
 #[test]
 pub fn a_full_log_has_room_after_its_snapshot() {
     let mut lab = Lab::with(&[1], &[1], |config| {
@@ -380,7 +382,7 @@ pub fn a_log_that_is_compacted_when_the_node_says_so_never_refuses() {
     }
 }
 
-/// The limit is one of memory: other nodes may cut their snapshots into longer or shorter parts.
+/// The limit is on memory: other nodes may split their snapshots into longer or shorter chunks.
 #[test]
 pub fn a_node_takes_snapshots_up_to_its_limit() {
     for (part_bytes, parts, takes) in [(1, 65_536, true), (20_000, 1, true), (10, 50, false)] {
@@ -407,7 +409,7 @@ pub fn a_node_takes_snapshots_up_to_its_limit() {
     }
 }
 
-/// Of two changes that were made from the same voters, the second would undo the first.
+/// Of two changes that are based on the same voters, the second would revert the first.
 #[test]
 pub fn a_change_from_earlier_voters_is_refused() {
     let mut lab = Lab::with(&[1, 2, 3, 4, 5], &[1, 2, 3], |_| {});
@@ -421,7 +423,7 @@ pub fn a_change_from_earlier_voters_is_refused() {
     assert!(lab.log(leader).voters().contains(id(4)));
 }
 
-/// A deposed leader that nobody has reached yet names entries that will never be committed.
+/// A leader that does not know yet that it is deposed reports entries that will never be committed.
 #[test]
 pub fn a_read_does_not_wait_for_what_a_deposed_leader_holds() {
     let mut lab = Lab::new(3);
@@ -433,7 +435,7 @@ pub fn a_read_does_not_wait_for_what_a_deposed_leader_holds() {
     let new = lab.leader().expect("the other two elect one of them");
     assert_ne!(new, old);
     let reader = [1, 2, 3].map(id).into_iter().find(|node| ![old, new].contains(node)).expect("three nodes");
-    // The old leader is asked first, and the new one does not answer.
+    // The old leader is asked first, and the new one does not respond.
     lab.net.lose(move |from, to, message| match message.body {
         Body::AskRead { .. } => to == new,
         Body::AnsweredRead { .. } => false,
@@ -444,7 +446,7 @@ pub fn a_read_does_not_wait_for_what_a_deposed_leader_holds() {
     assert_eq!(outcome(&lab, reader, read), Some("readable"));
 }
 
-/// Parts that overtake each other are kept, and not only asked for again at the next heartbeat.
+/// Reordered chunks are kept, instead of being requested again at the next heartbeat.
 #[test]
 pub fn overtaken_parts_of_a_snapshot_are_kept() {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
@@ -517,7 +519,7 @@ pub fn a_single_node_works_alone() {
     );
 }
 
-/// Without a quorum nothing is promised to the caller: what was never sent is refused, what may still be committed is unknown.
+/// Without a quorum, what was never sent is rejected, and what may still be committed ends as unknown.
 #[test]
 pub fn outcomes_without_a_quorum_are_honest() {
     let mut lab = Lab::new(3);
@@ -536,7 +538,7 @@ pub fn outcomes_without_a_quorum_are_honest() {
     assert!(refused);
 }
 
-/// Five nodes that send one entry at a time, and that elect only whom a test wants.
+/// Five nodes that send one entry at a time, and that elect only the leader that a test chooses.
 fn five() -> Lab {
     Lab::with(&[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5], |config| config.batch_entries_max = 1)
 }
@@ -551,8 +553,8 @@ fn is_later_entry(message: &Message) -> bool {
     matches!(&message.body, Body::Accept { prev, entries, .. } if !entries.is_empty() && prev.index >= Index(1))
 }
 
-/// Node 5 holds only the first of three chosen entries when its leader fails. If it had voted in that leader's ballot, its short log
-/// would outrank the old votes for all three.
+/// Node 5 holds only the first of three chosen entries when its leader fails. If it had voted in that
+/// leader's ballot, its short log would outrank the old votes for all three.
 #[test]
 pub fn a_vote_for_a_part_of_the_log_does_not_count() {
     let mut lab = five();
@@ -584,8 +586,8 @@ pub fn a_vote_for_a_part_of_the_log_does_not_count() {
     assert_eq!(lab.applied(id(5)), ["a", "b", "c", "d"]);
 }
 
-/// Nodes 3 and 4 hold the first of three entries that node 2 has found, and have not voted for it yet. It is not committed: node 5 has
-/// a later vote for another one.
+/// Nodes 3 and 4 hold the first of three entries that node 2 has found, and have not voted for it yet. It is
+/// not committed: node 5 has a later vote for another one.
 #[test]
 pub fn a_part_of_what_was_found_is_not_committed() {
     let mut lab = five();
@@ -622,8 +624,8 @@ pub fn a_part_of_what_was_found_is_not_committed() {
     assert_eq!(lab.applied(id(3)), ["x"]);
 }
 
-/// Node 2 has voted for an entry of node 1, and then for another one in its place. Its first answer arrives when node 1 leads again,
-/// and must not count.
+/// Node 2 has voted for an entry of node 1, and then for another one in its place. Its first response arrives
+/// when node 1 leads again, and must not count.
 #[test]
 pub fn an_answer_to_an_earlier_ballot_commits_nothing() {
     let mut lab = five();

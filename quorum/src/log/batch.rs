@@ -1,4 +1,5 @@
-//! Consecutive entries in one allocation, which the log, a record, the messages to all followers and an event share.
+//! Consecutive entries in one allocation, which the log, a record, the messages to all followers and an event
+//! share.
 
 use alloc::{sync::Arc, vec::Vec};
 use core::{

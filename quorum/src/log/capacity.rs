@@ -33,7 +33,8 @@ pub enum NoCapacity {
 }
 
 impl Capacity {
-    /// Measures a log that has just been recovered or compacted. `snapshot` is the last index and the size of its snapshot.
+    /// Measures a log that has just been recovered or compacted. `snapshot` is the last index and the size of
+    /// its snapshot.
     pub fn measure<E: LogEntry>(
         log: &Store<E>,
         (last, snapshot): (E::Index, usize),
@@ -120,7 +121,8 @@ impl Capacity {
         let enough = self.compaction_bytes(id);
         // During a replay, one snapshot near the end replaces many along the way.
         let rest = self.used(log).saturating_sub(self.delivered);
-        // A replay may also deliver entries that the snapshot includes, so `delivered` can exceed what is used.
+        // A replay may also deliver entries that the snapshot includes, so `delivered` can exceed what is
+        // used.
         self.used(log) > enough && self.delivered > enough && !(is_replaying && rest > enough)
     }
 

@@ -82,8 +82,8 @@ impl<M: DiskMark> Disk<M> {
         self.unsynced.first().is_some_and(|oldest| oldest.since + timeout <= now)
     }
 
-    /// The log was truncated from `first` on. Acknowledgements of records with removed entries must not count for the
-    /// entries that will replace them.
+    /// The log was truncated from `first` on. Acknowledgements of records with removed entries must not count
+    /// for the entries that will replace them.
     pub fn on_truncated(&mut self, first: M::Index) {
         let kept = first.previous();
         self.log = self.log.min(kept);

@@ -1,9 +1,10 @@
 //! How much of the log is retained when it is compacted.
 //!
-//! A peer that receives a snapshot needs the entries after it. If they are compacted before the transfer ends, it needs the
-//! next snapshot, and under steady writes it never catches up. So a compaction keeps the log for each peer that is catching
-//! up and makes progress. A peer whose link is faster than the writes needs less log than the snapshot has bytes, plus what
-//! the log held when the transfer began. That is the bound: the size of the snapshot plus `log_bytes_max`.
+//! A peer that receives a snapshot needs the entries after it. If they are compacted before the transfer
+//! ends, it needs the next snapshot, and under steady writes it never catches up. So a compaction keeps the
+//! log for each peer that is catching up and makes progress. A peer whose link is faster than the writes
+//! needs less log than the snapshot has bytes, plus what the log held when the transfer began. That is the
+//! bound: the size of the snapshot plus `log_bytes_max`.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -13,7 +14,8 @@ use quorate_machine::{NodeId, Time};
 /// After this many election timeouts without progress, no log is kept for a peer.
 const STALL_TIMEOUTS: u32 = 100;
 
-/// A peer shows no progress while it syncs or restores a snapshot. So it gets a second more per this many bytes.
+/// A peer shows no progress while it syncs or restores a snapshot. So it gets a second more per this many
+/// bytes.
 const RESTORE_BYTES_PER_SECOND: usize = 16 << 20;
 
 /// A peer's progress. Each step of catching up compares greater than the one before.
@@ -88,8 +90,8 @@ impl Retention {
         self.peers.retain(|peer| peer.id != id);
     }
 
-    /// The index up to which the log may be removed. `bytes_after` gives the size of the entries after an index that is not
-    /// below the base. Forgets the peers that have stalled or caught up.
+    /// The index up to which the log may be removed. `bytes_after` gives the size of the entries after an
+    /// index that is not below the base. Forgets the peers that have stalled or caught up.
     pub fn compact(&mut self, now: Time, compaction: Compaction, bytes_after: impl Fn(u64) -> usize) -> u64 {
         let Compaction { base, last, log_bytes_max, .. } = compaction;
         let restore = Duration::from_secs((compaction.snapshot_bytes / RESTORE_BYTES_PER_SECOND) as u64);

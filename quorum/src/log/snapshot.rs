@@ -20,7 +20,8 @@ impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
         Self { chunks, bytes, early: BTreeMap::new() }
     }
 
-    /// Keeps a chunk if it is one of the next `window` ones. Returns the chunks that now follow the earlier ones without a gap.
+    /// Keeps a chunk if it is one of the next `window` ones. Returns the chunks that now follow the earlier
+    /// ones without a gap.
     pub fn insert(&mut self, number: u32, chunk: T, window: usize) -> &[T] {
         let before = self.chunks.len();
         if number.checked_sub(self.count()).is_some_and(|ahead| (ahead as usize) < window) {
@@ -48,8 +49,8 @@ impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
         u32::try_from(self.chunks.len()).unwrap_or(u32::MAX)
     }
 
-    /// Their size and the limit, if they take more memory than `chunks_max` chunks of `chunk_bytes_max`. Then the caller adds no
-    /// more, so one window of chunks may exceed the limit.
+    /// Their size and the limit, if they take more memory than `chunks_max` chunks of `chunk_bytes_max`. Then
+    /// the caller adds no more, so one window of chunks may exceed the limit.
     pub fn excess(&self, chunks_max: u32, chunk_bytes_max: usize) -> Option<(usize, usize)> {
         let max = chunk_bytes_max.saturating_add(OVERHEAD).saturating_mul(chunks_max as usize);
         (self.bytes > max).then_some((self.bytes, max))
@@ -72,7 +73,8 @@ impl<T: AsRef<[u8]> + Clone, const OVERHEAD: usize> Writer<T, OVERHEAD> {
         Self { chunks, written: 0, log_bytes }
     }
 
-    /// The chunks that have a record. A checkpoint must include them, since the next batch continues from there.
+    /// The chunks that have a record. A checkpoint must include them, since the next batch continues from
+    /// there.
     pub fn written(&self) -> &[T] {
         &self.chunks[..self.written]
     }
@@ -87,8 +89,8 @@ impl<T: AsRef<[u8]> + Clone, const OVERHEAD: usize> Writer<T, OVERHEAD> {
         self.written = 0;
     }
 
-    /// How many chunks the next batch needs at least, so that the snapshot is complete before the log is full. That is more if the
-    /// log has grown fast since the last batch.
+    /// How many chunks the next batch needs at least, so that the snapshot is complete before the log is
+    /// full. That is more if the log has grown fast since the last batch.
     pub fn pace(&mut self, log_bytes: usize, log_bytes_max: usize) -> usize {
         let grown = log_bytes.saturating_sub(core::mem::replace(&mut self.log_bytes, log_bytes));
         let capacity = log_bytes_max.saturating_sub(log_bytes) / 2;

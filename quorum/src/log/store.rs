@@ -5,19 +5,22 @@ use core::hash::{Hash, Hasher};
 
 use super::{LogEntry, LogIndex, batch::Batch};
 
-/// The log after its base, in the batches that records and messages carry, so that all of them share the entries.
+/// The log after its base, in the batches that records and messages carry, so that all of them share the
+/// entries.
 #[derive(Clone, Debug)]
 pub struct Store<E: LogEntry> {
     /// The entry before the first one in the log: the last that was compacted, or zero.
     base: Key<E>,
     /// The last entry, or the base.
     last: Key<E>,
-    /// All entries from this index on have the last one's term, so a lookup there touches no entry. Earlier ones may have it too.
+    /// All entries from this index on have the last one's term, so a lookup there touches no entry. Earlier
+    /// ones may have it too.
     last_term_from: E::Index,
     /// In order and without gaps. The first batch may begin at or before the base.
     batches: Vec<Stored<E>>,
     batch_bytes: usize,
-    /// The newest entries of a leader, until [`seal`](Self::seal) makes a batch of them. They have no record yet.
+    /// The newest entries of a leader, until [`seal`](Self::seal) makes a batch of them. They have no record
+    /// yet.
     fresh: Vec<E>,
     fresh_bytes: usize,
     /// The latest membership change that was a fresh entry.
@@ -93,8 +96,8 @@ impl<E: LogEntry> Store<E> {
         E::Index::new(self.last.index.get() - self.fresh.len() as u64)
     }
 
-    /// An upper bound of the encoded size of all entries, in bytes. A batch counts in full until its last entry is compacted,
-    /// because it takes memory until then.
+    /// An upper bound of the encoded size of all entries, in bytes. A batch counts in full until its last
+    /// entry is compacted, because it takes memory until then.
     #[inline]
     pub const fn bytes(&self) -> usize {
         self.batch_bytes + self.fresh_bytes
@@ -159,7 +162,8 @@ impl<E: LogEntry> Store<E> {
         self.term_at(index) == Some(term)
     }
 
-    /// Appends a leader's new entry, which is not a membership change. [`seal`](Self::seal) will put it into a batch.
+    /// Appends a leader's new entry, which is not a membership change. [`seal`](Self::seal) will put it into
+    /// a batch.
     #[inline]
     pub fn push(&mut self, entry: E) {
         self.advance(entry.term(), 1);
@@ -201,7 +205,8 @@ impl<E: LogEntry> Store<E> {
         !self.fresh.is_empty()
     }
 
-    /// Makes a batch of the first fresh entries, as many as the limits allow, but at least one. Returns it with its first index.
+    /// Makes a batch of the first fresh entries, as many as the limits allow, but at least one. Returns it
+    /// with its first index.
     #[inline]
     pub fn seal(&mut self) -> (E::Index, Batch<E>) {
         let first = self.last_sealed().next();
@@ -216,7 +221,8 @@ impl<E: LogEntry> Store<E> {
         (first, entries)
     }
 
-    /// Takes all fresh entries, which have one term. Moves the list that holds them, unless there is only one.
+    /// Takes all fresh entries, which have one term. Moves the list that holds them, unless there is only
+    /// one.
     fn take_fresh(&mut self) -> Batch<E> {
         if self.fresh.len() == 1 {
             return self.fresh.pop().map_or_else(Batch::new, Batch::one);
@@ -270,8 +276,8 @@ impl<E: LogEntry> Store<E> {
         }
     }
 
-    /// Removes the entries up to `upto`, which becomes the base. None of them is fresh: only entries with a record are
-    /// delivered, and only delivered ones are compacted.
+    /// Removes the entries up to `upto`, which becomes the base. None of them is fresh: only entries with a
+    /// record are delivered, and only delivered ones are compacted.
     pub fn compact(&mut self, upto: E::Index) {
         let Some(term) = self.term_at(upto) else { return };
         let dropped = self.batches.drain(..self.place_of(upto.next()));
@@ -279,12 +285,12 @@ impl<E: LogEntry> Store<E> {
         self.base = Key { term, index: upto };
     }
 
-    /// The entries from `first` to `last`, as many as the limits allow, but at least one if there is one. Copies nothing if they
-    /// are exactly one batch.
+    /// The entries from `first` to `last`, as many as the limits allow, but at least one if there is one.
+    /// Copies nothing if they are exactly one batch.
     #[inline]
     pub fn slice(&self, first: E::Index, last: E::Index) -> Batch<E> {
-        // The usual case: the last batch, or on a follower the one before it. It came as one record or message, so it fits
-        // into another one.
+        // The usual case: the last batch, or on a follower the one before it. It came as one record or
+        // message, so it fits into another one.
         match self.batches.as_slice() {
             [.., batch] | [.., batch, _] if batch.first == first && batch.last == last => {
                 batch.entries.clone()
@@ -312,8 +318,8 @@ impl<E: LogEntry> Store<E> {
         }
     }
 
-    /// Passes all entries that have a record to `append`, in batches with their first index. Without entries, it passes an empty
-    /// batch if the record must carry a commit index.
+    /// Passes all entries that have a record to `append`, in batches with their first index. Without entries,
+    /// it passes an empty batch if the record must carry a commit index.
     pub fn checkpoint(&self, committed: E::Index, mut append: impl FnMut(E::Index, Batch<E>)) {
         let (mut first, last) = (self.base.index.next(), self.last_sealed());
         if last == self.base.index && committed.get() > 0 {

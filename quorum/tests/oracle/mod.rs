@@ -5,7 +5,8 @@ use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 use quorate_sim::depth;
 
-/// The number of nodes from which voters are chosen. A node's place among them differs from its slot unless all vote.
+/// The number of nodes from which voters are chosen. A node's place among them differs from its slot unless
+/// all vote.
 pub(crate) const POOL: usize = 10;
 
 pub(crate) const CASES: u64 = 10_000;
@@ -117,7 +118,7 @@ fn some_of_pool(g: &mut Gen, count: usize) -> Set {
     Set(set)
 }
 
-/// Checks a law with [`CASES`] cases, the same in every run.
+/// Checks a property with [`CASES`] cases, the same in every run.
 pub(crate) fn check(law: impl Testable) {
     let cases = depth::scaled(CASES);
     QuickCheck::new()
@@ -128,7 +129,7 @@ pub(crate) fn check(law: impl Testable) {
         .quickcheck(law);
 }
 
-/// Checks a law for each number of voters from one to nine.
+/// Checks a property for each number of voters from one to nine.
 #[macro_export]
 macro_rules! for_one_to_nine_voters {
     ($law:ident) => {

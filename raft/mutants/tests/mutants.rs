@@ -36,7 +36,7 @@ use quorate_subjects_mutants::{
 /// Returns whether the nodes behaved correctly.
 type Scenario = fn() -> bool;
 
-/// Scenarios for mutants that need a rare coincidence, or that only cost time.
+/// Scenarios for mutants that need a rare coincidence, or that affect only performance.
 const SCENARIOS: &[(&str, Scenario)] = quorate_raft::named_tests!();
 
 #[test]
@@ -55,7 +55,7 @@ fn every_mutant_is_caught() {
         ("leases", members::lease_plan),
         ("endurance", endurance::plan),
     ];
-    // Laws and scenarios need no plans, so they go with the first generator.
+    // Property tests and scenarios need no fault schedules, so they run with the first generator.
     let generator_of = |by: &str| generators.iter().position(|(name, _)| *name == by).unwrap_or(0);
     println!("| mutant | caught by (times) | first seed | median seeds | ms |\n|---|---|---|---|---|");
     for (nth, (_, generate)) in generators.into_iter().enumerate() {
@@ -68,7 +68,7 @@ fn every_mutant_is_caught() {
     }
 }
 
-/// The test that must catch a mutant: random simulated clusters, a law of machines, or a scenario.
+/// The test that must catch a mutant: random simulated clusters, a property test, or a scenario.
 fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
     match by {
         "plans" => Seeded::in_plans(mutant, Cluster),
@@ -102,7 +102,7 @@ fn exploration_finds_the_shortest_counterexample() {
     let prompt = "nodes 3, commands 0, wakes 1, crashes 1, delays 0";
     let slow = "nodes 3, commands 0, wakes 1, crashes 0, delays 1";
     let found = [
-        // The checkpoint has the vote, but the journal does not.
+        // The checkpoint has the vote, but the WAL does not.
         ("VoteNotPersisted", prompt, "checkpoint equals the fold", 5),
         ("VoteBeforeDurable", prompt, "one leader per term", 10),
         ("VoteBeforeDurable", slow, "one leader per term", 7),

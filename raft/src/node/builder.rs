@@ -31,12 +31,12 @@ pub struct Builder {
 }
 
 impl Builder {
-    /// The settings of node `id`, in a cluster that was bootstrapped with these `initial` members and addresses. Raft only stores the
-    /// addresses, so they can have any form.
+    /// The settings of node `id`, in a cluster that was bootstrapped with these `initial` members and
+    /// addresses. Raft only stores the addresses, so they can have any form.
     ///
-    /// **Give every node the same list, including nodes that join later.** A node that is not on it waits until a member
-    /// [adds](super::Command::ChangeMembership) it. A joining node that lists itself could bootstrap a second cluster. Once the log has
-    /// the membership, it overrides the list.
+    /// **Give every node the same list, including nodes that join later.** A node that is not on it waits
+    /// until a member [adds](super::Command::ChangeMembership) it. A joining node that lists itself could
+    /// bootstrap a second cluster. Once the log has the membership, it overrides the list.
     ///
     /// # Errors
     /// If the list is empty, has an id twice or more than [`Voters::MAX`] of them, or an address is too long.
@@ -57,11 +57,12 @@ impl Builder {
         }
     }
 
-    /// How long a follower waits for its leader before it starts an election: between this and twice as long. The default is 300 ms.
-    /// Choose at least ten round trips and several disk syncs, and the same on every node.
+    /// How long a follower waits for its leader before it starts an election: between this and twice as long.
+    /// The default is 300 ms. Choose at least ten round trips and several disk syncs, and the same on every
+    /// node.
     ///
-    /// The heartbeat interval becomes a sixth of it. The timeouts for the disk and for commands rise to three and ten times as much,
-    /// unless they are longer already.
+    /// The heartbeat interval becomes a sixth of it. The timeouts for the disk and for commands rise to three
+    /// and ten times as much, unless they are longer already.
     #[must_use]
     pub fn election_timeout(mut self, timeout: Duration) -> Self {
         let config = &mut self.config;
@@ -71,8 +72,9 @@ impl Builder {
         self
     }
 
-    /// Limits every message and record to `bytes` in a compact encoding such as postcard. The default is a little over 1 MiB. Use the same
-    /// limit on every node, and do not lower it later: stored entries keep their size.
+    /// Limits every message and record to `bytes` in a compact encoding such as postcard. The default is a
+    /// little over 1 MiB. Use the same limit on every node, and do not lower it later: stored entries keep
+    /// their size.
     ///
     /// The largest proposal is 192 bytes smaller. So is the largest encoded membership, which takes 24 bytes,
     /// plus 10 and the address for each member. Snapshots are split to fit.
@@ -94,9 +96,10 @@ impl Builder {
     /// timeout after a quorum has confirmed it. Off by default. Set it on **all** nodes, with the same
     /// election timeout.
     ///
-    /// **Reads can then be stale if clocks are wrong**: if one node's clock runs a third faster than another's, or stands still while a
-    /// virtual machine is suspended. Without leases, clocks cannot make a read wrong. The `now` of each call must be fresh, too: read the clock
-    /// after you have waited for an input.
+    /// **Reads can then be stale if clocks are wrong**: if one node's clock runs a third faster than
+    /// another's, or stands still while a virtual machine is suspended. Without leases, clocks cannot make a
+    /// read wrong. The `now` of each call must be fresh, too: read the clock after you have waited for an
+    /// input.
     #[must_use]
     #[doc(alias("LeaseBased", "leader_lease"))]
     pub const fn lease_reads(mut self, enabled: bool) -> Self {
@@ -112,9 +115,11 @@ impl Builder {
     }
 
     /// Starts the node from the `image` of its write-ahead log (WAL): fold all its records with
-    /// [`RaftNode::absorb`](crate::Durable::absorb). Only a node that has never run may start from an empty image.
+    /// [`RaftNode::absorb`](crate::Durable::absorb). Only a node that has never run may start from an empty
+    /// image.
     ///
-    /// The `seed` randomizes election timeouts, so it must differ between nodes. The node does nothing until it is polled.
+    /// The `seed` randomizes election timeouts, so it must differ between nodes. The node does nothing until
+    /// it is polled.
     ///
     /// # Errors
     /// If the settings contradict each other or the image.
@@ -141,8 +146,8 @@ impl Builder {
     }
 }
 
-/// For a configuration that was read from a file, or that a [`Raft`] has used so far. Its `voters` are the initial members, without addresses.
-/// If that `Raft` used leases, also set [`Builder::lease_reads`].
+/// For a configuration that was read from a file, or that a [`Raft`] has used so far. Its `voters` are the
+/// initial members, without addresses. If that `Raft` used leases, also set [`Builder::lease_reads`].
 impl From<Config> for Builder {
     fn from(config: Config) -> Self {
         Self { config, initial: BTreeMap::new(), lease_reads: false }

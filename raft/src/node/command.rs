@@ -9,8 +9,8 @@ use crate::Index;
 #[cfg(doc)]
 use crate::Refusal;
 
-/// A request to a [`RaftNode`](super::RaftNode). Each ends in exactly one [`Event`] with its tag: the one named below,
-/// [`Event::Rejected`] or [`Event::Unknown`].
+/// A request to a [`RaftNode`](super::RaftNode). Each ends in exactly one [`Event`] with its tag: the one
+/// named below, [`Event::Rejected`] or [`Event::Unknown`].
 ///
 /// ```
 /// # use std::time::Duration;
@@ -28,17 +28,19 @@ use crate::Refusal;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Command {
-    /// Replicates one proposal, on any node: a follower forwards it to the leader. Ends in [`Event::Proposed`] once it is committed.
+    /// Replicates one proposal, on any node: a follower forwards it to the leader. Ends in
+    /// [`Event::Proposed`] once it is committed.
     #[doc(alias = "client_write")]
     Propose(Bytes),
-    /// Replicates several proposals in this order, without others between them. They must fit into one message, and have one outcome.
-    /// After [`Event::Unknown`], the first ones may be committed without the rest.
+    /// Replicates several proposals in this order, without others between them. They must fit into one
+    /// message, and have one outcome. After [`Event::Unknown`], the first ones may be committed without the
+    /// rest.
     ProposeAll(Vec<Bytes>),
     /// Requests a linearizable read (ReadIndex), on any node. Ends in [`Event::Readable`].
     #[doc(alias("read_index", "ensure_linearizable"))]
     Read,
-    /// Log compaction: replaces the log up to `upto` by a snapshot. Submit it after [`Event::SnapshotNeeded`], or whenever you like. Ends in
-    /// [`Event::Compacted`].
+    /// Log compaction: replaces the log up to `upto` by a snapshot. Submit it after
+    /// [`Event::SnapshotNeeded`], or whenever you like. Ends in [`Event::Compacted`].
     #[doc(alias = "snapshot")]
     Compact {
         /// The last index that was applied to `state`.
@@ -55,20 +57,22 @@ pub enum Command {
     /// [changing](crate::Members::are_changing). If the set of voters stays the same, that event arrives
     /// **before** `Proposed`, and none follows.
     ///
-    /// Retry after [`Refusal::Changing`], which means that the leader is new or the previous change is not committed. A follower reports
-    /// any rejection by the leader as [`Refusal::Busy`]; if that persists, submit the change to the leader to learn the reason.
+    /// Retry after [`Refusal::Changing`], which means that the leader is new or the previous change is not
+    /// committed. A follower reports any rejection by the leader as [`Refusal::Busy`]; if that persists,
+    /// submit the change to the leader to learn the reason.
     #[doc(alias("propose_conf_change", "ConfChange", "change_membership", "reconfigure"))]
     ChangeMembership(Vec<Change>),
-    /// Transfers leadership to this voter, or with `None` to any that is up to date. Submit it to the leader, for example before you stop it.
-    /// Proposals wait meanwhile.
+    /// Transfers leadership to this voter, or with `None` to any that is up to date. Submit it to the leader,
+    /// for example before you stop it. Proposals wait meanwhile.
     ///
     /// Ends in [`Event::Done`] when this node follows the new leader, or in [`Event::Unknown`] after three
     /// election timeouts. If no successor is ready within the first of them, this node remains the leader.
     /// Until the outcome, another transfer is rejected with [`Refusal::Busy`].
     #[doc(alias("transfer_leader", "TimeoutNow"))]
     TransferLeadership(Option<NodeId>),
-    /// Starts an election without waiting for the election timeout, for example in a new cluster. It is rejected while this node follows
-    /// a live leader, and pre-vote protects a leader that the others have. With leases, it is also rejected for an election timeout after a start.
+    /// Starts an election without waiting for the election timeout, for example in a new cluster. It is
+    /// rejected while this node follows a live leader, and pre-vote protects a leader that the others have.
+    /// With leases, it is also rejected for an election timeout after a start.
     ///
     /// Ends in [`Event::Done`] immediately. [`Event::Role`] reports the winner.
     #[doc(alias = "elect")]
@@ -93,10 +97,12 @@ pub enum Change {
     AddVoter {
         /// An id that no node with another disk has ever had.
         id: NodeId,
-        /// Where to reach it, in at most [`Members::ADDRESS_BYTES_MAX`](crate::Members::ADDRESS_BYTES_MAX) bytes.
+        /// Where to reach it, in at most [`Members::ADDRESS_BYTES_MAX`](crate::Members::ADDRESS_BYTES_MAX)
+        /// bytes.
         address: Bytes,
     },
-    /// Adds a learner, demotes a voter, or changes a learner's address. A learner receives the log and takes commands, but never votes.
+    /// Adds a learner, demotes a voter, or changes a learner's address. A learner receives the log and takes
+    /// commands, but never votes.
     #[doc(alias = "non-voter")]
     AddLearner {
         /// An id that no node with another disk has ever had.

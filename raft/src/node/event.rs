@@ -15,7 +15,9 @@ use crate::{Entries, Index, LogId, Members, Refusal, Role, Snapshot, Term};
 ///     match event {
 ///         Event::Committed { entries, .. } => entries.data().for_each(|data| state.extend(data)),
 ///         Event::Restore { snapshot } => *state = snapshot.parts().concat(),
-///         Event::SnapshotNeeded { upto } => return Some(Command::Compact { upto, state: state.clone().into() }),
+///         Event::SnapshotNeeded { upto } => {
+///             return Some(Command::Compact { upto, state: state.clone().into() });
+///         }
 ///         _ => {}
 ///     }
 ///     None
@@ -24,11 +26,12 @@ use crate::{Entries, Index, LogId, Members, Refusal, Role, Snapshot, Term};
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Event {
-    /// These entries are committed and on this node's disk: apply [their data](Entries::data) in order. Between two starts, a node delivers
-    /// every entry exactly once, or a snapshot that includes it.
+    /// These entries are committed and on this node's disk: apply [their data](Entries::data) in order.
+    /// Between two starts, a node delivers every entry exactly once, or a snapshot that includes it.
     #[doc(alias = "apply")]
     Committed {
-        /// The index of the first entry. Entries without data have an index too, so the last one is `first + entries.len() - 1`.
+        /// The index of the first entry. Entries without data have an index too, so the last one is
+        /// `first + entries.len() - 1`.
         first: Index,
         /// The entries.
         entries: Entries,
@@ -41,8 +44,8 @@ pub enum Event {
     },
     /// The log is long: submit [`Command::Compact`]. Otherwise it fills up, and proposals are rejected.
     ///
-    /// Until a snapshot is accepted, this is repeated every [`outcome_timeout`](crate::Config::outcome_timeout). Ignore it while you
-    /// build one in the background.
+    /// Until a snapshot is accepted, this is repeated every
+    /// [`outcome_timeout`](crate::Config::outcome_timeout). Ignore it while you build one in the background.
     SnapshotNeeded {
         /// The last index that the events before this one have delivered.
         upto: Index,
@@ -77,7 +80,8 @@ pub enum Event {
         /// The index that had to be delivered first.
         index: Index,
     },
-    /// The snapshot has replaced the log in memory. A [checkpoint](crate::Stepper::checkpoint) now shortens the WAL, too.
+    /// The snapshot has replaced the log in memory. A [checkpoint](crate::Stepper::checkpoint) now shortens
+    /// the WAL, too.
     Compacted {
         /// The command's tag.
         tag: Tag,
@@ -96,8 +100,8 @@ pub enum Event {
         /// The command, and the reason.
         error: Rejected<Command, Refusal>,
     },
-    /// The command may or may not take effect, now or later: the leader was lost or did not respond in time. Retry a proposal only if it
-    /// is idempotent.
+    /// The command may or may not take effect, now or later: the leader was lost or did not respond in time.
+    /// Retry a proposal only if it is idempotent.
     #[doc(alias = "timeout")]
     Unknown {
         /// The command's tag.

@@ -10,7 +10,8 @@ use super::{Change, Command, Event, RaftNode};
 use crate::{Members, MembersError, Refusal};
 
 impl RaftNode {
-    /// Where to send messages for `node`: its latest address in the log, committed or not, or else the one in the list of initial members.
+    /// Where to send messages for `node`: its latest address in the log, committed or not, or else the one in
+    /// the list of initial members.
     ///
     /// A node that is behind can receive messages from a leader that it does not know yet, or that has moved.
     /// So prefer the connection or the address from which `node` has last sent a message. Drop a message if
@@ -41,7 +42,8 @@ impl RaftNode {
         Ok(())
     }
 
-    /// Forgets the changes that have ended in this step. Raft returns a rejected one as a proposal, so this puts the original command back.
+    /// Forgets the changes that have ended in this step. Raft returns a rejected one as a proposal, so this
+    /// puts the original command back.
     pub(super) fn settle_changes(&mut self, out: &mut OutboxOf<Self>) {
         if self.changes.is_empty() {
             return;

@@ -13,7 +13,8 @@ use crate::{Index, Refusal, members};
 pub(super) struct Request {
     /// The last index of the node's snapshot at the time of the request. Any newer snapshot ends the request.
     replaces: Index,
-    /// When to ask again. Not immediately after a rejected snapshot: a driver that answers every request would never leave its loop.
+    /// When to ask again. Not immediately after a rejected snapshot: a driver that answers every request
+    /// would never leave its loop.
     pub(super) repeat_at: Time,
 }
 

@@ -1,5 +1,5 @@
-//! Scenarios in which a follower needs the snapshot, or a node replays its log. Like `scenarios.rs`, they run with the real
-//! source and with mutants.
+//! Scenarios in which a follower needs the snapshot, or a node replays its log. Like `scenarios.rs`, they run
+//! with the real source and with mutants.
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
 
 use std::sync::Arc;
@@ -94,7 +94,8 @@ pub fn a_dead_member_holds_no_obsolete_snapshot() -> bool {
     is_freed && lab.status(id(3)).counters.installs == 1
 }
 
-/// n3 dies during a transfer, and the writes exceed the bound before it returns. The rest of that snapshot is of no use.
+/// n3 dies during a transfer, and the writes exceed the bound before it returns. The rest of that snapshot is
+/// of no use.
 pub fn a_snapshot_without_its_log_is_not_sent() -> bool {
     let mut lab = in_mid_transfer();
     lab.isolate(id(3));
@@ -105,7 +106,7 @@ pub fn a_snapshot_without_its_log_is_not_sent() -> bool {
     lab.status(id(3)).counters.installs == 1
 }
 
-/// n3 has received the snapshot at once, and its disk takes more than 100 election timeouts to write it.
+/// n3 has received the snapshot immediately, and its disk takes more than 100 election timeouts to write it.
 pub fn a_slow_disk_needs_one_snapshot() -> bool {
     let mut lab = with_n3_behind();
     lab.hold_disk(id(3), true);
@@ -130,7 +131,8 @@ pub fn a_follower_that_dies_while_it_writes_keeps_no_log() -> bool {
     is_compacted(&lab)
 }
 
-/// The link to n3 carries one chunk per four heartbeats, and the answers to heartbeats arrive a heartbeat after those to chunks.
+/// The link to n3 carries one chunk per four heartbeats, and the responses to heartbeats arrive a heartbeat
+/// after those to chunks.
 pub fn a_slow_link_carries_each_chunk_once() -> bool {
     let mut lab = with_n3_behind();
     lab.heal();
@@ -166,7 +168,7 @@ pub fn a_hung_disk_takes_one_snapshot() -> bool {
     installs == 1
 }
 
-/// The journal has ten times as much log as is worth a snapshot.
+/// The WAL has ten times as much log as is worth a snapshot.
 pub fn a_replay_takes_one_snapshot() -> bool {
     let mut lab = Lab::with(&[&[]], |config| config.batch_entries_max = 1);
     lab.elect(id(1));

@@ -1,4 +1,4 @@
-//! Scenarios in which the members change, or a leader steps down on purpose. Like `scenarios.rs`, they run with the real
+//! Scenarios of membership changes and leadership transfers. Like `scenarios.rs`, they run with the real
 //! source and with mutants.
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
 
@@ -8,7 +8,7 @@ use quorate_raft::{Body, Event, Index, Message, Refusal, Role};
 
 use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, id};
 
-/// n1 leads, and has heard that all members follow changes.
+/// n1 leads, and knows that all members support membership changes.
 fn led(nodes: usize, founding: u64) -> Lab {
     let mut lab = Lab::changing(nodes, founding);
     lab.elect(id(1));
@@ -20,7 +20,7 @@ fn is_done(lab: &Lab, tag: Tag) -> bool {
     matches!(lab.outcome(tag), Some(Event::Proposed { .. }))
 }
 
-/// Thesis §4.2.1: a new member that does not answer gets no vote, so the others go on without it.
+/// Thesis §4.2.1: an unresponsive joining node gets no vote, so the others continue without it.
 pub fn a_silent_member_does_not_join() -> bool {
     let mut lab = led(2, 1);
     lab.isolate(id(2));
@@ -33,7 +33,8 @@ pub fn a_silent_member_does_not_join() -> bool {
     is_done(&lab, write) && lab.voters(id(1)) == [1]
 }
 
-/// A leader that has committed nothing in its term does not know whether another change is committed. It begins none.
+/// A leader that has committed nothing in its term does not know whether another change is committed. It
+/// begins none.
 pub fn a_new_leader_changes_nothing_yet() -> bool {
     let mut lab = led(4, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Append { .. }));
@@ -42,7 +43,7 @@ pub fn a_new_leader_changes_nothing_yet() -> bool {
     matches!(lab.outcome(change), Some(Event::Refused { refusal: Refusal::Changing, .. }))
 }
 
-/// Thesis §4.1: n1 has begun a change that nobody else knows, and another leader's entry replaces it.
+/// Thesis §4.1: n1 has begun a change that no other node has, and another leader's entry replaces it.
 pub fn a_replaced_change_is_undone() -> bool {
     let mut lab = led(4, 3);
     lab.isolate(id(1));
@@ -92,7 +93,8 @@ pub fn the_successor_has_the_whole_log() -> bool {
     lab.role(id(3)) == Role::Leader
 }
 
-/// Thesis §4.2.2: a leader that removes itself leads until that is committed, and then another member leads at once.
+/// Thesis §4.2.2: a leader that removes itself leads until that is committed, and then another member leads
+/// immediately.
 pub fn a_removed_leader_finishes_the_change() -> bool {
     let mut lab = led(3, 3);
     lab.change(id(1), |members| members.remove(id(1)));
@@ -101,8 +103,8 @@ pub fn a_removed_leader_finishes_the_change() -> bool {
     leads && lab.role(id(1)) == Role::Follower && lab.voters(id(2)) == [2, 3]
 }
 
-/// Thesis §4.2.2: n1 removes itself and crashes when nobody else has the last entry of that change. n2 cannot win n1's vote,
-/// because its log is shorter, so n1 must be elected once more.
+/// Thesis §4.2.2: n1 removes itself and crashes when no other node has the last entry of that change. n2
+/// cannot win n1's vote, because its log is shorter, so n1 must be elected once more.
 pub fn a_removed_node_can_finish_its_removal() -> bool {
     let mut lab = led(2, 2);
     lab.change(id(1), |members| members.remove(id(1)));
@@ -119,7 +121,8 @@ pub fn a_removed_node_can_finish_its_removal() -> bool {
     lab.voters(id(2)) == [2] && lab.role(id(2)) == Role::Leader
 }
 
-/// A member that does not say that it follows changes may run an older version. It can be removed, but not stay.
+/// A member that does not report support for changes may run an older release. It can be removed, but not
+/// stay.
 pub fn an_older_version_blocks_changes() -> bool {
     let mut lab = Lab::changing(4, 3);
     let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
@@ -137,7 +140,8 @@ pub fn an_older_version_blocks_changes() -> bool {
     is_refused && lab.voters(id(1)) == [1, 2, 4]
 }
 
-/// All members have followed the first change. So a new leader need not hear from all of them before the next one.
+/// All members have supported the first change. So a new leader needs no response from them before the next
+/// one.
 pub fn a_silent_member_stops_only_the_first_change() -> bool {
     let mut lab = Lab::changing(5, 3);
     lab.elect(id(1));
@@ -159,7 +163,7 @@ pub fn a_silent_member_stops_only_the_first_change() -> bool {
     lab.voters(id(2)) == [1, 2, 3, 4, 5]
 }
 
-/// n3 may run an older version and is being removed. Taking that back would make it stay, so it is refused.
+/// n3 may run an older release and is being removed. Cancelling that would make it stay, so it is rejected.
 pub fn an_older_version_does_not_stay_by_an_undone_change() -> bool {
     let mut lab = Lab::changing(4, 3);
     let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
@@ -177,7 +181,7 @@ pub fn an_older_version_does_not_stay_by_an_undone_change() -> bool {
     is_changing && is_refused
 }
 
-/// An older version is not sent an entry that it does not know, also while it is being removed.
+/// An older release is not sent an entry that it cannot read, even while it is being removed.
 pub fn an_older_version_gets_no_entry_about_members() -> bool {
     let mut lab = Lab::changing(4, 3);
     let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
@@ -191,7 +195,7 @@ pub fn an_older_version_gets_no_entry_about_members() -> bool {
     lab.raft(id(3)).members().at() == Index::ZERO
 }
 
-/// Nobody sends n3 the last entry of the change that removes it, until it asks for votes.
+/// n3 is not sent the last entry of the change that removes it, until it requests votes.
 pub fn a_removed_member_learns_that_it_is_none() -> bool {
     let mut lab = led(4, 4);
     lab.isolate(id(3));
@@ -209,7 +213,8 @@ pub fn a_removed_member_learns_that_it_is_none() -> bool {
         && lab.role(id(1)) == Role::Leader
 }
 
-/// n1 leads, and runs a version that would append a change like any other proposal. So n2 keeps it back.
+/// n1 leads, and runs a version that would append a change like any other proposal. So n2 does not forward
+/// it.
 pub fn an_older_leader_is_sent_no_change() -> bool {
     let mut lab = Lab::changing(4, 3);
     let asks = |body: &Body| matches!(body, Body::AskRead { .. });
@@ -225,7 +230,8 @@ pub fn an_older_leader_is_sent_no_change() -> bool {
     is_refused && lab.raft(id(1)).members().at() == Index::ZERO
 }
 
-/// Answers to a node's PreVote arrive after one of those who gave them leads. It is no invitation.
+/// Pre-vote responses arrive after one of their senders has become the leader. They are not a leadership
+/// transfer.
 pub fn a_late_answer_deposes_nobody() -> bool {
     let mut lab = led(3, 3);
     let term = lab.status(id(1)).term;
@@ -236,7 +242,8 @@ pub fn a_late_answer_deposes_nobody() -> bool {
     lab.role(id(1)) == Role::Leader && lab.status(id(1)).term == term
 }
 
-/// Thesis §3.10: no follower is ready to succeed the leader for a moment, and a client of one proposes something.
+/// Thesis §3.10: no follower is ready to succeed the leader for a moment, and a client of one proposes
+/// something.
 pub fn proposals_of_followers_wait_for_the_successor() -> bool {
     let mut lab = led(3, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
@@ -250,7 +257,7 @@ pub fn proposals_of_followers_wait_for_the_successor() -> bool {
     lab.role(id(1)) != Role::Leader && during.into_iter().all(|write| is_done(&lab, write))
 }
 
-/// The leader is told twice to hand over, and a client of a follower proposes something in between.
+/// The leader gets two transfer commands, and a client of a follower proposes something in between.
 pub fn handing_over_twice_loses_no_proposal() -> bool {
     let mut lab = led(3, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
@@ -268,7 +275,8 @@ pub fn handing_over_twice_loses_no_proposal() -> bool {
     !matches!(lab.outcome(during), Some(Event::Unknown { .. }))
 }
 
-/// n3 runs an older version and gets no entries while it is being removed. n2 is down, so n1 could commit nothing then.
+/// n3 runs an older version and gets no entries while it is being removed. n2 is down, so n1 could commit
+/// nothing then.
 pub fn an_older_version_is_not_removed_without_a_majority() -> bool {
     let mut lab = Lab::changing(3, 3);
     let is_old =
@@ -303,7 +311,8 @@ fn with_learners() -> Lab {
     lab
 }
 
-/// Both learners answer n1, and so do no voters. Three of five nodes are no majority of the voters.
+/// Both learners respond to n1, but no voter does. These three of five nodes are not a majority of the
+/// voters.
 pub fn learners_decide_nothing() -> bool {
     let mut lab = with_learners();
     lab.lose(|packet| [packet.from, packet.to].iter().any(|node| [id(2), id(3)].contains(node)));
@@ -316,7 +325,8 @@ pub fn learners_decide_nothing() -> bool {
     has_entry && waits && lab.role(id(4)) == Role::Follower
 }
 
-/// n4 gets all entries, and its clients write and read. n5 is down, and nobody waits for it, also when n4 becomes a voter.
+/// n4 gets all entries, and its clients write and read. n5 is down, and nothing waits for it, even when n4
+/// becomes a voter.
 pub fn a_silent_learner_delays_nothing() -> bool {
     let mut lab = with_learners();
     lab.isolate(id(5));
@@ -331,7 +341,7 @@ pub fn a_silent_learner_delays_nothing() -> bool {
     is_done(&lab, write) && is_read && lab.applied(id(4)) == ["x"] && lab.voters(id(1)) == [1, 2, 3, 4]
 }
 
-/// Like one that removes itself, it leads until that is committed. Then it follows.
+/// A demoted leader, like a removed one, leads until the change is committed. Then it follows.
 pub fn a_leader_can_become_a_learner() -> bool {
     let mut lab = led(3, 3);
     lab.change(id(1), |members| members.add_learner(id(1), "one"));
@@ -343,7 +353,8 @@ pub fn a_leader_can_become_a_learner() -> bool {
     is_done(&lab, write) && lab.applied(id(1)) == ["on"] && lab.voters(id(1)) == [2, 3]
 }
 
-/// n4 is not sent the entry that removes it, and never asks for votes. It still asks, since it hears of no leader.
+/// n4 is not sent the entry that removes it, and cannot be elected. It still sends pre-vote requests, since
+/// it has no leader.
 pub fn a_removed_learner_learns_that_it_is_none() -> bool {
     let mut lab = with_learners();
     lab.change(id(1), |members| members.remove(id(4)));
@@ -353,7 +364,7 @@ pub fn a_removed_learner_learns_that_it_is_none() -> bool {
     is_unaware && !lab.raft(id(4)).members().addresses().contains_key(&id(4))
 }
 
-/// n3 follows changes, but takes learners for removed members. For n2, so does n1.
+/// n3 supports changes, but treats learners as removed members. From n2's view, so does n1.
 pub fn an_older_version_blocks_learners() -> bool {
     let mut lab = Lab::changing(4, 3);
     lab.translate(|packet| match &mut packet.message.body {
@@ -378,7 +389,7 @@ pub fn an_older_version_blocks_learners() -> bool {
     refused == [3, 1] && is_done(&lab, voter)
 }
 
-/// n3 is dead, so the removal of n2 waits. It goes on waiting when n2 is elected.
+/// n3 is dead, so the removal of n2 waits. It keeps waiting when n2 is elected.
 pub fn a_new_leader_does_not_count_on_the_dead() -> bool {
     let mut lab = led(3, 3);
     lab.isolate(id(3));
@@ -394,7 +405,7 @@ pub fn a_new_leader_does_not_count_on_the_dead() -> bool {
     !hears && is_done(&lab, write)
 }
 
-/// n3 answers heartbeats, but its disk hangs. Without n2, nothing could be committed.
+/// n3 responds to heartbeats, but its disk hangs. Without n2, nothing could be committed.
 pub fn a_change_does_not_count_on_a_hung_disk() -> bool {
     let mut lab = led(3, 3);
     lab.hold_disk(id(3), true);
@@ -427,7 +438,8 @@ pub fn a_joining_node_that_lacks_entries_does_not_vote() -> bool {
     has_waited && lab.voters(id(1)) == [1, 2]
 }
 
-/// n5 never answers. Its addition can be cancelled, although there is a learner and the new leader has never heard of n3.
+/// n5 never responds. Its addition can be cancelled, although there is a learner and the new leader has had
+/// no contact with n3.
 pub fn a_stuck_addition_can_be_cancelled() -> bool {
     let mut lab = led(5, 3);
     lab.change(id(1), |members| members.add_learner(id(4), ""));
@@ -458,7 +470,8 @@ pub fn a_plain_restart_follows_the_members_in_the_log() -> bool {
     lab.role(id(1)) != Role::Leader && lab.voters(id(2)) == [1, 2, 3]
 }
 
-/// n3 is restarted by `Durable::recover` before its log has any members. The leader has asked its previous process.
+/// n3 is restarted by `Durable::recover` before its log has any members. The leader has asked its previous
+/// process.
 pub fn a_plain_node_follows_members_that_arrive_later() -> bool {
     let mut lab = Lab::changing(4, 3);
     lab.lose(|packet| packet.to == id(3) && matches!(packet.message.body, Body::Append { .. }));
@@ -471,7 +484,7 @@ pub fn a_plain_node_follows_members_that_arrive_later() -> bool {
     lab.voters(id(3)) == [1, 2, 3, 4]
 }
 
-/// The successor is down. The leader goes on, and appends what has waited.
+/// The successor is down. The leader remains, and appends the waiting proposals.
 pub fn a_failed_transfer_commits_waiting_proposals() -> bool {
     let mut lab = led(3, 3);
     lab.isolate(id(3));

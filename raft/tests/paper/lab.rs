@@ -1,5 +1,5 @@
-//! A few nodes with a network, disks and clocks that a test controls by hand: nothing happens that the test does not
-//! ask for.
+//! A few nodes with a network, disks and clocks that a test controls by hand: nothing happens that the test
+//! does not ask for.
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
 #![allow(
     clippy::panic,
@@ -72,7 +72,8 @@ impl Lab {
         Self::with(&vec![&[][..]; nodes], |_| {})
     }
 
-    /// A cluster with these logs, given as the terms of their entries. Each node is in the term of its last entry.
+    /// A cluster with these logs, given as the terms of their entries. Each node is in the term of its last
+    /// entry.
     pub fn of_logs(logs: &[&[u64]]) -> Self {
         Self::with(logs, |_| {})
     }
@@ -214,7 +215,7 @@ impl Lab {
         }
     }
 
-    /// Delivers messages, syncs disks, and wakes the nodes that ask for it at once, until nothing is left to do. No
+    /// Delivers messages, syncs disks, and wakes the nodes that are due now, until nothing is left to do. No
     /// time passes.
     pub fn run(&mut self) {
         for _ in 0..100_000 {
@@ -249,7 +250,7 @@ impl Lab {
         self.wire.pop_front()
     }
 
-    /// Lets every node and disk do what it can do at once. Returns whether there was anything.
+    /// Lets every node and disk do what it can do without waiting. Returns whether there was anything.
     fn stir(&mut self) -> bool {
         let mut busy = false;
         for id in self.ids() {
@@ -272,7 +273,7 @@ impl Lab {
         Vec::from(taken as VecDeque<Packet>)
     }
 
-    /// Delivers the messages from `asks` to `answers`, then the answers. All other messages are lost.
+    /// Delivers the messages from `asks` to `answers`, then the responses. All other messages are lost.
     pub fn exchange(&mut self, asks: NodeId, answers: NodeId) {
         for (from, to) in [(asks, answers), (answers, asks)] {
             let packets = self.intercept(|packet| (packet.from, packet.to) == (from, to));
@@ -398,8 +399,8 @@ impl Lab {
         self.feed(id, Input::Wake);
     }
 
-    /// Lets an election timeout pass on all nodes but leaders, without reaching any deadline. After that, followers
-    /// grant votes again.
+    /// Lets an election timeout pass on all nodes but leaders, without reaching any deadline. After that,
+    /// followers grant votes again.
     pub fn age(&mut self) {
         self.pass(ELECTION);
     }
@@ -430,7 +431,8 @@ impl Lab {
         self.run();
     }
 
-    /// The same, and the node must win. It may take a second attempt if the first one teaches it a higher term.
+    /// The same, and the node must win. It may take a second attempt if the first one only reveals a higher
+    /// term.
     pub fn elect(&mut self, id: NodeId) {
         self.campaign(id);
         if self.role(id) != Role::Leader {
@@ -439,7 +441,8 @@ impl Lab {
         assert_eq!(self.role(id), Role::Leader, "{:?}", self.status(id));
     }
 
-    /// Lets the leader send this many heartbeats, each with all that follows. The other nodes' clocks advance as well.
+    /// Lets the leader send this many heartbeats, each with all that follows. The other nodes' clocks advance
+    /// as well.
     pub fn beat(&mut self, leader: NodeId, times: usize) {
         for _ in 0..times {
             self.pass(HEARTBEAT);
@@ -462,7 +465,7 @@ impl Lab {
         self.submit(id, propose(data))
     }
 
-    /// Proposes a change of the members that this node knows.
+    /// Proposes a change of this node's current membership.
     pub fn change(&mut self, id: NodeId, edit: impl Fn(Members) -> Result<Members, MembersError>) -> Tag {
         self.tags += 1;
         let tag = Tag(self.tags);
@@ -488,7 +491,7 @@ impl Lab {
         node.raft.as_mut().expect("a node that is up").use_leases(node.now);
     }
 
-    /// The voters in force on this node, on both sides of a change.
+    /// The current voters on this node, on both sides of a change.
     pub fn voters(&self, id: NodeId) -> Vec<u64> {
         self.raft(id).members().voters().ids().iter().map(|voter| voter.0).collect()
     }

@@ -1,4 +1,4 @@
-//! Reads that ask nobody: thesis §6.4.1.
+//! Lease reads: thesis §6.4.1.
 
 use quorate_raft::{Body, Event, Index, Message, Role, Term};
 
@@ -47,7 +47,7 @@ fn s6_4_1_a_restarted_node_votes_for_nobody_at_first() {
     for has_leases in [false, true] {
         let mut lab = leased();
         lab.isolate(id(1));
-        lab.age(); // the third node misses its leader
+        lab.age(); // the third node times out
         lab.restart(id(2));
         if has_leases {
             lab.use_leases(id(2));
@@ -59,7 +59,7 @@ fn s6_4_1_a_restarted_node_votes_for_nobody_at_first() {
     }
 }
 
-/// An answer to an old request tells n2 a higher term, and then n3 asks for its vote in that term.
+/// A response to an old request gives n2 a higher term, and then n3 requests its vote in that term.
 #[test]
 fn s6_4_1_a_higher_term_does_not_end_the_promise() {
     for is_restarted in [false, true] {
@@ -94,7 +94,8 @@ fn s6_4_1_a_leadership_transfer_ends_the_promise() {
     }
 }
 
-/// The limit that the documentation names. The first node's clock stands still while the others elect the second one.
+/// The limit that the documentation names. The first node's clock stands still while the others elect the
+/// second one.
 #[test]
 fn s6_4_1_a_clock_that_stands_still_makes_reads_outdated() {
     let mut lab = leased();

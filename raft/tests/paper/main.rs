@@ -1,5 +1,5 @@
-//! The claims of the Raft paper as tests, named after the section that makes them. "Raft" is the extended version of
-//! the 2014 paper, "thesis" is Ongaro's.
+//! The claims of the Raft paper as tests, named after the section that makes them. "Raft" is the extended
+//! version of the 2014 paper, "thesis" is Ongaro's.
 #![expect(clippy::wildcard_enum_match_arm, reason = "tests ignore irrelevant variants")]
 
 mod catch_up;

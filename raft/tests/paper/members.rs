@@ -1,4 +1,4 @@
-//! Changes of the members: Raft §6, thesis §4.
+//! Membership changes: Raft §6, thesis §4.
 
 use core::cell::Cell;
 use std::rc::Rc;
@@ -86,7 +86,7 @@ fn s3_10_a_leader_hands_over() {
     assert!(changes::a_late_answer_deposes_nobody());
 }
 
-/// A faulty follower sends new batches without end while the leader hands over. The leader remembers only some.
+/// A faulty follower keeps sending new batches during a leadership transfer. The leader remembers only some.
 #[test]
 fn a_leader_that_hands_over_remembers_few_batches() {
     let mut lab = Lab::with(&[&[][..]; 3], |config| config.outstanding_max = 4);
@@ -112,7 +112,7 @@ fn a_leader_that_hands_over_remembers_few_batches() {
     assert_eq!(given_back.get(), 4 + 2, "and one notice per follower about all later batches");
 }
 
-/// Fixed members may be joint voters. Then both sides decide, for good.
+/// The configured voters may be a joint configuration. Then both sides decide, permanently.
 #[test]
 fn joint_voters_that_are_fixed_stay() {
     let sides = [[1, 2, 3], [3, 4, 5]].map(|side| side.map(id));
@@ -172,7 +172,7 @@ fn s4_2_1_learners_follow_without_a_vote() {
     assert!(changes::an_older_version_blocks_learners());
 }
 
-/// Two of five have never been up. Nobody runs an older version, so each can be removed.
+/// Two of five have never been up. No node runs an older version, so each can be removed.
 #[test]
 fn lost_members_can_be_removed_one_by_one() {
     let mut lab = Lab::changing(5, 5);
@@ -198,8 +198,8 @@ fn older_versions_see_no_change() {
     assert!(changes::an_older_version_is_not_removed_without_a_majority());
 }
 
-/// All three members are replaced in one change, while the log is compacted. The new ones get the snapshot, with the members
-/// in it.
+/// All three members are replaced in one change, while the log is compacted. The new ones get the snapshot,
+/// with the members in it.
 #[test]
 fn all_members_can_be_replaced_at_once() {
     let mut lab = Lab::changing(6, 3);
@@ -229,7 +229,7 @@ fn all_members_can_be_replaced_at_once() {
     assert_eq!(lab.voters(leader), [4, 5, 6], "the snapshot has the members");
 }
 
-/// A proposal that looks like members would change them behind the application's back.
+/// A proposal that looks like a membership entry would change the membership unnoticed.
 #[test]
 fn proposals_cannot_pose_as_members() {
     let mut lab = Lab::changing(1, 1);
@@ -242,7 +242,7 @@ fn proposals_cannot_pose_as_members() {
     assert!(matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::Reserved, .. })));
 }
 
-/// Naming the leader itself, or a node that is no voter, changes nothing.
+/// Naming the leader itself, or a node that is not a voter, changes nothing.
 #[test]
 fn a_leader_hands_over_to_the_voter_that_is_named() {
     for (named, leader) in [(2, 2), (3, 3), (1, 1), (9, 1)] {

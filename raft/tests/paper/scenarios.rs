@@ -1,5 +1,5 @@
-//! Scenarios in which a correct node and a certain mutant behave differently. Each runs with the real source and with
-//! the mutant, and returns whether the behaviour was correct.
+//! Scenarios in which a correct node and a certain mutant behave differently. Each runs with the real source
+//! and with the mutant, and returns whether the behaviour was correct.
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
 
 use quorate_machine::{Input, NodeId};
@@ -30,8 +30,8 @@ pub fn a_deposed_leader_answers_no_read() -> bool {
     !is_done(&lab, tag)
 }
 
-/// Thesis §6.4, step 3: a read arrives while the answers to an earlier read's round are on the network. These answers
-/// do not confirm the leader for the later read.
+/// Thesis §6.4, step 3: a read arrives while the responses to an earlier read's round are in flight. They do
+/// not confirm the leader for the later read.
 pub fn an_earlier_round_confirms_no_later_read() -> bool {
     let mut lab = three();
     lab.elect(id(1));
@@ -50,7 +50,8 @@ pub fn an_earlier_round_confirms_no_later_read() -> bool {
     !is_done(&lab, second)
 }
 
-/// A node asks for a read, restarts, and asks for another. The answer to the first request must not answer the second.
+/// A node requests a read, restarts, and requests another. The response to the first must not count for the
+/// second.
 pub fn an_answer_to_an_earlier_incarnation_is_ignored() -> bool {
     let mut lab = three();
     lab.elect(id(1));
@@ -92,8 +93,8 @@ pub fn a_restarted_node_may_forward_again() -> bool {
     is_done(&lab, tag) && lab.applied(id(1)) == ["before the restart", "after the restart"]
 }
 
-/// Long after the election, a follower gets a proposal, and another one a read. Both hear of this and later commits without
-/// waiting for a heartbeat.
+/// Long after the election, a follower gets a proposal, and another one a read. Both learn of this and later
+/// commits without waiting for a heartbeat.
 pub fn followers_with_clients_learn_of_commits_at_once() -> bool {
     [Command::Read, propose("x")].into_iter().all(|command| {
         let mut lab = three();
@@ -107,7 +108,8 @@ pub fn followers_with_clients_learn_of_commits_at_once() -> bool {
     })
 }
 
-/// First a follower's forwarded proposal is lost, then the answer to its repetition. Both only delay the outcome.
+/// First a follower's forwarded proposal is lost, then the response to its retransmission. Both only delay
+/// the outcome.
 pub fn a_lost_forward_is_repeated() -> bool {
     let mut lab = three();
     lab.elect(id(1));
@@ -121,8 +123,8 @@ pub fn a_lost_forward_is_repeated() -> bool {
     is_done(&lab, tag) && lab.applied(id(1)) == ["x"]
 }
 
-/// The first of many batches is lost. The leader remembers its answers to the latest batches only, so the follower must
-/// not send too many others before the first is answered.
+/// The first of many batches is lost. The leader remembers its responses to the latest batches only, so the
+/// follower must not send too many others before the first has a response.
 pub fn a_lost_forward_is_repeated_after_many_others() -> bool {
     let mut lab = three();
     lab.elect(id(1));
@@ -152,8 +154,8 @@ pub fn a_lost_read_request_is_repeated() -> bool {
     is_done(&lab, tag)
 }
 
-/// Raft figure 8 up to (c): the leader of term 4 has put an entry of term 2 on a majority, but its own first entry is
-/// not on one.
+/// Raft figure 8 up to (c): the leader of term 4 has put an entry of term 2 on a majority, but its own first
+/// entry is not on one.
 pub fn figure_8() -> Lab {
     let mut lab = Lab::with(&[&[1], &[1], &[1], &[1], &[1]], |config| config.batch_entries_max = 1);
     // (a) S1 leads term 2, and its entry at index 2 reaches S2 alone.
@@ -165,8 +167,8 @@ pub fn figure_8() -> Lab {
     lab.lose(carries_entries);
     lab.elect(id(5));
     assert_eq!(lab.log(id(5)), vec![1, 3]);
-    // (c) S5 has crashed. S1 leads term 4. S3 rejects its first append and accepts an earlier one. All other messages
-    // are lost, except for a heartbeat that S2 answers.
+    // (c) S5 has crashed. S1 leads term 4. S3 rejects its first append and accepts an earlier one. All other
+    // messages are lost, except for a heartbeat that S2 answers.
     lab.crash(id(5), 0);
     lab.restart(id(1));
     lab.elect(id(1));
@@ -192,7 +194,8 @@ pub fn figure_8_c_commits_nothing() -> bool {
     figure_8().status(id(1)).committed < Index(2)
 }
 
-/// (d) S1 crashes. S5 is elected by nodes whose logs are not more up to date, and its entry replaces the other.
+/// (d) S1 crashes. S5 is elected by nodes whose logs are not more up to date, and its entry replaces the
+/// other.
 pub fn s5_overwrites(lab: &mut Lab) -> NodeId {
     lab.crash(id(1), usize::MAX);
     lab.restart(id(5));
@@ -205,8 +208,8 @@ pub fn s5_overwrites(lab: &mut Lab) -> NodeId {
     id(5)
 }
 
-/// Two acknowledgements of n2 arrive at n1 in reverse order, while n1's own disk is slow. As soon as that disk has the
-/// entries, both are committed, without another answer of n2.
+/// Two acknowledgements of n2 arrive at n1 in reverse order, while n1's own disk is slow. As soon as that
+/// disk has the entries, both are committed, without another response from n2.
 pub fn a_late_answer_lowers_nothing() -> bool {
     let mut lab = three();
     lab.elect(id(1));
@@ -230,7 +233,7 @@ pub fn a_late_answer_lowers_nothing() -> bool {
     lab.status(id(1)).committed == Index(3)
 }
 
-/// A follower whose log matches is sent new entries at once.
+/// A follower whose log matches is sent new entries immediately.
 pub fn a_proposal_does_not_wait_for_a_heartbeat() -> bool {
     let mut lab = three();
     lab.elect(id(1));
@@ -254,7 +257,8 @@ pub fn a_snapshot_of_undelivered_entries_is_refused() -> bool {
     matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::OutOfRange { .. }, .. }))
 }
 
-/// A journal without snapshots can hold far more than the log may grow by. Its nodes take writes at once after each restart.
+/// A WAL without snapshots can hold far more than the log's limit. Its nodes accept writes immediately after
+/// each restart.
 pub fn a_long_recovered_log_has_room() -> bool {
     let mut lab =
         Lab::with(&[&[], &[], &[]], |config| (config.log_bytes_max, config.log_keep_entries) = (1_000, 0));
@@ -293,8 +297,8 @@ pub fn the_last_index_is_never_used() -> bool {
     lab.status(id(1)).last == last
 }
 
-/// The node with the longest log has the lowest term, and only this node asks for votes. The nodes that reject it tell
-/// it their term, and it is then elected.
+/// The node with the longest log has the lowest term, and only this node asks for votes. The nodes that
+/// reject it send it their term, and it is then elected.
 pub fn a_longer_log_in_a_lower_term_is_elected() -> bool {
     let mut lab = Lab::with(&[&[1, 1, 1], &[1], &[1]], |_| {});
     for node in [2, 3] {
@@ -307,8 +311,8 @@ pub fn a_longer_log_in_a_lower_term_is_elected() -> bool {
     lab.role(id(1)) == Role::Leader
 }
 
-/// Thesis §9.6: two candidates wait for votes that were lost. One of them starts again, and the other grants its
-/// PreVote.
+/// Thesis §9.6: two candidates wait for votes that were lost. One of them starts again, and the other grants
+/// its PreVote.
 pub fn a_candidate_answers_a_prevote() -> bool {
     let mut lab = Lab::with(&[&[], &[]], |_| {});
     lab.age();
@@ -335,8 +339,8 @@ pub fn a_restarted_leader_is_elected_again() -> bool {
     lab.role(id(1)) == Role::Leader
 }
 
-/// Raft §7: n3 has crashed while it recorded a snapshot of its own. Another part arrives late, from a leader that has cut its snapshot up
-/// to the same entry differently.
+/// Raft §7: n3 has crashed while it wrote its own snapshot. Another chunk arrives late, from a leader that
+/// has split its snapshot up to the same entry differently.
 pub fn own_parts_are_never_completed_by_a_leader() -> bool {
     let mut lab = three();
     lab.elect(id(1));

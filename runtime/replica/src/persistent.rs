@@ -1,8 +1,9 @@
 //! Persistent (on-disk) state machines, which keep their state in a database and may be larger than memory.
 //!
-//! Implement [`PersistentStateMachine`] and wrap it in [`Persistent`]. `quorate-service` runs it. To drive it yourself, call [`initialize`] before
-//! the node's first start. At each start, open an [`Applier`], recover a [`Detached`](crate::detached::Detached) node with [`Applier::setup`], and
-//! pass jobs and their outcomes between the two.
+//! Implement [`PersistentStateMachine`] and wrap it in [`Persistent`]. `quorate-service` runs it. To drive it
+//! yourself, call [`initialize`] before the node's first start. At each start, open an [`Applier`], recover a
+//! [`Detached`](crate::detached::Detached) node with [`Applier::setup`], and pass jobs and their outcomes
+//! between the two.
 //!
 //! Raft's snapshot is only a *marker*, which states that the database has synced the log up to its index. A
 //! follower whose next entry is compacted pulls a *snapshot stream*: the rows of the leader's database, then

@@ -8,7 +8,8 @@ use crate::{
     persistent::{Body, CatchUp, Message, Persistent, PersistentStateMachine, Setup},
 };
 
-/// What a node can replicate: any [`StateMachine`], or a [`PersistentStateMachine`] inside [`Persistent`]. This trait is sealed.
+/// What a node can replicate: any [`StateMachine`], or a [`PersistentStateMachine`] inside [`Persistent`].
+/// This trait is sealed.
 pub trait Replicated: Sealed {
     /// What queries read.
     type State;

@@ -1,4 +1,4 @@
-//! A state that works elsewhere, and is far behind its node.
+//! A detached state that lags far behind its node.
 
 use core::mem;
 
@@ -182,7 +182,7 @@ fn writes_are_refused_while_the_log_is_full_of_commands_that_the_state_has_not_a
         (tag, reply)
     });
     assert!(replies.eq((1..refused).map(|nth| (Tag(nth), nth))));
-    // The state was written as a snapshot, so the log has room again.
+    // The state was written as a snapshot, so the log has capacity again.
     node.ask(100, write());
     node.catch_up();
     assert!(matches!(node.told[..], [Event::Applied { reply, .. }] if reply == refused), "{:?}", node.told);

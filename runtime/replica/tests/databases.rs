@@ -1,4 +1,5 @@
-//! A cluster of persistent state machines in a `Lab`, with finite bandwidth. It checks all that must always hold.
+//! A cluster of persistent state machines in a `Lab`, with finite bandwidth. It checks all that must always
+//! hold.
 
 use std::{cell::Cell, collections::BTreeMap, rc::Rc, time::Duration};
 
@@ -248,7 +249,7 @@ impl Cluster {
         }
     }
 
-    /// Once it is quiet: these nodes have all acknowledged writes, each once, and no refused one.
+    /// Once it is quiet: these nodes have all acknowledged writes, each once, and no rejected one.
     pub(crate) fn check_end(&mut self, members: &[NodeId]) {
         self.run(Duration::from_secs(8), 0);
         assert!(self.waiting.is_empty(), "commands without an end: {:?}", self.waiting);

@@ -1,4 +1,5 @@
-//! A large state, slow links, a node that has to catch up, and a voter that stays broken while clients never pause.
+//! A large state, slow links, a node that has to catch up, and a voter that stays broken while clients never
+//! pause.
 //!
 //! Sizes are scaled down. A snapshot takes six seconds on a link, and the log is compacted every two to four.
 #![allow(
@@ -55,7 +56,8 @@ pub(crate) trait Server:
     > + Clone
     + 'static
 {
-    /// The last of these nodes is down until the endurance phase. It joins then, unless it is among the initial members.
+    /// The last of these nodes is down until the endurance phase. It joins then, unless it is among the
+    /// initial members.
     const NODES: u8;
     const INITIAL: u8;
     /// One of so many commands reaches the log.
@@ -136,7 +138,8 @@ impl Server for OnLeader<Sum> {
     const COMMANDS_PER_ENTRY: u32 = 4;
 
     fn start(raft: quorate_raft::Config, _: Options, _: &mut Rng) -> Start<Self> {
-        // The simulator's clients avoid broken nodes. Without records of its own, a leader would never notice that its disk hangs.
+        // The simulator's clients avoid broken nodes. Without records of its own, a leader would never notice
+        // that its disk hangs.
         let machine = Settings { ballast: STATE_BYTES, tick: Some(Duration::from_secs(1)) };
         let config = on_leader::Config { raft, machine, ..crate::on_leader::config(NodeId(1), 1) };
         Box::new(|image, seed, now| Self::recover(config, image, seed, now))
@@ -238,7 +241,8 @@ impl<S: Server> Subject for Cluster<S> {
     }
 
     fn under_load(&self, view: &View<'_, Self>) -> Result<(), String> {
-        // A `Replica` begins the first membership change only once each initial member has answered, since it may run an earlier version.
+        // A `Replica` begins the first membership change only once each initial member has responded, since
+        // it may run an earlier version.
         let mut servers = view.nodes().iter().filter_map(Node::machine);
         let must_wait =
             S::INITIAL < S::NODES && servers.all(|server| server.log().members().at() == Index::ZERO);
@@ -267,7 +271,8 @@ impl<S: Server> Subject for Cluster<S> {
                 _ => Ok(()),
             }
         });
-        // A follower holds up to twice the limit. The snapshot's size and the limit may be kept for a transfer.
+        // A follower holds up to twice the limit. The snapshot's size and the limit may be kept for a
+        // transfer.
         let bounded_log = invariant("memory is bounded", |view: &View<'_, Self>, step| {
             let server = view.node(step.node).and_then(Node::machine);
             let bytes = server.map_or(0, |server| server.log().status().log_bytes);
@@ -322,7 +327,8 @@ fn have_caught_up<S: Server>(view: &View<'_, Cluster<S>>, lag_max: u64) -> Resul
     }
 }
 
-/// Random faults under steady load, until the logs are compacted. No disk is lost, so that a voter may be broken afterwards.
+/// Random faults under steady load, until the logs are compacted. No disk is lost, so that a voter may be
+/// broken afterwards.
 fn plan<S: Server>(seed: u64) -> Plan {
     let (quick, safety) = (Duration::from_millis(15), Duration::from_secs(10));
     let (nodes, liveness) = (S::NODES..=S::NODES, Duration::from_secs(60));

@@ -19,7 +19,8 @@ use quorate_sim::{
 
 use crate::cluster::{Asked, Counter, Counters, Late, Told, look};
 
-/// One node whose state works late. Each write adds another power of two, so that a sum shows which writes it includes.
+/// One node whose state works late. Each write adds another power of two, so that a sum shows which writes it
+/// includes.
 struct One;
 
 impl Subject for One {

@@ -61,7 +61,8 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
         }
     }
 
-    /// Submits a command, runs the node until the command has ended, and returns all events but changes of the role.
+    /// Submits a command, runs the node until the command has ended, and returns all events but changes of
+    /// the role.
     pub(crate) fn submit(&mut self, command: Command<S::Command, Look<S>>) -> Vec<Told<S>> {
         let tag = self.net.submit(NodeId(1), command);
         let (mut told, mut within) = (Vec::new(), Duration::from_secs(10));

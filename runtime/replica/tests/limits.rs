@@ -45,7 +45,7 @@ impl StateMachine for Large {
     }
 }
 
-/// The state is larger than half of the log, and commands are smaller than what the log needs beside each.
+/// The state is larger than half of the log, and commands are smaller than the log's overhead per entry.
 #[test]
 pub(crate) fn small_commands_do_not_fill_the_log_of_a_large_state() {
     let raft = quorate_raft::Config { log_bytes_max: 256 << 10, log_keep_entries: 4, ..raft() };
@@ -68,7 +68,7 @@ pub(crate) fn small_commands_do_not_fill_the_log_of_a_large_state() {
     }
 }
 
-/// Writes the records that it is told, and keeps the last ten.
+/// Writes the records that it is given, and keeps the last ten.
 #[derive(Clone, Debug)]
 struct Tape {
     kept: VecDeque<Vec<u8>>,
@@ -159,7 +159,7 @@ pub(crate) fn few_long_records_do_not_fill_the_log() {
     assert_eq!(write(quorate_raft::Config { log_bytes_max: 100_000, ..raft() }, 300, 1, 1_000), 300);
 }
 
-/// One record is longer than a part of a snapshot.
+/// One record is longer than a snapshot chunk.
 #[test]
 pub(crate) fn a_machine_may_have_records_of_any_length() {
     let divisor = if is_full() { 1 } else { 64 };
@@ -226,7 +226,7 @@ fn write_text(lab: &mut TextLab, bytes: usize) -> bool {
     })
 }
 
-/// Whatever the limits and sizes are, the log goes on by itself when it was full.
+/// Whatever the limits and sizes are, a full log recovers by itself.
 #[test]
 pub(crate) fn a_full_log_is_always_compacted() {
     const LOG_BYTES_MAX: usize = 10_000;
@@ -265,7 +265,7 @@ pub(crate) fn a_full_log_is_always_compacted() {
     assert!(stuck.is_empty(), "{} stuck:\n{}", stuck.len(), stuck.join("\n"));
 }
 
-/// A command that is larger than the whole log can never be written, and the caller is told so.
+/// A command that is larger than the whole log can never be written, and is rejected.
 #[test]
 pub(crate) fn a_command_larger_than_the_log_is_refused_as_too_large() {
     let raft = quorate_raft::Config { log_bytes_max: 10_000, ..raft() };
@@ -282,7 +282,8 @@ pub(crate) fn a_command_larger_than_the_log_is_refused_as_too_large() {
     );
 }
 
-/// A node that was down needs the leader's snapshot, which is larger than its limits allow. It says so, and goes on with higher ones.
+/// A node that was down needs the leader's snapshot, which is larger than its limits allow. It reports that,
+/// and catches up with higher limits.
 #[test]
 pub(crate) fn a_node_says_that_a_snapshot_is_too_large_for_it() {
     let ids = [1, 2, 3].map(NodeId);
@@ -360,7 +361,8 @@ pub(crate) fn small_limits_stop_nothing() {
     }
 }
 
-/// The limit of the log caps the distance between snapshots. The node says so from its first snapshot on, also after a restart.
+/// The limit of the log caps the distance between snapshots. The node reports that from its first snapshot
+/// on, even after a restart.
 #[test]
 pub(crate) fn a_state_that_outgrows_the_log_names_the_limit_that_it_needs() {
     for (other, wanted) in [(4_000, None), (6_000, Some(2 * (6_000 + 9)))] {

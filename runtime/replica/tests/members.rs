@@ -1,4 +1,4 @@
-//! A change of the members whose outcome a node has to find out.
+//! A membership change whose outcome a node has to find out.
 
 use core::time::Duration;
 
@@ -45,7 +45,8 @@ fn three() -> (Lab<Replica<Nothing, Look<Nothing>>>, NodeId, NodeId) {
     (lab, leader, follower)
 }
 
-/// The leader is lost before it can answer that it has added a member, and after it has removed that one again.
+/// The leader is lost before it can answer that it has added a member, and after it has removed that one
+/// again.
 #[test]
 pub(crate) fn a_change_is_not_repeated_after_it_was_undone() {
     let (mut lab, leader, follower) = three();
@@ -66,7 +67,7 @@ pub(crate) fn a_change_is_not_repeated_after_it_was_undone() {
     assert_eq!(lab.node(follower).unwrap().raft().members().target(), IDS);
 }
 
-/// A caller who looks at the members when the change has begun finds it there.
+/// A caller that looks at the members when the change has begun finds it there.
 #[test]
 fn the_members_are_told_before_the_caller_of_a_change() {
     let own = NodeId(1);
@@ -99,7 +100,8 @@ pub(crate) fn a_node_that_was_removed_does_not_return_by_telling_its_address() {
     lab.run(Duration::from_secs(1));
     assert_eq!(address(&lab).unwrap(), "here");
 
-    // The leader refuses the new address, because the members are changing. So the node tries again. The change waits for a node that does not run.
+    // The leader rejects the new address because a change is in progress, so the node retries. The change
+    // waits for a node that is down.
     let replace = Change { add: vec![(NodeId(4), "four".into())], remove: vec![follower] };
     lab.submit(leader, Command::Change(replace));
     let moved = lab.submit(follower, Command::Move("there".into()));
@@ -109,7 +111,7 @@ pub(crate) fn a_node_that_was_removed_does_not_return_by_telling_its_address() {
     assert!(!lab.node(leader).unwrap().raft().members().target().contains(&follower));
 }
 
-/// Its address is told like that of any member. It does not get a vote by that.
+/// A learner updates its address like any member, and is not promoted by that.
 #[test]
 pub(crate) fn a_learner_that_moves_stays_one() {
     let (mut lab, leader, follower) = three();

@@ -1,4 +1,5 @@
-//! A machine that moves with the leader: what it has acknowledged is never lost, and instances that have ended write nothing.
+//! A state machine that moves with the leader: what it has acknowledged is never lost, and instances that
+//! have ended write nothing.
 
 use core::{hash::Hasher, time::Duration};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -50,7 +51,7 @@ pub(crate) struct Added {
 impl Machine for Sum {
     type Message = ();
     type Command = u64;
-    /// A number, and the sum before it: a record that follows from another state is a mistake.
+    /// A number, and the sum before it: a record that follows from another state is a bug.
     type Record = (u64, u64);
     type Event = Added;
 
@@ -229,7 +230,7 @@ impl Subject for Cluster {
 #[derive(Debug)]
 pub(crate) struct Eager {
     commands_max: u64,
-    /// How often it still does so. A slow node would otherwise never come to rest.
+    /// How often it still does so. A slow node would otherwise never become idle.
     bursts: u8,
 }
 
@@ -266,7 +267,8 @@ fn is_replaying_own_begin(view: &View<'_, Cluster>, id: NodeId) -> bool {
 /// What was acknowledged is in the log, and in every later answer.
 #[derive(Debug, Default)]
 struct Kept {
-    /// For each acknowledged addition, the sum before it and the sum after it. No two of these ranges overlap.
+    /// For each acknowledged addition, the sum before it and the sum after it. No two of these ranges
+    /// overlap.
     acknowledged: BTreeMap<u64, u64>,
 }
 

@@ -104,7 +104,8 @@ pub(crate) fn a_snapshot_is_dropped_if_the_log_of_another_leader_was_faster() {
     cluster.kill(absent);
     cluster.run(10 * SECOND, 1);
 
-    // The chunks are held back, and the follower gets the log of the next leader, but not its end: that would close the stream.
+    // The chunks are held back, and the follower gets the log of the next leader, but not its end: that would
+    // close the stream.
     let is_long = |message: &Message| message.bytes_bound() > 256;
     cluster.lab.lose(move |from, to, message| (from, to) == (leader, absent) && is_long(message));
     cluster.start(absent).unwrap();

@@ -1,4 +1,5 @@
-//! Persistent state machines under random faults: crashes, power failures, replaced members, slow databases, and a bad network.
+//! Persistent state machines under random faults: crashes, power failures, replaced members, slow databases,
+//! and a bad network.
 
 use std::{collections::VecDeque, time::Duration};
 

@@ -58,7 +58,8 @@ pub(crate) fn an_older_database_is_rejected() {
     assert!(matches!(cluster.start(absent), Err(RecoverError::Database(DatabaseError::BehindLog { .. }))));
 }
 
-/// All nodes are down, and their WALs are copies from before the last writes. Also returns the databases of that time.
+/// All nodes are down, and their WALs are copies from before the last writes. Also returns the databases of
+/// that time.
 fn with_older_logs() -> (Cluster, [Ledger; 3]) {
     let mut cluster = Cluster::new(1);
     cluster.run(SECOND, 0);

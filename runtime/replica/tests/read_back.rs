@@ -49,7 +49,7 @@ impl StateMachine for Latest {
     }
 }
 
-/// All nodes would stop at it for good.
+/// All nodes would stop at it permanently.
 #[test]
 fn a_command_that_cannot_be_read_is_not_written() {
     struct Last(Noted);
@@ -75,7 +75,7 @@ fn a_command_that_cannot_be_read_is_not_written() {
     assert_eq!(node.replica().state().0.number, 3);
 }
 
-/// The log still has everything, so a version of the program that is mended goes on.
+/// The log still has everything, so a fixed version of the program can continue.
 #[test]
 fn nothing_is_removed_from_the_log_for_a_snapshot_that_cannot_be_read() {
     let mut settings = config();

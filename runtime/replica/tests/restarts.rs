@@ -111,7 +111,8 @@ pub(crate) fn the_log_before_a_kept_state_counts_towards_the_next_snapshot() {
     assert!(node.state().0 == 100 && unincluded < 30, "{node:?}");
 }
 
-/// The node restarts with a limit that its log exceeds. Its state keeps up with the replay, and its clients keep writing.
+/// The node restarts with a limit that its log exceeds. Its state keeps up with the replay, and its clients
+/// keep writing.
 #[test]
 pub(crate) fn a_full_log_is_not_compacted_after_each_batch_of_its_replay() {
     let (cluster, mut config) = cluster(600, |config| config.raft.batch_entries_max = 1);

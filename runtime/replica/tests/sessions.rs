@@ -1,4 +1,4 @@
-//! Sessions: repeated commands, commands that were given up, and sessions that end.
+//! Sessions: retried commands, abandoned commands, and expiry.
 
 use quorate_replica::{
     Bytes, Config, Request, Response, Sessions, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,

@@ -73,8 +73,8 @@ pub(crate) fn commands_between_the_pieces_of_a_snapshot_are_not_part_of_it() {
     }
     assert!(node.replica().state().added_meanwhile > 0, "no number was added between two pieces");
 
-    // The restarted node restores the last snapshot, and applies the commands after it. A number that was in both would be twice in
-    // its list.
+    // The restarted node restores the last snapshot, and applies the commands after it. A number that was in
+    // both would be twice in its list.
     let mut node = node.restart(config, List::default());
     node.write(added + 1);
     assert_eq!(node.replica().counters().restores, 1);

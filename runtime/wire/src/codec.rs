@@ -8,11 +8,11 @@ use serde::{Serialize, de::DeserializeOwned};
 
 /// A serialization format for values of type `T`.
 ///
-/// `decode` must return a value equal to the one that `encode` wrote, and must reject bytes that are not exactly one
-/// value.
+/// `decode` must return a value equal to the one that `encode` wrote, and must reject bytes that are not
+/// exactly one value.
 ///
-/// `decode` receives [`Bytes`], so that a codec may keep slices of the body instead of copies. Such a value keeps the
-/// whole buffer in memory.
+/// `decode` receives [`Bytes`], so that a codec may keep slices of the body instead of copies. Such a value
+/// keeps the whole buffer in memory.
 pub trait Codec<T> {
     /// Why a value was not encoded or decoded.
     type Error: core::error::Error + Send + Sync + 'static;
@@ -31,7 +31,8 @@ pub trait Codec<T> {
     fn decode(bytes: &Bytes) -> Result<T, Self::Error>;
 }
 
-/// The default codec: [postcard](https://postcard.jamesmunns.com/wire-format), a compact format without names or tags.
+/// The default codec: [postcard](https://postcard.jamesmunns.com/wire-format), a compact format without names
+/// or tags.
 ///
 /// It identifies fields and variants by their position. Adding, removing or moving one changes the format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

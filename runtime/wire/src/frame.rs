@@ -52,7 +52,8 @@ pub const HEADER_BYTES: usize = 13;
 
 /// Why the next frame of a stream cannot be read. The buffer is unchanged.
 ///
-/// Close the connection: after a bad frame there is no way to find the next one. Earlier frames have all been returned.
+/// Close the connection: after a bad frame there is no way to find the next one. Earlier frames have all been
+/// returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum FrameError {
@@ -109,11 +110,11 @@ pub fn encode<E>(
     })
 }
 
-/// Removes the next frame from the front of `buffer` and returns its body, without copying it. `None` if more bytes are
-/// needed.
+/// Removes the next frame from the front of `buffer` and returns its body, without copying it. `None` if more
+/// bytes are needed.
 ///
-/// Call it after every read until it returns `None`. It keeps no state and allocates nothing. So a peer can make the
-/// caller hold at most `limit` bytes, and only by sending them.
+/// Call it after every read until it returns `None`. It keeps no state and allocates nothing. So a peer can
+/// make the caller hold at most `limit` bytes, and only by sending them.
 ///
 /// # Errors
 /// If the bytes are not a valid frame within `limit`. `buffer` is unchanged; close the connection.

@@ -1,7 +1,7 @@
 //! The exact bytes of the formats. Another program computed the expected bytes from the documented tables.
 //!
-//! If one of these tests fails, this version cannot read the files and peers of the released one. Raise the format's
-//! version instead.
+//! If one of these tests fails, this build cannot read the files and peers of the released one. Raise the
+//! format's version instead.
 #![expect(clippy::unwrap_used, reason = "a failed helper fails the test")]
 
 use core::convert::Infallible;

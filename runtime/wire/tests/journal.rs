@@ -1,4 +1,5 @@
-//! Laws of the journal: files that are cut, damaged, reordered and mixed, compared with what was written.
+//! Properties of the journal: files that are truncated, corrupted, reordered and mixed, compared with what
+//! was written.
 #![expect(clippy::unwrap_used, reason = "a failed helper fails the test")]
 #![expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
 
@@ -111,7 +112,8 @@ fn every_flipped_bit_gives_the_right_verdict() {
     check(10, 4).tests(25).quickcheck(law as fn(_) -> _);
 }
 
-/// Whether `end` reports frame `bad` as the first bad one: as corruption if `witness` proves it, else as a torn tail.
+/// Whether `end` reports frame `bad` as the first bad one: as corruption if `witness` proves it, else as a
+/// torn tail.
 fn is_verdict(
     end: &Result<End, JournalError>,
     written: &Written,
@@ -162,7 +164,8 @@ impl Arbitrary for Part {
     }
 }
 
-/// Frames that are swapped, repeated, missing, or from a file with another salt, with zeros and garbage between them.
+/// Frames that are swapped, duplicated, missing, or from a file with another salt, with zeros and garbage
+/// between them.
 #[test]
 fn any_mixture_gives_the_right_frames_and_the_right_verdict() {
     fn law(steps: Vec<Step>, in_order: u8, parts: Vec<Part>) -> bool {
@@ -197,7 +200,7 @@ fn any_mixture_gives_the_right_frames_and_the_right_verdict() {
     check(12, 5).tests(5_000).quickcheck(law as fn(_, _, _) -> _);
 }
 
-/// With many damaged bytes, neither `Scan` nor `Salvage` returns a frame that was not written.
+/// With many corrupt bytes, neither `Scan` nor `Salvage` returns a frame that was not written.
 #[test]
 fn damage_never_invents_a_frame() {
     fn law(steps: Vec<Step>, damage: Vec<(u16, u8)>) -> bool {
@@ -355,7 +358,8 @@ fn frames_of_an_older_file_in_the_same_blocks_never_verify() {
     assert_eq!(end.unwrap().torn.unwrap().fault, Fault::Header);
 }
 
-/// A body may contain a journal, such as a snapshot of a data folder. Its frames are not taken for frames of this file.
+/// A body may contain a journal, such as a snapshot of a data directory. Its frames are not mistaken for
+/// frames of this file.
 #[test]
 fn frames_inside_a_body_prove_nothing() {
     let smuggled =

@@ -1,4 +1,4 @@
-//! Laws of stream frames and codecs.
+//! Properties of stream frames and codecs.
 #![expect(clippy::unwrap_used, reason = "a failed helper fails the test")]
 #![expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
 

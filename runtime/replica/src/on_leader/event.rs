@@ -5,7 +5,8 @@ use thiserror::Error;
 /// The settings of one node.
 #[derive(Clone, Debug)]
 pub struct Config<M: Durable> {
-    /// The settings of Raft. `applied` is ignored: each start rebuilds the state machine's image from the snapshot and the log.
+    /// The settings of Raft. `applied` is ignored: each start rebuilds the state machine's image from the
+    /// snapshot and the log.
     pub raft: quorate_raft::Config,
     /// The settings of the state machine. They must be the same on every node, including its own id.
     pub machine: M::Config,

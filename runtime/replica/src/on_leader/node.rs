@@ -29,12 +29,14 @@ pub struct OnLeader<M: Durable> {
     leads_in: Option<Term>,
     /// When to try again to begin an instance.
     begins_at: Option<Time>,
-    /// No wake is due before this. A wake can leave records for Raft to send, and must still move the deadline.
+    /// No wake is due before this. A wake can leave records for Raft to send, and must still move the
+    /// deadline.
     wakes_from: Time,
     applied: Applied<M::Image>,
     /// The last entry that was applied.
     upto: Index,
-    /// How many records were applied since the log was compacted, and how many bytes of the log all entries since then took.
+    /// How many records were applied since the log was compacted, and how many bytes of the log all entries
+    /// since then took.
     since_compaction: u64,
     bytes_since_compaction: usize,
     is_compacting: bool,
@@ -265,8 +267,8 @@ where
             Ok(Entry::Begin { node }) => {
                 self.end_instance(out);
                 (self.applied.instance, self.applied.records) = (at.index.0, 0);
-                // An entry of an earlier term has begun an instance that is gone, perhaps with its process. Its records are still to be
-                // replayed, and a new instance would mistake them for its own.
+                // An entry of an earlier term has begun an instance that is gone, perhaps with its process.
+                // Its records are still to be replayed, and a new instance would mistake them for its own.
                 if node == self.config.raft.id && self.leads_in == Some(at.term) {
                     self.start(now, at.index.0, out);
                 }

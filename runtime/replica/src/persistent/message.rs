@@ -1,11 +1,13 @@
-//! The messages of a cluster with a persistent state machine. Add new variants at the end: earlier versions count and ignore them.
+//! The messages of a cluster with a persistent state machine. Add new variants at the end: earlier versions
+//! count and ignore them.
 
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 
 use crate::replicated::Envelope;
 
-/// Nodes with a state in memory cannot decode a message that begins like this: for postcard, it is a term with too many bytes.
+/// Nodes with a state in memory cannot decode a message that begins like this: for postcard, it is a term
+/// with too many bytes.
 const PREFIX: [u8; 10] = [0xff; 10];
 
 /// A message between the nodes of a persistent state machine: one of Raft, or one of a snapshot stream.
@@ -27,16 +29,19 @@ pub enum Body {
     Stream(StreamMessage),
 }
 
-/// The sender of a stream chooses its id, and never uses one twice. So chunks of two snapshots cannot be mixed, whichever messages are duplicated.
+/// The sender of a stream chooses its id, and never uses one twice. So chunks of two snapshots cannot be
+/// mixed, whichever messages are duplicated.
 ///
-/// A timeout never causes a retransmission, since chunks may be queued on a slow link. It causes a probe, whose response follows them.
+/// A timeout never causes a retransmission, since chunks may be queued on a slow link. It causes a probe,
+/// whose response follows them.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub enum StreamMessage {
     /// Asks for a new stream. A retry has the same id.
     Open { request: u64 },
     /// The response to `Open`.
     Opened { request: u64, stream: u64 },
-    /// Acknowledges the bytes before `next`, and allows those before `until`. A new `attempt` asks to retransmit from `next` on.
+    /// Acknowledges the bytes before `next`, and allows those before `until`. A new `attempt` asks to
+    /// retransmit from `next` on.
     Pull { stream: u64, next: u64, until: u64, attempt: u64, is_probe: bool },
     /// The bytes of a stream from `offset` on.
     Chunk { stream: u64, offset: u64, bytes: Bytes },

@@ -1,4 +1,5 @@
-//! What a node stores in the application's database. Key 0 has the [`Header`], and each further key one session.
+//! What a node stores in the application's database. Key 0 has the [`Header`], and each further key one
+//! session.
 
 use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
 
@@ -13,10 +14,11 @@ const HEADER_KEY: u32 = 0;
 /// The first byte of the header.
 const FORMAT: u8 = 1;
 
-/// The node's own records in your database: the applied index, the identity of the cluster and the node, and client sessions.
+/// The node's own records in your database: the applied index, the identity of the cluster and the node, and
+/// client sessions.
 ///
-/// Store each value under its key, replacing an earlier one, and return it unchanged from [`PersistentStateMachine::metadata`]. Keys are never
-/// deleted.
+/// Store each value under its key, replacing an earlier one, and return it unchanged from
+/// [`PersistentStateMachine::metadata`]. Keys are never deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Metadata {
     applied: Index,
@@ -44,7 +46,8 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// A node of the cluster with this name. `wal` is a random number that you generate when you create the node's write-ahead log, and store with it.
+    /// A node of the cluster with this name. `wal` is a random number that you generate when you create the
+    /// node's write-ahead log, and store with it.
     pub fn new(cluster: impl Into<String>, node: NodeId, wal: u64) -> Self {
         Self { cluster: cluster.into(), node, wal }
     }

@@ -1,6 +1,7 @@
 //! A database without a running node: its first start, and the content of backups.
 //!
-//! Only [`initialize`] is part of the public API. The rest is for `quorate-service`, and may change in any release.
+//! Only [`initialize`] is part of the public API. The rest is for `quorate-service`, and may change in any
+//! release.
 
 use alloc::{string::String, vec::Vec};
 use core::fmt;
@@ -22,14 +23,15 @@ use crate::{Broken, Config, Unreadable, snapshot_records};
 /// The entry that stands for the data of an existing database.
 const FIRST: LogId = LogId { term: Term(1), index: Index(1) };
 
-/// Assigns a database to a new node, and returns the records that the node's write-ahead log must begin with. Call it before the first start, and
-/// again if that was interrupted before the records were durable.
+/// Assigns a database to a new node, and returns the records that the node's write-ahead log must begin with.
+/// Call it before the first start, and again if that was interrupted before the records were durable.
 ///
 /// If the database [has data](PersistentStateMachine::is_empty), that becomes the cluster's initial state,
 /// and joining nodes get it by a snapshot stream.
 ///
 /// # Errors
-/// If the database fails, has been used by a node, or has data although this node is not the only initial member.
+/// If the database fails, has been used by a node, or has data although this node is not the only initial
+/// member.
 pub fn initialize<S: PersistentStateMachine>(
     state: &mut Persistent<S>,
     config: &Config,
@@ -100,7 +102,8 @@ impl<S: PersistentStateMachine> Export<S> {
     pub fn new(state: &S) -> Result<Self, Unreadable> {
         let catalog = Catalog::read(state)?.ok_or_else(|| Unreadable::because("no node has used it"))?;
         let source = Source::new(state, &catalog)?;
-        // The metadata and the rows are read in separate transactions, and a running node may write between them.
+        // The metadata and the rows are read in separate transactions, and a running node may write between
+        // them.
         if Catalog::read(state)?.is_none_or(|after| after.applied != catalog.applied) {
             return Err(Unreadable::because(
                 "it has changed while the snapshot was taken: stop its node first, or use `Node::stream_backup`",

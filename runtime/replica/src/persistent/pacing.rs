@@ -1,4 +1,5 @@
-//! How fast a snapshot stream is sent: within its rate limit, and without a queue on the link that would delay heartbeats.
+//! How fast a snapshot stream is sent: within its rate limit, and without a queue on the link that would
+//! delay heartbeats.
 
 use core::time::Duration;
 
@@ -15,7 +16,8 @@ pub(super) struct Pacing {
     bytes_per_second: u64,
     /// A quarter of the election timeout.
     delay_max: Duration,
-    /// How many bytes may be unacknowledged. It doubles in each round trip until chunks queue up, and then halves.
+    /// How many bytes may be unacknowledged. It doubles in each round trip until chunks queue up, and then
+    /// halves.
     window: u64,
     shortest_round_trip: Duration,
     /// When the rate limit allows the next chunk.

@@ -1,4 +1,5 @@
-//! Client sessions (Raft thesis §6.3). They are part of the metadata, so they change in the transaction of their command.
+//! Client sessions (Raft thesis §6.3). They are part of the metadata, so they change in the transaction of
+//! their command.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +17,8 @@ const REPLY_BYTES_MAX: usize = 64 << 10;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Request<C> {
     Plain(C),
-    /// The id is random, so that a cluster and its restored backup do not issue the same ones. The limit is here so that all nodes apply the same.
+    /// The id is random, so that a cluster and its restored backup do not issue the same ones. The limit is
+    /// here so that all nodes apply the same.
     Open {
         id: u64,
         sessions_max: u32,

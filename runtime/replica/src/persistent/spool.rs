@@ -2,7 +2,8 @@ use alloc::{collections::VecDeque, vec::Vec};
 
 use crate::Unreadable;
 
-/// A queue of bytes for the backlog of a snapshot stream, such as a temporary file. It need not survive a restart.
+/// A queue of bytes for the backlog of a snapshot stream, such as a temporary file. It need not survive a
+/// restart.
 pub trait Spool: Send {
     /// Appends bytes.
     ///

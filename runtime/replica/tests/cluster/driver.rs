@@ -1,11 +1,13 @@
-//! What a driver does beside feeding a machine: it starts the machine in a way of its own, and may write checkpoints.
+//! What a driver does in addition to feeding a state machine: it starts it in its own way, and may write
+//! checkpoints.
 
 use core::{hash::Hasher, ops::Deref};
 
 use quorate_machine::{Durable, InputOf, Machine, OutboxOf, Time};
 use quorate_raft::Image;
 
-/// A machine whose configuration is the function that starts it. So a simulated cluster can call what follows `recover`, such as `use_leases`.
+/// A machine whose configuration is the function that starts it. So a simulated cluster can call what follows
+/// `recover`, such as `use_leases`.
 #[derive(Clone, Debug)]
 pub(crate) struct Driven<M>(M);
 
@@ -56,7 +58,8 @@ impl<M: Durable<Image = Image>> Durable for Driven<M> {
     }
 }
 
-/// The checkpoint of a node that expects checkpoints may have a later snapshot than its records, instead of the entries up to there.
+/// The checkpoint of a node that expects checkpoints may have a later snapshot than its records, instead of
+/// the entries up to there.
 pub(crate) fn are_equivalent(checkpoint: &Image, records: &Image) -> bool {
     let covered = checkpoint.base.index.distance_from(records.base.index);
     let rest = records.entries.iter().skip(usize::try_from(covered).unwrap_or(usize::MAX));

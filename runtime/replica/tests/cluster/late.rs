@@ -1,4 +1,4 @@
-//! A node whose state takes its time.
+//! A node with a slow applier.
 
 use core::{hash::Hasher, mem, time::Duration};
 use std::collections::VecDeque;
@@ -14,7 +14,8 @@ use super::{Asked, Counters, Kind, Look, Told, look};
 
 type Inner = Detached<Counters, Look>;
 
-/// A [`Detached`] node and its state, which needs from nothing to a second for each part of its work. What it has done arrives later still.
+/// A [`Detached`] node and its applier, which needs up to a second for each unit of work. The results are
+/// delayed further.
 #[derive(Clone, Debug)]
 pub(crate) struct Late {
     clock: Clock,
@@ -22,7 +23,7 @@ pub(crate) struct Late {
     state: Applier<Counters, Look>,
     /// When the state does the next part of its work.
     works_at: Option<Time>,
-    /// What the state has done, and when the node hears of it.
+    /// The applier's results, and when they reach the node.
     done: VecDeque<(Time, Done<Response<i64>, i64>)>,
     rng: Rng,
     /// Whether a read waits for the next wake, in which the node asks Raft.

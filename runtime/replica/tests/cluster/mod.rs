@@ -31,7 +31,8 @@ use quorate_sim::{
     invariant,
 };
 
-/// A counter that writes and restores its state in two pieces or more, so that other events come between them.
+/// A counter that writes and restores its state in two pieces or more, so that other events come between
+/// them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counter {
     sum: i64,
@@ -127,7 +128,7 @@ pub(crate) trait Kind:
 {
     /// Only a detached node has leases.
     fn use_leases(&mut self, _: Time) {}
-    /// Whether it has answered a read as a leader without asking another voter.
+    /// Whether it has served a lease read.
     fn has_read_by_lease(&self) -> bool {
         false
     }
@@ -168,8 +169,8 @@ impl Kind for Node {
 }
 type Op = Call<CounterOp, CounterRet>;
 
-/// A limit of sessions that is never reached, since there are fewer commands. The first request of a client adds its number to it,
-/// because an `Open` has no other field for the number that is to be added later.
+/// A limit of sessions that is never reached, since there are fewer commands. The first request of a client
+/// adds its number to it, because an `Open` has no other field for the number that is to be added later.
 const SESSIONS: u64 = 1_000_000;
 
 pub(crate) fn look(counters: &Counters) -> i64 {
@@ -182,15 +183,16 @@ pub(crate) fn look(counters: &Counters) -> i64 {
 pub(crate) enum Clients {
     /// They give up.
     Plain,
-    /// They repeat it in a session.
+    /// They retry it in a session.
     InSession,
-    /// They repeat it in a session, but there can be only a few sessions, so some end early.
+    /// They retry it in a session, but there can be only a few sessions, so some expire early.
     InFewSessions,
-    /// They give up. They also replace members, and make leaders hand over. Three of the five nodes are founding members.
+    /// They give up. They also replace members, and transfer leadership. Three of the five nodes are initial
+    /// members.
     Restless,
-    /// They repeat it without a session, which is a mistake.
+    /// They retry it without a session, which is a bug.
     Careless,
-    /// They give up, and go to other nodes without the token of what they have seen, which is a mistake.
+    /// They give up, and move to other nodes without their session token, which is a bug.
     Forgetful,
 }
 
@@ -225,7 +227,7 @@ impl<K: Kind> Subject for Cluster<K> {
         }
         let mut config = Config {
             commands_max: pick(&mut rng, [2, 16_384, 16_384]),
-            // Beyond `raft.outcome_timeout`, the replica submits refused commands and queries to Raft again.
+            // Beyond `raft.outcome_timeout`, the replica submits rejected commands and queries to Raft again.
             give_up_after: Duration::from_secs(pick(&mut rng, [1, 3, 3])),
             retry_after: Duration::from_millis(pick(&mut rng, [1, 10, 200])),
             snapshot_log_bytes_min: pick(&mut rng, [300, 300, 1_500, u64::MAX])
@@ -292,7 +294,8 @@ impl<K: Kind> Subject for Cluster<K> {
         if self.0 == Clients::Restless { 0 } else { usize::from(plan.nodes - 1) / 2 }
     }
 
-    /// All nodes. A leader outside of a smaller core may not reach all of it, and a client that repeats its command would wait for ever.
+    /// All nodes. A leader outside a smaller core may not reach all of it, and a client that retries would
+    /// wait forever.
     fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
         healthy
     }
@@ -333,7 +336,7 @@ impl<K: Kind> Subject for Cluster<K> {
             }),
             Box::new(Linearizable::new(spec::Counter { initial: 0 })),
         ];
-        // The reply to a repeated command can be older than what its client has read since.
+        // The reply to a retried command can be older than what its client has read since.
         if self.0.give_up() {
             invariants.push(Box::new(Travellers::new(self.0 == Clients::Forgetful)));
         }
@@ -341,7 +344,8 @@ impl<K: Kind> Subject for Cluster<K> {
     }
 }
 
-/// Brings the state to some committed entry, as an application does that loads it from a disk of its own. Returns that entry's index.
+/// Brings the state to some committed entry, as an application does that loads it from a disk of its own.
+/// Returns that entry's index.
 fn load(state: &mut Counters, image: &Image, seed: u64) -> Index {
     let first = image.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
     let applied =

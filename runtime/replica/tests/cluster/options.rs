@@ -5,7 +5,8 @@ use core::time::Duration;
 use quorate_machine::{Rng, Time};
 use quorate_sim::{Fault, Loss, NodeSet, Plan, Trigger, Who};
 
-/// Leases are safe while no clock runs a third faster than another: (1 + 0.14) / (1 − 0.14) is just below that.
+/// Leases are safe while no clock runs a third faster than another: (1 + 0.14) / (1 − 0.14) is just below
+/// that.
 const LEASE_DRIFT_PPM_MAX: u64 = 140_000;
 
 #[derive(Clone, Copy, Debug)]

@@ -15,8 +15,8 @@ const STEPS_PER_READ: u64 = 3;
 
 /// All session guarantees hold for such clients.
 ///
-/// Each client sends some of the plan's commands. In between it reads wherever a node has just worked. Every addition makes the sum larger,
-/// so a sum tells which of them it includes.
+/// Each client sends some of the plan's commands. In between it reads wherever a node has just worked. Every
+/// addition makes the sum larger, so a sum shows which of them it includes.
 #[derive(Default)]
 pub(crate) struct Travellers {
     clients: BTreeMap<u64, Traveller>,

@@ -1,4 +1,5 @@
-//! The clients of one node. They outlive its crashes, and retry the commands of their sessions while the outcome is unknown.
+//! The clients of one node. They outlive its crashes, and retry the commands of their sessions while the
+//! outcome is unknown.
 
 use core::{mem, time::Duration};
 use std::collections::BTreeMap;

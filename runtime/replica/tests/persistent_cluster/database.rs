@@ -83,7 +83,8 @@ impl Database {
         self.0.borrow().visible.cells.iter().sum()
     }
 
-    /// The process is killed. Half of the time the power fails too, which loses any number of the latest unsynced transactions.
+    /// The process is killed. Half of the time the power fails too, which loses any number of the latest
+    /// unsynced transactions.
     pub(crate) fn crash(&self) {
         let disk = &mut *self.0.borrow_mut();
         disk.reached.crashed_while_staging |= disk.reached.is_staging;

@@ -52,7 +52,8 @@ pub(crate) enum Cluster {
     Fixed,
     /// Three of five nodes are the initial members. Clients replace members, and transfer the leadership.
     Changing,
-    /// Node 4 joins while a voter stays broken and clients never pause. A snapshot stream outlasts several compactions.
+    /// Node 4 joins while a voter stays broken and clients never pause. A snapshot stream outlasts several
+    /// compactions.
     Enduring,
 }
 
@@ -91,7 +92,8 @@ impl Cluster {
         self != Self::Enduring && plan.seed % 4 == 0
     }
 
-    /// They differ between nodes, and from one start to the next. Under load, only those are drawn with which a follower can catch up.
+    /// They differ between nodes, and from one start to the next. Under load, only those are drawn with which
+    /// a follower can catch up.
     fn settings(self, database: Database, plan: &Plan, rng: &mut Rng) -> Persistent<Database> {
         let (rate, backlog) = if self == Self::Enduring {
             (pick(rng, [8 << 10, 100 << 20]), pick(rng, [64 << 10, 4 << 30]))
@@ -146,7 +148,8 @@ impl Subject for Cluster {
         let records = persistent::initialize(&mut state, &self.limits(id, plan), &owner(id)).unwrap();
         assert!(records.is_empty(), "the WAL beside an empty database begins empty");
         database.0.borrow_mut().lose_power(0);
-        // Retries must end: a removed node never finds a leader, and they can overflow a tiny backlog again and again.
+        // Retries must end: a removed node never finds a leader, and they can overflow a tiny backlog again
+        // and again.
         let retries_max = if *self == Self::Enduring { u32::MAX } else { 8 };
         Clients::new(database, retries_max)
     }
@@ -210,7 +213,8 @@ impl Subject for Cluster {
         if *self == Self::Fixed { usize::from(plan.nodes - 1) / 2 } else { 0 }
     }
 
-    /// All nodes. A leader outside of a smaller core may not reach all of it, and a client that retries would wait forever.
+    /// All nodes. A leader outside of a smaller core may not reach all of it, and a client that retries would
+    /// wait forever.
     fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
         healthy
     }
@@ -247,7 +251,8 @@ impl Subject for Cluster {
     }
 }
 
-/// Random faults under steady load while node 4 is down. No disk is lost, so that a voter may be broken afterwards.
+/// Random faults under steady load while node 4 is down. No disk is lost, so that a voter may be broken
+/// afterwards.
 fn steady_load(seed: u64) -> Plan {
     let (quick, safety) = (Duration::from_millis(15), Duration::from_secs(10));
     let bounds = Bounds {

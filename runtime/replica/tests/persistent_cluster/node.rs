@@ -19,7 +19,7 @@ type Inner = Detached<Persistent<Database>, Look>;
 pub(crate) type Asked = quorate_replica::Command<i64, Look>;
 pub(crate) type Told = quorate_replica::Event<Reply, i64>;
 
-/// Each part of the applier's work takes some time, and the node hears of it later still.
+/// Each unit of the applier's work takes some time, and its result is delayed further.
 ///
 /// Clones share the applier and its database, so this machine is for random runs, not for the explorer.
 #[derive(Clone, Debug)]

@@ -8,14 +8,15 @@ pub enum Fault {
     Missing,
     /// The file ends inside this frame (it is truncated).
     Cut,
-    /// All bytes of the frame's header are zero: the space was never written, or the data never reached the disk.
+    /// All bytes of the frame's header are zero: the space was never written, or the data never reached the
+    /// disk.
     Blank,
     /// The header's checksum is wrong.
     Header,
     /// The body's checksum is wrong.
     Body,
-    /// A valid frame of this file, but not the next one: it was written to the wrong place, or an earlier one is
-    /// missing.
+    /// A valid frame of this file, but not the next one: it was written to the wrong place, or an earlier one
+    /// is missing.
     Sequence {
         /// The frame's sequence number.
         found: u64,

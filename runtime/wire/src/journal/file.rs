@@ -94,8 +94,8 @@ impl Header {
     }
 }
 
-/// Whether the file holds only zeros or the start of a header. A short file that starts differently belongs to another
-/// program, and must not be mistaken for an empty journal.
+/// Whether the file holds only zeros or the start of a header. A short file that starts differently belongs
+/// to another program, and must not be mistaken for an empty journal.
 fn is_unused(file: &[u8]) -> bool {
     let begun = file.len() < HEADER_BYTES && file.iter().zip(&MAGIC).all(|(found, magic)| found == magic);
     begun || file.iter().all(|&byte| byte == 0)

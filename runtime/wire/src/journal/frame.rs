@@ -18,8 +18,8 @@ pub struct Frame {
     pub offset: u64,
     /// Its sequence number.
     pub sequence: u64,
-    /// The highest sequence number known to be synced when the frame was written; 0 for none. Always lower than
-    /// `sequence`.
+    /// The highest sequence number known to be synced when the frame was written; 0 for none. Always lower
+    /// than `sequence`.
     pub synced: u64,
     /// Its body: a slice of the file's bytes, which it keeps in memory.
     pub body: Bytes,

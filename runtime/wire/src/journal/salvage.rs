@@ -14,8 +14,8 @@ use crate::checksum::Checksum;
 /// from a corrupt journal. The frames are valid, but some may be missing between them: do not recover a state
 /// machine from them without checking.
 ///
-/// The cost is linear in the bytes searched: a checksum of 24 bytes wherever a header is possible, and of a body only
-/// after a valid header.
+/// The cost is linear in the bytes searched: a checksum of 24 bytes wherever a header is possible, and of a
+/// body only after a valid header.
 #[derive(Clone, Debug)]
 pub struct Salvage {
     file: Bytes,
@@ -24,7 +24,8 @@ pub struct Salvage {
 }
 
 impl Salvage {
-    /// Searches `file` from `offset` on for frames written under `header`. The file need not contain that header.
+    /// Searches `file` from `offset` on for frames written under `header`. The file need not contain that
+    /// header.
     pub fn new(file: Bytes, header: &Header, offset: u64) -> Self {
         let at = usize::try_from(offset).unwrap_or(usize::MAX);
         Self { file, checksum: header.checksum(), at }

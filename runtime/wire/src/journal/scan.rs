@@ -30,8 +30,8 @@ pub struct End {
     pub sequence_next: u64,
     /// The length of the valid part, in bytes from the start of the file.
     pub valid_length: u64,
-    /// The bytes after the valid part, if any. Truncate the file to `valid_length` and sync it *before* you act on its
-    /// frames.
+    /// The bytes after the valid part, if any. Truncate the file to `valid_length` and sync it *before* you
+    /// act on its frames.
     pub torn: Option<Torn>,
 }
 
@@ -50,8 +50,8 @@ impl Scan {
     /// Starts to read `file`. `None` if it holds only an incomplete header or only zeros, after a crash
     /// before anything was synced. Recreate the file in that case.
     ///
-    /// `synced_floor` is the highest sequence number that the caller knows to be synced, from a later file or a marker.
-    /// A file that ends before it is corrupt.
+    /// `synced_floor` is the highest sequence number that the caller knows to be synced, from a later file or
+    /// a marker. A file that ends before it is corrupt.
     ///
     /// # Errors
     /// [`JournalError::NotAJournal`], [`JournalError::Version`] or [`JournalError::BadHeader`].

@@ -22,8 +22,9 @@ pub struct Writer {
 impl Writer {
     /// A writer for a file that holds nothing but `header`.
     ///
-    /// `synced` is the highest sequence number known to be synced in earlier files: `header.first() - 1` if the caller
-    /// syncs each file before it starts the next, 0 if it knows of none. `body_bytes_max` limits the size of a body.
+    /// `synced` is the highest sequence number known to be synced in earlier files: `header.first() - 1` if
+    /// the caller syncs each file before it starts the next, 0 if it knows of none. `body_bytes_max` limits
+    /// the size of a body.
     pub fn new(header: &Header, synced: u64, body_bytes_max: u32) -> Self {
         Self::at(header, header.first(), synced, body_bytes_max)
     }
