@@ -156,14 +156,14 @@ fn what_cannot_be_done_is_told_with_its_line() {
     let twice = lists.list("twice.txt", "a\nb\na\n");
     refused(&["place", &twice, "key"], "line 3: the node \"a\" is in line 1 already");
     let zero = lists.list("zero.toml", "[[node]]\nname = \"a\"\nweight = 0\n");
-    refused(&["place", &zero, "key"], "line 3: a weight is at least 1");
+    refused(&["place", &zero, "key"], "line 3: a weight must be at least 1");
     let list = lists.list("two.txt", "a weight=2\nb\n");
     refused(&["place", &list, "key", "--by", "anchor"], "this table takes nodes of weight 1 only");
     refused(&["place", &list, "key", "--by", "maglev", "--size", "8"], "8");
     refused(&["place", &list, "key", "--even", "0"], "the node \"a\" has no failure domain at level 0");
-    refused(&["place", &list, "key", "--copies", "0"], "a rule asks for one copy at least");
+    refused(&["place", &list, "key", "--copies", "0"], "the replication factor must be at least 1");
     refused(&["place", &list, "key", "--down", "c"], "--down c: there is no node of that name");
-    refused(&["plan", &list, &list, "--per-node", "0"], "--per-node: a limit of 0 lets nothing move");
+    refused(&["plan", &list, &list, "--per-node", "0"], "--per-node: a move limit must not be 0");
     let empty = lists.list("empty.txt", "# nobody\n");
     refused(&["place", &empty, "key"], "there are no nodes");
     refused(&["place", "no-such-list", "key"], "no-such-list: ");

@@ -17,26 +17,28 @@ use crate::{
     place::{AddError, AddReason, Elastic, Place, UnknownNode, WeightError},
 };
 
-/// A table from which any node can be removed at any time. Its keys spread evenly over the other nodes, and no other key moves.
-/// The next node that is added takes its place and its keys.
+/// AnchorHash: consistent hashing in which any node can be removed at any time. Its keys spread evenly over
+/// the other nodes, and no other key moves. The next node that is added takes its place and its keys.
 ///
-/// Each node occupies a numbered bucket. A hash that falls on a removed bucket is hashed again, to one of the buckets that
-/// remained after that removal (section 3 of the paper). A lookup therefore needs about `ln(buckets / nodes)` further hashes
-/// on average, and none if nothing is removed. By default [`jump_back`] selects the first bucket, and the number of buckets is
-/// unlimited. With a capacity ([`Anchor::reserving`]) a single multiplication selects it, as in the paper, and unused capacity
-/// counts as removed.
+/// Each node occupies a numbered bucket. A hash that falls on a removed bucket is hashed again, to one of the
+/// buckets that remained after that removal (section 3 of the paper). A lookup therefore needs about
+/// `ln(buckets / nodes)` rehashes on average, and none if nothing is removed. By default [`jump_back`]
+/// selects the first bucket, and the number of buckets is unlimited. With a capacity ([`Anchor::reserving`])
+/// a single multiplication selects it, as in the paper, and unused capacity counts as removed.
 ///
-/// - **Choose it** if nodes fail or leave in any order and all have the same weight. With different weights use
-///   [`Hrw`](crate::Hrw) or [`Maglev`](crate::Maglev).
+/// - **Choose it** if nodes fail or leave in any order and all have the same weight. With different weights
+///   use [`Hrw`](crate::Hrw) or [`Maglev`](crate::Maglev).
 /// - **Balance** is that of random placement. **Disruption** is the exact minimum for every change.
-/// - **Memory** is 16 bytes per bucket, 4 more per removed bucket, and 4 per node, besides the nodes.
-/// - **A lookup** takes constant time while few nodes are removed. An attacker who chooses the order of removals cannot make it
-///   slower than `ln(buckets / nodes)` further hashes, each with a search in `log₂(buckets)` steps: see [`Anchor::steps`].
+/// - **Memory** is 16 bytes per bucket, 4 more per removed bucket, and 4 per node, plus the list of nodes.
+/// - **A lookup** takes constant time while few nodes are removed. An attacker who chooses the order of
+///   removals cannot make it slower than `ln(buckets / nodes)` rehashes, each with a search in
+///   `log₂(buckets)` steps: see [`Anchor::steps`].
 ///
-/// The placement depends on the table's history: a new node takes the bucket that was removed last, or else a new bucket at the
-/// end. Two tables are equal if the same nodes were added and removed in the same order, or if one was deserialized from the
-/// other. Adding a node directly after removing it undoes the removal (except that it gets the lowest free index). If most
-/// nodes have left for good, a new table of the remaining ones is faster, but places most keys elsewhere.
+/// The placement depends on the table's history: a new node takes the bucket that was removed last, or else a
+/// new bucket at the end. Two tables are equal if the same nodes were added and removed in the same order, or
+/// if one was deserialized from the other. Adding a node directly after removing it reverts the removal
+/// (except that it gets the lowest free index). If most nodes have left permanently, a new table of the
+/// remaining ones is faster, but remaps most keys.
 ///
 /// ```
 /// use quorate_hashring::Anchor;
@@ -55,6 +57,7 @@ use crate::{
 /// assert_eq!(table, whole);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias = "AnchorHash")]
 #[derive(Clone, PartialEq, Eq)]
 pub struct Anchor {
     hashing: Hashing,
@@ -63,8 +66,8 @@ pub struct Anchor {
     capacity: Option<u32>,
     /// A and K of the paper, interleaved for the lookup.
     buckets: Vec<Bucket>,
-    /// W of the paper: the bucket at each position. The first positions, one per node, are in use. The rest is left over from
-    /// removals and serves to undo them.
+    /// W of the paper: the bucket at each position. The first positions, one per node, are in use. The rest
+    /// is left over from removals and serves to undo them.
     order: Vec<u32>,
     /// L of the paper: the position of each bucket, or its last position.
     positions: Vec<u32>,
@@ -75,7 +78,7 @@ pub struct Anchor {
     of_node: Vec<u32>,
 }
 
-/// Without the lookup table.
+/// Omits the lookup table.
 impl fmt::Debug for Anchor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Anchor")
@@ -124,13 +127,13 @@ impl Anchor {
 
     /// An empty table for at most `capacity` nodes.
     ///
-    /// A full table is fastest: a lookup takes one multiplication and one read. Unused capacity takes no memory, but each
-    /// doubling of the capacity adds 0.7 further hashes to the average lookup.
+    /// A full table is fastest: a lookup takes one multiplication and one read. Unused capacity takes no
+    /// memory, but each doubling of the capacity adds 0.7 rehashes to the average lookup.
     pub fn reserving(hashing: Hashing, capacity: u32) -> Self {
         Self::of_capacity(hashing, Some(capacity))
     }
 
-    /// The same table with other nodes and no history: buckets are assigned in the order of the node indexes.
+    /// Replaces the nodes and clears the history. Buckets are assigned in the order of the node indexes.
     ///
     /// # Errors
     ///
@@ -151,7 +154,7 @@ impl Anchor {
         Ok(table)
     }
 
-    /// How keys and nodes are hashed.
+    /// The hash function for keys and nodes.
     pub const fn hashing(&self) -> &Hashing {
         &self.hashing
     }
@@ -166,8 +169,8 @@ impl Anchor {
         self.buckets.len()
     }
 
-    /// The number of table entries that a lookup of this hash reads. Shows whether removals have made lookups slow. (Finding the
-    /// list of a position in a tree is not counted.)
+    /// The number of table entries that a lookup of this hash reads, not counting the search for a chain's
+    /// list. Use it to check whether removals have made lookups slow.
     pub fn steps(&self, hash: KeyHash) -> usize {
         let mut steps = 0;
         self.walk(hash, || steps += 1);
@@ -177,7 +180,8 @@ impl Anchor {
     /// The lookup (algorithm 1 of the paper). Calls `read` for each entry that it reads.
     #[inline]
     fn walk(&self, hash: KeyHash, mut read: impl FnMut()) -> Option<NodeIx> {
-        // An empty table may still have buckets. The last removed one has `left == 0`, which looks like a bucket in use.
+        // An empty table may still have buckets. The last removed one has `left == 0`, which looks like a
+        // bucket in use.
         if self.removed.len() == self.buckets.len() {
             return None;
         }
@@ -206,8 +210,8 @@ impl Anchor {
         let count = u32::try_from(self.buckets.len()).ok()?;
         let Some(capacity) = self.capacity else { return jump_back(hash, count) };
         let mut bucket = hash.scaled(capacity);
-        // Buckets that have never been used count as removed, the last one first. So bucket `n` left `n` buckets, in their
-        // initial order.
+        // Buckets that have never been used count as removed, the last one first. So `n` buckets remained
+        // after the removal of bucket `n`, in their initial order.
         while bucket >= count {
             read();
             bucket = rehash(hash, bucket).scaled(bucket);
@@ -215,7 +219,7 @@ impl Anchor {
         Some(bucket)
     }
 
-    /// The bucket that held a position when the removal of another bucket left `left`.
+    /// The bucket that held `position` when `left` buckets remained.
     #[inline]
     fn holder(&self, position: u32, left: u32, mut read: impl FnMut()) -> Option<Numbered> {
         let mut holder = self.entry(position)?;
@@ -241,7 +245,7 @@ impl Anchor {
         self.buckets.get(number as usize).map(|&entry| Numbered { number, entry })
     }
 
-    /// All removed buckets that held a position, the first removed first.
+    /// All removed buckets that held a position, in the order of removal.
     fn lost(&self, position: u32) -> impl Iterator<Item = Held> {
         let is_lost = |number: &u32| self.entry(*number).is_some_and(|bucket| bucket.entry.left != 0);
         let held = move |number: u32| Some(Held { bucket: number, left: self.entry(number)?.entry.left });
@@ -257,10 +261,10 @@ impl Anchor {
     fn take_out(&mut self, bucket: u32) -> Option<()> {
         let left = u32::try_from(self.buckets.len() - self.removed.len()).ok()?.checked_sub(1)?;
         let position = *self.positions.get(bucket as usize)?;
-        let heir = *self.order.get(left as usize)?;
-        *self.order.get_mut(position as usize)? = heir;
-        *self.positions.get_mut(heir as usize)? = position;
-        *self.buckets.get_mut(bucket as usize)? = Bucket { left, link: heir };
+        let successor = *self.order.get(left as usize)?;
+        *self.order.get_mut(position as usize)? = successor;
+        *self.positions.get_mut(successor as usize)? = position;
+        *self.buckets.get_mut(bucket as usize)? = Bucket { left, link: successor };
         self.removed.push(bucket);
         let mut chains = core::mem::take(&mut self.chains);
         chains.lose(position, Held { bucket, left }, self.lost(position));
@@ -273,8 +277,8 @@ impl Anchor {
         let bucket = self.removed.pop()?;
         let used = self.buckets.len() - self.removed.len() - 1;
         let position = *self.positions.get(bucket as usize)?;
-        let heir = *self.order.get(used)?;
-        *self.positions.get_mut(heir as usize)? = u32::try_from(used).ok()?;
+        let successor = *self.order.get(used)?;
+        *self.positions.get_mut(successor as usize)? = u32::try_from(used).ok()?;
         *self.order.get_mut(position as usize)? = bucket;
         *self.positions.get_mut(bucket as usize)? = position;
         *self.buckets.get_mut(bucket as usize)? = Bucket::of(node);
@@ -315,8 +319,8 @@ struct Numbered {
     entry: Bucket,
 }
 
-/// The hash that selects another bucket after a removed one. It must be independent of [`KeyHash::salted`] and [`jump_back`];
-/// otherwise keys of removed buckets would not spread randomly.
+/// The hash that selects another bucket after a removed one. It must be independent of [`KeyHash::salted`]
+/// and [`jump_back`]; otherwise keys of removed buckets would not spread randomly.
 const fn rehash(hash: KeyHash, bucket: u32) -> KeyHash {
     /// The fraction of the square root of 2, an odd number.
     const STEP: u64 = 0x6a09_e667_f3bc_c909;

@@ -1,4 +1,4 @@
-//! Bounded loads: no node gets much more than its share, whatever the keys are.
+//! Consistent hashing with bounded loads: no node gets much more than its share, whatever the keys are.
 
 use alloc::{collections::VecDeque, vec::Vec};
 
@@ -10,11 +10,12 @@ use crate::{
     walk::Walk,
 };
 
-/// The maximum load of a node relative to its fair share, in percent: `c` of consistent hashing with bounded loads (Mirrokni,
-/// Thorup and Zadimoghaddam 2018).
+/// The maximum load of a node relative to its fair share, in percent: `c` of consistent hashing with bounded
+/// loads (Mirrokni, Thorup and Zadimoghaddam 2018).
 ///
-/// A lower factor means more even loads, but more keys that are not on their first node: about `1 / (c − 1)²` keys move
-/// with each change. 125 is a good value. At 100 every node takes exactly its share, rounded up.
+/// A lower factor means more even loads, but more keys that are not on their first node: about `1 / (c − 1)²`
+/// keys move with each change. 125 is a good value. At 100 every node takes exactly its share, rounded up.
+#[doc(alias("hash_balance_factor", "BalanceFactor"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(
     feature = "serde",
@@ -38,8 +39,9 @@ impl LoadFactor {
         self.0
     }
 
-    /// The maximum load of a node when all nodes together have `total`: its share by weight, times the factor, rounded up.
-    #[expect(clippy::cast_possible_truncation, reason = "it has been looked at")]
+    /// The maximum load of a node when all nodes together have `total`: its share by weight, times the
+    /// factor, rounded up.
+    #[expect(clippy::cast_possible_truncation, reason = "the upper half is checked first")]
     pub const fn capacity(self, total: u64, weight: Weight, weights: u64) -> u64 {
         let share = self.0 as u128 * weight.get() as u128;
         let whole = 100 * weights as u128;
@@ -74,21 +76,22 @@ impl From<LoadFactor> for u32 {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a load factor must be at least 100 percent, not {percent}")]
 pub struct LowLoadFactor {
-    /// The refused value.
+    /// The rejected value.
     pub percent: u32,
 }
 
-/// A table whose nodes have a bounded load: a key goes to the first of its preferences that has room.
+/// Consistent hashing with bounded loads: wraps a table, and sends a key to the first node in its preference
+/// list that has spare capacity. A *load* is one unit of work, such as a request or a connection.
 ///
-/// With `m` loads in the table, a node of weight `w` out of a total weight `W` accepts another load only while it has fewer
-/// than `⌈c · (m + 1) · w / W⌉`. These capacities add up to more than `m`, so there is always a node with room, and a
-/// lookup ends after all nodes at the latest. Assigned loads stay in place. After a load is released or a node is removed, some
+/// With `m` loads in the table, a node of weight `w` out of a total weight `W` accepts another load only
+/// while it has fewer than `⌈c · (m + 1) · w / W⌉`. These capacities add up to more than `m`, so some node
+/// always has spare capacity. Assigned loads stay in place. After a load is released or a node is added, some
 /// nodes may therefore be above their capacity; they accept nothing until they are below it.
 ///
-/// The table says where a *new* load goes. To find it again, remember the node, or ask the nodes in the order of
-/// [`preferences`](crate::PlaceExt::preferences). Use this table for load balancing, where any node can serve any key and the
-/// owner is only preferable, for example because of its cache. A lookup takes one extra step per full node. Memory is one
-/// number per node.
+/// The table decides where a *new* load goes. To find it again, remember the node, or query the nodes in the
+/// order of [`preferences`](crate::PlaceExt::preferences). Use this table for load balancing, where any node
+/// can serve any key and the owner is only preferable, for example because of its cache. A lookup takes one
+/// extra step per full node. Memory is one number per node.
 ///
 /// ```
 /// use quorate_hashring::{Bounded, Elastic as _, Hashing, LoadFactor, ModN, Node};
@@ -99,12 +102,13 @@ pub struct LowLoadFactor {
 /// }
 /// let mut bounded = Bounded::new(nodes, LoadFactor::percent(125)?);
 /// for _ in 0..100 {
-///     bounded.assign(b"a key that everybody wants");
+///     bounded.assign(b"a hot key");
 /// }
 /// let most = bounded.loads().map(|(_, load)| load).max();
 /// assert_eq!(most, Some(32)); // the average is 25
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("BoundedLoads", "CHBL"))]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounded<P> {
     place: P,
@@ -113,11 +117,13 @@ pub struct Bounded<P> {
     /// By index.
     loads: Vec<u64>,
     total: u64,
-    /// Removed nodes with the number of their loads that were not released, oldest first. New nodes get other indexes.
+    /// Removed nodes with the number of their loads that were not released, oldest first. New nodes get other
+    /// indexes.
     removed: VecDeque<(NodeIx, u64)>,
 }
 
-/// How many removed nodes keep their indexes. Callers need not release the loads of a removed node, so there must be a limit.
+/// How many removed nodes keep their indexes. Callers need not release the loads of a removed node, so there
+/// must be a limit.
 const REMOVED_MAX: usize = 1_024;
 
 impl<P: Place> Bounded<P> {
@@ -160,8 +166,8 @@ impl<P: Place> Bounded<P> {
         self.factor.capacity(next, node.weight(), self.weights)
     }
 
-    /// The node that a new load of this key would go to. `None` if there are no nodes, or if a table of assigned slots lists only
-    /// full nodes for the key.
+    /// The node that a new load of this key would go to. `None` if there are no nodes, or if the table is a
+    /// [`Slots`](crate::Slots) and all replicas of the key's slot are full.
     pub fn locate(&self, key: &[u8]) -> Option<NodeIx> {
         self.locate_hash(self.place.hash(key))
     }
@@ -223,10 +229,12 @@ impl<P: Elastic> Bounded<P> {
         Ok(index)
     }
 
-    /// Removes the node of that name and returns its load. Its loads are removed from the table; assign their keys again.
+    /// Removes the node with this name and returns its load. Its loads are removed from the table; assign
+    /// their keys again.
     ///
-    /// Requests that still run on it may be [released](Bounded::release) later, which changes no load: until all of them are, no
-    /// new node gets its index. At most 1,024 indexes are reserved like this; beyond that the oldest one is reused.
+    /// Requests that are still in flight on it may be [released](Bounded::release) later, which changes no
+    /// load. No new node gets its index until all of them are released. At most 1,024 indexes are reserved
+    /// like this; beyond that, the oldest one is reused.
     ///
     /// # Errors
     ///

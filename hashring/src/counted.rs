@@ -33,7 +33,7 @@ impl Counted {
         self.nodes.remove(&name).ok().map(|(_, node)| node)
     }
 
-    /// The number of nodes. There are no gaps, so this is also the span of indexes.
+    /// The number of nodes. There are no gaps, so this is also the highest index plus one.
     #[inline]
     pub(crate) fn count(&self) -> u32 {
         u32::try_from(self.nodes.span()).unwrap_or(u32::MAX)
@@ -53,7 +53,7 @@ macro_rules! counted_table {
                 Self(crate::counted::Counted::new(hashing))
             }
 
-            /// The same table with other nodes, numbered in the order of their indexes.
+            /// Replaces the nodes. They are numbered in the order of their indexes.
             ///
             /// # Errors
             ///
@@ -66,7 +66,7 @@ macro_rules! counted_table {
                 Ok(table)
             }
 
-            /// How keys are hashed.
+            /// The hash function for keys.
             pub const fn hashing(&self) -> &crate::Hashing {
                 &self.0.hashing
             }
@@ -80,7 +80,8 @@ macro_rules! counted_table {
                 self.0.push(node)
             }
 
-            /// Removes the last node. Its keys spread evenly over the others, and no others move. `None` if the table is empty.
+            /// Removes the last node. Its keys spread evenly over the others, and no others move. `None` if
+            /// the table is empty.
             pub fn pop(&mut self) -> Option<crate::Node> {
                 self.0.pop()
             }

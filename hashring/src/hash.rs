@@ -10,8 +10,8 @@ use crate::node::Node;
 
 /// The hash of a key: 64 uniformly distributed bits.
 ///
-/// Tables use the top bits of a hash. Plain numbers such as counters and addresses differ in the lowest bits, so most tables
-/// would place all of them on one node. Use [`KeyHash::mixed`] for such numbers.
+/// Tables use the top bits of a hash. Plain numbers such as counters and addresses differ in the lowest bits,
+/// so most tables would place all of them on one node. Use [`KeyHash::mixed`] for such numbers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyHash(u64);
 
@@ -21,7 +21,8 @@ impl KeyHash {
         Self(hash)
     }
 
-    /// Hashes a plain number. The function has no key: whoever chooses the numbers can choose the hashes.
+    /// Hashes a plain number. The function has no secret key, so an attacker who chooses the numbers can
+    /// choose the hashes.
     pub const fn mixed(number: u64) -> Self {
         Self(mix(number))
     }
@@ -31,7 +32,8 @@ impl KeyHash {
         self.0
     }
 
-    /// The hash for the `round`-th attempt: the original for 0, and an independent hash for every other round.
+    /// The hash for the `round`-th attempt: the original for 0, and an independent hash for every other
+    /// round.
     #[must_use]
     pub fn salted(self, round: u64) -> Self {
         if round == 0 {
@@ -40,13 +42,15 @@ impl KeyHash {
         Self(mix(self.0 ^ round.wrapping_mul(GOLDEN)))
     }
 
-    /// A number below `count`, uniform to within `count / 2⁶⁴` (Lemire 2019, section 3). Higher hashes give higher numbers.
+    /// A number below `count`, uniform to within `count / 2⁶⁴` (Lemire 2019, section 3). Higher hashes give
+    /// higher numbers.
     #[expect(clippy::cast_possible_truncation, reason = "a product's upper half is below its second factor")]
     pub const fn scaled(self, count: u32) -> u32 {
         ((self.0 as u128 * count as u128) >> 64) as u32
     }
 
-    /// The lowest hash for which [`KeyHash::scaled`] returns `number`; the highest of all hashes if `number` is out of range.
+    /// The lowest hash for which [`KeyHash::scaled`] returns `number`; the highest of all hashes if `number`
+    /// is out of range.
     #[must_use]
     pub fn first_scaled(number: u32, count: u32) -> Self {
         let first = (u128::from(number) << 64).div_ceil(u128::from(count.max(1)));
@@ -57,18 +61,19 @@ impl KeyHash {
 /// 2⁶⁴ divided by the golden ratio, made odd.
 pub(crate) const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// A bijection in which every input bit affects every output bit (Steele, Lea and Flood 2014, figure 16: variant 13 of
-/// Stafford).
+/// A bijection in which every input bit affects every output bit (Steele, Lea and Flood 2014, figure 16:
+/// variant 13 of Stafford).
 pub(crate) const fn mix(number: u64) -> u64 {
     let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     number ^ (number >> 31)
 }
 
-/// The hash function for keys and nodes. Tables must use the same one to agree.
+/// The hash function for keys and nodes. Tables place keys identically only if they use the same one.
 ///
-/// If strangers choose the keys, as in a cache, use a secret key so that they cannot choose the node as well. `Debug` hides that
-/// key; serialized tables contain it.
+/// If untrusted clients choose the keys, use a secret hash key so that they cannot choose the node as well
+/// (hash flooding). `Debug` hides that key; serialized tables contain it.
+#[doc(alias = "Hasher")]
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Hashing {
@@ -82,36 +87,39 @@ pub enum Hashing {
         /// The key, as two numbers.
         key: [u64; 2],
     },
-    /// The hash of ketama: the first four bytes of the MD5, little endian. The texts `name-0`, `name-1` and so on give four
-    /// tokens each. Like all 32-bit hashes here, it becomes the upper half of the `KeyHash`.
+    /// The hash of ketama: the first four bytes of the MD5, little endian. The texts `name-0`, `name-1` and
+    /// so on give four tokens each. Like all 32-bit hashes here, it becomes the upper half of the `KeyHash`.
     #[cfg(feature = "compat")]
     Md5,
-    /// The default of libmemcached: Bob Jenkins's one-at-a-time, 32 bits. Tokens are hashes of `name-0`, `name-1` and so on.
+    /// The default of libmemcached: Bob Jenkins's one-at-a-time, 32 bits. Tokens are hashes of `name-0`,
+    /// `name-1` and so on.
     #[cfg(feature = "compat")]
     OneAtATime,
-    /// The default of twemproxy: FNV-1a with the constants for 64 bits, truncated to 32 bits. Tokens are those of ketama, as in
-    /// twemproxy.
+    /// The default of twemproxy: FNV-1a with the constants for 64 bits, truncated to 32 bits. Tokens are
+    /// those of ketama, as in twemproxy.
     #[cfg(feature = "compat")]
     Fnv1a64,
     /// The hash of Envoy: XXH64. Tokens are hashes of `name_0`, `name_1` and so on.
+    #[doc(alias("xxHash", "XX_HASH"))]
     #[cfg(feature = "compat")]
     Xxh64 {
         /// Envoy uses 0.
         seed: u64,
     },
     /// The alternative hash of Envoy: `MurmurHash64A`. Tokens are hashes of `name_0`, `name_1` and so on.
+    #[doc(alias = "MURMUR_HASH_2")]
     #[cfg(feature = "compat")]
     Murmur2 {
         /// Envoy uses `0xc70f6907`.
         seed: u64,
     },
-    /// The slot of Redis Cluster, 14 bits, as the top bits of the hash. Honours hash tags. Redis Cluster has no tokens, so these
-    /// are the tokens of [`Hashing::default`].
+    /// The slot of Redis Cluster, 14 bits, as the top bits of the hash. Honours hash tags. Redis Cluster has
+    /// no tokens, so these are the tokens of [`Hashing::default`].
     #[cfg(feature = "compat")]
     RedisSlot,
 }
 
-/// Without the key of SipHash. The seeds of other systems' hashes are no secrets.
+/// Omits the SipHash key. The seeds of other systems' hashes are not secret.
 impl fmt::Debug for Hashing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -194,9 +202,10 @@ impl Hashing {
         })
     }
 
-    /// The `number`-th token of a node. For SipHash this hashes the length of the name in bytes (4 bytes, little endian), the
-    /// name, and `number` (4 bytes), under another key than that of keys. The length distinguishes `("node1", 1)` from
-    /// `("node", 11)`. The hashes of other systems create tokens as those systems do.
+    /// The `number`-th token of a node. For SipHash this hashes the length of the name in bytes (4 bytes,
+    /// little endian), the name, and `number` (4 bytes), with a different SipHash key than [`Hashing::key`]
+    /// uses. The length distinguishes `("node1", 1)` from `("node", 11)`. The hashes of other systems create
+    /// tokens as those systems do.
     pub fn token(&self, name: &str, number: u32) -> u64 {
         #[cfg(feature = "compat")]
         if let Some(token) = self.foreign_token(name, number) {

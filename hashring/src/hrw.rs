@@ -17,20 +17,22 @@ use crate::{
     walk::Walk,
 };
 
-/// A table that computes a score for every node and key, and places the key on the node with the highest score.
+/// Rendezvous hashing, or highest random weight (HRW): computes a score for every node, and places the key on
+/// the node with the highest score.
 ///
-/// - **Choose it** for up to a few hundred nodes: if weights differ or change, if you need replicas, or if processes must agree
-///   without a common history. The scores of a key order all nodes, so adding or removing a node changes only its own position in
-///   each key's preferences.
-/// - **A lookup** computes `n` scores, each in about a dozen instructions. Only the best node of each weight needs more: a
-///   comparison, or a logarithm. The first four preferences together take as long as a few lookups, and so do the next four;
-///   after that the rest is sorted.
-/// - **Balance** is that of random placement in proportion to the weights. **Disruption** is the exact minimum, also when a
-///   weight changes: keys move only to or from that node.
-/// - **Memory** is 12 bytes per node and 8 per distinct weight, besides the nodes.
+/// - **Choose it** for up to a few hundred nodes, if weights differ or change, if you need replicas, or if
+///   processes must agree without a common history. The scores of a key order all nodes, so adding or
+///   removing a node leaves the order of the others in each preference list unchanged.
+/// - **A lookup** computes `n` scores, each in about a dozen instructions, and at most one logarithm per
+///   distinct weight. The first eight entries of a preference list are found four at a time, each batch at
+///   the cost of a few lookups. After that, the remaining nodes are sorted.
+/// - **Balance** is that of random placement in proportion to the weights. **Disruption** is the exact
+///   minimum, even when a weight changes: keys move only to or from that node.
+/// - **Memory** is 12 bytes per node and 8 per distinct weight, plus the list of nodes.
 ///
-/// The placement depends only on the hashing and the set of nodes. Weights are compared in integers, with logarithms accurate
-/// to 1.4 · 10⁻⁹, so all platforms agree. If two nodes have the same score, the first by name wins.
+/// The placement depends only on the hash function and the set of nodes. Weights are compared in integers,
+/// with logarithms accurate to 1.4 · 10⁻⁹, so all platforms agree. If two nodes have the same score, the
+/// first by name wins.
 ///
 /// ```
 /// use quorate_hashring::{Hrw, Node, Weight};
@@ -45,20 +47,21 @@ use crate::{
 /// assert_eq!(table.node_for("user/2"), Some("middle"));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("Rendezvous", "HighestRandomWeight"))]
 #[derive(Clone, PartialEq, Eq)]
 pub struct Hrw {
     hashing: Hashing,
     nodes: Nodes,
-    /// Groups of nodes with equal weights, the heaviest first. Within a group the greatest number wins, so only the winners need
-    /// logarithms to be compared.
+    /// Groups of nodes with equal weights, the heaviest first. Within a group the greatest number wins, so
+    /// only the winners need logarithms to be compared.
     groups: Vec<Group>,
-    /// A number per node, ordered by weight and then by name, so that the first of several equal scores belongs to the first node
-    /// by name. (Nodes of different weights never have equal scores.)
+    /// A seed per node, ordered by weight and then by name, so that ties go to the first node by name. (Nodes
+    /// of different weights never have equal scores.)
     seeds: Vec<u64>,
     order: Vec<NodeIx>,
 }
 
-/// Without the seeds of the nodes, which are made with the secret key.
+/// Omits the seeds of the nodes, which are derived from the secret key.
 impl fmt::Debug for Hrw {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Hrw")
@@ -82,11 +85,11 @@ impl Hrw {
         Self { hashing, nodes: Nodes::new(), groups: vec![], seeds: vec![], order: vec![] }
     }
 
-    /// The same table with other nodes. Faster than adding them one by one.
+    /// Replaces the nodes. Faster than adding them one by one.
     ///
     /// # Errors
     ///
-    /// None: any set of nodes is valid.
+    /// Never fails: any set of nodes is valid.
     pub fn with_nodes(self, nodes: Nodes) -> Result<Self, AddError> {
         let mut table = Self { nodes, ..Self::new(self.hashing) };
         let mut order: Vec<_> = table.nodes.by_name().collect();
@@ -99,7 +102,7 @@ impl Hrw {
         Ok(table)
     }
 
-    /// How keys and nodes are hashed.
+    /// The hash function for keys and nodes.
     pub const fn hashing(&self) -> &Hashing {
         &self.hashing
     }
@@ -140,12 +143,12 @@ impl Hrw {
 
     /// The scores of all nodes, grouped by weight, with their positions.
     #[inline]
-    fn wants(&self, hash: KeyHash) -> impl Iterator<Item = (u32, impl Iterator<Item = (u64, usize)>)> {
+    fn raw_scores(&self, hash: KeyHash) -> impl Iterator<Item = (u32, impl Iterator<Item = (u64, usize)>)> {
         let mut start = 0;
         self.groups.iter().map(move |group| {
             let from = core::mem::replace(&mut start, group.end as usize);
             let seeds = self.seeds.get(from..start).unwrap_or_default();
-            (group.weight, seeds.iter().map(move |&seed| wanted(seed, hash)).zip(from..))
+            (group.weight, seeds.iter().map(move |&seed| raw_score(seed, hash)).zip(from..))
         })
     }
 
@@ -153,7 +156,7 @@ impl Hrw {
     #[inline]
     fn best(&self, hash: KeyHash) -> Option<usize> {
         // The best node of each weight.
-        let mut candidates = self.wants(hash).filter_map(|(weight, mut nodes)| {
+        let mut candidates = self.raw_scores(hash).filter_map(|(weight, mut nodes)| {
             let (mut most, mut best) = nodes.next()?;
             for (mixed, place) in nodes {
                 if mixed > most {
@@ -178,15 +181,16 @@ impl Hrw {
         Some(best)
     }
 
-    /// The positions of the few best nodes among those that `may` admits, in order, padded with [`NOBODY`].
+    /// The positions of the `FEW` best nodes among those that `may` accepts, in order, padded with
+    /// [`NO_NODE`].
     fn few_best(&self, hash: KeyHash, may: impl Fn(usize) -> bool) -> [usize; FEW] {
-        let mut of_weights = self.wants(hash).map(|(weight, nodes)| (weight, few_of(nodes, &may)));
-        let Some((weight, first)) = of_weights.next() else { return [NOBODY; FEW] };
+        let mut of_weights = self.raw_scores(hash).map(|(weight, nodes)| (weight, few_of(nodes, &may)));
+        let Some((weight, first)) = of_weights.next() else { return [NO_NODE; FEW] };
         let Some(second) = of_weights.next() else { return first.map(|(_, place)| place) };
-        let mut best = [(Score::NONE, NOBODY); FEW];
+        let mut best = [(Score::NONE, NO_NODE); FEW];
         for (weight, few) in [(weight, first), second].into_iter().chain(of_weights) {
             for (mixed, place) in few {
-                if place == NOBODY || best[FEW - 1].0.surely_beats(mixed, weight) {
+                if place == NO_NODE || best[FEW - 1].0.surely_beats(mixed, weight) {
                     break;
                 }
                 insert(&mut best, (Score::new(mixed, weight), place));
@@ -196,20 +200,21 @@ impl Hrw {
     }
 
     fn scores(&self, hash: KeyHash) -> impl Iterator<Item = Score> {
-        self.wants(hash).flat_map(|(weight, nodes)| nodes.map(move |(mixed, _)| Score::new(mixed, weight)))
+        self.raw_scores(hash)
+            .flat_map(|(weight, nodes)| nodes.map(move |(mixed, _)| Score::new(mixed, weight)))
     }
 }
 
-/// Number of preferences to find at once.
+/// The number of preferences to find in one pass.
 const FEW: usize = Walk::FEW;
 
 /// Marks an unused entry.
-const NOBODY: usize = usize::MAX;
+const NO_NODE: usize = usize::MAX;
 
-/// The few greatest scores with their positions, in descending order, among those that `may` admits. (A score of 0 is never
-/// included; that node is found when the rest is sorted.)
+/// The `FEW` greatest scores with their positions, in descending order, among those that `may` accepts. (A
+/// score of 0 is never included; that node is found when the rest is sorted.)
 fn few_of(nodes: impl Iterator<Item = (u64, usize)>, may: impl Fn(usize) -> bool) -> [(u64, usize); FEW] {
-    let mut few = [(0, NOBODY); FEW];
+    let mut few = [(0, NO_NODE); FEW];
     for (mixed, place) in nodes {
         if mixed > few[FEW - 1].0 && may(place) {
             insert(&mut few, (mixed, place));
@@ -231,7 +236,7 @@ fn insert<S: Ord + Copy>(few: &mut [(S, usize); FEW], mut falling: (S, usize)) {
 
 /// The score of a node for a hash, before its weight is applied.
 #[inline]
-fn wanted(seed: u64, hash: KeyHash) -> u64 {
+fn raw_score(seed: u64, hash: KeyHash) -> u64 {
     mix(seed ^ hash.get())
 }
 
@@ -259,8 +264,8 @@ impl Place for Hrw {
 
     /// The node with the next lower score.
     fn follow(&self, hash: KeyHash, walk: &mut Walk) -> Option<NodeIx> {
-        /// Number of preferences that are searched for a few at a time. Beyond that it is cheaper to sort the rest, which
-        /// allocates.
+        /// The number of preferences that are found in batches. Beyond that it is cheaper to sort the rest,
+        /// which allocates.
         const SEARCHED: usize = 2 * FEW;
         if walk.len() >= self.nodes.len() {
             return None;

@@ -2,14 +2,15 @@
 
 use crate::{counted::counted_table, hash::KeyHash};
 
-/// The bucket of a hash, a number below `buckets`; `None` if `buckets` is 0.
+/// Jump consistent hash: the bucket of a hash, a number below `buckets`; `None` if `buckets` is 0.
 ///
-/// This is the function in figure 1 of the paper, bit for bit. (Guava rounds once where the paper rounds twice, so a few of
-/// very many keys in very many buckets differ by one.) The hash need not be mixed, because the function has its own random
-/// generator.
+/// This is the function in figure 1 of the paper (Lamping and Veach 2014), bit for bit. Guava rounds once
+/// where the paper rounds twice, so with very many buckets it differs by one for rare keys. The hash need not
+/// be mixed, because the function has its own random generator.
 ///
-/// It takes `ln buckets` steps on average, each with a floating-point division. [`jump_back`](crate::jump_back) is faster but
-/// gives other values. The generator has 31 bits, so buckets are equally likely only if there are far fewer than 2³¹.
+/// It takes `ln buckets` steps on average, each with a floating-point division.
+/// [`jump_back`](crate::jump_back) is faster but gives other values. The generator has 31 bits, so buckets
+/// are equally likely only if there are far fewer than 2³¹.
 ///
 /// ```
 /// use quorate_hashring::{KeyHash, jump};
@@ -22,7 +23,7 @@ use crate::{counted::counted_table, hash::KeyHash};
     clippy::cast_possible_truncation,
     clippy::cast_possible_wrap,
     clippy::cast_sign_loss,
-    reason = "the paper rounds there; nothing is negative, and a float of 2⁶³ comes out one less, which ends the walk"
+    reason = "rounds as the paper does; nothing is negative, and 2⁶³ saturates, which ends the loop"
 )]
 pub fn jump(hash: KeyHash, buckets: u32) -> Option<u32> {
     /// The multiplier of the paper's generator.
@@ -44,15 +45,16 @@ pub fn jump(hash: KeyHash, buckets: u32) -> Option<u32> {
 }
 
 counted_table! {
-    /// A table over [`jump`]: nodes are numbered in the order in which they were pushed.
+    /// Jump consistent hashing: a table over [`jump`]. Nodes are numbered in the order in which they were
+    /// pushed.
     ///
-    /// Nodes can be added and removed only at the end. Removing one in the middle would renumber all nodes after it and move
-    /// nearly all of their keys. For this reason the table is not [`Elastic`](crate::Elastic); use [`Anchor`](crate::Anchor) if
-    /// any node may leave.
+    /// Nodes can be added and removed only at the end. Removing one in the middle would renumber all nodes
+    /// after it and move nearly all of their keys. For this reason the table is not
+    /// [`Elastic`](crate::Elastic); use [`Anchor`](crate::Anchor) if any node may leave.
     ///
-    /// Balance is that of random placement, disruption is the minimum, and a lookup takes `ln n` steps. The table needs no
-    /// memory besides the nodes. All nodes have the same weight. Choose it for compatibility with other implementations;
-    /// otherwise use [`JumpBack`](crate::JumpBack).
+    /// Balance is that of random placement, disruption is the minimum, and a lookup takes `ln n` steps. The
+    /// table needs no memory other than the nodes. All nodes have the same weight. Choose it for
+    /// compatibility with other implementations; otherwise use [`JumpBack`](crate::JumpBack).
     ///
     /// ```
     /// use quorate_hashring::{Hashing, Jump, KeyHash, Node, Place as _};
@@ -65,5 +67,6 @@ counted_table! {
     /// assert_eq!(owner.map(Node::name), Some("two"));
     /// # Ok::<(), quorate_hashring::AddError>(())
     /// ```
+    #[doc(alias = "JumpHash")]
     Jump by jump
 }

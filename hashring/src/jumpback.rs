@@ -5,10 +5,11 @@ use crate::{
     hash::{GOLDEN, KeyHash, mix},
 };
 
-/// The bucket of a hash, a number below `buckets`; `None` if `buckets` is 0.
+/// JumpBackHash (Ertl 2024): the bucket of a hash, a number below `buckets`; `None` if `buckets` is 0.
 ///
-/// This is the paper's function over the generator SplitMix64, bit for bit. It takes constant time: one or two draws, and a
-/// third with a probability of at most 1/8. It uses only integers, and no unpredictable branch.
+/// This is the paper's function over the generator SplitMix64, bit for bit. It takes constant time: one or
+/// two draws, and a third with a probability of at most 1/8. It uses only integers, and no unpredictable
+/// branch.
 ///
 /// ```
 /// use quorate_hashring::{KeyHash, jump_back};
@@ -21,16 +22,17 @@ pub fn jump_back(hash: KeyHash, buckets: u32) -> Option<u32> {
     if buckets <= 1 {
         return if buckets == 1 { Some(0) } else { None };
     }
-    // Buckets form octaves: 1, 2 to 3, 4 to 7, and so on. The paper visits the octaves whose bit is set, the highest first, and
-    // draws again if a bucket is out of range. Only the highest octave can contain buckets that are out of range. So the paper's
-    // nested loops reduce to one attempt in the highest octave, followed by one bucket of the next octave whose bit is set.
+    // Buckets form octaves: 1, 2 to 3, 4 to 7, and so on. The paper visits the octaves whose bit is set, the
+    // highest first, and draws again if a bucket is out of range. Only the highest octave can contain buckets
+    // that are out of range. So the paper's nested loops reduce to one attempt in the highest octave,
+    // followed by one bucket of the next octave whose bit is set.
     let mask = u32::MAX >> (buckets - 1).leading_zeros();
     let highest = mask ^ (mask >> 1);
     let first = draw(hash, 1);
     let bits = (upper(first) ^ lower(first)) & mask;
     let mut bucket = in_octave(first, bits);
-    // If more than three eighths of the highest octave are in range, this branch is mostly taken. Otherwise it is unpredictable,
-    // and computing the other case too is faster than a mispredicted branch.
+    // If more than three eighths of the highest octave are in range, this branch is mostly taken. Otherwise
+    // it is unpredictable, and computing the other case too is faster than a mispredicted branch.
     if buckets - highest > highest / 2 - highest / 8 && bucket < buckets {
         return Some(bucket);
     }
@@ -44,8 +46,8 @@ pub fn jump_back(hash: KeyHash, buckets: u32) -> Option<u32> {
     Some(select(bucket >= highest, bucket, in_octave(first, bits & !highest)))
 }
 
-/// The bucket in the highest octave whose bit is set, or 0 if none is. As in the paper, it comes from the upper half of the
-/// draw if an odd number of bits is set, and from the lower half otherwise.
+/// The bucket in the highest octave whose bit is set, or 0 if none is. As in the paper, it comes from the
+/// upper half of the draw if an odd number of bits is set, and from the lower half otherwise.
 const fn in_octave(draw: u64, bits: u32) -> u32 {
     let octave = 1 << (bits | 1).ilog2();
     let half = lower(draw >> ((bits.count_ones() & 1) << 5));
@@ -57,7 +59,8 @@ const fn select(is_first: bool, first: u32, second: u32) -> u32 {
     second ^ ((first ^ second) & (is_first as u32).wrapping_neg())
 }
 
-/// The first half of a draw, from the third draw on, that is below `buckets`. Each half fails with a probability below 1/2.
+/// The first half of a draw, from the third draw on, that is below `buckets`. Each half fails with a
+/// probability below 1/2.
 #[cold]
 fn redraw(hash: KeyHash, buckets: u32, mask: u32) -> u32 {
     /// An upper bound for the loop. The chance that it is reached is 2⁻²⁵².
@@ -74,7 +77,7 @@ const fn draw(hash: KeyHash, number: u64) -> u64 {
     mix(hash.get().wrapping_add(number.wrapping_mul(GOLDEN)))
 }
 
-#[expect(clippy::cast_possible_truncation, reason = "that is the point")]
+#[expect(clippy::cast_possible_truncation, reason = "takes the lower half")]
 const fn lower(draw: u64) -> u32 {
     draw as u32
 }
@@ -84,13 +87,15 @@ const fn upper(draw: u64) -> u32 {
 }
 
 counted_table! {
-    /// A table over [`jump_back`]: nodes are numbered in the order in which they were pushed.
+    /// Jump hashing in constant time: a table over [`jump_back`]. Nodes are numbered in the order in which
+    /// they were pushed.
     ///
-    /// Nodes can be added and removed only at the end; [`Jump`](crate::Jump) explains why. If any node may leave, use
-    /// [`Anchor`](crate::Anchor), which extends this function.
+    /// Nodes can be added and removed only at the end; [`Jump`](crate::Jump) explains why. If any node may
+    /// leave, use [`Anchor`](crate::Anchor), which extends this function.
     ///
-    /// Balance is that of random placement, disruption is the minimum, and a lookup takes constant time. The table needs no
-    /// memory besides the nodes. All nodes have the same weight. Choose it for numbered shards.
+    /// Balance is that of random placement, disruption is the minimum, and a lookup takes constant time. The
+    /// table needs no memory other than the nodes. All nodes have the same weight. Choose it for numbered
+    /// shards.
     ///
     /// ```
     /// use quorate_hashring::{Hashing, JumpBack, KeyHash, Node, Place as _};
@@ -103,5 +108,6 @@ counted_table! {
     /// assert_eq!(owner.map(Node::name), Some("two"));
     /// # Ok::<(), quorate_hashring::AddError>(())
     /// ```
+    #[doc(alias = "JumpBackHash")]
     JumpBack by jump_back
 }

@@ -1,4 +1,4 @@
-//! Maglev hashing (Eisenbud and others 2016, section 3.4): a table of slots with a lookup of one read.
+//! Maglev hashing (Eisenbud et al. 2016, section 3.4): a table of slots with a lookup of one read.
 
 mod fill;
 mod size;
@@ -6,7 +6,7 @@ mod size;
 use alloc::{boxed::Box, vec::Vec};
 use core::fmt;
 
-use self::fill::{Wish, fill};
+use self::fill::{Permutation, fill};
 pub use self::size::{MaglevSize, MaglevSizeError};
 use crate::{
     hash::{Hashing, KeyHash},
@@ -15,19 +15,23 @@ use crate::{
     place::{AddError, AddReason, Elastic, Place, UnknownNode, WeightError, WeightReason},
 };
 
-/// A table of many slots. Each node has its own permutation of the slots, and the nodes take turns in taking the next free one.
+/// Maglev hashing: a lookup table of many slots. Each node has its own permutation of the slots, and the
+/// nodes take turns claiming their next free one.
 ///
-/// - **Choose it** to spread load over machines that keep little state per key, such as connection balancers and caches in front
-///   of other caches. Nodes may have weights. If every needless move is expensive, use [`Anchor`](crate::Anchor) or
-///   [`Hrw`](crate::Hrw).
-/// - **A lookup** takes a multiplication and a read, whatever the nodes and weights. **Memory** is 2 bytes per slot, or 4 with
-///   more than 65,536 nodes. Each change of a node rebuilds the table in about `slots · ln slots` steps.
-/// - **Balance**: nodes of equal weight have the same number of slots to within one. Every node has at least one slot. With a
-///   hundred slots per node, the shares of weighted nodes are accurate to one slot plus one percent.
-/// - **Disruption** is above the minimum. Besides the keys that have to move, some slots move between nodes that stay: a few in a
-///   thousand, with a hundred slots per node.
+/// - **Choose it** to spread load over servers that keep little state per key, as in load balancers and
+///   caches in front of other caches. Nodes may have weights. If every unnecessary move is expensive, use
+///   [`Anchor`](crate::Anchor) or [`Hrw`](crate::Hrw).
+/// - **A lookup** takes a multiplication and a read, whatever the nodes and weights. **Memory** is 2 bytes
+///   per slot, or 4 with more than 65,536 nodes. Each change of a node rebuilds the table in about
+///   `slots · ln slots` steps.
+/// - **Balance**: nodes of equal weight have the same number of slots to within one. Every node has at least
+///   one slot. With a hundred slots per node, the shares of weighted nodes are accurate to one slot plus one
+///   percent.
+/// - **Disruption** is above the minimum: some slots also move between nodes that stay. With a hundred slots
+///   per node, that affects a few slots in a thousand.
 ///
-/// The placement depends only on the hashing, the size and the set of nodes, not on their order or history.
+/// The placement depends only on the hash function, the size and the set of nodes, not on their order or
+/// history.
 ///
 /// ```
 /// use quorate_hashring::{Maglev, Node, Weight};
@@ -48,7 +52,7 @@ pub struct Maglev {
     slots: Slots,
 }
 
-/// Without the lookup table.
+/// Omits the lookup table.
 impl fmt::Debug for Maglev {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Maglev")
@@ -105,15 +109,17 @@ impl Maglev {
         Self { dialect: Dialect::Native, hashing, size, nodes: Nodes::new(), slots: Slots::none() }
     }
 
-    /// An empty table with the placement of Envoy: XXH64, and remainders. Name the nodes as Envoy hashes them; by default that is
-    /// the address of the host (`127.0.0.1:80`). Weights are added as floats, as there.
+    /// An empty table that places keys like Envoy's Maglev load balancer. Name the nodes as Envoy hashes
+    /// them; by default that is the address of the host (`127.0.0.1:80`). Like Envoy, it uses XXH64, selects
+    /// slots by remainder, and adds weights as floats.
     #[cfg(feature = "compat")]
     pub fn envoy(size: MaglevSize) -> Self {
         let hashing = Hashing::Xxh64 { seed: 0 };
         Self { dialect: Dialect::Envoy, ..Self::new(hashing, size) }
     }
 
-    /// The same table with other nodes. It is filled once; adding nodes one by one would fill it each time.
+    /// Replaces the nodes. This builds the lookup table once, whereas adding nodes one by one rebuilds it
+    /// each time.
     ///
     /// # Errors
     ///
@@ -128,12 +134,12 @@ impl Maglev {
         Ok(table)
     }
 
-    /// How keys and nodes are hashed.
+    /// The hash function for keys and nodes.
     pub const fn hashing(&self) -> &Hashing {
         &self.hashing
     }
 
-    /// How many slots there are.
+    /// The number of slots.
     pub const fn size(&self) -> MaglevSize {
         self.size
     }
@@ -154,15 +160,15 @@ impl Maglev {
             return;
         }
         // Nodes take turns in the order of their names, so that the result does not depend on their indexes.
-        let wishes = self.nodes.by_name().map(|(index, node)| self.wish(index, node)).collect();
+        let permutations = self.nodes.by_name().map(|(index, node)| self.permutation(index, node)).collect();
         self.slots = Slots::new(match self.dialect {
-            Dialect::Native => fill(self.size, wishes),
+            Dialect::Native => fill(self.size, permutations),
             #[cfg(feature = "compat")]
-            Dialect::Envoy => fill::fill_as_envoy(self.size, wishes),
+            Dialect::Envoy => fill::fill_as_envoy(self.size, permutations),
         });
     }
 
-    fn wish(&self, index: NodeIx, node: &Node) -> Wish {
+    fn permutation(&self, index: NodeIx, node: &Node) -> Permutation {
         let size = self.size.get();
         let (offset, skip) = match self.dialect {
             Dialect::Native => {
@@ -176,7 +182,7 @@ impl Maglev {
                 (remainder(first, size), remainder(second, size - 1) + 1)
             }
         };
-        Wish { node: index.get(), offset, skip, weight: node.weight().get() }
+        Permutation { node: index.get(), offset, skip, weight: node.weight().get() }
     }
 }
 
@@ -223,7 +229,7 @@ impl Place for Maglev {
     }
 }
 
-/// Each change rebuilds the table, unless it sets the same weight.
+/// Each change rebuilds the lookup table. Setting an unchanged weight does not.
 impl Elastic for Maglev {
     fn add(&mut self, node: Node) -> Result<NodeIx, AddError> {
         self.add_avoiding(node, &|_| false)

@@ -11,12 +11,15 @@ use crate::{
     walk::Preferences,
 };
 
-/// Maps keys to values of your own, one per node: connection pools, addresses, channels.
+/// A consistent hash map from keys to values of your own, one per node: connection pools, addresses,
+/// channels.
 ///
-/// The map owns its table, a [`Ring`] by default, and every node of the table has exactly one value. Only the nodes decide where a
-/// key goes, so processes with different values agree. A lookup costs one array access more than in the table.
+/// The map owns its table, a [`Ring`] by default, and every node of the table has exactly one value. Only the
+/// nodes decide where a key goes, so processes with different values agree. A lookup costs one array access
+/// more than in the table.
 ///
-/// `==` also compares the nodes' indexes, which depend on the order of insertion. To ignore those, compare [`NodeMap::iter`].
+/// `==` also compares the nodes' indexes, which depend on the order of insertion. To ignore those, compare
+/// [`NodeMap::iter`].
 ///
 /// ```
 /// use std::net::SocketAddr;
@@ -56,7 +59,8 @@ impl<T> Default for NodeMap<T> {
 impl<T, P: Place> NodeMap<T, P> {
     /// A map on a table that may have nodes, such as a deserialized one. Calls `value` once for each node.
     ///
-    /// If the table is not [`Elastic`], such as [`Slots`](crate::Slots) or [`Jump`](crate::Jump), the map's nodes are fixed.
+    /// If the table is not [`Elastic`], such as [`Slots`](crate::Slots) or [`Jump`](crate::Jump), the map's
+    /// nodes are fixed.
     ///
     /// ```
     /// use quorate_hashring::{NodeMap, Ring};
@@ -91,8 +95,9 @@ impl<T, P: Place> NodeMap<T, P> {
         self.at_mut(self.locate(key.as_ref())?)
     }
 
-    /// The values of all nodes in the key's order of preference, each once, the owner first. Use `take` for replicas and `filter`
-    /// for health checks. The list is computed as you iterate. With [`Slots`](crate::Slots), it has only the key's replicas.
+    /// The values of all nodes in the key's order of preference, each once, the owner first. Use `take` for
+    /// replicas and `filter` for health checks. The list is computed as you iterate. With
+    /// [`Slots`](crate::Slots), it has only the key's replicas.
     ///
     /// ```
     /// let mut ports = quorate_hashring::NodeMap::new();
@@ -165,7 +170,8 @@ impl<T, P: Elastic> NodeMap<T, P> {
     ///
     /// # Errors
     ///
-    /// Returns the table if it has nodes, because they would have no values. Use [`NodeMap::from_fn`] for such a table.
+    /// Returns the table if it has nodes, because they would have no values. Use [`NodeMap::from_fn`] for
+    /// such a table.
     pub fn with_table(table: P) -> Result<Self, TableNotEmpty<P>> {
         if table.nodes().is_empty() {
             Ok(Self { table, values: Vec::new() })
@@ -174,7 +180,8 @@ impl<T, P: Elastic> NodeMap<T, P> {
         }
     }
 
-    /// Adds a node with its value. The node is a name, a socket address, or a [`Node`] with a weight and failure domains.
+    /// Adds a node with its value. The node is a name, a socket address, or a [`Node`] with a weight and
+    /// failure domains.
     ///
     /// ```
     /// use quorate_hashring::{AddReason, Node, NodeMap, Weight};
@@ -191,8 +198,9 @@ impl<T, P: Elastic> NodeMap<T, P> {
     ///
     /// # Errors
     ///
-    /// Returns the node and the value if the table rejects the node; the map is unchanged. Unlike in a `HashMap`, a name that is
-    /// taken is an error. To replace a value, use [`NodeMap::by_name_mut`].
+    /// Returns the node and the value if the table rejects the node; the map is unchanged. Unlike in a
+    /// `HashMap`, a name that is taken is an error. To replace a value, use [`NodeMap::by_name_mut`].
+    #[doc(alias = "add")]
     pub fn insert(&mut self, node: impl Into<Node>, value: T) -> Result<(), InsertError<T>> {
         let index = match self.table.add(node.into()) {
             Ok(index) => index,
@@ -205,8 +213,8 @@ impl<T, P: Elastic> NodeMap<T, P> {
         Ok(())
     }
 
-    /// Removes the node with this name and returns its value; `None` if there is no such node. The name of a socket address is
-    /// `address.to_string()`.
+    /// Removes the node with this name and returns its value; `None` if there is no such node. The name of a
+    /// socket address is `address.to_string()`.
     pub fn remove(&mut self, name: &str) -> Option<T> {
         let index = self.table.nodes().find(name)?;
         self.table.remove(name).ok()?;
@@ -269,7 +277,7 @@ pub struct InsertError<T> {
     pub value: T,
 }
 
-/// Without the value, so that this is an error whatever its type.
+/// Omits the value, so that this implements `Error` for any `T`.
 impl<T> fmt::Debug for InsertError<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("InsertError").field("error", &self.error).finish_non_exhaustive()

@@ -9,11 +9,12 @@ use crate::{
     place::{AddError, AddReason, Elastic, Place, UnknownNode, WeightError, WeightReason},
 };
 
-/// Places a hash on node `hash mod n`, where the `n` nodes are numbered in the order of their names.
+/// Modulo hashing: places a hash on node `hash mod n`, where the `n` nodes are numbered in the order of their
+/// names.
 ///
-/// Balance is that of random placement, memory is a list of the nodes, and a lookup is one division. But adding a node moves
-/// `n / (n + 1)` of all keys, where `1 / (n + 1)` would be enough, and removing one moves as many. Use it only if the
-/// nodes never change, or if nothing is stored on them.
+/// Balance is that of random placement, memory is a list of the nodes, and a lookup is one division. But
+/// adding a node moves `n / (n + 1)` of all keys, where `1 / (n + 1)` would be enough, and removing one moves
+/// as many. Use it only if the nodes never change, or if nothing is stored on them.
 ///
 /// ```
 /// use quorate_hashring::{Elastic as _, Hashing, KeyHash, ModN, Node, Place as _};
@@ -29,6 +30,7 @@ use crate::{
 /// assert!((7_900..8_100).contains(&moved)); // four of five
 /// # Ok::<(), quorate_hashring::AddError>(())
 /// ```
+#[doc(alias = "Modulo")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ModN {
     hashing: Hashing,
@@ -43,7 +45,7 @@ impl ModN {
         Self { hashing, nodes: Nodes::new(), order: Vec::new() }
     }
 
-    /// The same table with other nodes.
+    /// Replaces the nodes.
     ///
     /// # Errors
     ///
@@ -55,7 +57,7 @@ impl ModN {
         Ok(table)
     }
 
-    /// How keys and nodes are hashed.
+    /// The hash function for keys and nodes.
     pub const fn hashing(&self) -> &Hashing {
         &self.hashing
     }

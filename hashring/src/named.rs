@@ -1,4 +1,4 @@
-//! Names and keys: what most programs need from a table, as methods of the table itself, so that no trait has to be in scope.
+//! Inherent methods that work with names and keys, so that most programs need no trait in scope.
 
 use alloc::{
     string::{String, ToString},
@@ -33,8 +33,8 @@ macro_rules! named {
                 self.owner(key.as_ref()).map(Node::name)
             }
 
-            /// The names of the first `count` nodes for a key, each once, the owner first: where to keep copies of it. If there
-            /// are fewer nodes, all of them.
+            /// The names of the first `count` nodes in a key's preference list: distinct nodes for its
+            /// replicas, the owner first. Returns all nodes if there are fewer.
             pub fn nodes_for(&self, key: impl AsRef<[u8]>, count: usize) -> Vec<&str> {
                 let nodes = self.preferences(key.as_ref()).take(count);
                 nodes.filter_map(|index| self.nodes().get(index)).map(Node::name).collect()
@@ -52,12 +52,13 @@ macro_rules! named {
             ///
             /// # Errors
             ///
-            /// Returns the node if the table cannot take it: see [`AddReason`](crate::AddReason). Nothing has changed.
+            /// Returns the node if the table rejects it: see [`AddReason`](crate::AddReason). Nothing has
+            /// changed.
             pub fn add_node(&mut self, node: impl Into<Node>) -> Result<NodeIx, AddError> {
                 self.add(node.into())
             }
 
-            /// Removes the node of that name.
+            /// Removes the node with this name.
             ///
             /// # Errors
             ///
@@ -130,11 +131,13 @@ where
 
 /// Accepts references to some types without changing type inference.
 ///
-/// `add_node(string.as_ref())` passes a `&_`. It compiles only while `From<&str>` is the one impl that can apply to that, so a
-/// plain `From<&String>` would break it. For a `T` that is not inferred yet, the compiler prefers the trait object's own impl of
-/// `Name<()>`, whose `Accepted` is not `Yes`, and so rules out the impl above.
+/// `add_node(string.as_ref())` passes a `&_`. It compiles only while `From<&str>` is the one impl that can
+/// apply to that, so a plain `From<&String>` would break it. For a `T` that is not inferred yet, the compiler
+/// prefers the trait object's own impl of `Name<()>`, whose `Accepted` is not `Yes`, and so rules out the
+/// impl above.
 ///
-/// The next trait solver (`-Znext-solver=globally`) does not: there this acts like plain impls, and such a call needs `as_str()`.
+/// The next trait solver (`-Znext-solver=globally`) does not: there this acts like plain impls, and such a
+/// call needs `as_str()`.
 mod sealed {
     use super::{Arc, SocketAddr, String};
 

@@ -1,4 +1,4 @@
-//! Nodes: what keys are placed on.
+//! Nodes and their weights.
 
 use alloc::sync::Arc;
 use core::num::NonZeroU32;
@@ -25,14 +25,16 @@ impl Node {
         Self { name: name.into(), weight: Weight::ONE, path: Arc::default() }
     }
 
-    /// The same node with another weight.
+    /// Sets the weight.
+    #[doc(alias = "with_weight")]
     #[must_use]
     pub fn weighing(mut self, weight: Weight) -> Self {
         self.weight = weight;
         self
     }
 
-    /// The same node in these failure domains, the widest first: for example region, zone and rack.
+    /// Sets the failure domains, the widest first: for example region, availability zone and rack.
+    #[doc(alias("zone", "rack", "locality"))]
     #[must_use]
     pub fn within<D: Into<Arc<str>>>(mut self, domains: impl IntoIterator<Item = D>) -> Self {
         self.path = domains.into_iter().map(Into::into).collect();
@@ -68,8 +70,8 @@ impl Node {
     }
 }
 
-/// The capacity of a node relative to others: a node of weight 2 gets twice the keys of one of weight 1. It is never 0. To give
-/// a node no keys, remove it.
+/// The capacity of a node relative to others: a node of weight 2 gets twice the keys of one of weight 1. It
+/// is never 0. To give a node no keys, remove it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Weight(NonZeroU32);
 
@@ -109,5 +111,5 @@ impl core::fmt::Display for Weight {
 
 /// A weight must be at least 1. To give a node no keys, remove it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a weight is at least 1; to give a node no keys, remove it")]
+#[error("a weight must be at least 1; to give a node no keys, remove it")]
 pub struct ZeroWeight;

@@ -12,8 +12,9 @@ use crate::{
     place::{AddError, AddReason, UnknownNode},
 };
 
-/// The index of a node within one table. It does not change while the node is in the table. A new node gets the lowest free
-/// index. In a [`Bounded`](crate::Bounded), the index of a removed node is not free until its loads are released.
+/// The index of a node within one table. It does not change while the node is in the table. A new node gets
+/// the lowest free index. In a [`Bounded`](crate::Bounded), the index of a removed node is not free until its
+/// loads are released.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeIx(u32);
 
@@ -100,7 +101,7 @@ impl Nodes {
         self.slots.get(index.index())?.as_ref()
     }
 
-    /// The index of the node of that name.
+    /// The index of the node with this name.
     pub fn find(&self, name: &str) -> Option<NodeIx> {
         self.by_name.get(name).copied()
     }
@@ -136,8 +137,8 @@ impl Nodes {
         self.add_avoiding(node, &|_| false)
     }
 
-    /// Adds a node at the lowest free index that is not reserved. Only few indexes may be reserved, because each one that is
-    /// skipped takes memory.
+    /// Adds a node at the lowest free index that is not reserved. Reserve only a few indexes, because each
+    /// one that is skipped takes memory.
     ///
     /// # Errors
     ///
@@ -167,7 +168,7 @@ impl Nodes {
         Ok(index)
     }
 
-    /// Removes the node of that name and frees its index.
+    /// Removes the node with this name and frees its index.
     ///
     /// # Errors
     ///
@@ -217,7 +218,7 @@ impl Nodes {
     }
 }
 
-/// The entries cannot be the nodes of a table.
+/// Why a serialized list of nodes is invalid.
 #[cfg(feature = "serde")]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum NotNodes {

@@ -9,7 +9,9 @@ use crate::{
     walk::{Preferences, Walk},
 };
 
-/// A table that maps keys to nodes. It is object-safe; [`PlaceExt`] has the methods that are not.
+/// A placement algorithm with its nodes, called a table: maps keys to nodes. It is object-safe; [`PlaceExt`]
+/// has the methods that are not.
+#[doc(alias("Placement", "ConsistentHash"))]
 pub trait Place {
     /// The nodes of the table.
     fn nodes(&self) -> &Nodes;
@@ -20,19 +22,21 @@ pub trait Place {
     /// The node of a hash. `None` exactly if there are no nodes.
     fn locate(&self, hash: KeyHash) -> Option<NodeIx>;
 
-    /// The next preference of a hash. Each node comes once, and the first is the result of [`Place::locate`]. Returns `None` at
-    /// the end: after all [`Place::nodes`], or, in tables of assigned slots, after the replicas of the slot.
+    /// The next node in the preference list of a hash. Each node comes once, and the first is the result of
+    /// [`Place::locate`]. Returns `None` after all [`Place::nodes`], or, in [`Slots`](crate::Slots), after
+    /// the replicas of the slot.
     ///
-    /// The default implementation looks up further hashes of the key and skips nodes that it has already returned. So adding or
-    /// removing a node changes a key's preferences no more than it changes single lookups. (For the first `k` of `n` nodes that
-    /// is `(k − 1) / 2n` more than the minimum, because more than `k` hashes are needed, and a new node that takes two of
-    /// them may displace two nodes. A ring and [`Hrw`](crate::Hrw) order all nodes for each key instead, and reach the minimum.)
+    /// The default implementation rehashes the key, and skips nodes that it has already returned. For the
+    /// first `k` of `n` nodes, adding a node then moves a fraction of `(k − 1) / 2n` more replicas than the
+    /// minimum: the list takes more than `k` hashes, and a new node that gets two of them may displace two
+    /// nodes. [`Ring`](crate::Ring) and [`Hrw`](crate::Hrw) rank all nodes for each key instead, and reach
+    /// the minimum.
     fn follow(&self, hash: KeyHash, walk: &mut Walk) -> Option<NodeIx> {
         walk.salted(self.nodes(), hash, |hash| self.locate(hash))
     }
 
-    /// The memory that lookups read besides the list of nodes, in bytes: tokens, tables and scores. Unused capacity does not
-    /// count.
+    /// The memory that lookups read besides the list of nodes, in bytes: tokens, tables and scores. Unused
+    /// capacity does not count.
     fn table_bytes(&self) -> usize;
 
     /// The node of a key. `None` exactly if there are no nodes.
@@ -44,7 +48,9 @@ pub trait Place {
 
 /// Methods that every [`Place`] has.
 pub trait PlaceExt: Place {
-    /// All nodes in the order of the key's preference, its owner first. Allocates from the ninth node on.
+    /// The preference list of a key: all nodes in the order of preference, its owner first. Allocates from
+    /// the ninth node on.
+    #[doc(alias = "preference_list")]
     fn preferences(&self, key: &[u8]) -> Preferences<'_, Self> {
         self.preferences_of(self.hash(key))
     }
@@ -57,7 +63,7 @@ pub trait PlaceExt: Place {
 
 impl<P: Place + ?Sized> PlaceExt for P {}
 
-/// A table to which nodes can be added, and from which they can be removed, one by one.
+/// A table that supports adding and removing any node.
 pub trait Elastic: Place {
     /// Adds a node.
     ///
@@ -66,8 +72,8 @@ pub trait Elastic: Place {
     /// Returns the node if the table cannot take it: see [`AddReason`]. Nothing has changed.
     fn add(&mut self, node: Node) -> Result<NodeIx, AddError>;
 
-    /// Adds a node at an index that is not reserved. [`Bounded`](crate::Bounded) reserves those of removed nodes whose loads may
-    /// still be released.
+    /// Adds a node at an index that is not reserved. [`Bounded`](crate::Bounded) reserves those of removed
+    /// nodes whose loads may still be released.
     ///
     /// The default ignores reservations. For a table of your own, implement it with [`Nodes::add_avoiding`].
     ///
@@ -79,14 +85,14 @@ pub trait Elastic: Place {
         self.add(node)
     }
 
-    /// Removes the node of that name.
+    /// Removes the node with this name.
     ///
     /// # Errors
     ///
     /// No node has that name; nothing has changed.
     fn remove(&mut self, name: &str) -> Result<Node, UnknownNode>;
 
-    /// Changes the weight of the node of that name and returns the old one.
+    /// Changes the weight of the node with this name and returns the old one.
     ///
     /// # Errors
     ///
@@ -98,7 +104,7 @@ pub trait Elastic: Place {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the node {:?} cannot be added: {reason}", .node.name())]
 pub struct AddError {
-    /// The refused node.
+    /// The rejected node.
     pub node: Node,
     /// The reason.
     pub reason: AddReason,
@@ -123,7 +129,7 @@ pub enum AddReason {
         /// The maximum number of nodes.
         max: u32,
     },
-    /// The table has no room for the tokens that all nodes together would have.
+    /// All nodes together would have too many tokens.
     #[error("the nodes would have {wanted} tokens; at most {max} are allowed")]
     TooManyTokens {
         /// The number of tokens that there would be.
@@ -148,7 +154,7 @@ pub struct UnknownNode;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the weight cannot be {weight}: {reason}")]
 pub struct WeightError {
-    /// The refused weight.
+    /// The rejected weight.
     pub weight: Weight,
     /// The reason.
     pub reason: WeightReason,
@@ -164,10 +170,10 @@ pub enum WeightReason {
     /// The table does not support weights.
     #[error("this table takes nodes of weight 1 only")]
     Weighted,
-    /// The node has explicitly given tokens, which a weight does not affect.
+    /// The node has explicit tokens, which a weight does not affect.
     #[error("its tokens were given explicitly, so its weight has no effect")]
     Given,
-    /// The table has no room for the tokens that all nodes together would have.
+    /// All nodes together would have too many tokens.
     #[error("the nodes would have {wanted} tokens; at most {max} are allowed")]
     TooManyTokens {
         /// The number of tokens that there would be.

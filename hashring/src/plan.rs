@@ -1,9 +1,10 @@
-//! Plans: what to move when one table replaces another, in which order, and how far that has come.
+//! Rebalancing plans: which data to migrate when one table replaces another, in which order, and with what
+//! progress.
 //!
-//! A [`Plan`] is the exact difference between two tables that consist of regions: arcs of a ring, slots, or key ranges. A
-//! [`Schedule`] groups its moves into waves, so that no node is overloaded and no region loses a copy before the replacement
-//! exists. [`Progress`] records what is done; store it, and any process can resume the plan. For tables without regions,
-//! [`moved_keys`] compares individual keys.
+//! A [`Plan`] is the exact difference between two tables that consist of regions: arcs of a ring, slots, or
+//! key ranges. A [`Schedule`] groups its moves into waves, so that no node is overloaded and no replica is
+//! dropped before its replacement exists. [`Progress`] records what is done; store it, and any process can
+//! resume the plan. For tables without regions, [`moved_keys`] compares individual keys.
 //!
 //! ```
 //! use quorate_hashring::{Node, Nodes, Plan, SlotSpec, Slots, plan::{MoveLimits, Progress, Schedule}};
@@ -18,7 +19,8 @@
 //!
 //! let limits = MoveLimits { per_source: 50, per_target: 50, ..MoveLimits::default() };
 //! let schedule = Schedule::new(&plan, limits, |_slot| 1)?;
-//! assert_eq!(schedule.waves().count(), 9); // 8 waves copy 50 slots each to `e`, and the last one drops old copies
+//! // 8 waves copy 50 slots each to `e`, and the last one drops the remaining old replicas.
+//! assert_eq!(schedule.waves().count(), 9);
 //!
 //! let mut progress = Progress::new(&plan);
 //! for step in schedule.ready(&progress)? {
@@ -54,15 +56,16 @@ pub use self::{
     schedule::{Action, MoveLimits, MoveLimitsError, Schedule, Step, Waves},
 };
 
-/// The exact difference between two tables: the regions whose copies are on other nodes than before.
+/// A rebalancing plan: the exact difference between two tables, as the regions whose replicas change nodes.
 ///
-/// Nodes are identified by name, because indexes are local to a table. Adjacent arcs with the same change are merged into one
-/// region.
+/// Nodes are identified by name, because indexes are local to a table. Adjacent arcs with the same change are
+/// merged into one region.
+#[doc(alias("Migration", "RebalancePlan"))]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan<R> {
     old: Fingerprint,
     new: Fingerprint,
-    /// The sum over all regions of extent times copies in the new table.
+    /// The sum over all regions of extent times replicas in the new table.
     all: u128,
     unavoidable: u128,
     minimum: Fraction,
@@ -112,33 +115,34 @@ impl<R: Region> Plan<R> {
         self.moves
     }
 
-    /// The fraction of all copies that has to be created.
+    /// The fraction of all replicas that has to be created.
     pub fn moved(&self) -> Fraction {
-        Fraction::new(self.made_anew(), self.all)
+        Fraction::new(self.created(), self.all)
     }
 
-    fn made_anew(&self) -> u128 {
+    fn created(&self) -> u128 {
         let made =
             |change: &Change<R>| change.region().extent().saturating_mul(change.added().count() as u128);
         self.changes.iter().map(made).fold(0, u128::saturating_add)
     }
 
-    /// The fraction of copies that would have to be created if each node had exactly its share by weight both before and after.
-    /// (For assigned slots, "before" is what the node has now.) It is half of the sum of the differences between shares. Real
-    /// tables deviate from exact shares, so a plan may move more or less than that: see [`Plan::unavoidable`].
+    /// The theoretical minimum: the fraction of replicas that would have to be created if each node had
+    /// exactly its share by weight, both before and after. It is half of the sum of the differences between
+    /// shares. For [`Slots`](crate::Slots), "before" is what the node actually has. Real tables deviate from
+    /// exact shares, so a plan may move more or less than this: see [`Plan::unavoidable`].
     ///
     /// Exact if the total weight is below 2⁶⁰.
     pub const fn minimum(&self) -> Fraction {
         self.minimum
     }
 
-    /// The fraction that has to move between any two tables in which the nodes have these loads: the sum of all increases. Never
-    /// more than [`Plan::moved`].
+    /// The fraction that has to move given the actual load of each node before and after: the sum of all
+    /// increases. Never more than [`Plan::moved`].
     pub fn unavoidable(&self) -> Fraction {
         Fraction::new(self.unavoidable, self.all)
     }
 
-    /// Whether the plan leads from the one table to the other.
+    /// Whether the plan leads from the table `old` to the table `new`.
     pub fn is_between(&self, old: Fingerprint, new: Fingerprint) -> bool {
         self.old == old && self.new == new
     }

@@ -1,4 +1,4 @@
-//! Key ranges: a map that covers all keys, and decisions where to split it by load.
+//! Range partitioning: a map that covers all keys, and load-based splitting.
 
 mod edit;
 mod finder;
@@ -19,12 +19,13 @@ pub use self::{
     load::{Decision, LoadSplit, Touched},
 };
 
-/// Divides all keys into ranges and assigns a value to each range, such as its nodes.
+/// Range partitioning: divides the key space into ranges and assigns a value to each range, such as its
+/// nodes.
 ///
-/// Choose it if keys are read in order, or if some keys are much larger or hotter than others: you can split and merge ranges
-/// according to load, which is impossible with hashes. The ranges always cover all keys, so a lookup always finds one. Each
-/// range has a unique id that is never reused, and an epoch; a change that names an old epoch is refused. CockroachDB, TiKV,
-/// Bigtable and Slicer place keys this way.
+/// Choose it for range scans, or if some keys are much larger or hotter than others: you can split and merge
+/// ranges by load, which hashing does not allow. The ranges always cover all keys, so a lookup always finds
+/// one. Each range has a unique id that is never reused, and an epoch; a change with a stale epoch is
+/// rejected. CockroachDB, TiKV, Bigtable and Slicer place keys this way.
 ///
 /// A lookup in the ordered map takes O(log ranges).
 ///
@@ -76,8 +77,8 @@ impl core::fmt::Display for RangeId {
     }
 }
 
-/// Counts the changes of a range. Changes of its bounds and of its value are counted separately: a request that knows the
-/// current bounds has the right keys, whatever node serves them.
+/// The epoch of a range, for detecting stale requests. Changes of its bounds and of its value are counted
+/// separately: a request that knows the current bounds has the right keys, whatever node serves them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct RangeEpoch {
@@ -131,7 +132,7 @@ impl<K: Ord + Clone, V> RangeMap<K, V> {
     }
 
     /// The number of ranges, at least one.
-    #[expect(clippy::len_without_is_empty, reason = "it never is")]
+    #[expect(clippy::len_without_is_empty, reason = "a map is never empty")]
     pub fn len(&self) -> usize {
         self.rest.len() + 1
     }

@@ -33,24 +33,26 @@ use crate::{
     walk::Walk,
 };
 
-/// A consistent hash ring (Karger et al. 1997; Stoica et al. 2001). Each node has a number of tokens, or virtual nodes. A
-/// hash belongs to the first token that is not below it, and after the last token the ring wraps around to the first.
+/// A consistent hash ring (Karger et al. 1997; Stoica et al. 2001). Each node has a number of tokens, or
+/// virtual nodes. A hash belongs to the first token that is not below it, and after the last token the ring
+/// wraps around to the first.
 ///
-/// - **Choose it** for caches and stores whose nodes come and go: if weights differ, if the replicas of a key should be on the
-///   following nodes, or if you need a [`Plan`](crate::Plan) of the arcs that move.
-/// - **A lookup** reads one number of an index and about one token, whatever the number of nodes. Adding, removing or
-///   reweighting a node copies all tokens.
+/// - **Choose it** for caches and stores whose nodes come and go: if weights differ, if the replicas of a key
+///   should be on the following nodes, or if you need a [`Plan`](crate::Plan) of the arcs that move.
+/// - **A lookup** reads one number of an index and about one token, whatever the number of nodes. Adding,
+///   removing or reweighting a node copies all tokens.
 /// - **Balance**: with `v` tokens per node, shares have a standard deviation of `1/√v`: 8 % with 160.
-/// - **Disruption** is the minimum: keys move only to or from the changed node. A new node takes `1/(n + 1)` of all keys on
-///   average.
+/// - **Disruption** is the minimum: keys move only to or from the changed node. A new node takes `1/(n + 1)`
+///   of all keys on average.
 /// - **Memory** is about 10 bytes per token. With [`Ring::TOKENS`], a node of weight 1 has 160 tokens.
 ///
-/// If several nodes have the same token, the first by name owns the hashes before it. So a ring depends only on its hashing,
-/// its nodes and the number of tokens per unit of weight, not on the order in which nodes were added.
+/// If several nodes have the same token, the first by name owns the hashes before it. So a ring depends only
+/// on its hash function, its nodes and the number of tokens per unit of weight, not on the order in which
+/// nodes were added.
 ///
-/// You can also give a node its tokens explicitly, for compatibility with other rings: see [`Ring::add_at`]. [`Ring::allocate`]
-/// computes tokens that are better than random ones. To look up values of your own instead of names, use a
-/// [`NodeMap`](crate::NodeMap).
+/// You can also give a node its tokens explicitly, for compatibility with other rings: see [`Ring::add_at`].
+/// [`Ring::allocate`] computes tokens that are better than random ones. To look up values of your own instead
+/// of names, use a [`NodeMap`](crate::NodeMap).
 ///
 /// ```
 /// use quorate_hashring::{Node, Ring, Weight};
@@ -64,15 +66,16 @@ use crate::{
 /// assert_eq!(ring.shares(1).iter().sum::<u128>(), 1 << 64);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("ConsistentHashRing", "RingHash", "vnodes"))]
 #[derive(Clone, Eq)]
 pub struct Ring {
     hashing: Hashing,
     points: Points,
     nodes: Nodes,
-    /// The explicitly given tokens of nodes, in order.
+    /// The explicit tokens of nodes, in order.
     given: Given,
     tokens: Tokens,
-    /// What `extend` could not add. Not part of the table.
+    /// The nodes that `extend` could not add. Not part of the placement.
     rejected: Vec<AddError>,
 }
 
@@ -85,13 +88,14 @@ impl PartialEq for Ring {
 }
 
 impl Default for Ring {
-    /// An empty ring with [`Hashing::default`] and [`Ring::TOKENS`] tokens (virtual nodes) per unit of weight.
+    /// An empty ring with [`Hashing::default`] and [`Ring::TOKENS`] tokens (virtual nodes) per unit of
+    /// weight.
     fn default() -> Self {
         Self::new(Hashing::default(), Self::TOKENS)
     }
 }
 
-/// With the number of tokens instead of the tokens.
+/// Shows the number of tokens instead of the tokens.
 impl fmt::Debug for Ring {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut ring = f.debug_struct("Ring");
@@ -107,19 +111,22 @@ impl fmt::Debug for Ring {
 }
 
 impl Ring {
-    /// The recommended number of tokens per unit of weight: with 160, shares have a standard deviation of 8 %. A quarter of the
-    /// tokens doubles the deviation.
+    /// The recommended number of tokens per unit of weight: with 160, shares have a standard deviation of 8
+    /// %. A quarter of the tokens doubles the deviation.
+    #[doc(alias = "virtual_nodes")]
     pub const TOKENS: NonZeroU32 = NonZeroU32::new(160).unwrap();
-    /// The maximum number of tokens, 2²⁸. They take 2.4 GB, and up to 9 GB while the ring is built. If that memory cannot be
-    /// allocated, adding or reweighting a node fails with `OutOfMemory`.
+    /// The maximum number of tokens, 2²⁸. They take 2.4 GB, and up to 9 GB while the ring is built. If that
+    /// memory cannot be allocated, adding or reweighting a node fails with `OutOfMemory`.
     pub const TOKENS_MAX: u64 = Tokens::COUNT_MAX as u64;
 
-    /// An empty ring whose nodes will have `tokens` tokens per unit of weight. [`Ring::default`] has the usual settings.
+    /// An empty ring whose nodes will have `tokens` tokens per unit of weight. [`Ring::default`] has the
+    /// usual settings.
     pub fn new(hashing: Hashing, tokens: NonZeroU32) -> Self {
         Self::empty(hashing, Points::PerWeight(tokens))
     }
 
-    /// An empty ring with the tokens of another system and that system's default hash for keys.
+    /// An empty ring that places keys like another system, such as ketama or Envoy: it has that system's
+    /// tokens and its default hash for keys.
     ///
     /// ```
     /// use quorate_hashring::{Ring, RingDialect};
@@ -131,6 +138,7 @@ impl Ring {
     /// assert_eq!(ring.node_for("user:1"), Some("10.0.1.2:11211"));
     /// # Ok::<(), quorate_hashring::AddError>(())
     /// ```
+    #[doc(alias = "ketama")]
     #[cfg(feature = "compat")]
     pub fn like(dialect: RingDialect) -> Self {
         Self::empty(dialect.hashing(), Points::Like(dialect))
@@ -147,7 +155,8 @@ impl Ring {
         }
     }
 
-    /// The same nodes in a ring with another hash function.
+    /// Replaces the hash function and recomputes the tokens.
+    #[doc(alias = "with_hasher")]
     #[must_use]
     pub fn with_hashing(mut self, hashing: Hashing) -> Self {
         self.hashing = hashing;
@@ -155,12 +164,14 @@ impl Ring {
         self
     }
 
-    /// The same ring with other nodes, none of which has given tokens. The result is the same as adding them one by one, but
-    /// faster.
+    /// Replaces the nodes and drops all explicit tokens. The result is the same as adding the nodes one by
+    /// one, but faster.
     ///
     /// # Errors
     ///
-    /// Returns the first node whose tokens exceed [`Ring::TOKENS_MAX`], or the heaviest one if there is not enough memory.
+    /// Returns the first node whose tokens exceed [`Ring::TOKENS_MAX`], or the heaviest one if there is not
+    /// enough memory.
+    #[doc(alias = "batch_add")]
     pub fn with_nodes(self, nodes: Nodes) -> Result<Self, AddError> {
         Self::made(self.hashing, self.points, nodes, Given::new())
     }
@@ -170,17 +181,18 @@ impl Ring {
     }
 
     fn made(hashing: Hashing, points: Points, nodes: Nodes, given: Given) -> Result<Self, AddError> {
-        points.check_room(&nodes, &given)?;
+        points.check_capacity(&nodes, &given)?;
         let tokens = points.of_all(&hashing, &nodes, &given);
         Ok(Self { hashing, points, nodes, given, tokens, rejected: Vec::new() })
     }
 
-    /// How keys and nodes are hashed.
+    /// The hash function for keys and nodes.
     pub const fn hashing(&self) -> &Hashing {
         &self.hashing
     }
 
-    /// All tokens in order with their nodes. A token that several nodes share is listed once for each, ordered by name.
+    /// All tokens in order with their nodes. A token that several nodes share is listed once for each,
+    /// ordered by name.
     pub fn tokens(&self) -> impl Iterator<Item = (u64, NodeIx)> {
         self.tokens.iter()
     }
@@ -195,7 +207,7 @@ impl Ring {
         self.tokens().filter(move |&(_, owner)| owner == node).map(|(token, _)| token)
     }
 
-    /// The nodes with explicitly given tokens, and these tokens in order.
+    /// The nodes with explicit tokens, and these tokens in order.
     pub fn given(&self) -> impl Iterator<Item = (NodeIx, &[u64])> {
         self.given.iter().map(|(&index, tokens)| (index, tokens.as_slice()))
     }
@@ -245,9 +257,9 @@ impl Place for Ring {
         self.tokens.owner(self.tokens.position(hash.get()))
     }
 
-    /// Eight bytes per token and one per bucket. The number of buckets is the number of tokens rounded up to a power of two, so
-    /// this is 9 or 10 bytes per token, and up to 15 if tokens are clustered. If there are more node indexes than tokens, there
-    /// are as many buckets as indexes.
+    /// Eight bytes per token and one per bucket. The number of buckets is the number of tokens rounded up to
+    /// a power of two, so this is 9 or 10 bytes per token, and up to 15 if tokens are clustered. If there are
+    /// more node indexes than tokens, there are as many buckets as indexes.
     fn table_bytes(&self) -> usize {
         self.tokens.bytes()
     }

@@ -1,7 +1,7 @@
 //! Serialization of tables: stores the inputs of a table, never the computed result.
 //!
-//! A stored table has a version (`"ring/1"`), its hashing, its parameters and its nodes. Reading it computes the same table on
-//! any platform. Unknown versions and impossible tables are errors.
+//! A stored table has a version (`"ring/1"`), its hash function, its parameters and its nodes. Reading it
+//! computes the same table on any platform. Unknown versions and impossible tables are errors.
 
 mod anchor;
 mod config;

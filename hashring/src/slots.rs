@@ -1,4 +1,4 @@
-//! Fixed slots: the slot of a key never changes, and a slot moves only on request.
+//! Hash slots: the slot of a key never changes, and a slot moves only on request.
 
 mod apportion;
 mod assign;
@@ -22,15 +22,16 @@ use crate::{
     walk::Walk,
 };
 
-/// Hashes keys to a fixed number of slots, and lists the nodes of each slot.
+/// Hash slots: hashes keys to a fixed number of slots (partitions), and stores the nodes of each slot.
 ///
-/// This is the default choice for storage. A new node gets no slots by itself: [`Slots::rebalanced`] computes the balanced
-/// table, a [`Plan`](crate::Plan) lists what has to move, and the operator decides when to do it. Redis Cluster (16,384 slots),
-/// Couchbase (1,024 vBuckets) and many others work this way.
+/// This is the default choice for storage. A new node gets no slots by itself: [`Slots::rebalanced`] computes
+/// the balanced table, a [`Plan`](crate::Plan) lists what has to move, and the operator decides when to do
+/// it. Redis Cluster (16,384 slots), Couchbase (1,024 vBuckets) and many others work this way.
 ///
-/// Each node is within one slot of its exact share. Use at least a hundred slots per node that you will ever have, so that this
-/// difference stays small. A change moves the minimum number of slots. A lookup takes a multiplication and a read, and memory
-/// is 4 bytes per slot and copy. The number of slots cannot be changed.
+/// Each node is within one slot of its exact share. To keep that difference small, use at least a hundred
+/// slots per node for the largest cluster that you expect. A change moves the minimum number of slots. A
+/// lookup takes a multiplication and a read, and memory is 4 bytes per slot and replica. The number of slots
+/// cannot be changed.
 ///
 /// ```
 /// use quorate_hashring::{Node, Nodes, Place as _, SlotSpec, Slots};
@@ -43,21 +44,22 @@ use crate::{
 /// assert_eq!(slots.owner(b"user:17").map(|node| node.name().to_owned()), before);
 ///
 /// let after = slots.rebalanced();
-/// assert_eq!(after.load("d"), Some(512)); // a quarter of all copies, and nothing else has moved
+/// assert_eq!(after.load("d"), Some(512)); // a quarter of all replicas, and nothing else has moved
 /// assert!(after.epoch() > slots.epoch());
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("Partitions", "vBuckets", "HashSlots"))]
 #[derive(Clone, PartialEq, Eq)]
 pub struct Slots {
     spec: SlotSpec,
     nodes: Nodes,
     epoch: Epoch,
-    /// The nodes of each slot, one entry per copy. Missing copies are [`NOBODY`], at the end.
+    /// The nodes of each slot, one entry per replica. Missing replicas are [`NO_NODE`], at the end.
     replicas: Vec<NodeIx>,
     pinned: BTreeSet<u32>,
 }
 
-/// Without the lookup table.
+/// Omits the lookup table.
 impl fmt::Debug for Slots {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Slots")
@@ -69,8 +71,8 @@ impl fmt::Debug for Slots {
     }
 }
 
-/// Marks a missing copy. No node has this index: see [`Nodes::COUNT_MAX`].
-const NOBODY: NodeIx = NodeIx::new(u32::MAX);
+/// Marks a missing replica. No node has this index: see [`Nodes::COUNT_MAX`].
+const NO_NODE: NodeIx = NodeIx::new(u32::MAX);
 
 /// The fixed parameters of a slot table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,10 +81,12 @@ pub struct SlotSpec {
     pub hashing: Hashing,
     /// The number of slots, 1 to [`Slots::COUNT_MAX`]. Default: 4,096.
     pub count: u32,
-    /// The number of copies of each slot, 1 to [`Slots::COPIES_MAX`]. Default: 1.
+    /// The replication factor: the number of replicas of each slot, 1 to [`Slots::COPIES_MAX`]. Default: 1.
+    #[doc(alias = "replication_factor")]
     pub copies: u32,
-    /// Keep the copies of a slot in different failure domains of this level, where 0 is the widest. A node without a domain at
-    /// that level counts as a domain of its own. By default copies only have to be on different nodes.
+    /// Anti-affinity: keep the replicas of a slot in different failure domains of this level, where 0 is the
+    /// widest. A node without a domain at that level counts as a domain of its own. By default, replicas only
+    /// have to be on different nodes.
     pub apart: Option<u32>,
     /// Whether to hash only the [`hash_tag`] of keys that have one.
     pub tags: bool,
@@ -104,8 +108,8 @@ impl SlotSpec {
             return Err(SlotsError::Copies { copies: self.copies });
         }
         let entries = u64::from(self.count) * u64::from(self.copies);
-        let room = usize::try_from(entries).ok().filter(|_| entries <= Slots::ENTRIES_MAX);
-        room.ok_or(SlotsError::Entries { entries })
+        let list = usize::try_from(entries).ok().filter(|_| entries <= Slots::ENTRIES_MAX);
+        list.ok_or(SlotsError::Entries { entries })
     }
 
     /// The slots of Redis Cluster: 16,384, with hash tags.
@@ -115,7 +119,7 @@ impl SlotSpec {
     }
 }
 
-/// Counts the changes of a table. Each change names the epoch that the caller has seen, and is refused if that is outdated.
+/// The version of a slot table. A change that takes an epoch is rejected if that epoch is stale.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Epoch(u64);
@@ -151,19 +155,19 @@ pub enum SlotsError {
     /// The number of slots is 0 or too large.
     #[error("a table must have 1 to {} slots, not {count}", Slots::COUNT_MAX)]
     Count {
-        /// The refused number of slots.
+        /// The rejected number of slots.
         count: u32,
     },
-    /// The number of copies is 0 or too large.
-    #[error("a slot must have 1 to {} copies, not {copies}", Slots::COPIES_MAX)]
+    /// The number of replicas is 0 or too large.
+    #[error("a slot must have 1 to {} replicas, not {copies}", Slots::COPIES_MAX)]
     Copies {
-        /// The refused number of copies.
+        /// The rejected number of replicas.
         copies: u32,
     },
-    /// There are too many copies in total.
-    #[error("a table can have at most {} copies in total, not {entries}", Slots::ENTRIES_MAX)]
+    /// There are too many replicas in total.
+    #[error("a table can have at most {} replicas in total, not {entries}", Slots::ENTRIES_MAX)]
     Entries {
-        /// The number of slots times copies.
+        /// The number of slots times replicas.
         entries: u64,
     },
 }
@@ -171,9 +175,9 @@ pub enum SlotsError {
 impl Slots {
     /// The maximum number of slots: 2²⁴.
     pub const COUNT_MAX: u32 = 1 << 24;
-    /// The maximum number of copies of a slot.
+    /// The maximum number of replicas of a slot.
     pub const COPIES_MAX: u32 = 32;
-    /// The maximum number of copies of all slots together: 2²⁶, which take 256 MiB.
+    /// The maximum number of replicas of all slots together: 2²⁶, which take 256 MiB.
     pub const ENTRIES_MAX: u64 = 1 << 26;
 
     /// An empty table.
@@ -182,14 +186,15 @@ impl Slots {
     ///
     /// A parameter is out of range: see [`SlotsError`].
     pub fn new(spec: SlotSpec) -> Result<Self, SlotsError> {
-        let replicas = vec![NOBODY; spec.entries()?];
+        let replicas = vec![NO_NODE; spec.entries()?];
         Ok(Self { spec, nodes: Nodes::new(), epoch: Epoch::new(1), replicas, pinned: BTreeSet::new() })
     }
 
-    /// A balanced table with these nodes. It does not depend on their order, and ignores all previous assignments and pins.
+    /// Replaces the nodes and balances the table from scratch. The result does not depend on their order, and
+    /// ignores all previous assignments and pins.
     #[must_use]
     pub fn with_nodes(self, nodes: Nodes) -> Self {
-        let replicas = vec![NOBODY; self.replicas.len()];
+        let replicas = vec![NO_NODE; self.replicas.len()];
         let mut slots = Self { nodes, epoch: self.epoch.next(), replicas, pinned: BTreeSet::new(), ..self };
         slots.settle();
         slots
@@ -200,7 +205,7 @@ impl Slots {
         &self.spec
     }
 
-    /// How many slots there are.
+    /// The number of slots.
     pub const fn count(&self) -> u32 {
         self.spec.count
     }
@@ -222,29 +227,29 @@ impl Slots {
         hash.scaled(self.spec.count)
     }
 
-    /// The nodes of a slot, its owner first. There may be fewer than the configured copies if there are too few nodes or failure
-    /// domains. Empty if there is no such slot.
+    /// The nodes of a slot, its owner first. There may be fewer than the replication factor if there are too
+    /// few nodes or failure domains. Empty if there is no such slot.
     #[inline]
     pub fn replicas(&self, slot: u32) -> &[NodeIx] {
-        let room = self.room(slot).unwrap_or_default();
-        let len = room.iter().position(|&node| node == NOBODY).unwrap_or(room.len());
-        room.get(..len).unwrap_or_default()
+        let list = self.entries_of(slot).unwrap_or_default();
+        let len = list.iter().position(|&node| node == NO_NODE).unwrap_or(list.len());
+        list.get(..len).unwrap_or_default()
     }
 
-    /// The slots of which a node has a copy, in ascending order.
+    /// The slots of which a node has a replica, in ascending order.
     pub fn slots_of(&self, node: NodeIx) -> impl Iterator<Item = u32> {
         (0..self.count()).filter(move |&slot| self.replicas(slot).contains(&node))
     }
 
-    /// The number of copies on the node of that name.
+    /// The number of replicas on the node with this name.
     pub fn load(&self, name: &str) -> Option<u64> {
         Some(self.held(self.nodes.find(name)?))
     }
 
-    /// The number of missing copies. Copies are missing if there are too few nodes or failure domains, or if nodes were added but
-    /// the table was not rebalanced.
+    /// The number of missing replicas. Replicas are missing if there are too few nodes or failure domains, or
+    /// if nodes were added but the table was not rebalanced.
     pub fn shortfall(&self) -> u64 {
-        self.replicas.iter().map(|&node| u64::from(node == NOBODY)).sum()
+        self.replicas.iter().map(|&node| u64::from(node == NO_NODE)).sum()
     }
 
     fn held(&self, node: NodeIx) -> u64 {
@@ -253,7 +258,7 @@ impl Slots {
 
     /// The entries of a slot.
     #[inline]
-    fn room(&self, slot: u32) -> Option<&[NodeIx]> {
+    fn entries_of(&self, slot: u32) -> Option<&[NodeIx]> {
         let copies = self.spec.copies as usize;
         let first = (slot as usize).checked_mul(copies)?;
         self.replicas.get(first..first.checked_add(copies)?)
@@ -262,10 +267,10 @@ impl Slots {
     fn write(&mut self, slot: u32, nodes: impl IntoIterator<Item = NodeIx>) {
         let copies = self.spec.copies as usize;
         let first = slot as usize * copies;
-        let room = self.replicas.get_mut(first..first + copies).unwrap_or_default();
+        let list = self.replicas.get_mut(first..first + copies).unwrap_or_default();
         let mut nodes = nodes.into_iter();
-        for copy in room {
-            *copy = nodes.next().unwrap_or(NOBODY);
+        for copy in list {
+            *copy = nodes.next().unwrap_or(NO_NODE);
         }
     }
 }
@@ -284,7 +289,7 @@ impl Place for Slots {
     #[inline]
     fn locate(&self, hash: KeyHash) -> Option<NodeIx> {
         let owner = (self.slot_of(hash) as usize).checked_mul(self.spec.copies as usize)?;
-        self.replicas.get(owner).copied().filter(|&node| node != NOBODY)
+        self.replicas.get(owner).copied().filter(|&node| node != NO_NODE)
     }
 
     /// The replicas of the slot in order, and no other nodes.

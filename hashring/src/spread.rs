@@ -1,4 +1,4 @@
-//! Places copies of a key on nodes that do not fail together.
+//! Zone-aware and rack-aware replica placement.
 
 mod choose;
 mod domains;
@@ -17,17 +17,18 @@ pub use self::{
 };
 use crate::{hash::KeyHash, nodes::NodeIx, place::Place};
 
-/// A table with a rule for replicas and a list of nodes that are down.
+/// Zone-aware replica placement: a table with a placement rule and a list of nodes that are down.
 ///
-/// The replicas of a key are the first of its preferences that satisfy the rule. So the first replica is the node that
-/// [`Place::locate`] returns. A change of the nodes affects the replicas of a key only as far as it affects its preferences and
-/// the shares of the failure domains.
+/// The replicas of a key are the first nodes of its preference list that satisfy the rule. So the first
+/// replica is the node that [`Place::locate`] returns, unless that node is down. Adding or removing a node
+/// affects the replicas of a key only through its preference list and the shares of the failure domains.
 ///
-/// The rule applies level by level, from the widest. At each level the copies are divided as evenly as the domains' capacities
-/// permit, and the domains that the key prefers get any extra copies. The capacity of a domain follows from the limits of the
-/// levels within it. This places as many copies as possible.
+/// The rule applies level by level, from the widest. At each level the replicas are divided as evenly as the
+/// domains' capacities permit, and the domains that the key prefers get any extra replicas. The capacity of a
+/// domain follows from the limits of the levels within it. This places as many replicas as possible.
 ///
-/// A lookup takes one walk over the preferences, whatever the number of levels. It allocates from the ninth preference on.
+/// A lookup takes one pass over the preference list, whatever the number of levels. It allocates from the
+/// ninth node on.
 ///
 /// ```
 /// use quorate_hashring::{Elastic as _, Hashing, ModN, Node, PlaceExt as _, Rule, Spread};
@@ -40,15 +41,17 @@ use crate::{hash::KeyHash, nodes::NodeIx, place::Place};
 ///
 /// let even = Spread::new(&table, Rule::copies(2).even(ZONE))?;
 /// for key in [b"k1", b"k2", b"k3"] {
-///     let zones = even.replicas(key).nodes().map(|node| even.node(node).and_then(|node| node.domain(ZONE))).count();
-///     assert_eq!(zones, 2);
+///     let replicas = even.replicas(key);
+///     let zones: Vec<_> = replicas.nodes().filter_map(|node| even.node(node)?.domain(ZONE)).collect();
+///     assert!(zones.contains(&"north") && zones.contains(&"south"));
 /// }
 ///
-/// // With two zones, there cannot be three copies in different zones.
+/// // With two zones, there cannot be three replicas in different zones.
 /// let strict = Spread::new(&table, Rule::copies(3).strict(ZONE))?;
 /// assert_eq!(strict.replicas(b"k1").shortfall(), 1);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("ZoneAware", "RackAware", "CRUSH"))]
 #[derive(Clone, Debug)]
 pub struct Spread<P> {
     place: P,
@@ -64,7 +67,7 @@ impl<P: Place> Spread<P> {
     ///
     /// # Errors
     ///
-    /// The rule asks for 0 copies, names a level twice, or names a level that a node does not have.
+    /// The rule asks for 0 replicas, names a level twice, or names a level that a node does not have.
     pub fn new(place: P, rule: Rule) -> Result<Self, RuleError> {
         let whole = Domains::new(place.nodes(), &rule, |_| true)?;
         Ok(Self { place, rule, whole, down: None })
@@ -90,8 +93,8 @@ impl<P: Place> Spread<P> {
         self.place.nodes().get(index)
     }
 
-    /// Sets the nodes that are down; all others are up. Nodes that are down stay in the table. Their copies are placed elsewhere
-    /// until they are back. Takes O(n log n).
+    /// Sets the nodes that are down; all others are up. Nodes that are down stay in the table. Their replicas
+    /// are placed elsewhere until they are back. Takes O(n log n).
     ///
     /// # Errors
     ///

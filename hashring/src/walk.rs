@@ -10,11 +10,11 @@ use crate::{
     place::Place,
 };
 
-/// The position of a walk over the preferences of a key. Use it for one hash of one table only.
+/// A cursor in the preference list of a key. Use it for one hash of one table only.
 #[derive(Clone, Debug, Default)]
 pub struct Walk {
     seen: Seen,
-    /// Defined by the table: a position or a round.
+    /// Its meaning depends on the algorithm: a position or a round.
     pub(crate) cursor: u64,
     /// The remaining nodes in reverse order, for tables that have to compare all of them.
     pub(crate) ranked: Vec<NodeIx>,
@@ -23,7 +23,7 @@ pub struct Walk {
 }
 
 impl Walk {
-    /// The number of nodes that can wait on the stack.
+    /// The number of upcoming nodes that are buffered on the stack.
     pub(crate) const FEW: usize = 4;
 
     /// Starts a walk.
@@ -56,18 +56,18 @@ impl Walk {
         true
     }
 
-    /// The next new node that a further hash of the key leads to. Gives up after [`MISSES_MAX`] hashes in a row that lead to
-    /// known nodes, and orders the remaining nodes by score instead, so that a walk always ends.
+    /// The next unseen node, found by rehashing the key. After [`MISSES_MAX`] consecutive hashes that lead to
+    /// seen nodes, it orders the remaining nodes by score instead, so that a walk always ends.
     pub(crate) fn salted(
         &mut self,
         nodes: &Nodes,
         hash: KeyHash,
         locate: impl Fn(KeyHash) -> Option<NodeIx>,
     ) -> Option<NodeIx> {
-        /// If half of equally weighted nodes are known, the chance of this many misses in a row is 2⁻⁶⁴; if all but a hundredth
-        /// are known, it is one half.
+        /// If half of equally weighted nodes are known, the chance of this many misses in a row is 2⁻⁶⁴; if
+        /// all but a hundredth are known, it is one half.
         const MISSES_MAX: u64 = 64;
-        /// Replaces the number of the next hash after giving up.
+        /// The value of the cursor after switching to scores.
         const GIVEN_UP: u64 = u64::MAX;
         if self.len() >= nodes.len() {
             return None;
@@ -85,8 +85,9 @@ impl Walk {
         self.next_scored(nodes, hash)
     }
 
-    /// The next node by score. Scores depend on the names of nodes and on their weights, as in rendezvous hashing, and not on
-    /// indexes or on the hash function of the table. The first nodes of a walk are found a few at a time, without allocating.
+    /// The next node by score. Scores depend on the names of nodes and on their weights, as in rendezvous
+    /// hashing, and not on indexes or on the hash function of the table. The first nodes of a walk are found
+    /// a few at a time, without allocating.
     #[cold]
     fn next_scored(&mut self, nodes: &Nodes, hash: KeyHash) -> Option<NodeIx> {
         let score =
@@ -229,7 +230,8 @@ impl Seen {
     }
 }
 
-/// Iterates over the nodes in the order of a key's preference: see [`PlaceExt::preferences`](crate::PlaceExt::preferences).
+/// An iterator over the preference list of a key: see
+/// [`PlaceExt::preferences`](crate::PlaceExt::preferences).
 #[derive(Debug)]
 pub struct Preferences<'a, P: ?Sized> {
     place: &'a P,

@@ -1,5 +1,5 @@
-//! Memory: lookups allocate nothing, and tables are as large as they report. The allocator counts
-//! all threads, so this is a program of its own that runs its tests one by one on the main thread.
+//! Memory: lookups allocate nothing, and tables are as large as they report. The allocator counts all
+//! threads, so this is a separate binary that runs its tests one by one on the main thread.
 #![allow(clippy::print_stdout, reason = "a test says what it reached")]
 
 use std::{alloc::System, hint::black_box, num::NonZeroU32, process::ExitCode};
@@ -56,7 +56,8 @@ fn run_with_little_memory() {
     assert!(status.success(), "{status}");
 }
 
-/// These weights are within `Ring::TOKENS_MAX`. The tokens of the second one fit into the memory, but not the ring that is built from them.
+/// These weights are within `Ring::TOKENS_MAX`. The tokens of the second one fit into the memory, but not the
+/// ring that is built from them.
 fn tokens_beyond_the_memory_are_rejected() {
     for weight in [1_600_000, 200_000] {
         let (mut ring, weight) = (ring(160, 2), Weight::new(weight).expect("not zero"));
@@ -88,7 +89,7 @@ fn ring(tokens: u32, count: u32) -> Ring {
     Ring::new(Hashing::default(), tokens).with_nodes(nodes(count)).expect("few")
 }
 
-/// Another library copies its ring for each list of replicas.
+/// A list of replicas must not clone the ring.
 fn lookups_reserve_nothing() {
     let hashing = Hashing::default();
     let size = MaglevSize::new(65_537).expect("a prime");
@@ -98,7 +99,7 @@ fn lookups_reserve_nothing() {
         back.push(node.clone()).expect("new");
     }
     let spec = SlotSpec { copies: 3, ..SlotSpec::default() };
-    // Next to a very heavy node, the further hashes of a key hardly ever find the others.
+    // Next to a very heavy node, the rehashes of a key hardly ever find the others.
     let mut heavy = nodes(100);
     let weight = Weight::new(1_000_000).expect("not zero");
     heavy.add(Node::new("heavy").weighing(weight)).expect("new");
@@ -141,7 +142,7 @@ fn lookups_reserve_nothing() {
     println!("{} tables reserve nothing for {} lookups", tables.len(), keys.len());
 }
 
-/// A ring has eight bytes per token and one per bucket. Another library needs 787 MB for 1,000 nodes.
+/// A ring has eight bytes per token and one per bucket.
 fn rings_are_as_large_as_they_say() {
     for (tokens, count) in
         [(1, 1), (1, 1_000), (160, 10), (160, depth::scaled(1_000)), (7, depth::scaled(70_000))]

@@ -74,7 +74,7 @@ fn strings_and_addresses_are_nodes() {
     assert!(ring.nodes().find("b").is_some());
 }
 
-/// These calls compiled while `&str` was the only reference that converts into a node, and must keep compiling.
+/// These calls rely on type inference for `&_`, and must keep compiling.
 #[test]
 fn conversions_do_not_disturb_inference() {
     let mut ring = Ring::default();

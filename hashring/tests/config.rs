@@ -25,12 +25,12 @@ fn missing_fields_get_their_defaults() {
 #[test]
 fn invalid_settings_are_rejected() {
     rejects::<Node>(r#"{"name": "a", "wieght": 2}"#, "unknown field `wieght`");
-    rejects::<Node>(r#"{"name": "a", "weight": 0}"#, "a weight is at least 1");
+    rejects::<Node>(r#"{"name": "a", "weight": 0}"#, "a weight must be at least 1");
     rejects::<Node>(r#"{"name": "a", "name": "b"}"#, "duplicate field `name`");
     rejects::<Node>(r#"{"weight": 2}"#, "missing field `name`");
     rejects::<SlotSpec>(r#"{"cuont": 2}"#, "unknown field `cuont`");
     rejects::<SlotSpec>(r#"{"count": 0}"#, "slots, not 0");
-    rejects::<SlotSpec>(r#"{"count": 16777216, "copies": 5}"#, "copies in total");
+    rejects::<SlotSpec>(r#"{"count": 16777216, "copies": 5}"#, "replicas in total");
 }
 
 #[test]

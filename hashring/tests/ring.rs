@@ -1,4 +1,4 @@
-//! Rings: laws, defects found in other libraries, agreement with other systems, and balance.
+//! Rings: properties, defects found in other libraries, agreement with other systems, and balance.
 #![allow(clippy::print_stdout, reason = "a test says what it reached")]
 
 mod dialects;

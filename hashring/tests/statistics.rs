@@ -1,7 +1,7 @@
 //! Balance and movement of keys, as statistics.
 //!
-//! Seeds are fixed, so a test always passes or always fails. Each bound states how often it would fail for a correct
-//! table if seeds were random.
+//! Seeds are fixed, so a test always passes or always fails. Each bound states how often it would fail for a
+//! correct table if seeds were random.
 #![allow(clippy::panic, clippy::print_stdout, reason = "a test says what it reached, and fails loudly")]
 
 mod chance;

@@ -105,7 +105,7 @@ fn plans_round_trip() {
     round_trips(Plan::between(&old, &new.rebalanced(), 1).unwrap());
 }
 
-/// Version 0.1.0 wrote this text and these bytes.
+/// An earlier release wrote this text and these bytes.
 #[test]
 fn plans_with_numbers_of_128_bits_are_still_read() {
     let text = r#"{"version":"plan/1","old":17584448521769631059,"new":16389167623358372597,"all":18446744073709551616,"unavoidable":9223372036854775809,"minimum":[1,2],"changes":[{"region":{"after":1,"to":9223372036854775810},"old":["a"],"new":["b"]}]}"#;

@@ -1,32 +1,39 @@
-//! Causal broadcast as a [machine](quorate_machine::Machine): every member delivers every message, and never before
-//! the messages that caused it, even if messages get lost and processes crash.
+//! Reliable causal broadcast as a sans-IO [state machine](quorate_machine::Machine). Every member delivers
+//! every message, and never before its causes, even if messages are lost and processes crash.
 //!
 //! # How it works
-//! - A message is an [`Entry`]: its dot, and the clock of what its sender had delivered when it was submitted. The
-//!   sender persists it before sending it, and each receiver persists it before delivering it.
-//!   [`CausalBuffer`](crate::CausalBuffer) restores the causal order (Birman, Schiper and Stephenson 1991, §5.1).
-//! - The sender sends each message once to each member. To repair losses, members whose clocks differ exchange what
-//!   they have delivered ([`Message::Digest`]). A member that has lacked a message for a whole interval requests it
-//!   ([`Want`]) from any member that has it, so the repair does not depend on the sender being alive. When all
+//! - A message is an [`Entry`] with a dot (its id) and the vector clock of what its sender had delivered. The
+//!   sender persists it before sending it, and each receiver persists it before delivering it. A
+//!   [`CausalBuffer`](crate::CausalBuffer) restores the causal order (Birman, Schiper and Stephenson 1991,
+//!   §5.1).
+//! - The sender sends each message once to each member, and anti-entropy repairs losses: members whose clocks
+//!   differ exchange them ([`Message::Digest`]). If a message is missing for a whole interval, the member
+//!   requests it ([`Want`]) from any peer that has it, so repair works even if the sender is down. When all
 //!   members agree, no messages are sent.
-//! - A message that every member has on disk is [stable](crate::MatrixClock) ([`Event::Stable`]). The store drops it
-//!   once the application has provided a snapshot that includes it ([`Command::Compact`]).
+//! - A message that every member has on disk is [stable](crate::MatrixClock) ([`Event::Stable`]). The store
+//!   drops it once the application has provided a snapshot that includes it ([`Command::Compact`]).
 //! - A member that lacks dropped messages is sent the [`Snapshot`], and then the messages after it.
-//! - Changes of the membership are messages, too ([`Command::Admit`], [`Command::Remove`]), so every member applies
-//!   them at the same place of the causal order. If an admission and a removal are concurrent, the admission wins on
-//!   every member.
-//! - A node that has lost its disk comes back as another [`Origin`]: a new birth is part of its name, so it never
-//!   reuses a dot. Messages of its former birth are treated like those of any other node, but late digests of the
-//!   former birth are ignored.
+//! - Membership changes are messages too ([`Command::Admit`], [`Command::Remove`]), so every member applies
+//!   them at the same point in the causal order. If an addition and a removal are concurrent, the addition
+//!   wins on every member.
+//! - A node that has lost its disk returns as a new [`Origin`], with a higher incarnation number (`birth`),
+//!   so it never reuses a dot. Messages of its previous incarnation are treated like those of any other node,
+//!   but late digests of that incarnation are ignored.
 //!
 //! # Limits
-//! A member that is down stops messages from becoming stable. Once a sender's window is full, its broadcasts are
-//! refused until that member is back or removed. If applications compact, the group then catches up, however full the
-//! stores are. A message whose causes were lost with a disk stays in the store; such messages take at most half of it.
-//! A removed node is not served, and may not learn that it was removed.
-//! Members are trusted to follow the protocol; invalid messages are ignored and counted. A clock has an entry for
-//! each origin that ever sent, including removed ones. Digests cost O(members²) messages for each interval in which
-//! something was delivered.
+//! - A member that is down stops messages from becoming stable. Once a sender's window is full, its
+//!   broadcasts are rejected until that member recovers or is removed.
+//! - Full stores drain again once all members are connected and their applications compact. To allow this, a
+//!   full store accepts up to `store_bytes_max / members_max` more from each sender.
+//! - If a disk is lost with a message that no other member has, the messages that depend on it are never
+//!   delivered. They stay in the stores, and take at most half of each.
+//! - A removed node gets no responses, and may not learn that it was removed.
+//! - Members are trusted to follow the protocol. Invalid messages are ignored and counted.
+//! - A snapshot is one message and one record. Clocks keep an entry for every origin that has ever sent,
+//!   including removed ones.
+//! - Digests cost O(members²) messages for each interval in which something was delivered.
+//!
+//! # Example
 //!
 //! ```
 //! use std::time::Duration;
@@ -40,17 +47,18 @@
 //!     lab.start(id, Config::new(id, 1, members.to_vec()))?;
 //! }
 //! lab.submit(NodeId(2), Command::Broadcast("hello".into()));
-//! let mut heard = vec![];
+//! let mut delivered = vec![];
 //! while let Some((id, event)) = lab.next_event(Duration::from_secs(1)) {
 //!     if let Event::Delivered { entries, .. } = event {
-//!         heard.extend(entries.iter().map(|_| id));
+//!         delivered.extend(entries.iter().map(|_| id));
 //!     }
 //! }
-//! heard.sort();
-//! assert_eq!(heard, members);
+//! delivered.sort();
+//! assert_eq!(delivered, members);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod capacity;
 mod compact;
 mod config;
 mod deliver;
@@ -62,7 +70,6 @@ mod message;
 mod persist;
 mod record;
 mod repair;
-mod room;
 #[cfg(feature = "serde")]
 mod serial;
 mod state;

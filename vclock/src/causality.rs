@@ -1,6 +1,7 @@
 use core::{cmp::Ordering, fmt};
 
-/// The relation between two clocks, and between the events that they belong to (happened-before, Lamport 1978).
+/// The relation between two clocks, and between the events that they belong to (happened-before, Lamport
+/// 1978).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(rename_all = "lowercase"))]

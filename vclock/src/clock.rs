@@ -1,4 +1,5 @@
-//! The vector clock: a sorted list of actors with counters. No counter is zero, so equal clocks have equal lists.
+//! The vector clock: a sorted list of actors with counters. No counter is zero, so equal clocks have equal
+//! lists.
 
 mod compare;
 mod diff;
@@ -15,18 +16,21 @@ pub use self::{
 };
 use crate::{Dot, Gap, Overflow};
 
-/// A vector clock (Mattern 1988; Fidge 1988): for each actor, the number of its events that have been seen. If it
-/// counts writes, it is also called a version vector (Parker 1983).
+/// A vector clock (Mattern 1988; Fidge 1988): for each actor, the number of its events that have been seen.
+/// If it counts writes, it is also called a version vector (Parker 1983).
 ///
-/// The form is canonical: entries are sorted by actor and never zero. Clocks that have seen the same events are
-/// equal, have equal hashes and encode to equal bytes. All entries are in one allocation, with 16 bytes for an actor
-/// of 8 bytes.
+/// The form is canonical: entries are sorted by actor and never zero. Clocks that have seen the same events
+/// are equal, have equal hashes and encode to equal bytes. All entries are in one allocation, with 16 bytes
+/// for an actor of 8 bytes.
 ///
-/// | operation | cost for n entries, m in the other clock |
-/// |---|---|
-/// | [`get`](Self::get), [`contains`](Self::contains), [`increment`](Self::increment), [`observe`](Self::observe) of a known actor | O(log n) |
-/// | the same for a new actor | O(n) |
-/// | [`merge`](Self::merge), [`meet`](Self::meet), [`compare`](Self::compare), [`descends`](Self::descends), [`diff`](Self::diff) | O(n + m), or O(m log n) if m is much smaller; comparisons stop as soon as the result is certain |
+/// Costs for n entries, and m in the other clock:
+///
+/// - [`get`](Self::get), [`contains`](Self::contains), [`increment`](Self::increment),
+///   [`observe`](Self::observe) of a known actor: O(log n).
+/// - The same for a new actor: O(n).
+/// - [`merge`](Self::merge), [`meet`](Self::meet), [`compare`](Self::compare), [`descends`](Self::descends),
+///   [`diff`](Self::diff): O(n + m), or O(m log n) if m is much smaller; comparisons stop as soon as the
+///   result is certain.
 ///
 /// ```
 /// use quorate_vclock::{Causality, VClock};
@@ -36,12 +40,13 @@ use crate::{Dot, Gap, Overflow};
 /// let mut bob = alice.clone(); // bob has received a message from alice
 /// bob.increment("bob")?;
 /// assert_eq!(alice.compare(&bob), Causality::Before);
-/// alice.increment("alice")?; // alice has not heard from bob
+/// alice.increment("alice")?; // alice has received nothing from bob
 /// assert_eq!(alice.compare(&bob), Causality::Concurrent);
 /// alice.merge(&bob);
 /// assert_eq!(alice.to_string(), "{alice:2, bob:1}");
 /// # Ok::<(), quorate_vclock::Overflow>(())
 /// ```
+#[doc(alias("VectorClock", "VersionVector"))]
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct VClock<A> {
     entries: Vec<(A, NonZeroU64)>,
@@ -53,7 +58,7 @@ impl<A> VClock<A> {
         Self { entries: Vec::new() }
     }
 
-    /// Creates an empty clock with room for `actors` entries.
+    /// Creates an empty clock with capacity for `actors` entries.
     pub fn with_capacity(actors: usize) -> Self {
         Self { entries: Vec::with_capacity(actors) }
     }
@@ -78,8 +83,8 @@ impl<A> VClock<A> {
         Iter(self.entries.iter())
     }
 
-    /// The number of events that it has seen. A clock that is before another has a smaller total, so sorting by it
-    /// gives an order that respects causality.
+    /// The number of events that it has seen. A clock that is before another has a smaller total, so sorting
+    /// by it gives an order that respects causality.
     pub fn total(&self) -> u128 {
         self.entries.iter().map(|(_, counter)| u128::from(counter.get())).sum()
     }
@@ -100,7 +105,8 @@ impl<A: Ord> VClock<A> {
         self.get(&dot.actor) >= dot.counter.get()
     }
 
-    /// Records a new event of the actor, and returns its dot. For a known actor, this neither allocates nor clones.
+    /// Records a new event of the actor, and returns its dot. For a known actor, this neither allocates nor
+    /// clones.
     ///
     /// ```
     /// let mut clock = quorate_vclock::VClock::new();
@@ -111,7 +117,7 @@ impl<A: Ord> VClock<A> {
     /// ```
     ///
     /// # Errors
-    /// [`Overflow`] if the actor's counter is at its maximum. The clock is unchanged then.
+    /// [`Overflow`] if the actor's counter is at its maximum. The clock is then unchanged.
     pub fn increment(&mut self, actor: A) -> Result<Dot<A>, Overflow>
     where
         A: Clone,
@@ -134,16 +140,18 @@ impl<A: Ord> VClock<A> {
     ///
     /// # Errors
     /// [`Overflow`] if the actor's counter is at its maximum.
+    #[doc(alias = "inc")]
     pub fn next_dot(&self, actor: A) -> Result<Dot<A>, Overflow> {
         let counter = NonZeroU64::MIN.checked_add(self.get(&actor)).ok_or(Overflow)?;
         Ok(Dot { actor, counter })
     }
 
-    /// Records that this event of the actor **and all before it** have been seen. Returns whether any of them was
-    /// new.
+    /// Records that this event of the actor **and all before it** have been seen. Returns whether any of them
+    /// was new.
     ///
     /// If earlier events may be missing, use [`observe_next`](Self::observe_next), or a
     /// [`CausalContext`](crate::CausalContext), which stores gaps.
+    #[doc(alias = "apply")]
     pub fn observe(&mut self, dot: Dot<A>) -> bool {
         match self.find(&dot.actor) {
             Ok(at) => match self.entries.get_mut(at) {
@@ -163,7 +171,7 @@ impl<A: Ord> VClock<A> {
     /// Records an event that must be the actor's next one.
     ///
     /// # Errors
-    /// [`Gap`] if it is an earlier or later one. The clock is unchanged then.
+    /// [`Gap`] if it is an earlier or later one. The clock is then unchanged.
     pub fn observe_next(&mut self, dot: Dot<A>) -> Result<(), Gap> {
         let (seen, got) = (self.get(&dot.actor), dot.counter.get());
         if seen.checked_add(1) == Some(got) {

@@ -14,24 +14,25 @@ use thiserror::Error;
 use self::seen::Seen;
 use crate::{Dot, DotRange, Overflow, VClock};
 
-/// A set of events, which may have gaps: a version vector with exceptions (Malkhi and Terry 2005), or the causal
-/// context of delta-based replicated data types (Almeida, Shoker and Baquero 2018).
+/// A causal context: a set of events that may have gaps, as in delta CRDTs (Almeida, Shoker and Baquero
+/// 2018). Also called a version vector with exceptions (Malkhi and Terry 2005).
 ///
-/// A [`VClock`] can only state "all events up to this one". If updates arrive individually, some are missing for a
-/// while, and a clock would have to leave out later ones or include missing ones. A context stores, for each actor, a
-/// floor up to which all events have been seen, and one bit for each event above it. The floor rises as gaps are
-/// filled. Without gaps, a context is as small as a clock.
+/// A [`VClock`] can only state "all events up to this one". If updates arrive individually, some are missing
+/// for a while, and a clock would have to leave out later ones or include missing ones. A context stores, for
+/// each actor, a floor up to which all events have been seen, and one bit for each event above it. The floor
+/// rises as gaps are filled. Without gaps, a context is as small as a clock.
 ///
 /// The form is canonical: contexts with the same events are equal and have equal hashes.
 ///
-/// | operation | cost for a actors and b blocks of 64 events above a gap |
-/// |---|---|
-/// | [`insert`](Self::insert), [`contains`](Self::contains), [`next_dot`](Self::next_dot) | O(log a + log b) |
-/// | [`union`](Self::union), [`intersect`](Self::intersect), [`compare`](Self::compare) | O(a + b log b) of both |
-/// | [`ranges`](Self::ranges), [`exceptions`](Self::exceptions), [`diff`](Self::diff) | O(a + b + runs) |
+/// Costs for a actors and b blocks of 64 events above a gap:
 ///
-/// If events are dense, each event around a gap takes at most two bits. An event that is 4,096 away from all others
-/// takes about 100 bytes; for many of these, a set of dots is smaller.
+/// - [`insert`](Self::insert), [`contains`](Self::contains), [`next_dot`](Self::next_dot): O(log a + log b).
+/// - [`union`](Self::union), [`intersect`](Self::intersect), [`compare`](Self::compare): O(a + b log b) of
+///   both.
+/// - [`ranges`](Self::ranges), [`exceptions`](Self::exceptions), [`diff`](Self::diff): O(a + b + runs).
+///
+/// If events are dense, each event around a gap takes at most two bits. An event that is 4,096 away from all
+/// others takes about 100 bytes; for many of these, a set of dots is smaller.
 ///
 /// ```
 /// use quorate_vclock::{CausalContext, Dot};
@@ -43,6 +44,7 @@ use crate::{Dot, DotRange, Overflow, VClock};
 /// seen.extend([4, 3].into_iter().filter_map(|counter| Dot::new("a", counter)));
 /// assert_eq!(seen.to_string(), "{a:5}");
 /// ```
+#[doc(alias("DotContext", "DotCloud", "DotSet"))]
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct CausalContext<A> {
     /// Sorted by actor. Each has at least one event.
@@ -98,12 +100,12 @@ impl<A: Ord> CausalContext<A> {
         }
     }
 
-    /// Inserts all events of the range. If the range starts at or below the floor, it costs as much as a single
-    /// event.
+    /// Inserts all events of the range. If the range starts at or below the floor, it costs as much as a
+    /// single event.
     ///
     /// # Errors
-    /// [`RangeTooLong`] if the range starts above a gap and has more than [`RANGE_MAX`](Self::RANGE_MAX) events. The
-    /// context is unchanged then.
+    /// [`RangeTooLong`] if the range starts above a gap and has more than [`RANGE_MAX`](Self::RANGE_MAX)
+    /// events. The context is then unchanged.
     pub fn insert_range(&mut self, range: DotRange<A>) -> Result<(), RangeTooLong<A>> {
         let floor = self.seen(&range.actor).map_or(0, |seen| seen.floor);
         let above_a_gap = range.first.get() - 1 > floor;
@@ -166,7 +168,7 @@ impl<A: Ord> CausalContext<A> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a range of {} events above a gap; at most {max} are allowed", range.len())]
 pub struct RangeTooLong<A> {
-    /// The range that was refused.
+    /// The range that was rejected.
     pub range: DotRange<A>,
     /// The maximum number of events.
     pub max: u64,

@@ -7,7 +7,7 @@ use crate::Causality;
 /// Slots to compare before checking whether the result is certain.
 const BLOCK: usize = 32;
 
-/// A vector clock for `N` actors that never change, numbered from 0. It is a plain array, for hot paths.
+/// A vector clock for a fixed set of `N` actors, numbered from 0. It is a plain array, for hot paths.
 ///
 /// ```
 /// use quorate_vclock::{Causality, DenseClock};
@@ -43,7 +43,7 @@ impl<const N: usize> DenseClock<N> {
     /// Records a new event of the slot, and returns its number.
     ///
     /// # Errors
-    /// If there is no such slot, or its counter is at its maximum. The clock is unchanged then.
+    /// If there is no such slot, or its counter is at its maximum. The clock is then unchanged.
     pub fn increment(&mut self, slot: usize) -> Result<u64, SlotError> {
         let counter = self.0.get_mut(slot).ok_or(SlotError::NoSlot { slot, slots: N })?;
         *counter = counter.checked_add(1).ok_or(SlotError::Overflow { slot })?;

@@ -2,9 +2,9 @@ use core::{fmt, num::NonZeroU64};
 
 use thiserror::Error;
 
-/// The name of one event: the `counter`-th event of `actor`, counted from 1.
+/// The id of one event: the `counter`-th event of `actor`, counted from 1.
 ///
-/// A dot must never be used for two events. An actor that has lost its memory must continue under a new name.
+/// A dot must never be used for two events. An actor that has lost its state must continue with a new id.
 ///
 /// ```
 /// use quorate_vclock::{Dot, VClock};
@@ -85,7 +85,7 @@ impl<A: Clone> DotRange<&A> {
     }
 }
 
-/// A counter is at its maximum. Nothing has changed.
+/// A counter would overflow. Nothing has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the counter is at its maximum")]
 pub struct Overflow;

@@ -1,4 +1,4 @@
-//! `serde` for all values. Inconsistent input is refused.
+//! `serde` for all values. Inconsistent input is rejected.
 
 mod clock;
 mod context;

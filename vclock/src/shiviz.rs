@@ -1,5 +1,5 @@
-//! Reads and writes logs for [ShiViz](https://bestchai.bitbucket.io/shiviz/): events with their hosts and vector
-//! clocks.
+//! Reads and writes logs for [ShiViz](https://bestchai.bitbucket.io/shiviz/): events with their hosts and
+//! vector clocks.
 //!
 //! By default, ShiViz expects two lines for each event:
 //!
@@ -8,12 +8,12 @@
 //! alice {"alice": 2, "bob": 1}
 //! ```
 //!
-//! The reverse order, with host and clock before the text, is recognised and read as well. The first line may contain
-//! ShiViz' regular expression for either order, and the second line its delimiter of executions. Without these lines,
-//! a line like `=== name ===` starts a new execution. Events on one line are read, too, and so are times before the host
-//! or the text, as `GoVector` writes them for `TSViz`.
+//! The reverse order, with host and clock before the text, is recognized and read as well. The first line may
+//! contain ShiViz' regular expression for either order, and the second line its delimiter of executions.
+//! Without these lines, a line like `=== name ===` starts a new execution. Events on one line are read, too,
+//! and so are times before the host or the text, as `GoVector` writes them for `TSViz`.
 //!
-//! ShiViz needs the two lines in files that are uploaded: begin such a log with [`HEADER`].
+//! ShiViz requires these two header lines in uploaded files, so begin such a log with [`HEADER`].
 //!
 //! ```
 //! use quorate_vclock::{VClock, shiviz::{Log, write_event}};
@@ -24,11 +24,11 @@
 //! write_event(&mut text, &"alice", &alice, "asks bob")?;
 //! bob.merge(&alice);
 //! bob.increment("bob")?;
-//! write_event(&mut text, &"bob", &bob, "hears alice")?;
+//! write_event(&mut text, &"bob", &bob, "receives request")?;
 //!
 //! let log: Log = text.parse()?;
 //! let run = &log.executions[0];
-//! assert_eq!(run.events[1].to_string(), "bob:1 hears alice");
+//! assert_eq!(run.events[1].to_string(), "bob:1 receives request");
 //! assert!(run.check().is_empty());
 //! assert_eq!((run.messages()[0].from, run.messages()[0].to), (0, 1));
 //!
@@ -40,7 +40,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-/// The first lines of a log for ShiViz' upload of files, with the expression for events of [`write_event`].
+/// The header that ShiViz requires in uploaded files: the regular expression for the events of
+/// [`write_event`].
 pub const HEADER: &str = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n\n";
 
 mod check;
@@ -73,8 +74,8 @@ pub struct Log {
 pub struct Execution {
     /// The name; empty if it has none.
     pub label: String,
-    /// The events in the order of the file. This order has no meaning, because files are often made by concatenating
-    /// the logs of several hosts.
+    /// The events in the order of the file. This order has no meaning, because files are often made by
+    /// concatenating the logs of several hosts.
     pub events: Vec<Event>,
 }
 
@@ -92,8 +93,8 @@ pub struct Event {
 }
 
 impl Event {
-    /// The number of this event at its host, according to its clock: from 1, or 0 if the clock does not include the
-    /// event.
+    /// The number of this event at its host, according to its clock: from 1, or 0 if the clock does not
+    /// include the event.
     pub fn number(&self) -> u64 {
         self.clock.get(&self.host)
     }

@@ -14,25 +14,26 @@ use self::entry::Entry;
 pub use self::write::{Amnesia, UpdateError};
 use crate::{Dot, VClock};
 
-/// The concurrent values of one key in a Dynamo-style store, as a dotted version vector set (Preguiça and others
-/// 2012; Almeida and others 2014).
+/// A dotted version vector set: the concurrent values (siblings) of one key in a Dynamo-style store (Preguiça
+/// et al. 2012; Almeida et al. 2014). As a CRDT, it is a multi-value register.
 ///
-/// Each write gets a [`Dot`] of the replica that coordinates it. Its value stays until a client that has read it
-/// writes again. The [`context`](Self::context) that comes with a read tells which values the client has seen. A
-/// write with a stale context becomes a sibling of the values that it has not seen. No write is lost, and the number
-/// of siblings stays bounded.
+/// Each write gets a [`Dot`] from the replica that coordinates it. Its value stays until a client that has
+/// read it writes again. The [`context`](Self::context) that comes with a read records which values the
+/// client has seen. A write with a stale context becomes a sibling of the values that it has not seen. No
+/// write is lost, and the number of siblings stays bounded.
 ///
-/// Each actor has two counters: how many of its writes have been *seen*, and how many of these have been *discarded*,
-/// that is overwritten or deleted. The values in between are stored. [`sync`](Self::sync) takes the maximum of both
-/// counters. This is a least upper bound, so replicas that have synced with each other are equal, in whatever order
-/// they did it.
+/// Each actor has two counters: how many of its writes have been *seen*, and how many of these have been
+/// *discarded*, that is overwritten or deleted. The values in between are stored. [`sync`](Self::sync) takes
+/// the maximum of both counters. This is a least upper bound, so replicas that have synced with each other
+/// are equal, in whatever order they did it.
 ///
-/// | operation | cost for n actors, m in the other, v values |
-/// |---|---|
-/// | [`update`](Self::update), [`sync`](Self::sync), [`discard`](Self::discard), [`compare`](Self::compare) | O(n + m), and the values that are added or removed |
-/// | [`context`](Self::context) | O(n) |
+/// Costs for n actors, and m in the other:
 ///
-/// An actor of 8 bytes takes 40 bytes, besides its values.
+/// - [`update`](Self::update), [`sync`](Self::sync), [`discard`](Self::discard), [`compare`](Self::compare):
+///   O(n + m), and the values that are added or removed.
+/// - [`context`](Self::context): O(n).
+///
+/// An actor of 8 bytes takes 40 bytes, plus its values.
 ///
 /// ```
 /// use quorate_vclock::{Siblings, VClock};
@@ -49,26 +50,28 @@ use crate::{Dot, VClock};
 /// ```
 ///
 /// # Actors are replicas
-/// The actor of a dot is the replica that coordinates the write, never the client, because the context has an entry
-/// for each actor. A replica creates its dots from the siblings that it stores, so it must keep them for ever. If it
-/// loses them, even for a single key, it would reuse dots, and others would take its writes for old ones. It must
-/// then continue under a new name: use pairs of a name and an epoch as actors, and increment the epoch.
+/// The actor of a dot is the replica that coordinates the write, never the client, because the context has an
+/// entry for each actor. A replica derives its dots from the siblings that it stores, so it must keep them
+/// forever. If it loses them, even for a single key, it would reuse dots, and other replicas would treat its
+/// writes as duplicates. It must then continue with a new id: use pairs of a name and an epoch as actors, and
+/// increment the epoch.
 ///
-/// [`update`](Self::update) detects a lost state if the context names more writes of the replica than it stores
-/// ([`UpdateError::Amnesia`]); [`remembers`](Self::remembers) checks the same for siblings from other replicas. A
-/// write with an empty context cannot be checked. So if a replica may have lost data, it must use a new epoch for
-/// each key that it does not find.
+/// [`update`](Self::update) detects a lost state if the context names more writes of the replica than it
+/// stores ([`UpdateError::Amnesia`]); [`remembers`](Self::remembers) checks the same for siblings from other
+/// replicas. A write with an empty context cannot be checked. So if a replica may have lost data, it must use
+/// a new epoch for each key that it does not find.
 ///
 /// # Deleting
-/// To delete what a client has read, call [`discard`](Self::discard) with the context of that read. The remaining
-/// counters also delete the values on replicas that sync later. If a delete should have a dot of its own, be
-/// acknowledged, and conflict visibly with concurrent writes, write a tombstone instead: use `V = Option<T>` and the
-/// value `None`.
+/// To delete what a client has read, call [`discard`](Self::discard) with the context of that read. The
+/// remaining counters also delete the values on replicas that sync later. If a delete should have a dot of
+/// its own, be acknowledged, and conflict visibly with concurrent writes, write a tombstone instead: use
+/// `V = Option<T>` and the value `None`.
 ///
-/// In both cases a key without values still needs memory for its context. If you drop that, the replica no longer
-/// knows which dots it has used, and a late replica can bring deleted values back. So **use a new epoch to write a
-/// key whose context was dropped**, as after a loss of data. The context of the late replica does not include the new
-/// dots, so the new write is kept.
+/// In both cases a key without values still needs memory for its context. If you drop the context, the
+/// replica no longer knows which dots it has used, and a lagging replica can resurrect deleted values. So
+/// **use a new epoch to write a key whose context was dropped**, as after data loss. The context of the
+/// lagging replica does not include the new dots, so the new write is kept.
+#[doc(alias("DVVSet", "DottedVersionVector", "MVReg"))]
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Siblings<A, V> {
     /// Sorted by actor.
@@ -91,8 +94,8 @@ impl<A, V> Siblings<A, V> {
         self.entries.iter().all(|entry| entry.values.is_empty())
     }
 
-    /// The writes that have been seen. Return it with the values of a read; the client passes it back with its next
-    /// write.
+    /// The writes that have been seen. Return it with the values of a read; the client passes it back with
+    /// its next write.
     pub fn context(&self) -> VClock<A>
     where
         A: Ord + Clone,
@@ -126,11 +129,12 @@ impl<A, V> Siblings<A, V> {
         Siblings { entries: entries.collect() }
     }
 
-    /// The greatest value by this order, for example by the writers' wall clocks ("last writer wins"). Of equal
-    /// values, the one with the greatest dot, so that all replicas choose the same.
+    /// The greatest value by this order, for last-writer-wins (LWW) by the writers' timestamps, for example.
+    /// Ties go to the greatest dot, so that all replicas choose the same value.
     ///
     /// This does not change the siblings. To discard the other values, write the result back, or use
     /// [`resolve`](Self::resolve).
+    #[doc(alias = "lww")]
     pub fn last_by(&self, mut order: impl FnMut(&V, &V) -> Ordering) -> Option<(Dot<&A>, &V)> {
         // The iterator is sorted by dot, and `max_by` returns the last of several equal maxima.
         self.iter().max_by(|(_, left), (_, right)| order(left, right))
@@ -143,8 +147,8 @@ impl<A, V> Default for Siblings<A, V> {
     }
 }
 
-/// Like a clock, with the values of the latest dots in parentheses: in `{a:3(x, y), b:1}` the dots of `x` and `y` are
-/// `a:2` and `a:3`.
+/// Like a clock, with the values of the latest dots in parentheses: in `{a:3(x, y), b:1}` the dots of `x` and
+/// `y` are `a:2` and `a:3`.
 impl<A: fmt::Display, V: fmt::Display> fmt::Display for Siblings<A, V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;

@@ -17,11 +17,11 @@ use crate::VClock;
 pub struct TextError {
     /// The column in characters, from 1; one past the end if something is missing there.
     pub column: usize,
-    /// The mistake at that column.
+    /// What is wrong at that column.
     pub mistake: TextMistake,
 }
 
-/// What is wrong with a text.
+/// The kinds of syntax errors in a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum TextMistake {
@@ -87,12 +87,13 @@ pub enum TextMistake {
     Limit,
 }
 
-/// Parses the output of [`Display`](core::fmt::Display), JSON objects, and variants of these: without braces or
-/// quotes, with `=` for `:`, or with spaces for commas. An entry of zero is left out.
+/// Parses the output of [`Display`](core::fmt::Display), JSON objects, and variants of these: without braces
+/// or quotes, with `=` for `:`, or with spaces for commas. An entry of zero is left out.
 ///
-/// A name without quotes ends at a space, comma, brace or quote, and before the last colon: `10.0.0.1:7001:3` is a
-/// single entry. Write other names in quotes, with the escapes of JSON. [`Display`](core::fmt::Display) writes no
-/// quotes, so its output cannot be parsed if a name needs them. For other types of actors, use [`VClock::parse`].
+/// A name without quotes ends at a space, comma, brace or quote, and before the last colon: `10.0.0.1:7001:3`
+/// is a single entry. Write other names in quotes, with the escapes of JSON. [`Display`](core::fmt::Display)
+/// writes no quotes, so its output cannot be parsed if a name needs them. For other types of actors, use
+/// [`VClock::parse`].
 ///
 /// ```
 /// use quorate_vclock::{TextMistake, VClock};
@@ -156,7 +157,8 @@ impl<A: Ord + FromStr> VClock<A> {
     }
 }
 
-/// Parses a JSON object of actors and counters. Also returns whether it has an entry for `own`, even if that is zero.
+/// Parses a JSON object of actors and counters. Also returns whether it has an entry for `own`, even if that
+/// is zero.
 pub(crate) fn read_json(text: &str, own: &str) -> Result<(VClock<String>, bool), TextError> {
     let mut scanner = Scanner::new(text);
     scanner.space();

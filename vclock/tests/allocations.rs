@@ -1,5 +1,6 @@
-//! Memory: operations on known actors allocate nothing, and decoding allocates in proportion to the input. The allocator counts
-//! all threads, so this is a program of its own that runs its tests one by one on the main thread.
+//! Memory: operations on known actors allocate nothing, and decoding allocates in proportion to the input.
+//! The allocator counts all threads, so this is a separate binary that runs its tests one by one on the main
+//! thread.
 #![allow(clippy::print_stdout, reason = "a test says what it reached")]
 
 use std::{alloc::System, hint::black_box, process::ExitCode};
@@ -55,11 +56,11 @@ fn clocks_of_known_actors_reserve_nothing() {
     assert_eq!(reserved, 0);
 }
 
-/// The maximum number of bytes allocated per input byte. The worst case is a context block far from all others, which
-/// takes a tree node of its own.
+/// The maximum number of bytes allocated per input byte. The worst case is a context block far from all
+/// others, which takes a tree node of its own.
 const FACTOR: usize = 160;
-/// Allowed in addition for any input: `serde` formats do not state their length, so some entries are reserved at
-/// once.
+/// Allowed in addition for any input: `serde` formats do not state their length, so some entries are reserved
+/// at once.
 const ONCE: usize = 4_096;
 
 struct Measured {

@@ -1,14 +1,15 @@
-//! Positions that many removed buckets have held: which ones, and until when.
+//! An index for positions that many removed buckets have held.
 //!
-//! A long history is a sorted list, so the order in which nodes left does not decide what a lookup costs.
+//! A long chain is also stored as a sorted list, so that no order of removals makes lookups slow.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-/// For each position that more than [`Chains::FOLLOWED`] removed buckets have held: those buckets, the first removed first.
+/// For each position that more than [`Chains::FOLLOWED`] removed buckets have held: those buckets, in the
+/// order of removal.
 ///
-/// The holders of a position form a chain, each linked to its successor. An attacker who chooses the removals (bucket 0 first,
-/// then always the last) can make one chain as long as the table, and a lookup would follow all of it. `left` decreases along
-/// the chain, so a sorted list allows a binary search instead.
+/// The holders of a position form a chain, each linked to its successor. An attacker who chooses the removals
+/// (bucket 0 first, then always the last) can make one chain as long as the table, and a lookup would follow
+/// all of it. `left` decreases along the chain, so a sorted list allows a binary search instead.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Chains {
     by_position: BTreeMap<u32, Vec<Held>>,
@@ -26,8 +27,8 @@ impl Chains {
     /// Number of links that a lookup follows before it searches the list.
     pub(crate) const FOLLOWED: usize = 8;
 
-    /// Records that a position has lost its holder. `chain` iterates over all lost holders including this one; it is used only if
-    /// the position has no list yet.
+    /// Records that the holder of a position was removed. `chain` iterates over all removed holders including
+    /// this one; it is used only if the position has no list yet.
     pub(crate) fn lose(&mut self, position: u32, held: Held, chain: impl Iterator<Item = Held>) {
         if let Some(list) = self.by_position.get_mut(&position) {
             return list.push(held);
@@ -52,8 +53,8 @@ impl Chains {
         self.by_position.values().map(|list| size_of_val(list.as_slice())).sum()
     }
 
-    /// The bucket that held the position when another removal left `left`: the first in the list that was removed later, or else
-    /// the successor of the last. Calls `read` for each entry that it looks at.
+    /// The bucket that held the position when `left` buckets remained: the first in the list that was removed
+    /// later, or else the successor of the last. Calls `read` for each entry that it looks at.
     pub(crate) fn holder(&self, position: u32, left: u32, mut read: impl FnMut()) -> Option<Holder> {
         let list = self.by_position.get(&position)?;
         // All values below `left` are different, so at most `left` entries of the list have one.
@@ -70,7 +71,7 @@ impl Chains {
     }
 }
 
-/// Where to find who held a position.
+/// The bucket that held a position: this one, or its successor.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Holder {
     Itself(u32),

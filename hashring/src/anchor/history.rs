@@ -1,4 +1,4 @@
-//! Restores an anchor from its history.
+//! Restores an `Anchor` from its history.
 
 use super::Anchor;
 use crate::{
@@ -21,7 +21,7 @@ impl Anchor {
         nodes.into_iter()
     }
 
-    /// The removed buckets, the first removed first.
+    /// The removed buckets, in the order of removal.
     pub(crate) fn removed(&self) -> alloc::vec::Vec<u32> {
         self.removed.clone()
     }
@@ -70,7 +70,7 @@ impl Anchor {
     }
 }
 
-/// No anchor can have that history.
+/// Why a serialized history is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum NotAnchor {
     #[error(transparent)]

@@ -7,7 +7,7 @@ pub(crate) fn xxh64(text: &[u8], seed: u64) -> u64 {
     twox_hash::XxHash64::oneshot(seed, text)
 }
 
-/// `MurmurHash64A` (Appleby's second Murmur, for 64 bits), read little endian.
+/// `MurmurHash64A`: Appleby's 64-bit `MurmurHash2`, reading little endian.
 pub(crate) fn murmur2(text: &[u8], seed: u64) -> u64 {
     murmur2::murmur64a(text, seed)
 }

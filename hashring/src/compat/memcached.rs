@@ -1,14 +1,14 @@
 //! The hash functions of memcached clients and proxies, 32 bits each.
 //!
-//! The C programs add `char`s, which are signed on most of their platforms. These functions treat bytes as signed on every
-//! platform.
+//! The C programs add `char`s, which are signed on most of their platforms. These functions treat bytes as
+//! signed on every platform.
 
 use alloc::format;
 
 use md5::{Digest as _, Md5};
 
 /// The 16 bytes of an MD5 hash (RFC 1321) as four little-endian numbers: ketama's points of a text.
-#[expect(clippy::cast_possible_truncation, reason = "32 bits at a time are what is wanted")]
+#[expect(clippy::cast_possible_truncation, reason = "splits the digest into 32-bit words")]
 pub(crate) fn points(text: &[u8]) -> [u32; 4] {
     let digest = u128::from_le_bytes(Md5::digest(text).into());
     [0, 32, 64, 96].map(|shift| (digest >> shift) as u32)
@@ -38,7 +38,8 @@ pub(crate) fn one_at_a_time(text: &[u8]) -> u32 {
     mixed.wrapping_add(mixed << 15)
 }
 
-/// FNV-1a with the constants for 64 bits, truncated to 32 bits in each step as twemproxy does (Fowler, Noll and Vo, RFC 9923).
+/// FNV-1a with the constants for 64 bits, truncated to 32 bits in each step as twemproxy does (Fowler, Noll
+/// and Vo, RFC 9923).
 pub(crate) fn fnv1a_64(key: &[u8]) -> u32 {
     /// The lower halves of the two constants. The upper halves do not affect the lower half of a product.
     const OFFSET: u32 = 0x8422_2325;

@@ -4,10 +4,11 @@ use core::cmp::Ordering;
 
 /// The weighted score of a node for a hash. Higher is better.
 ///
-/// Let `u` be a number derived from hash and node, uniform between 0 and 1. If the node with the least `−log₂ u / weight`
-/// wins, each node wins with a probability in proportion to its weight (Schindelhauer and Schomaker 2005, the logarithmic
-/// method). Two scores are compared by cross-multiplication, so nothing is rounded after the logarithm. Ties are decided by the
-/// greater `u`. So if weights are equal the greatest `u` wins, and no logarithm is needed.
+/// Let `u` be a number derived from hash and node, uniform between 0 and 1. If the node with the least
+/// `−log₂ u / weight` wins, each node wins with a probability in proportion to its weight (Schindelhauer and
+/// Schomaker 2005, the logarithmic method). Two scores are compared by cross-multiplication, so nothing is
+/// rounded after the logarithm. Ties are decided by the greater `u`. So if weights are equal the greatest `u`
+/// wins, and no logarithm is needed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Score {
     cost: u64,
@@ -58,13 +59,10 @@ impl Eq for Score {}
 /// The number 1 in fixed point, with 48 fractional bits.
 const ONE: u64 = 1 << 48;
 
-/// `−log₂` of `mixed / 2⁶⁴`, up to 64, accurate to 1.4 · 10⁻⁹. Decreases as `mixed` increases. The lowest bit is set first,
-/// so the argument is never 0.
+/// `−log₂` of `mixed / 2⁶⁴`, up to 64, accurate to 1.4 · 10⁻⁹. Decreases as `mixed` increases. The lowest bit
+/// is set first, so the argument is never 0.
 #[inline]
-#[expect(
-    clippy::cast_possible_truncation,
-    reason = "8 bits are an index, and a part of a rise is no more than it"
-)]
+#[expect(clippy::cast_possible_truncation, reason = "the index has 8 bits, and `chord` is at most `rise`")]
 fn cost(mixed: u64) -> u64 {
     let number = mixed | 1;
     let zeros = number.leading_zeros();
@@ -78,8 +76,8 @@ fn cost(mixed: u64) -> u64 {
     (u64::from(zeros) + 1) * ONE - height - chord as u64 - above
 }
 
-/// A lower bound of [`cost`] that is close to it for small costs: `−log₂ u ≥ (1 − u) / ln 2`. 45/32 is 2.5 percent less
-/// than `1 / ln 2`, which covers all rounding.
+/// A lower bound of [`cost`] that is close to it for small costs: `−log₂ u ≥ (1 − u) / ln 2`. 45/32 is 2.5
+/// percent less than `1 / ln 2`, which covers all rounding.
 #[inline]
 const fn least_cost(mixed: u64) -> u64 {
     ((!mixed >> 16) * 45) >> 5
@@ -111,7 +109,7 @@ const fn log2(part: usize) -> u64 {
     if part == 512 {
         return ONE;
     }
-    let mut number = (512 + part as u128) << 54; // 63 bits behind the point
+    let mut number = (512 + part as u128) << 54; // 63 fractional bits
     let mut log = 0;
     let mut digit = ONE;
     while digit > 0 {
@@ -149,7 +147,7 @@ mod tests {
         edges.chain((0..1_000_000).map(mix)).chain((0..64).map(|shift| u64::MAX >> shift))
     }
 
-    #[expect(clippy::cast_precision_loss, reason = "an estimate is what it is compared with")]
+    #[expect(clippy::cast_precision_loss, reason = "the comparison is approximate")]
     #[test]
     fn costs_are_logarithms() {
         let mut worst = 0.0_f64;
@@ -168,7 +166,7 @@ mod tests {
         for pair in numbers.windows(2) {
             assert!(cost(pair[0]) >= cost(pair[1]), "{pair:?}");
         }
-        // In one octave from one value of what is read to the next, around every step.
+        // Within one octave, the cost falls strictly with each input bit that is read, near every step.
         for step in 0..256_u64 {
             for around in 0..200 {
                 let number = (1 << 63) + (step << 55) + (around << 23);
@@ -193,11 +191,7 @@ mod tests {
                     skipped += 1;
                 }
                 if of_a == of_b {
-                    assert_eq!(
-                        first.cmp(&second),
-                        a.cmp(&b),
-                        "with equal weights the greater number is wanted more"
-                    );
+                    assert_eq!(first.cmp(&second), a.cmp(&b), "with equal weights the greater number wins");
                 }
             }
         }

@@ -2,20 +2,23 @@
 
 use core::fmt;
 
-/// The number of slots of a [`Maglev`](crate::Maglev) table: a prime. It is a fixed parameter and does not change with the
-/// nodes.
+/// The number of slots of a [`Maglev`](crate::Maglev) table: a prime. It is a fixed parameter and does not
+/// change with the nodes.
 ///
-/// It must be prime so that every step size visits all slots. A hundred slots per node keep the nodes within one percent of
-/// each other (section 3.4 of the paper).
+/// It must be prime so that every step size visits all slots. A hundred slots per node keep the nodes within
+/// one percent of each other (section 3.4 of the paper).
+#[doc(alias = "table_size")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MaglevSize(u32);
 
 impl MaglevSize {
-    /// 65537, the small table of the paper and the most common size. Sufficient for 655 nodes at a hundred slots each.
+    /// 65537, the small table of the paper and the most common size. Sufficient for 655 nodes at a hundred
+    /// slots each.
     pub const SMALL: Self = Self(65_537);
     /// 655373, the large table of the paper. Sufficient for 6553 nodes at a hundred slots each.
     pub const LARGE: Self = Self(655_373);
-    /// The maximum: the largest prime below 2²⁶. Such a table takes 128 MiB, or 256 MiB with more than 65,536 nodes.
+    /// The maximum: the largest prime below 2²⁶. Such a table takes 128 MiB, or 256 MiB with more than 65,536
+    /// nodes.
     pub const MAX: Self = Self(67_108_859);
 
     /// A number of slots.
@@ -33,8 +36,8 @@ impl MaglevSize {
         }
     }
 
-    /// The smallest valid size that is at least `slots`. Use a hundred times the largest number of nodes that you will ever have,
-    /// not the present number: with another size most keys are placed elsewhere.
+    /// The smallest valid size that is at least `slots`. Use a hundred times the largest number of nodes that
+    /// you will ever have, not the current number: with another size most keys are placed elsewhere.
     ///
     /// # Errors
     ///
@@ -69,7 +72,8 @@ impl fmt::Display for MaglevSize {
     }
 }
 
-/// The smallest divisor of a number that is not prime, where 0 and 1 count as divisible by themselves; `None` for a prime.
+/// The smallest divisor of a number that is not prime, where 0 and 1 count as divisible by themselves; `None`
+/// for a prime.
 const fn smallest_divisor(number: u32) -> Option<u32> {
     if number < 2 {
         return Some(number);

@@ -6,7 +6,7 @@ use core::fmt::Debug;
 use super::{
     Plan,
     change::Change,
-    fingerprint::{COPIES_MAX, Fingerprint, Printer},
+    fingerprint::{COPIES_MAX, Fingerprint, Fingerprinter},
     fraction::Fraction,
     regions::{Incomparable, KeySpan, Region, Regions},
 };
@@ -19,7 +19,7 @@ use crate::{
     spread::Spread,
 };
 
-/// The two tables have no plan.
+/// Why no plan can be computed for two tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PlanError {
@@ -27,18 +27,19 @@ pub enum PlanError {
     #[error(transparent)]
     Incomparable(#[from] Incomparable),
     /// There are more moves than a plan can hold.
-    #[error("more than {max} copies would move")]
+    #[error("more than {max} replicas would move")]
     TooManyMoves {
         /// The maximum.
         max: u32,
     },
 }
 
-/// Lists the nodes that have a copy of a hash.
+/// Lists the nodes that have a replica of a hash.
 type Copies<'a> = &'a dyn Fn(KeyHash, &mut Vec<NodeIx>);
 
 impl<R: Region> Plan<R> {
-    /// Compares two tables that place each region on the first `copies` preferences, at most 65,535.
+    /// Computes the plan between two tables, with a replication factor of `copies` (at most 65,535): each
+    /// region is on the first `copies` nodes of its preference list.
     ///
     /// # Errors
     ///
@@ -55,7 +56,7 @@ impl<R: Region> Plan<R> {
         )
     }
 
-    /// Compares two tables with rules for replicas.
+    /// Computes the plan between two tables with placement rules.
     ///
     /// # Errors
     ///
@@ -91,7 +92,7 @@ impl<R: Region> Plan<R> {
             let named = |list: &[NodeIx], numbers: &[u32]| -> Vec<u32> {
                 list.iter().filter_map(|node| numbers.get(node.index()).copied()).collect()
             };
-            sides.tell(region, &named(&lists.0, old), &named(&lists.1, new));
+            sides.visit(region, &named(&lists.0, old), &named(&lists.1, new));
         })?;
         let minimum =
             if P::ASSIGNED { sides.minimum(new.nodes()) } else { minimum(old.nodes(), new.nodes()) };
@@ -100,9 +101,9 @@ impl<R: Region> Plan<R> {
 }
 
 impl<K: Ord + Clone + Debug> Plan<KeySpan<K>> {
-    /// Compares two range maps whose values are lists of node names, the owner first. Ranges that were split or merged are
-    /// compared piece by piece. Each piece counts as 1, because the number of its keys is unknown. For the same reason
-    /// [`Plan::minimum`] is 0.
+    /// Compares two range maps whose values are lists of node names, the owner first. Ranges that were split
+    /// or merged are compared piece by piece. Each piece counts as 1, because the number of its keys is
+    /// unknown. For the same reason [`Plan::minimum`] is 0.
     ///
     /// # Errors
     ///
@@ -122,7 +123,7 @@ impl<K: Ord + Clone + Debug> Plan<KeySpan<K>> {
                 range.map(|range| range.value.as_ref().to_vec()).unwrap_or_default()
             };
             let [before, after] = [owners(old), owners(new)].map(|names| sides.named(&names));
-            sides.tell(KeySpan { start: start.cloned(), end: end.cloned() }, &before, &after);
+            sides.visit(KeySpan { start: start.cloned(), end: end.cloned() }, &before, &after);
         }
         sides.finish(print_of(old), print_of(new), Fraction::ZERO)
     }
@@ -130,20 +131,21 @@ impl<K: Ord + Clone + Debug> Plan<KeySpan<K>> {
 
 /// Identifies a map by the ids and epochs of its ranges, which are unique to its history.
 fn print_of<K: Ord + Clone, V: AsRef<[Arc<str>]>>(map: &RangeMap<K, V>) -> Fingerprint {
-    let mut printer = Printer::new(b"ranges/1");
+    let mut hasher = Fingerprinter::new(b"ranges/1");
     for range in map.iter() {
         for number in [range.id.get(), range.epoch.version, range.epoch.conf] {
-            printer.number(number);
+            hasher.number(number);
         }
         for name in range.value.as_ref() {
-            printer.bytes(name.as_bytes());
+            hasher.bytes(name.as_bytes());
         }
-        printer.number(u64::MAX);
+        hasher.number(u64::MAX);
     }
-    printer.finish()
+    hasher.finish()
 }
 
-/// Collects the differences while the regions are visited. Nodes have numbers that are the same for both tables.
+/// Collects the differences while the regions are visited. Nodes have numbers that are the same for both
+/// tables.
 struct Sides<R> {
     names: Vec<Arc<str>>,
     numbers: BTreeMap<Arc<str>, u32>,
@@ -190,7 +192,7 @@ impl<R: Region> Sides<R> {
         number
     }
 
-    fn tell(&mut self, region: R, old: &[u32], new: &[u32]) {
+    fn visit(&mut self, region: R, old: &[u32], new: &[u32]) {
         let extent = region.extent();
         self.all = self.all.saturating_add(extent.saturating_mul(new.len() as u128));
         for (list, side) in [(old, false), (new, true)] {
@@ -216,7 +218,8 @@ impl<R: Region> Sides<R> {
         }
     }
 
-    /// The minimum from the present loads to shares by weight, among nodes that are to have any.
+    /// The minimum fraction that moves from the current loads to shares by weight, among the nodes that get
+    /// any load.
     fn minimum(&self, nodes: &Nodes) -> Fraction {
         let known = || self.names.iter().map(AsRef::as_ref).zip(&self.loads);
         let before = known().map(|(name, &(before, _))| (name, before)).collect();
@@ -253,7 +256,7 @@ fn joined<R: Region>(first: &Change<R>, second: &Change<R>) -> Option<Change<R>>
     Some(Change { region, old: first.old.clone(), new: first.new.clone() })
 }
 
-/// The minimum from one set of shares by weight to another.
+/// The minimum fraction that moves between two sets of shares by weight.
 pub(super) fn minimum(old: &Nodes, new: &Nodes) -> Fraction {
     /// Keeps the products of sums of weights below 2¹²⁸.
     const BITS: u32 = 60;

@@ -1,10 +1,10 @@
-//! A region whose copies change their nodes.
+//! Changes and moves of one region.
 
 use alloc::{sync::Arc, vec::Vec};
 
 use super::regions::Region;
 
-/// A region whose copies are on other nodes than before, or on the same nodes in another order.
+/// A region whose replicas are on other nodes than before, or on the same nodes in another order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
 pub struct Change<R> {
@@ -13,17 +13,19 @@ pub struct Change<R> {
     pub(super) new: Vec<Arc<str>>,
 }
 
-/// A copy of a region that moves from one node to another. If the number of copies changes, it is only created or only dropped.
+/// The move of one replica of a region from one node to another. If the replication factor changes, a replica
+/// is only created or only dropped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Move<R> {
     /// The region.
     pub region: R,
-    /// The number of the copy in the new table, where 0 is the owner's; for a dropped copy, its number in the old table.
+    /// The position of the replica in the new table, where 0 is the owner; for a dropped replica, its
+    /// position in the old table.
     pub replica: u32,
-    /// The node that loses the copy.
+    /// The node that loses the replica.
     pub from: Option<Arc<str>>,
-    /// The node that gets the copy.
+    /// The node that gets the replica.
     pub to: Option<Arc<str>>,
 }
 
@@ -70,8 +72,9 @@ impl<R: Region> Change<R> {
         self.new.iter().filter(|name| self.old.contains(name))
     }
 
-    /// The moves of this region: first new copies, then copies that move, then copies that are dropped. In this order there are
-    /// never fewer copies than in the table that has fewer. Empty if only the order changes, since no data has to move then.
+    /// The moves of this region: first new replicas, then replicas that move, then replicas that are dropped.
+    /// In this order, the number of replicas never falls below the smaller of the old and new numbers. Empty
+    /// if only the order changes, since no data has to move then.
     pub fn moves(&self) -> impl Iterator<Item = Move<R>> {
         let place =
             |list: &[Arc<str>], name: &Arc<str>| list.iter().position(|other| other == name).unwrap_or(0);

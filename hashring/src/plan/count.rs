@@ -5,17 +5,18 @@ use core::cmp::Ordering;
 use super::{build::minimum, fraction::Fraction};
 use crate::{hash::KeyHash, node::Node, place::Place};
 
-/// Counts of keys that are on another node than before.
+/// How many keys were remapped between two tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Moved {
     /// Number of keys that were looked up.
     pub keys: u64,
     /// Number of keys that are on another node.
     pub moved: u64,
-    /// Number of keys that moved although they did not have to: the share by weight of their new node has not grown, or that of
-    /// their old node has not shrunk.
+    /// Number of keys that moved unnecessarily: the share by weight of their new node has not grown, or that
+    /// of their old node has not shrunk.
     pub needless: u64,
-    /// The fraction that would have to move if all shares were exact: see [`Plan::minimum`](super::Plan::minimum).
+    /// The fraction that would have to move if all shares were exact: see
+    /// [`Plan::minimum`](super::Plan::minimum).
     pub minimum: Fraction,
 }
 
@@ -28,7 +29,8 @@ impl Moved {
 
 /// Looks up hashes in two tables and counts those whose nodes have different names.
 ///
-/// For [`Maglev`](crate::Maglev) tables of `m` slots, pass [`KeyHash::first_scaled`] of each slot to get exact numbers.
+/// For [`Maglev`](crate::Maglev) tables of `m` slots, pass [`KeyHash::first_scaled`] of each slot to get
+/// exact numbers.
 ///
 /// ```
 /// use quorate_hashring::{Elastic as _, Hashing, KeyHash, ModN, Node, plan::moved_keys};
@@ -41,7 +43,7 @@ impl Moved {
 /// new.add(Node::new("e"))?;
 /// let moved = moved_keys(&old, &new, (0..10_000).map(KeyHash::mixed));
 /// assert_eq!(moved.minimum.to_string(), "1/5");
-/// assert!((0.79..0.81).contains(&moved.part().as_f64())); // four fifths, most of them without need
+/// assert!((0.79..0.81).contains(&moved.part().as_f64())); // four fifths, most of them unnecessarily
 /// assert!(moved.needless > 5_000);
 /// # Ok::<(), quorate_hashring::AddError>(())
 /// ```

@@ -15,17 +15,18 @@ use crate::{
     spread::Spread,
 };
 
-/// Identifies a table in 64 bits: names, weights and failure domains of its nodes, its hashing, its regions and their nodes.
-/// Equal tables have equal fingerprints on every platform, whatever the node indexes. Different tables have different ones,
-/// except with a probability of 2⁻⁶⁴. It does not protect against deliberate collisions.
+/// A 64-bit hash of a table: the names, weights and failure domains of its nodes, its hash function, and its
+/// regions with their nodes. Equal tables have equal fingerprints on every platform, whatever the node
+/// indexes. Different tables collide with a probability of 2⁻⁶⁴. It does not protect against deliberate
+/// collisions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Fingerprint(u64);
 
-/// The maximum number of copies that are considered.
+/// The maximum number of replicas that are considered.
 pub(super) const COPIES_MAX: usize = u16::MAX as usize;
 
-/// Lists the nodes that have a copy of a hash.
+/// Lists the nodes that have a replica of a hash.
 type Copies<'a> = &'a dyn Fn(KeyHash, &mut dyn FnMut(NodeIx));
 
 impl Fingerprint {
@@ -39,7 +40,7 @@ impl Fingerprint {
         self.0
     }
 
-    /// The fingerprint of a table whose regions are on their first `copies` preferences.
+    /// The fingerprint of a table with a replication factor of `copies`.
     ///
     /// # Errors
     ///
@@ -49,7 +50,7 @@ impl Fingerprint {
         Self::by(table, &|hash, each| table.preferences_of(hash).take(copies).for_each(each))
     }
 
-    /// The fingerprint of a table with a rule for replicas.
+    /// The fingerprint of a table with a placement rule.
     ///
     /// # Errors
     ///
@@ -60,32 +61,32 @@ impl Fingerprint {
 
     /// The fingerprint of a plan.
     pub(super) fn of_plan<R: Region>(old: Self, new: Self, changes: &[Change<R>]) -> Self {
-        let mut printer = Printer::new(b"plan/1");
-        printer.number(old.get());
-        printer.number(new.get());
+        let mut hasher = Fingerprinter::new(b"plan/1");
+        hasher.number(old.get());
+        hasher.number(new.get());
         for change in changes {
-            printer.number(u64::try_from(change.region().extent()).unwrap_or(0));
+            hasher.number(u64::try_from(change.region().extent()).unwrap_or(0));
             for names in [change.old(), change.new()] {
-                printer.number(names.len() as u64);
+                hasher.number(names.len() as u64);
                 for name in names {
-                    printer.bytes(name.as_bytes());
+                    hasher.bytes(name.as_bytes());
                 }
             }
         }
-        printer.finish()
+        hasher.finish()
     }
 
     fn by<P: Regions>(table: &P, copies: Copies<'_>) -> Result<Self, Incomparable> {
-        let mut printer = Printer::new(b"table/1");
-        printer.place(table);
+        let mut hasher = Fingerprinter::new(b"table/1");
+        hasher.place(table);
         table.beside(table, &mut |region| {
             let sample = table.sample(&region);
-            printer.number(sample.get());
-            printer.number(u64::try_from(region.extent() - 1).unwrap_or(u64::MAX));
-            copies(sample, &mut |node| printer.node(table.nodes(), node));
-            printer.number(u64::MAX);
+            hasher.number(sample.get());
+            hasher.number(u64::try_from(region.extent() - 1).unwrap_or(u64::MAX));
+            copies(sample, &mut |node| hasher.node(table.nodes(), node));
+            hasher.number(u64::MAX);
         })?;
-        Ok(printer.finish())
+        Ok(hasher.finish())
     }
 }
 
@@ -96,13 +97,13 @@ impl fmt::Display for Fingerprint {
 }
 
 /// Hashes the parts of a fingerprint. Each part is preceded by its length.
-pub(super) struct Printer(SipHasher24);
+pub(super) struct Fingerprinter(SipHasher24);
 
-impl Printer {
+impl Fingerprinter {
     pub(super) fn new(kind: &[u8]) -> Self {
-        let mut printer = Self(SipHasher24::new_with_keys(0x7175_6f72_6174_652d, 0x6861_7368_7269_6e67));
-        printer.bytes(kind);
-        printer
+        let mut hasher = Self(SipHasher24::new_with_keys(0x7175_6f72_6174_652d, 0x6861_7368_7269_6e67));
+        hasher.bytes(kind);
+        hasher
     }
 
     pub(super) fn number(&mut self, number: u64) {

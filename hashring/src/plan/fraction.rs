@@ -36,15 +36,15 @@ impl Fraction {
     }
 
     /// The approximate value, for display.
-    #[expect(clippy::cast_precision_loss, reason = "to show it")]
+    #[expect(clippy::cast_precision_loss, reason = "the value is approximate")]
     pub fn as_f64(self) -> f64 {
         self.part as f64 / self.whole as f64
     }
 }
 
 impl Ord for Fraction {
-    /// Compares the integer parts and, if they are equal, the reciprocals of the remainders (Euclid's algorithm). Takes fewer
-    /// than 200 steps for 128-bit numbers.
+    /// Compares the integer parts and, if they are equal, the reciprocals of the remainders (Euclid's
+    /// algorithm). Takes fewer than 200 steps for 128-bit numbers.
     fn cmp(&self, other: &Self) -> Ordering {
         let (mut a, mut b) = ((self.part, self.whole), (other.part, other.whole));
         let mut order = Ordering::Less;

@@ -10,8 +10,8 @@ use super::{
     schedule::{Action, Step},
 };
 
-/// The stage of each move of a plan. This is plain data: store it whenever a step starts or ends, and another process can
-/// resume the plan.
+/// The stage of each move of a plan. This is plain data: store it whenever a step starts or ends, and another
+/// process can resume the plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
     pub(super) plan: Fingerprint,
@@ -27,13 +27,14 @@ pub struct Progress {
 pub enum Stage {
     /// Not started.
     Waiting,
-    /// The new copy is being created.
+    /// The new replica is being created.
     Adding,
-    /// The new copy exists, and so does the old one.
+    /// The new replica exists, and so does the old one.
     Added,
-    /// Dropping the old copy was started but has failed or was interrupted. The copy no longer counts as complete.
+    /// Dropping the old replica was started, but failed or was interrupted. The replica no longer counts as
+    /// complete.
     Fading,
-    /// The old copy is being dropped.
+    /// The old replica is being dropped.
     Dropping,
     /// The move is finished.
     Done,
@@ -43,7 +44,7 @@ pub enum Stage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the progress belongs to plan {progress}, not to {plan}")]
 pub struct OtherPlan {
-    /// The present plan.
+    /// The fingerprint of this plan.
     pub plan: Fingerprint,
     /// The plan that the progress belongs to.
     pub progress: Fingerprint,
@@ -68,8 +69,8 @@ pub enum StepError {
 }
 
 impl<R: Region> Plan<R> {
-    /// The nodes that have a complete copy of the region of a change, except copies that are being dropped. `None` if there is no
-    /// such change.
+    /// The nodes that have a complete replica of the region of this change, without replicas that are being
+    /// dropped. `None` if there is no such change.
     ///
     /// # Errors
     ///
@@ -191,7 +192,8 @@ impl Progress {
         Ok(())
     }
 
-    /// Call this when the process that executed the plan has restarted. Steps that were in progress will be offered again.
+    /// Call this when the process that executed the plan has restarted. Steps that were in progress will be
+    /// offered again.
     pub fn restart(&mut self) {
         for stage in &mut self.stages {
             *stage = match stage {
@@ -216,10 +218,10 @@ impl Progress {
         if self.plan == plan.print && self.stages.len() == plan.moves as usize {
             return Ok(());
         }
-        Err(self.alien(plan))
+        Err(self.mismatch(plan))
     }
 
-    pub(super) const fn alien<R>(&self, plan: &Plan<R>) -> OtherPlan {
+    pub(super) const fn mismatch<R>(&self, plan: &Plan<R>) -> OtherPlan {
         OtherPlan { plan: plan.print, progress: self.plan }
     }
 }

@@ -27,13 +27,14 @@ pub trait Regions: Place {
     /// Whether nodes have assigned loads rather than shares by weight.
     const ASSIGNED: bool = false;
 
-    /// Calls `tell` with the common regions of both tables, cut so that each lies within one region of either table. The order is
-    /// deterministic. Together they cover all keys; there are none if neither table has nodes.
+    /// Calls `visit` for each region of the common refinement of both tables: each lies within one region of
+    /// either table. The order is deterministic. Together they cover all keys; there are none if neither
+    /// table has nodes.
     ///
     /// # Errors
     ///
     /// The tables are not comparable: they divide keys into different regions.
-    fn beside(&self, new: &Self, tell: &mut dyn FnMut(Self::Region)) -> Result<(), Incomparable>;
+    fn beside(&self, new: &Self, visit: &mut dyn FnMut(Self::Region)) -> Result<(), Incomparable>;
 
     /// A hash in the region.
     fn sample(&self, region: &Self::Region) -> KeyHash;
@@ -44,8 +45,8 @@ impl<P: Regions + ?Sized> Regions for &P {
 
     const ASSIGNED: bool = P::ASSIGNED;
 
-    fn beside(&self, new: &Self, tell: &mut dyn FnMut(Self::Region)) -> Result<(), Incomparable> {
-        (**self).beside(new, tell)
+    fn beside(&self, new: &Self, visit: &mut dyn FnMut(Self::Region)) -> Result<(), Incomparable> {
+        (**self).beside(new, visit)
     }
 
     fn sample(&self, region: &Self::Region) -> KeyHash {
@@ -53,10 +54,10 @@ impl<P: Regions + ?Sized> Regions for &P {
     }
 }
 
-/// The tables are not comparable: they hash keys differently, or consist of different regions. Replacing one with the other
-/// moves all keys.
+/// The tables are not comparable: they have different hash functions or numbers of slots. Replacing one with
+/// the other remaps nearly all keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the tables hash keys differently")]
+#[error("the tables have different hash functions or numbers of slots")]
 pub struct Incomparable;
 
 /// Checks that two tables hash keys equally.
@@ -70,8 +71,8 @@ pub(super) fn hash_alike(old: &dyn Place, new: &dyn Place) -> Result<(), Incompa
 pub struct HashSpan {
     /// The last hash before the span.
     pub after: u64,
-    /// The last hash of the span. If it is below [`HashSpan::after`], the span wraps around through 0. If both are equal, it
-    /// contains all hashes.
+    /// The last hash of the span. If it is below [`HashSpan::after`], the span wraps around through 0. If
+    /// both are equal, it contains all hashes.
     pub to: u64,
 }
 
@@ -108,7 +109,7 @@ impl HashSpan {
 impl Regions for Ring {
     type Region = HashSpan;
 
-    fn beside(&self, new: &Self, tell: &mut dyn FnMut(HashSpan)) -> Result<(), Incomparable> {
+    fn beside(&self, new: &Self, visit: &mut dyn FnMut(HashSpan)) -> Result<(), Incomparable> {
         hash_alike(self, new)?;
         let (mut old, mut new) = (self.tokens().peekable(), new.tokens().peekable());
         // The tokens of both rings in ascending order, without duplicates.
@@ -120,10 +121,10 @@ impl Regions for Ring {
         });
         let Some(first) = borders.next() else { return Ok(()) };
         let last = borders.fold(first, |after, to| {
-            tell(HashSpan { after, to });
+            visit(HashSpan { after, to });
             to
         });
-        tell(HashSpan { after: last, to: first });
+        visit(HashSpan { after: last, to: first });
         Ok(())
     }
 
@@ -148,13 +149,13 @@ impl Regions for Slots {
 
     const ASSIGNED: bool = true;
 
-    fn beside(&self, new: &Self, tell: &mut dyn FnMut(u32)) -> Result<(), Incomparable> {
+    fn beside(&self, new: &Self, visit: &mut dyn FnMut(u32)) -> Result<(), Incomparable> {
         if self.count() != new.count() {
             return Err(Incomparable);
         }
         hash_alike(self, new)?;
         if !self.nodes().is_empty() || !new.nodes().is_empty() {
-            (0..self.count()).for_each(tell);
+            (0..self.count()).for_each(visit);
         }
         Ok(())
     }

@@ -20,14 +20,15 @@ impl<R: Region> Plan<R> {
         Parts { old, new, all, unavoidable, minimum }
     }
 
-    /// Restores a plan; `None` if the parts do not fit together. Only the fingerprints say which tables it belongs to.
+    /// Restores a plan; `None` if the parts do not fit together. Only the fingerprints say which tables it
+    /// belongs to.
     pub(crate) fn restored(parts: Parts, changes: Vec<Change<R>>) -> Option<Self> {
         let Parts { old, new, all, unavoidable, minimum } = parts;
         let count = changes.iter().map(|change| change.moves().count() as u64).sum::<u64>();
         let moves = u32::try_from(count).ok().filter(|&moves| moves <= Self::MOVES_MAX)?;
         let print = Fingerprint::of_plan(old, new, &changes);
         let plan = Self { old, new, all, unavoidable, minimum, changes, moves, print };
-        let made = plan.made_anew();
+        let made = plan.created();
         let is_sound = plan.changes.iter().all(Change::is_sound)
             && R::are_in_order(&plan.changes.iter().map(Change::region).collect::<Vec<_>>())
             && plan.all >= made

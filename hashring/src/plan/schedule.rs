@@ -9,7 +9,8 @@ use super::{
     regions::Region,
 };
 
-/// Limits for steps that run at the same time. Only the creation of copies counts; dropping a copy is free.
+/// Throttling limits for concurrent steps. Only the creation of replicas counts; dropping a replica is free.
+#[doc(alias = "Throttle")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(
     feature = "serde",
@@ -17,14 +18,14 @@ use super::{
     serde(default, deny_unknown_fields)
 )]
 pub struct MoveLimits {
-    /// The maximum number of copies that are read from one node. Default: 1.
+    /// The maximum number of replicas that are read from one node. Default: 1.
     pub per_source: u32,
-    /// The maximum number of copies that are written to one node. Default: 1.
+    /// The maximum number of replicas that are written to one node. Default: 1.
     pub per_target: u32,
-    /// The maximum number of copies in total. Default: no limit.
+    /// The maximum number of replicas in total. Default: no limit.
     pub in_all: u32,
-    /// The maximum total size of the copies, in the unit in which the caller states the sizes of regions. A larger region moves
-    /// alone. Default: no limit.
+    /// The maximum total size of the replicas, in the unit in which the caller states the sizes of regions. A
+    /// larger region moves alone. Default: no limit.
     pub size_in_all: u64,
 }
 
@@ -36,10 +37,10 @@ impl Default for MoveLimits {
 
 /// A limit is 0, so nothing would ever move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a limit of 0 lets nothing move")]
+#[error("a move limit must not be 0")]
 pub struct MoveLimitsError;
 
-/// What a step does with a copy.
+/// What a step does with a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Action {
     /// Create it.
@@ -48,7 +49,7 @@ pub enum Action {
     Drop,
 }
 
-/// A step of a plan. It must be safe to repeat: after a crash nobody knows whether a started step was completed.
+/// A step of a plan. Execute it idempotently: after a crash, it is unknown whether a started step completed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step<R> {
     /// The number of the plan's move that the step belongs to, from 0.
@@ -57,9 +58,10 @@ pub struct Step<R> {
     pub action: Action,
     /// The region.
     pub region: R,
-    /// The node on which the copy is created or dropped.
+    /// The node on which the replica is created or dropped.
     pub node: Arc<str>,
-    /// For a new copy, a node to copy from: preferably the one that will lose its copy. `None` if no node has the region yet.
+    /// For a new replica, the node to read the data from: preferably the one that will lose its replica.
+    /// `None` if no node has the region yet.
     pub source: Option<Arc<str>>,
     /// Whether the step completes its move.
     pub(super) is_whole: bool,
@@ -67,9 +69,10 @@ pub struct Step<R> {
 
 /// The moves of a plan, scheduled within limits.
 ///
-/// At most one step per region runs at a time, and a copy is dropped only when its replacement exists. So a region always has
-/// at least as many complete copies as in the table that has fewer, and at most one more than in the table that has more. This
-/// holds for any order of the steps within a wave, and also if some of them fail.
+/// At most one step per region runs at a time, and a replica is dropped only when its replacement exists. So
+/// the number of complete replicas of a region never falls below the smaller of the old and new numbers, and
+/// exceeds the larger by at most one. This holds for any order of the steps within a wave, even if some of
+/// them fail.
 #[derive(Clone, Debug)]
 pub struct Schedule<'a, R> {
     plan: &'a Plan<R>,
@@ -136,7 +139,7 @@ impl<'a, R: Region> Schedule<'a, R> {
                     })
                 };
                 let source = step.to.as_ref().and(step.from.clone().or_else(|| keeper.clone()));
-                // If no node had the region, the first new copy is the source of the others.
+                // If no node had the region, the first new replica is the source of the others.
                 keeper = keeper.or_else(|| step.to.clone());
                 let task = Task {
                     change: i,
@@ -152,7 +155,7 @@ impl<'a, R: Region> Schedule<'a, R> {
         Ok(schedule)
     }
 
-    /// Sorts the moves: those of the busiest nodes come first, because the plan has to wait for them, then the largest.
+    /// Sorts the moves: first those of the busiest nodes, which are the bottleneck, then the largest.
     fn put_in_order(&mut self) {
         let degrees = self.degrees();
         let waits = |node: Option<u32>| {
@@ -178,7 +181,7 @@ impl<'a, R: Region> Schedule<'a, R> {
     pub fn ready(&self, progress: &Progress) -> Result<Vec<Step<R>>, OtherPlan> {
         progress.check(self.plan)?;
         if !self.can_be(&progress.stages) {
-            return Err(progress.alien(self.plan));
+            return Err(progress.mismatch(self.plan));
         }
         Ok(self.choose(&progress.stages, &self.order))
     }
@@ -194,13 +197,14 @@ impl<'a, R: Region> Schedule<'a, R> {
         })
     }
 
-    /// Groups all steps into waves. The steps of a wave can run in any order and all at once. A wave can start when the previous
-    /// one is complete.
+    /// Groups all steps into waves. The steps of a wave can run concurrently, in any order. A wave can start
+    /// when the previous one is complete.
     pub fn waves(&self) -> Waves<'_, 'a, R> {
         Waves { schedule: self, stages: vec![Stage::Waiting; self.tasks.len()], order: self.order.clone() }
     }
 
-    /// A lower bound for the number of waves: the steps of the busiest node, or of the region with the most steps.
+    /// A lower bound for the number of waves: the steps of the busiest node, or of the region with the most
+    /// steps.
     pub fn waves_min(&self) -> usize {
         let mut steps = vec![0_usize; self.plan.changes().len()];
         for task in &self.tasks {
@@ -211,12 +215,12 @@ impl<'a, R: Region> Schedule<'a, R> {
         let adds = || self.tasks.iter().filter(|task| task.to.is_some());
         let of_all = u32::try_from(adds().count()).unwrap_or(u32::MAX).div_ceil(self.limits.in_all);
         let of_nodes = self.degrees().into_iter().map(|degree| self.waits(degree)).max().unwrap_or(0);
-        // After the last copy is created, the one that it replaces still has to be dropped.
+        // After the last replica is created, the one that it replaces still has to be dropped.
         let has_last = of_all > 0 && adds().all(|task| task.from.is_some());
         of_regions.max(of_nodes.max(of_all) as usize + usize::from(has_last))
     }
 
-    /// The number of copies that are read from each node and written to it.
+    /// The number of replicas that are read from each node and written to it.
     fn degrees(&self) -> Vec<(u32, u32)> {
         let mut degrees = vec![(0, 0); self.names.len()];
         for task in self.tasks.iter().filter(|task| task.to.is_some()) {
@@ -252,7 +256,7 @@ impl<'a, R: Region> Schedule<'a, R> {
                 continue;
             }
             match task.next(stage) {
-                Some(Action::Add) if busy.has_room(task, &self.limits) => {
+                Some(Action::Add) if busy.has_capacity(task, &self.limits) => {
                     busy.begin(task);
                     steps.extend(self.step(i, task, Action::Add));
                 }
@@ -294,7 +298,7 @@ impl Busy {
         Self { sources: none.clone(), targets: none, count: 0, size: 0 }
     }
 
-    fn has_room(&self, task: &Task, limits: &MoveLimits) -> bool {
+    fn has_capacity(&self, task: &Task, limits: &MoveLimits) -> bool {
         let is_below = |counts: &[u32], node: Option<u32>, most: u32| {
             node.is_none_or(|node| counts.get(node as usize).is_some_and(|&count| count < most))
         };

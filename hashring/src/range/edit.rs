@@ -8,7 +8,7 @@ use super::{Entry, RangeEpoch, RangeId, RangeMap};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the range cannot be split: {reason}")]
 pub struct SplitError<K: Debug> {
-    /// The refused key.
+    /// The rejected key.
     pub at: K,
     /// The reason.
     pub reason: SplitReason,
@@ -18,7 +18,7 @@ pub struct SplitError<K: Debug> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SplitReason {
-    /// There is no range with this id, or no longer.
+    /// The range does not exist, or no longer exists.
     #[error("there is no range {id}")]
     Unknown {
         /// The id.
@@ -45,7 +45,7 @@ pub enum SplitReason {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum MergeError {
-    /// There is no range with this id, or no longer.
+    /// The range does not exist, or no longer exists.
     #[error("there is no range {id}")]
     Unknown {
         /// The id.
@@ -74,7 +74,7 @@ pub enum MergeError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the range cannot be assigned: {reason}")]
 pub struct ReassignError<V: Debug> {
-    /// The refused value.
+    /// The rejected value.
     pub value: V,
     /// The reason.
     pub reason: ReassignReason,
@@ -84,7 +84,7 @@ pub struct ReassignError<V: Debug> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReassignReason {
-    /// There is no range with this id, or no longer.
+    /// The range does not exist, or no longer exists.
     #[error("there is no range {id}")]
     Unknown {
         /// The id.
@@ -102,8 +102,8 @@ pub enum ReassignReason {
 }
 
 impl<K: Ord + Clone + Debug, V: Clone + PartialEq + Debug> RangeMap<K, V> {
-    /// Splits a range in two. The left part keeps the id; the right part begins at `at` and gets a new id. Both get the next
-    /// version.
+    /// Splits a range in two. The left part keeps the id; the right part begins at `at` and gets a new id.
+    /// Both get the next version.
     ///
     /// # Errors
     ///

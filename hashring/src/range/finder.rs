@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use super::{LoadLimits, Touched};
 use crate::hash::{GOLDEN, mix};
 
-/// A sample of the requested keys, weighted by cost (Vitter 1985, algorithm R, with weights). Counts start when a key enters
-/// the sample.
+/// A sample of the requested keys, weighted by cost (Vitter 1985, algorithm R, with weights). Counts start
+/// when a key enters the sample.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Finder<K> {
     seed: u64,
@@ -55,7 +55,8 @@ impl<K: Ord + Clone> Finder<K> {
         }
     }
 
-    /// The key that divides the load most evenly, or the first of several such keys. `None` if no key divides it evenly enough.
+    /// The key that divides the load most evenly, or the first of several such keys. `None` if no key divides
+    /// it evenly enough.
     pub(super) fn best(&self, limits: &LoadLimits) -> Option<&K> {
         let good = self
             .candidates
@@ -88,8 +89,8 @@ impl<K: Ord + Clone> Candidate<K> {
         *side = side.saturating_add(cost);
     }
 
-    /// The imbalance in thousandths. `None` if it is above the limit, if too many requests span the key, or if there were too few
-    /// requests.
+    /// The imbalance in thousandths. `None` if it is above the limit, if too many requests span the key, or
+    /// if there were too few requests.
     fn imbalance(&self, limits: &LoadLimits) -> Option<u128> {
         let [left, right, spanning] = [self.left, self.right, self.spanning].map(u128::from);
         let sides = left + right;

@@ -10,13 +10,14 @@ use crate::{
     place::{Place, PlaceExt as _},
 };
 
-/// Finds the most frequent keys of a stream with a fixed number of counters (Metwally, Agrawal and El Abbadi 2005,
-/// "Space-Saving").
+/// Hot key detection: finds the most frequent keys (heavy hitters) of a stream with a fixed number of
+/// counters. This is the Space-Saving algorithm (Metwally, Agrawal and El Abbadi 2005).
 ///
-/// With `m` counters, each count is at most `total / m` too high, and its possible error is known. No key with more than
-/// `total / m` is missed. Recording a request takes O(log m).
+/// With `m` counters, each count is at most `total / m` too high, and its possible error is known. No key
+/// with more than `total / m` is missed. Recording a request takes O(log m).
 ///
-/// Use it to find keys that are too hot for a single node, and [`HotKeys::route`] to serve those from several nodes.
+/// Use it to find keys that are too hot for a single node, and [`HotKeys::route`] to serve those from several
+/// nodes.
 ///
 /// ```
 /// use quorate_hashring::HotKeys;
@@ -31,6 +32,7 @@ use crate::{
 /// assert!(times.at_least <= 334 && 334 <= times.at_most && times.at_most - times.at_least <= 100);
 /// # Ok::<(), quorate_hashring::HotKeysError>(())
 /// ```
+#[doc(alias("HeavyHitters", "TopK", "SpaceSaving"))]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HotKeys<K> {
     capacity: usize,
@@ -59,7 +61,7 @@ pub struct Estimate {
     pub at_most: u64,
 }
 
-/// Which keys are served by how many nodes.
+/// When a key counts as hot, and how many nodes then serve it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FanOut {
     /// A key is hot if it certainly has more than `1 / parts` of the load.
@@ -72,7 +74,7 @@ pub struct FanOut {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("there must be 1 to {max} counters, not {capacity}", max = HotKeys::<()>::CAPACITY_MAX)]
 pub struct HotKeysError {
-    /// The refused number.
+    /// The rejected number.
     pub capacity: usize,
 }
 
@@ -114,7 +116,7 @@ impl<K: Ord + Clone> HotKeys<K> {
             self.counter.insert(key.clone(), counter);
             self.raise(counter, cost);
         } else if let Some(&(least, counter)) = self.by_count.first() {
-            // Reuse the lowest counter. Up to its present count may have been missed of the new key.
+            // Reuse the lowest counter. The new key may have had up to that many uncounted requests.
             if let Some(old) = self.counters.get_mut(counter) {
                 self.counter.remove(&old.key);
                 old.key = key.clone();
@@ -156,8 +158,8 @@ impl<K: Ord + Clone> HotKeys<K> {
         u128::from(self.estimate(key).at_least) * u128::from(parts) > u128::from(self.total)
     }
 
-    /// The node for request number `turn` of a key: its owner, or for a hot key one of its first preferences in turn. `None`
-    /// exactly if there are no nodes.
+    /// Routes request number `turn` of a key: to its owner, or for a hot key round-robin over the first nodes
+    /// of its preference list. `None` exactly if there are no nodes.
     pub fn route<P: Place + ?Sized>(&self, place: &P, key: &K, turn: u64, fan_out: FanOut) -> Option<NodeIx>
     where
         K: AsRef<[u8]>,

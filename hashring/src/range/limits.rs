@@ -2,10 +2,10 @@
 
 use core::time::Duration;
 
-/// When to split a range and when to merge two, and for how long the load must be high or low first.
+/// Thresholds for load-based splitting and merging, and how long the load must stay beyond them.
 ///
-/// The caller defines the cost of a request, so the unit may be requests, bytes or microseconds of CPU time. The defaults count
-/// requests.
+/// The caller defines the cost of a request, so the unit may be requests, bytes or microseconds of CPU time.
+/// The defaults count requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(
     feature = "serde",
@@ -15,18 +15,18 @@ use core::time::Duration;
 pub struct LoadLimits {
     /// Split a range with at least this load per second. Default: 2,500, as in CockroachDB.
     pub split_rate: u64,
-    /// Merge ranges with less than this load per second. Default: 625. It must be at most half of `split_rate`, so that merged
-    /// ranges are not split again at once, nor the halves of a split range merged again.
+    /// Merge ranges with less than this load per second. Default: 625. It must be at most half of
+    /// `split_rate`, so that ranges do not flap between splitting and merging.
     pub merge_rate: u64,
     /// The window over which a rate is measured. Default: 1 second.
     pub window: Duration,
-    /// How long the rate must stay high before a split. Keys are sampled during this time. Default: 10 seconds, as in CockroachDB
-    /// and TiKV.
+    /// How long the rate must stay high before a split. Keys are sampled during this time. Default: 10
+    /// seconds, as in CockroachDB and TiKV.
     pub sustained: Duration,
     /// How long the rate must stay low before a merge. Default: 5 minutes.
     pub calm: Duration,
-    /// The number of candidate keys for a split, 1 to [`LoadLimits::SAMPLES_MAX`]. Each request to a hot range takes as many
-    /// comparisons. Default: 20.
+    /// The number of candidate keys for a split, 1 to [`LoadLimits::SAMPLES_MAX`]. Each request to a hot
+    /// range takes as many comparisons. Default: 20.
     pub samples: usize,
     /// The minimum load that a candidate must have seen. Default: 100.
     pub seen_min: u64,
@@ -59,10 +59,10 @@ pub enum LoadLimitsError {
     /// `split_rate` is 0, so every range would be split.
     #[error("the split rate must not be 0")]
     SplitAlways,
-    /// `merge_rate` is more than half of `split_rate`, so merged ranges could be split again at once.
+    /// `merge_rate` is more than half of `split_rate`, so merged ranges could be split again immediately.
     #[error("the merge rate {merge_rate} is more than half of the split rate {split_rate}")]
     Flaps {
-        /// The refused merge rate.
+        /// The rejected merge rate.
         merge_rate: u64,
         /// The split rate.
         split_rate: u64,
@@ -73,13 +73,13 @@ pub enum LoadLimitsError {
     /// The number of candidates is 0 or above the maximum.
     #[error("there must be 1 to {} candidates, not {samples}", LoadLimits::SAMPLES_MAX)]
     Samples {
-        /// The refused number.
+        /// The rejected number.
         samples: usize,
     },
     /// A limit in thousandths is above 1000.
     #[error("a limit of {thousandths} thousandths is above 1000")]
     Thousandths {
-        /// The refused number.
+        /// The rejected number.
         thousandths: u32,
     },
 }

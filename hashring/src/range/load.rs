@@ -46,23 +46,24 @@ impl<K: Ord> Touched<'_, K> {
 pub enum Decision<K> {
     /// Nothing.
     Keep,
-    /// Split it at this key, which becomes the first of the right part. Then use a new [`LoadSplit`] for each part.
+    /// Split it at this key, which becomes the first key of the right half. Then use a new [`LoadSplit`] for
+    /// each half.
     Split(K),
-    /// A single key has more than half of the load, so a split does not help. Serve the key from several nodes
-    /// ([`HotKeys::route`]), or cache it.
+    /// A single key has more than half of the load, so a split does not help. Serve the key from several
+    /// nodes ([`HotKeys::route`]), or cache it.
     HotKey(K),
     /// Merge it with an adjacent range that also returns `Merge`.
     Merge,
 }
 
-/// Tracks the load of one range. Recommends a split if the load was high for long enough and a key divides it evenly, and a
-/// merge if it was low for long.
+/// Load-based splitting for one range. Recommends a split if the load has been high for long enough and a key
+/// divides it evenly, and a merge if it has been low for long enough.
 ///
-/// A constant load never leads to alternating splits and merges, because after a split one part has more load than two merging
-/// ranges may have together: see [`LoadLimits::merge_rate`]. Other systems had this problem.
+/// A constant load never causes alternating splits and merges: after a split, at least one half has too much
+/// load to merge. See [`LoadLimits::merge_rate`].
 ///
-/// The caller passes the time, measured from any epoch. If it goes backwards, it counts as unchanged. Memory is bounded by the
-/// limits. While the range is not hot, recording a request takes a single addition.
+/// The caller passes the time, measured from any epoch. If it goes backwards, it counts as unchanged. Memory
+/// is bounded by the limits. While the range is not hot, recording a request takes a single addition.
 ///
 /// ```
 /// use core::time::Duration;

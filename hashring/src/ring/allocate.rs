@@ -13,16 +13,17 @@ use crate::{
 };
 
 impl Ring {
-    /// Computes tokens for a new node that give it about its share by weight, taken from the nodes that have the most relative to
-    /// their weights. Pass them to [`Ring::add_at`]. The result is deterministic. It has `count` tokens, at most
-    /// [`Ring::TOKENS_MAX`], or fewer if the ring has no room between its tokens. Heavier nodes need more tokens; otherwise the
-    /// arcs of other nodes are too short for their share.
+    /// Token allocation: computes tokens that give a new node about its share by weight, taken from the nodes
+    /// that have the most relative to their weights. Pass them to [`Ring::add_at`]. The result is
+    /// deterministic. It has `count` tokens, at most [`Ring::TOKENS_MAX`], or fewer if there are no free
+    /// positions between the ring's tokens. Heavier nodes need more tokens; otherwise the arcs of other nodes
+    /// are too short for their share.
     ///
-    /// Random tokens must be numerous, because the deviation of shares is `1/√v` for `v` tokens per node. (This motivated
-    /// CASSANDRA-7032; the algorithm follows the allocator that Lambov wrote for it, but counts only the first copy.) If each of
-    /// 100 nodes is added with 16 allocated tokens, shares deviate by 2 %, and the highest is 1.04 times the fair one. With
-    /// random tokens it is 27 % and 1.7 times. For three copies the deviation is 5 % instead of 16 %. When a node is removed, its
-    /// share goes to its neighbours on the ring and stays uneven until other nodes are added.
+    /// Random tokens must be numerous, because shares deviate by `1/√v` for `v` tokens per node. A few
+    /// allocated tokens balance better than many random ones: see `testing/bench/docs/hashring.md`. The
+    /// algorithm follows Lambov's allocator for Cassandra (CASSANDRA-7032), but considers only the first
+    /// replica. When a node is removed, its share goes to its neighbours on the ring, and shares stay uneven
+    /// until other nodes are added.
     ///
     /// Takes `O(T log T)` for a ring of `T` tokens, and about as much memory as the ring.
     ///
@@ -86,8 +87,8 @@ struct Owner {
     arcs: BinaryHeap<(u128, Reverse<u64>)>,
 }
 
-/// Cuts off the front of the longest arc of the node with the largest share. Takes at most three quarters of the arc, so that
-/// something remains for later nodes. Returns the new token and the length.
+/// Cuts off the front of the longest arc of the node with the largest share. Takes at most three quarters of
+/// the arc, so that something remains for later nodes. Returns the new token and the length.
 fn cut(owners: &mut BinaryHeap<Owner>, wanted: u128) -> Option<(u64, u128)> {
     while let Some(mut owner) = owners.pop() {
         let Some((length, Reverse(after))) = owner.arcs.pop() else { continue };

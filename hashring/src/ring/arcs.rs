@@ -9,15 +9,18 @@ use crate::{
     place::{Place as _, PlaceExt as _},
 };
 
-/// The hashes between two tokens, which all belong to one node. For the other copies, pass [`RingArc::to`] to
+/// The hashes between two tokens, which all belong to one node. For the other replicas, pass [`RingArc::to`]
+/// to
 /// [`PlaceExt::preferences_of`]: all hashes of an arc have the same preferences.
 ///
 /// [`PlaceExt::preferences_of`]: crate::PlaceExt::preferences_of
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RingArc {
-    /// The preceding token. It is outside of the arc, unless it equals [`RingArc::to`]: then the arc is the whole ring.
+    /// The preceding token. It is outside of the arc, unless it equals [`RingArc::to`]: then the arc is the
+    /// whole ring.
     pub after: u64,
-    /// The token at the end of the arc, which belongs to it. If it is below [`RingArc::after`], the arc wraps around through 0.
+    /// The token at the end of the arc, which belongs to it. If it is below [`RingArc::after`], the arc wraps
+    /// around through 0.
     pub to: u64,
     /// The node that owns the hashes.
     pub owner: NodeIx,
@@ -45,8 +48,8 @@ impl RingArc {
 }
 
 impl Ring {
-    /// The arcs of the ring in order. The first one ends at the first token. Together they contain each hash once. If several
-    /// nodes share a token, only the first by name has an arc.
+    /// The arcs of the ring in order. The first one ends at the first token. Together they contain each hash
+    /// once. If several nodes share a token, only the first by name has an arc.
     pub fn arcs(&self) -> impl Iterator<Item = RingArc> {
         let last = self.tokens.iter().last().map(|(token, _)| token);
         let mut before = None;
@@ -59,8 +62,8 @@ impl Ring {
         })
     }
 
-    /// For each [`NodeIx`], the number of hashes that have the node among their first `copies` preferences. Exact: for one copy
-    /// the sum is 2⁶⁴. Takes one walk per token.
+    /// For each [`NodeIx`], the number of hashes that have the node among their first `copies` preferences.
+    /// Exact: for one replica the sum is 2⁶⁴. Takes one walk per token.
     pub fn shares(&self, copies: usize) -> Vec<u128> {
         let mut shares = vec![0; self.nodes().span()];
         for arc in self.arcs() {

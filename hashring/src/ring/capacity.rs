@@ -6,7 +6,7 @@ use core::hint::black_box;
 use super::Tokens;
 use crate::place::{AddReason, WeightReason};
 
-/// Smaller changes allocate without asking, like any collection.
+/// Changes below this size allocate without a check, like any collection.
 const BYTES_UNCHECKED: u64 = 16 << 20;
 
 /// A ring cannot have this number of tokens.
@@ -22,8 +22,9 @@ pub(super) const fn check_limit(tokens: u64) -> Result<(), TooLarge> {
 
 /// Checks that a ring with `tokens` can be built, by a change that adds and removes `changed` of them.
 ///
-/// A mistaken weight can ask for gigabytes. So this first allocates the peak of the change in one piece, and frees it. A system that
-/// overcommits memory rejects such a request where it would grant its parts, and then kill the process.
+/// A wrong weight can require gigabytes. So this first allocates the peak memory of the change in one piece,
+/// and frees it. A system that overcommits memory rejects one oversized request, whereas it would grant
+/// several smaller ones and later kill the process.
 pub(super) fn check(tokens: u64, changed: u64) -> Result<(), TooLarge> {
     check_limit(tokens)?;
     let buckets = tokens.next_power_of_two();

@@ -26,14 +26,15 @@ impl<N: Display> FromIterator<N> for Ring {
     }
 }
 
-/// Adds a node of weight 1 for each name, and builds the ring once. A name is the text of an item: a string, an address, a number.
+/// Adds a node of weight 1 for each name, and builds the ring once. A name is the text of an item: a string,
+/// an address, a number.
 ///
-/// As in a set, a name that the ring already has changes nothing: that node keeps its weight and failure domains. If the new
-/// nodes exceed [`Ring::TOKENS_MAX`] (1.6 million nodes of a default ring) or the memory, none of them is added, and
-/// [`Ring::take_rejected`] returns them.
+/// As in a set, a name that the ring already has changes nothing: that node keeps its weight and failure
+/// domains. If the new nodes exceed [`Ring::TOKENS_MAX`] (1.6 million nodes of a default ring) or the memory,
+/// none of them is added, and [`Ring::take_rejected`] returns them.
 ///
-/// [`Node`]s are not accepted, because their weights could conflict or be too large. Use [`Ring::add_node`] or
-/// [`Ring::with_nodes`], which return errors.
+/// [`Node`]s are not accepted, because their weights could conflict or be too large. Use [`Ring::add_node`]
+/// or [`Ring::with_nodes`], which return errors.
 impl<N: Display> Extend<N> for Ring {
     fn extend<I: IntoIterator<Item = N>>(&mut self, names: I) {
         let mut nodes = self.nodes.clone();
@@ -48,7 +49,7 @@ impl<N: Display> Extend<N> for Ring {
         if added.is_empty() {
             return;
         }
-        if let Err(AddError { reason, .. }) = self.points.check_room(&nodes, &self.given) {
+        if let Err(AddError { reason, .. }) = self.points.check_capacity(&nodes, &self.given) {
             let added = added.into_iter().filter_map(|index| nodes.get(index).cloned());
             self.rejected.extend(added.map(|node| AddError { node, reason }));
         } else {
@@ -59,9 +60,9 @@ impl<N: Display> Extend<N> for Ring {
 }
 
 impl Ring {
-    /// Returns the nodes that `collect` and `extend` could not add since the last call, because those cannot return errors. Only
-    /// a ring at [`Ring::TOKENS_MAX`] or out of memory rejects names. Until this is called, `Debug` shows them; they are neither
-    /// compared nor serialized.
+    /// Returns the nodes that `collect` and `extend` could not add since the last call, because those cannot
+    /// return errors. Only a ring at [`Ring::TOKENS_MAX`] or out of memory rejects names. Until this is
+    /// called, `Debug` shows them; they are neither compared nor serialized.
     ///
     /// ```
     /// use quorate_hashring::{Hashing, Ring};

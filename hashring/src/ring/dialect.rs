@@ -9,53 +9,62 @@ use crate::{
     nodes::{NodeIx, Nodes},
 };
 
-/// The system whose tokens a ring has. It also determines the default hash for keys.
+/// The system that a ring is compatible with: a ketama variant or Envoy's ring hash. It determines the tokens
+/// and the default hash for keys.
 ///
-/// Name the nodes as they are configured there: `10.0.1.1:11211`. In all of these rings the number of a node's tokens depends
-/// on the total weight. So, unlike in a ring of [`Ring::new`](super::Ring::new), adding, removing or reweighting a node also
-/// moves keys between other nodes, and each change recomputes all tokens.
+/// Name the nodes as that system's configuration does: `10.0.1.1:11211`. In all of these rings the number of
+/// a node's tokens depends on the total weight. So, unlike in a ring from [`Ring::new`](super::Ring::new),
+/// adding, removing or reweighting a node also moves keys between other nodes, and each change recomputes all
+/// tokens.
 ///
-/// If two nodes have the same token, the first by name owns it. In some of these systems it is the first in the configuration
-/// instead, and others do not define it.
+/// If two nodes have the same token, the first by name owns it. In some of these systems it is the first in
+/// the configuration instead, and others do not define it.
+#[doc(alias = "Ketama")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
 #[non_exhaustive]
 pub enum RingDialect {
-    /// The original ketama of last.fm: MD5, and about 160 tokens per node on average, in proportion to the weights.
+    /// The original ketama of last.fm: MD5, and about 160 tokens per node on average, in proportion to the
+    /// weights.
     Libketama,
-    /// The consistent distribution of libmemcached: 100 tokens per node, made with the hash of keys. As soon as a node has a
-    /// weight above 1, the tokens are those of [`RingDialect::LibmemcachedWeighted`], but keys are hashed as before.
+    /// The consistent distribution of libmemcached: 100 tokens per node, made with the hash of keys. As soon
+    /// as a node has a weight above 1, the tokens are those of [`RingDialect::LibmemcachedWeighted`], but
+    /// keys are hashed as before.
     ///
-    /// Clients are configured with `KETAMA`, or with the `DISTRIBUTION` `CONSISTENT` or `CONSISTENT_KETAMA`, which are the same.
-    /// The hash is [`Hashing::OneAtATime`], or [`Hashing::Md5`] if the client has set `HASH` to `MD5` before it added the
-    /// servers.
+    /// Clients are configured with `KETAMA`, or with the `DISTRIBUTION` `CONSISTENT` or `CONSISTENT_KETAMA`,
+    /// which are the same. The hash is [`Hashing::OneAtATime`], or [`Hashing::Md5`] if the client has set
+    /// `HASH` to `MD5` before it added the servers.
     Libmemcached,
-    /// `KETAMA_WEIGHTED` of libmemcached: MD5, and about 160 tokens per node in proportion to the weights. The port is omitted
-    /// from names if it is 11211. PHP calls this setting `OPT_LIBKETAMA_COMPATIBLE`.
+    /// `KETAMA_WEIGHTED` of libmemcached: MD5, and about 160 tokens per node in proportion to the weights.
+    /// The port is omitted from names if it is 11211. PHP calls this setting `OPT_LIBKETAMA_COMPATIBLE`.
     LibmemcachedWeighted,
-    /// The ketama of spymemcached as implemented by libmemcached: MD5 and 160 tokens per node, weighted as in libmemcached if a node
-    /// has a weight above 1. Clients set `KETAMA_WEIGHTED`, and then the `DISTRIBUTION` `CONSISTENT_KETAMA_SPY`. Names begin with `/`. Later versions of spymemcached omit the slash;
-    /// for these use [`RingDialect::Libketama`] with their node names (`host/10.0.1.1:11211`).
+    /// The ketama of spymemcached as implemented by libmemcached: MD5 and 160 tokens per node, weighted as in
+    /// libmemcached if a node has a weight above 1. Clients set `KETAMA_WEIGHTED`, and then the
+    /// `DISTRIBUTION` `CONSISTENT_KETAMA_SPY`. Names begin with `/`. Later versions of spymemcached omit the
+    /// slash; for these use [`RingDialect::Libketama`] with their node names (`host/10.0.1.1:11211`).
     Spymemcached,
-    /// `ketama` of twemproxy: the tokens of [`RingDialect::LibmemcachedWeighted`]. For keys use [`Hashing::Fnv1a64`].
+    /// `ketama` of twemproxy: the tokens of [`RingDialect::LibmemcachedWeighted`]. For keys use
+    /// [`Hashing::Fnv1a64`].
     Twemproxy,
-    /// The ring hash of Envoy with `XX_HASH`. Nodes of equal weight have equally many tokens, at least `size_min` in total
-    /// (Envoy's default is 1024). If the weights differ, this ring is that of an Envoy whose hosts are ordered by name; see
-    /// [`RingDialect::EnvoyListed`].
+    /// The ring hash of Envoy with `XX_HASH`. Nodes of equal weight have equally many tokens, at least
+    /// `size_min` in total (Envoy's default is 1024). If the weights differ, this ring is that of an Envoy
+    /// whose hosts are ordered by name; see [`RingDialect::EnvoyListed`].
     Envoy {
-        /// The minimum number of tokens; 0 counts as 1.
+        /// The minimum number of tokens, Envoy's `minimum_ring_size`; 0 counts as 1.
         size_min: u32,
     },
-    /// The ring hash of Envoy with `MURMUR_HASH_2`. Envoy uses it for hosts only and hashes keys with [`Hashing::Xxh64`].
+    /// The ring hash of Envoy with `MURMUR_HASH_2`. Envoy uses it for hosts only and hashes keys with
+    /// [`Hashing::Xxh64`].
     EnvoyMurmur2 {
         /// The minimum number of tokens.
         size_min: u32,
     },
-    /// The ring hash of Envoy with hosts in any order. Envoy goes through its hosts in the order in which it was configured, and what
-    /// it rounds for one host goes to the next. So if the weights differ, the number of tokens depends on that order.
+    /// The ring hash of Envoy with hosts in any order. Envoy visits its hosts in the configured order, and
+    /// carries the rounding error of one host over to the next. So if the weights differ, the number of
+    /// tokens depends on that order.
     ///
-    /// It is the order of [`NodeIx`] here: add the nodes to a new ring as Envoy lists them. After a change in the middle of the list,
-    /// make another new ring.
+    /// Here the order is that of [`NodeIx`]: add the nodes to a new ring as Envoy lists them. After a change
+    /// in the middle of the list, build a new ring.
     EnvoyListed {
         /// The minimum number of tokens.
         size_min: u32,
@@ -131,13 +140,13 @@ impl RingDialect {
         ported.unwrap_or(name).into()
     }
 
-    /// The number of texts per node; each gives four tokens. Uses the types and the order of operations of the C programs: any
-    /// other order would round differently for one node in ten thousand.
+    /// The number of texts per node; each gives four tokens. Uses the types and the order of operations of
+    /// the C programs: any other order would round differently for one node in ten thousand.
     #[expect(
         clippy::cast_precision_loss,
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "as there"
+        reason = "rounds as the C programs do"
     )]
     fn hashes(self, weight: u32, total: u64, nodes: usize) -> u32 {
         let share = weight as f32 / total as f32;
@@ -161,8 +170,9 @@ fn envoy_murmur2(text: &[u8]) -> u64 {
     envoy::murmur2(text, 0xc70f_6907)
 }
 
-/// Gives each host tokens in proportion to its share. The rounding error of one host carries over to the next.
-#[expect(clippy::cast_precision_loss, reason = "as there")]
+/// Gives each host tokens in proportion to its share. The rounding error of one host carries over to the
+/// next.
+#[expect(clippy::cast_precision_loss, reason = "rounds as Envoy does")]
 fn envoy_tokens<'a>(
     nodes: &Nodes,
     in_order: impl Iterator<Item = (NodeIx, &'a Node)>,
@@ -189,7 +199,11 @@ fn envoy_tokens<'a>(
 }
 
 /// Rounds up a number that is small and not negative.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "see above")]
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the number is small and not negative"
+)]
 fn ceil(number: f64) -> f64 {
     let whole = f64::from(number as u32);
     if whole < number { whole + 1.0 } else { whole }

@@ -13,7 +13,8 @@ use crate::{
 };
 
 impl Ring {
-    /// Adds a node with exactly these tokens, whatever its weight. For a ring of 32 bits, pass `u64::from(token) << 32`.
+    /// Adds a node with exactly these tokens, whatever its weight. For a ring of 32 bits, pass
+    /// `u64::from(token) << 32`.
     ///
     /// ```
     /// use quorate_hashring::{KeyHash, Node, Place as _, Ring};
@@ -42,9 +43,10 @@ impl Ring {
             _ if is_alike => Some(PlaceTokensReason::Dialect),
             Some(token) => Some(PlaceTokensReason::Twice { token }),
             None if sorted.is_empty() => Some(PlaceTokensReason::None),
-            None => {
-                self.room_for(sorted.len() as u64, 0).err().map(|error| PlaceTokensReason::Node(error.into()))
-            }
+            None => self
+                .check_capacity(sorted.len() as u64, 0)
+                .err()
+                .map(|error| PlaceTokensReason::Node(error.into())),
         };
         if let Some(reason) = reason {
             return Err(PlaceTokensError { node, tokens, reason });
@@ -69,7 +71,7 @@ impl Ring {
     }
 
     /// Checks that `more` tokens fit after `fewer` are removed.
-    fn room_for(&self, more: u64, fewer: u64) -> Result<(), TooLarge> {
+    fn check_capacity(&self, more: u64, fewer: u64) -> Result<(), TooLarge> {
         let wanted = (self.tokens.len() as u64).saturating_sub(fewer).saturating_add(more);
         capacity::check(wanted, more.saturating_add(fewer))
     }
@@ -82,11 +84,11 @@ impl Elastic for Ring {
 
     fn add_avoiding(&mut self, node: Node, is_reserved: &dyn Fn(NodeIx) -> bool) -> Result<NodeIx, AddError> {
         let count = self.points.count(node.weight());
-        let room = match count {
-            Some(count) => self.room_for(count, 0),
+        let fits = match count {
+            Some(count) => self.check_capacity(count, 0),
             None => capacity::check_limit(self.points.count_max(self.nodes.len() as u64 + 1)),
         };
-        if let Err(error) = room {
+        if let Err(error) = fits {
             return Err(AddError { node, reason: error.into() });
         }
         let tokens = self.points.of(&self.hashing, &node);
@@ -103,7 +105,7 @@ impl Elastic for Ring {
         Ok(node)
     }
 
-    /// Fails for a node with explicitly given tokens: see [`WeightReason::Given`].
+    /// Fails for a node with explicit tokens: see [`WeightReason::Given`].
     fn set_weight(&mut self, name: &str, weight: Weight) -> Result<Weight, WeightError> {
         let error = |reason| WeightError { weight, reason };
         let index = self.nodes.find(name).ok_or(error(WeightReason::Unknown))?;
@@ -115,7 +117,7 @@ impl Elastic for Ring {
             return Ok(weight);
         }
         if let (Some(new), Some(old)) = (self.points.count(weight), self.points.count(node.weight())) {
-            self.room_for(new, old).map_err(|reason| error(reason.into()))?;
+            self.check_capacity(new, old).map_err(|reason| error(reason.into()))?;
         }
         let tokens = self.points.of(&self.hashing, &node.clone().weighing(weight));
         let before = self.nodes.set_weight(index, weight).ok_or(error(WeightReason::Unknown))?;

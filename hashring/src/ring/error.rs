@@ -8,23 +8,23 @@ use crate::{node::Node, place::AddReason};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the node {:?} cannot be added at {} tokens: {reason}", .node.name(), .tokens.len())]
 pub struct PlaceTokensError {
-    /// The refused node.
+    /// The rejected node.
     pub node: Node,
-    /// The refused tokens.
+    /// The rejected tokens.
     pub tokens: Vec<u64>,
     /// The reason.
     pub reason: PlaceTokensReason,
 }
 
-/// Why a node cannot be added with given tokens.
+/// Why a node cannot be added with explicit tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PlaceTokensReason {
-    /// The node itself is refused, or there are too many tokens.
+    /// The node itself is rejected, or there are too many tokens.
     #[error(transparent)]
     Node(AddReason),
-    /// The ring has the tokens of another system, which cannot be mixed with given ones.
-    #[error("the ring has the tokens of another system, which cannot be mixed with given ones")]
+    /// A ring that is compatible with another system cannot have explicit tokens.
+    #[error("a ring that is compatible with another system cannot have explicit tokens")]
     Dialect,
     /// The list of tokens is empty.
     #[error("the list of tokens is empty")]
@@ -41,7 +41,7 @@ pub enum PlaceTokensReason {
 #[cfg(feature = "serde")]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum NotARing {
-    /// The ring of another system has given tokens.
+    /// A ring with a dialect has explicit tokens.
     #[cfg(feature = "compat")]
     #[error("a ring with the tokens of another system cannot have given ones")]
     Dialect,
@@ -51,7 +51,7 @@ pub(crate) enum NotARing {
     /// The tokens of a node are empty or not in order.
     #[error("the tokens of {name:?} are empty, or not in ascending order")]
     Unsorted { name: alloc::string::String },
-    /// The nodes with given tokens are not in order.
+    /// The nodes with explicit tokens are not in order.
     #[error("the nodes with given tokens are not in ascending order")]
     UnsortedNodes,
     /// There are too many tokens.

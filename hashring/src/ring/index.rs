@@ -3,14 +3,16 @@
 use alloc::vec::Vec;
 use core::ops::Range;
 
-/// The number of tokens in each bucket, and the number of tokens before it. A bucket contains the tokens with the same top
-/// bits.
+/// The number of tokens in each bucket, and the number of tokens before it. A bucket contains the tokens with
+/// the same top bits.
 ///
-/// Eight buckets are packed into one number: the number of tokens before them (28 bits), and the count of each (4 bits).
+/// Eight buckets are packed into one number: the number of tokens before them (28 bits), and the count of
+/// each (4 bits).
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Index {
     groups: Vec<u64>,
-    /// The start of each bucket in groups that have a bucket with more tokens than 4 bits can count, in order.
+    /// The start of each bucket in groups that have a bucket with more tokens than 4 bits can count, in
+    /// order.
     crowded: Vec<(u32, u32)>,
 }
 
@@ -69,8 +71,8 @@ impl Index {
         start..end
     }
 
-    /// The bucket of the token at `position`. The position must be that of the first token not below a hash of bucket `own`,
-    /// which makes the common case fast.
+    /// The bucket of the token at `position`. The position must be that of the first token not below a hash
+    /// of bucket `own`, which makes the common case fast.
     #[inline]
     pub(crate) fn bucket_at(&self, position: usize, own: usize, all: usize) -> usize {
         if self.range(own, all).contains(&position) {
@@ -92,8 +94,8 @@ impl Index {
         (first..first + BUCKETS).find(|&bucket| position < self.range(bucket, all).end).unwrap_or(first)
     }
 
-    /// The same index with one token fewer in each bucket of `less`, and one more in each bucket of `more`. `None` if a group is
-    /// or becomes crowded.
+    /// The same index with one token fewer in each bucket of `less`, and one more in each bucket of `more`.
+    /// `None` if a group is or becomes crowded.
     pub(crate) fn edited(
         &self,
         less: impl Iterator<Item = usize>,

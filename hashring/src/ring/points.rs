@@ -17,21 +17,22 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
 pub(crate) enum Points {
-    /// This number per unit of weight, computed by [`Hashing::token`]. The tokens of a node do not depend on other nodes.
+    /// This number per unit of weight, computed by [`Hashing::token`]. The tokens of a node do not depend on
+    /// other nodes.
     PerWeight(NonZeroU32),
     /// The tokens of another system, where they depend on all nodes.
     #[cfg(feature = "compat")]
     Like(RingDialect),
 }
 
-/// The explicitly given tokens of some nodes, in order.
+/// The explicit tokens of some nodes, in order.
 pub(crate) type Given = BTreeMap<NodeIx, Vec<u64>>;
 
 impl Points {
     /// The number of tokens of a node of that weight, if it does not depend on other nodes.
     #[cfg_attr(
         not(feature = "compat"),
-        expect(clippy::unnecessary_wraps, reason = "there are dialects in which it is unknown")
+        expect(clippy::unnecessary_wraps, reason = "`None` is for the dialects")
     )]
     pub(crate) fn count(self, weight: Weight) -> Option<u64> {
         match self {
@@ -50,7 +51,7 @@ impl Points {
     }
 
     /// The maximum number of tokens of this number of nodes, if they depend on each other.
-    #[cfg_attr(not(feature = "compat"), expect(unused_variables, reason = "others have none"))]
+    #[cfg_attr(not(feature = "compat"), expect(unused_variables, reason = "only the dialects use `nodes`"))]
     pub(crate) const fn count_max(self, nodes: u64) -> u64 {
         match self {
             Self::PerWeight(_) => 0,
@@ -60,7 +61,7 @@ impl Points {
     }
 
     /// Checks that the tokens of all nodes fit.
-    pub(crate) fn check_room(self, nodes: &Nodes, given: &Given) -> Result<(), AddError> {
+    pub(crate) fn check_capacity(self, nodes: &Nodes, given: &Given) -> Result<(), AddError> {
         let mut wanted = 0_u64;
         for ((index, node), count) in nodes.iter().zip(1..) {
             let given = given.get(&index).map(|tokens| tokens.len() as u64);
@@ -75,7 +76,7 @@ impl Points {
         capacity::check(wanted, wanted).map_err(|error| AddError { node: node.clone(), reason: error.into() })
     }
 
-    /// The tokens of all nodes, including given ones.
+    /// The tokens of all nodes, including explicit ones.
     pub(crate) fn of_all(self, hashing: &Hashing, nodes: &Nodes, given: &Given) -> Tokens {
         match self {
             Self::PerWeight(per_weight) => {

@@ -4,13 +4,15 @@ use super::Ring;
 use crate::{hash::KeyHash, nodes::NodeIx};
 
 impl Ring {
-    /// The node whose token follows most closely after one of the key's first `probes` hashes (Appleton and O'Reilly 2015,
-    /// section 2). With one token per node and 21 probes, no node is expected to own more than 1.05 times its share. The result
-    /// differs from [`Place::locate`], so always use the same number of probes; 0 counts as 1.
+    /// Multi-probe consistent hashing (Appleton and O'Reilly 2015, section 2): returns the node whose token
+    /// most closely follows one of the key's first `probes` hashes. With one token per node and 21 probes, no
+    /// node is expected to own more than 1.05 times its share. The result differs from [`Place::locate`], so
+    /// always use the same number of probes; 0 counts as 1.
     ///
-    /// This bounds only the largest share, not the smallest: of 1000 nodes, some own a fiftieth of their fair share.
+    /// This bounds only the largest share. The smallest can be a tiny fraction of the fair share.
     ///
     /// [`Place::locate`]: crate::Place::locate
+    #[doc(alias = "multi_probe")]
     pub fn locate_probed(&self, hash: KeyHash, probes: u32) -> Option<NodeIx> {
         let mut nearest: Option<(u64, NodeIx)> = None;
         for round in 0..u64::from(probes.max(1)) {
@@ -32,13 +34,13 @@ impl Ring {
         Some(nearest?.1)
     }
 
-    /// Looks up many hashes and writes their nodes in the same order, as [`Place::locate`] would return them. This is faster than
-    /// single lookups, because it reads several parts of a large ring from memory at once. If one slice is longer than the other,
-    /// its rest is ignored.
+    /// Looks up a batch of hashes and writes their nodes in the same order, as [`Place::locate`] would return
+    /// them. On a large ring this is faster than single lookups, because the cache misses overlap. If one
+    /// slice is longer than the other, its rest is ignored.
     ///
     /// [`Place::locate`]: crate::Place::locate
     pub fn locate_many(&self, hashes: &[KeyHash], nodes: &mut [Option<NodeIx>]) {
-        /// More at once is not faster.
+        /// Larger batches are not faster.
         const AT_ONCE: usize = 16;
         for (hashes, nodes) in hashes.chunks(AT_ONCE).zip(nodes.chunks_mut(AT_ONCE)) {
             let mut ranges = [const { 0..0 }; AT_ONCE];

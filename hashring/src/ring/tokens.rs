@@ -8,12 +8,12 @@ use crate::nodes::{NodeIx, Nodes};
 
 /// The tokens of a ring in order. Equal tokens are ordered by the names of their owners.
 ///
-/// The index has a bucket for each value of the top bits. So a token needs only its lower bits, and the space of the top bits
-/// holds its owner. A lookup reads one number of the index and a few adjacent tokens.
+/// The index has a bucket for each value of the top bits. So a token needs only its lower bits, and the space
+/// of the top bits holds its owner. A lookup reads one number of the index and a few adjacent tokens.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Tokens {
-    /// The lower bits of each token, followed by its owner in the same number of bits that were removed. The first tokens are
-    /// repeated after the last, so that a lookup can read beyond the end.
+    /// Each token shifted left by `bits`, with its owner in the low bits. The first token is repeated after
+    /// the last, so that a lookup can read beyond the end.
     packed: Vec<u64>,
     /// By the top bits of a hash.
     index: Index,
@@ -21,8 +21,8 @@ pub(crate) struct Tokens {
     bits: u32,
 }
 
-/// Number of tokens that a lookup compares without an unpredictable branch. If tokens are evenly spread, at most one bucket in
-/// twenty has more.
+/// Number of tokens that a lookup compares without an unpredictable branch. If tokens are evenly spread, at
+/// most one bucket in twenty has more.
 const COUNTED: usize = 3;
 
 impl Tokens {
@@ -70,8 +70,8 @@ impl Tokens {
         self.spliced(node, with, nodes).unwrap_or_else(|| self.merged(node, with, nodes))
     }
 
-    /// Copies the unchanged parts between added and removed tokens. `None` if the number of buckets changes or a bucket is
-    /// crowded.
+    /// Copies the unchanged parts between added and removed tokens. `None` if the number of buckets changes
+    /// or a bucket is crowded.
     fn spliced(&self, node: NodeIx, with: &[u64], nodes: &Nodes) -> Option<Self> {
         let gone = (0..).zip(self.owners()).filter(|&(_, owner)| owner == node);
         let gone: Vec<usize> = gone.map(|(position, _)| position).collect();
@@ -101,7 +101,8 @@ impl Tokens {
         Some(Self { packed: padded(packed_tokens), index, bits: self.bits })
     }
 
-    /// The position at which to insert a token of a node: before equal tokens of nodes that are later by name.
+    /// The position at which to insert a token of a node: before equal tokens of nodes that are later by
+    /// name.
     fn place(&self, token: u64, node: NodeIx, nodes: &Nodes) -> usize {
         let mut position = self.position(token);
         let bucket = self.range(token);
@@ -166,8 +167,8 @@ impl Tokens {
     #[inline]
     pub(crate) fn position_in(&self, range: Range<usize>, hash: u64) -> usize {
         let (start, count) = (range.start, range.len());
-        // Packed like a token whose owner is 0, so that a hash that equals a token belongs to that token's owner (Karger et al. 1997,
-        // section 4; ketama).
+        // Packed like a token whose owner is 0, so that a hash that equals a token belongs to that token's
+        // owner (Karger et al. 1997, section 4; ketama).
         let target = hash << self.bits;
         let next = self.packed.get(start..).and_then(<[u64]>::first_chunk::<COUNTED>);
         match next {
@@ -221,8 +222,8 @@ struct Builder {
 }
 
 impl Builder {
-    /// For `count` tokens of nodes with indexes below `span`. The number of buckets is the larger of the two, rounded up to a
-    /// power of two.
+    /// For `count` tokens of nodes with indexes below `span`. The number of buckets is the larger of the two,
+    /// rounded up to a power of two.
     fn new(count: usize, span: usize) -> Self {
         let bits = bits(count, span);
         Self { packed: Vec::with_capacity(count + COUNTED), counts: vec![0; 1 << bits], bits }
@@ -245,7 +246,8 @@ impl Builder {
     }
 }
 
-/// The number of top bits that gives at least as many buckets as there are tokens, and leaves enough space for an owner.
+/// The number of top bits that gives at least as many buckets as there are tokens, and leaves enough space
+/// for an owner.
 fn bits(count: usize, span: usize) -> u32 {
     count.max(span).next_power_of_two().trailing_zeros().max(3)
 }
@@ -282,7 +284,7 @@ fn packed(token: u64, owner: NodeIx, bits: u32) -> u64 {
 
 /// The owner, stored in the lower bits.
 #[inline]
-#[expect(clippy::cast_possible_truncation, reason = "indexes of nodes are of 32 bits")]
+#[expect(clippy::cast_possible_truncation, reason = "node indexes have 32 bits")]
 const fn owner_of(packed: u64, bits: u32) -> NodeIx {
     NodeIx::new((packed & ((1 << bits) - 1)) as u32)
 }

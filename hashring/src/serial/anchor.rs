@@ -1,5 +1,5 @@
-//! Stores an anchor as its hashing, capacity, nodes and history: the node of each bucket, and the order in which buckets were
-//! removed.
+//! Stores an `Anchor` as its hash function, capacity, nodes and history: the node of each bucket, and the
+//! order in which buckets were removed.
 
 use alloc::vec::Vec;
 
@@ -26,7 +26,7 @@ struct Parts<N, R> {
     nodes: N,
     /// The node of each bucket that is in use, and `None` for removed ones.
     buckets: Vec<Option<NodeIx>>,
-    /// The removed buckets, the first removed first.
+    /// The removed buckets, in the order of removal.
     removed: R,
 }
 

@@ -27,7 +27,8 @@ impl Serialize for SlotSpec {
     }
 }
 
-/// Missing fields get their defaults. Rejects unknown fields, and what [`Slots::new`](crate::Slots::new) rejects.
+/// Missing fields get their defaults. Rejects unknown fields, and what [`Slots::new`](crate::Slots::new)
+/// rejects.
 impl<'de> Deserialize<'de> for SlotSpec {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let spec = Spec::deserialize(deserializer)?;
@@ -36,8 +37,8 @@ impl<'de> Deserialize<'de> for SlotSpec {
     }
 }
 
-/// `weight` and `path` may be missing. If one is, unknown fields are rejected, because they may be misspellings. The nodes of
-/// a serialized table need all fields.
+/// `weight` and `path` may be missing. If one is, unknown fields are rejected, because they may be
+/// misspellings. The nodes of a serialized table need all fields.
 impl<'de> Deserialize<'de> for Node {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_struct("Node", FIELDS, NodeVisitor)

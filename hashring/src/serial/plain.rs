@@ -1,4 +1,4 @@
-//! Tables that are stored as their hashing and nodes only.
+//! Tables that are stored as their hash function and nodes only.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 

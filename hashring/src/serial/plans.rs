@@ -20,14 +20,15 @@ struct Stored<C> {
     version: Version<Plan<()>>,
     old: Fingerprint,
     new: Fingerprint,
-    /// The sum over all regions of extent times copies in the new table.
+    /// The sum over all regions of extent times replicas in the new table.
     all: u128,
     unavoidable: u128,
     minimum: Fraction,
     changes: C,
 }
 
-/// A plan in a human-readable format. It has `all` and `unavoidable`, or `sums` with both as strings if one exceeds 64 bits.
+/// A plan in a human-readable format. It has `all` and `unavoidable`, or `sums` with both as strings if one
+/// exceeds 64 bits.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Plan", deny_unknown_fields)]
 struct Readable<C> {

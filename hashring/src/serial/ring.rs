@@ -1,4 +1,4 @@
-//! Stores a ring as its hashing, tokens per unit of weight, nodes, and explicitly given tokens.
+//! Stores a ring as its hash function, tokens per unit of weight, nodes, and explicit tokens.
 
 use alloc::vec::Vec;
 

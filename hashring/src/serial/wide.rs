@@ -1,7 +1,8 @@
 //! Numbers of 128 bits in human-readable formats.
 //!
-//! `serde_json::Value` holds at most 64 bits, and so does the buffer through which serde reads tagged and untagged enums. So larger numbers
-//! are written as strings. Version 0.1.0 wrote them as numbers, which are still read.
+//! `serde_json::Value` holds at most 64 bits, and so does the buffer through which serde reads tagged and
+//! untagged enums. So larger numbers are written as strings. Older data has them as numbers, which are still
+//! accepted.
 
 use core::{any::type_name, fmt};
 
@@ -14,8 +15,9 @@ use crate::plan::Fraction;
 
 /// Reads a number of up to 128 bits, or of up to 64 from serde's buffer.
 ///
-/// That buffer rejects every request for a `u128`, while JSON text answers every other request for a large number with a rounded float.
-/// serde has no way to ask which of them this is, hence the name of the type. A wrong guess gives an error, never a wrong number.
+/// That buffer rejects every request for a `u128`, while JSON text answers any other request for a large
+/// number with a rounded float. serde has no way to ask which of the two a deserializer is, so this checks
+/// its type name. A wrong guess gives an error, never a wrong number.
 pub(super) fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u128, D::Error> {
     if type_name::<D>().contains("::de::content::Content") {
         u64::deserialize(deserializer).map(u128::from)

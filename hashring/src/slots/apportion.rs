@@ -12,13 +12,13 @@ pub(crate) struct Claim {
     pub(crate) min: u64,
     /// The maximum.
     pub(crate) max: u64,
-    /// The present amount.
+    /// The current amount.
     pub(crate) have: u64,
 }
 
-/// Divides `total` in proportion to the weights, within each claim's minimum and maximum, and then rounds each share up or
-/// down. A claim that already has more than the rounded-down share is rounded up first, because then nothing has to move; after
-/// that the largest remainders are (Hamilton's method).
+/// Divides `total` in proportion to the weights, within each claim's minimum and maximum, and then rounds
+/// each share up or down. Claims that already have more than the rounded-down share are rounded up first,
+/// because then nothing has to move. The claims with the largest remainders follow (Hamilton's method).
 ///
 /// The sum is `total`, or as close to it as the bounds permit.
 pub(crate) fn apportion(total: u64, claims: &[Claim]) -> Vec<u64> {
@@ -84,9 +84,9 @@ impl Level {
     }
 }
 
-/// Finds the common level as if `total` units of water were poured into vessels: each vessel begins to fill when the level
-/// reaches `min / weight`, and is full at `max / weight`. Between two such events the content is linear, so visiting the
-/// events in order finds the level in O(n log n).
+/// Finds the common level by water-filling: each claim begins to fill when the level reaches `min / weight`,
+/// and is full at `max / weight`. Between two such events the total is linear in the level, so visiting the
+/// events in order takes O(n log n).
 fn level(total: u64, claims: &[Claim]) -> Level {
     let mut events: Vec<(u64, u64, bool)> = vec![];
     for claim in claims.iter().filter(|claim| claim.weight > 0 && claim.min < claim.max) {

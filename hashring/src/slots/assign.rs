@@ -2,14 +2,14 @@
 
 use alloc::vec::Vec;
 
-use super::{Epoch, NOBODY, Slots};
+use super::{Epoch, NO_NODE, Slots};
 use crate::{
     node::{Node, Weight},
     nodes::{NodeIx, Nodes},
     place::{AddError, UnknownNode},
 };
 
-/// The caller has seen another state of the table than the current one; nothing has changed.
+/// The caller's epoch is not the table's current one; nothing has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the table is at epoch {current}, not {given}")]
 pub struct StaleEpoch {
@@ -48,10 +48,10 @@ pub enum AssignReason {
     /// The list of replicas is empty.
     #[error("the list of nodes is empty")]
     Nobody,
-    /// There are more replicas than configured copies.
-    #[error("a slot can have at most {copies} copies")]
+    /// There are more nodes than the replication factor.
+    #[error("a slot can have at most {copies} replicas")]
     TooMany {
-        /// The configured number of copies.
+        /// The replication factor.
         copies: u32,
     },
     /// A node does not exist.
@@ -90,9 +90,9 @@ pub enum RemoveError {
 
 /// A node that has slots cannot be removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the node still has copies of {copies} slots; drain it first")]
+#[error("the node still has replicas of {copies} slots; drain it first")]
 pub struct HasSlots {
-    /// The number of copies on the node.
+    /// The number of replicas on the node.
     pub copies: u64,
 }
 
@@ -170,8 +170,8 @@ impl Slots {
         Err(StaleEpoch { given, current: self.epoch })
     }
 
-    /// Assigns nodes to a slot, its owner first, and returns the new epoch. A list with fewer nodes than configured copies is
-    /// allowed and counts towards the shortfall.
+    /// Assigns nodes to a slot, its owner first, and returns the new epoch. A list with fewer nodes than the
+    /// replication factor is allowed and counts towards the shortfall.
     ///
     /// # Errors
     ///
@@ -264,7 +264,7 @@ impl Slots {
     pub(super) fn rewrite(&mut self, replicas: impl IntoIterator<Item = Vec<NodeIx>>) {
         let mut changed = false;
         for (slot, replicas) in (0..self.count()).zip(replicas) {
-            debug_assert!(!replicas.contains(&NOBODY), "a node of a rebalanced slot is one");
+            debug_assert!(!replicas.contains(&NO_NODE), "rebalancing assigns only real nodes");
             changed |= self.replicas(slot) != replicas;
             self.write(slot, replicas);
         }
@@ -274,8 +274,8 @@ impl Slots {
     }
 }
 
-/// Whether two different nodes are in the same failure domain at that level. The name of a domain is unique only within its
-/// parent.
+/// Whether two different nodes are in the same failure domain at that level. The name of a domain is unique
+/// only within its parent.
 fn are_together(nodes: &Nodes, apart: Option<u32>, a: NodeIx, b: NodeIx) -> bool {
     let domain = |node| domain(nodes.get(node)?, apart);
     domain(a).is_some_and(|first| domain(b) == Some(first))

@@ -1,9 +1,10 @@
 //! Computes the fewest moves that give each node its share.
 //!
-//! The placement is a flow: one unit per copy, from its slot through a failure domain to a node. The edge from a slot to a
-//! domain has capacity 1, and the edge from a node to the sink has the node's share as capacity. A copy on a node that did not
-//! have the slot before costs 1. The present table is a flow of cost 0 with an excess at some nodes and a deficit at others.
-//! Sending the excess along shortest paths keeps the cost minimal (Ahuja, Magnanti and Orlin 1993, section 9.7), so the result
+//! This is a minimum-cost flow problem. Each replica is one unit of flow, from its slot through a failure
+//! domain to a node. The edge from a slot to a domain has capacity 1, and the edge from a node to the sink
+//! has the node's share as capacity. A replica on a node that did not have the slot before costs 1. The
+//! current table is a flow of cost 0 with an excess at some nodes and a deficit at others. Sending the excess
+//! along shortest paths keeps the cost minimal (Ahuja, Magnanti and Orlin 1993, section 9.7), so the result
 //! gives each node its share with the fewest moves.
 
 mod chains;
@@ -57,11 +58,11 @@ pub enum DrainReason {
     NobodyLeft,
 }
 
-/// The table cannot get these nodes; nothing has changed.
+/// Why the table cannot be rebalanced for a new list of nodes; nothing has changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RetargetError {
-    /// A node has another failure domain than before. Give a node that has moved a new name.
+    /// A node's failure domain has changed. Give a node that has moved a new name.
     #[error("the node {name:?} is in another failure domain than before")]
     OtherDomain {
         /// Its name.
@@ -78,23 +79,26 @@ pub enum RetargetError {
 }
 
 impl Slots {
-    /// Computes the balanced table: each node has its share of all copies by weight, to within one slot, and no other such table
-    /// needs fewer moves.
+    /// Computes the balanced table: each node has its share of all replicas by weight, to within one slot,
+    /// and no other such table needs fewer moves.
     ///
-    /// For a single copy the result is optimal: only the excess of overloaded nodes moves. If shares are not whole numbers, the
-    /// extra slots go first to nodes that already have them, then by largest remainder, then by name. With several copies the
-    /// number of copies per node is chosen in the same way first, and the result needs the fewest moves for these numbers; other
-    /// numbers might need fewer. A node cannot have two copies of a slot, whatever its weight, and neither can a failure domain
-    /// with [`SlotSpec::apart`](crate::SlotSpec::apart). In that case shares are divided among domains first: each domain is
-    /// within one of its share, and each node within one of its share of the domain's copies. Pinned slots stay and count, so
-    /// they can keep a node away from its share.
+    /// With one replica the result is optimal: only the excess of overloaded nodes moves. If shares are not
+    /// whole numbers, the extra slots go first to nodes that already have them, then by largest remainder,
+    /// then by name. With several replicas, the number per node is first chosen in the same way. The moves
+    /// are then minimal for these numbers, although other numbers might need fewer.
     ///
-    /// The owner of each slot is chosen among its replicas so that each node owns a number of slots in proportion to its weight,
-    /// as closely as the copies permit. Most slots keep their owner.
+    /// A node cannot have two replicas of a slot, whatever its weight. With
+    /// [`SlotSpec::apart`](crate::SlotSpec::apart), neither can a failure domain. Shares are then divided
+    /// among domains first: each domain is within one of its share, and each node within one of its share of
+    /// the domain's replicas. Pinned slots do not move but count, so they can keep a node from reaching its
+    /// share.
     ///
-    /// Returns an equal table if nothing has to move; otherwise the epoch increases by one. Takes O(slots · copies · log nodes).
-    /// Copies that no direct move can place take a scan of all slots for each move in a chain. There are few of them unless there
-    /// are hardly more nodes or domains than copies.
+    /// The owner of each slot is chosen among its replicas so that each node owns a number of slots in
+    /// proportion to its weight, as closely as the replicas permit. Most slots keep their owner.
+    ///
+    /// Returns an equal table if nothing has to move; otherwise the epoch increases by one. Takes O(slots ·
+    /// replicas · log nodes). A replica that no direct move can place needs a chain of moves, each of which
+    /// scans all slots. That is rare unless there are hardly more nodes or domains than replicas.
     #[must_use]
     pub fn rebalanced(&self) -> Self {
         let mut new = self.clone();
@@ -102,11 +106,13 @@ impl Slots {
         new
     }
 
-    /// Like [`Slots::rebalanced`], but the nodes of these names get no slots, so that you can remove them.
+    /// Drains nodes: like [`Slots::rebalanced`], but the named nodes get no slots, so that you can remove
+    /// them.
     ///
     /// # Errors
     ///
     /// See [`DrainReason`].
+    #[doc(alias = "decommission")]
     pub fn drained(&self, names: &[&str]) -> Result<Self, DrainError> {
         let mut leaving = BTreeSet::new();
         for (position, name) in names.iter().enumerate() {
@@ -125,8 +131,9 @@ impl Slots {
         Ok(new)
     }
 
-    /// Computes the balanced table for another list of nodes. New nodes get their share, and weights are those of the list. Nodes
-    /// that are missing from the list get no slots; remove them when everything has moved.
+    /// Computes the balanced table for another list of nodes. New nodes get their share, and weights are
+    /// those of the list. Nodes that are missing from the list get no slots; remove them when everything has
+    /// moved.
     ///
     /// # Errors
     ///
@@ -178,7 +185,7 @@ struct Balance {
     group: Vec<u32>,
     have: Vec<u64>,
     want: Vec<u64>,
-    /// The number of copies of each slot that is not pinned.
+    /// The number of replicas of each slot that is not pinned.
     copies: usize,
     /// The nodes of each slot, now and before.
     slots: Held,
@@ -257,8 +264,8 @@ impl Balance {
         })
     }
 
-    /// Moves each excess or missing copy directly to the node with the largest deficit. While such a move exists, no path is
-    /// shorter.
+    /// Moves each excess or missing replica directly to the node with the largest deficit. While such a move
+    /// exists, no path is shorter.
     fn direct(&mut self) {
         for slot in 0..self.slots.len() {
             if self.is_pinned(slot) {
@@ -292,7 +299,7 @@ impl Balance {
         get(&self.have, rank) > get(&self.want, rank)
     }
 
-    /// Whether a slot has a copy in a failure domain, ignoring the copy on `but`.
+    /// Whether a slot has a replica in a failure domain, ignoring the replica on `but`.
     fn has_group(&self, slot: usize, group: u32, but: Option<Rank>) -> bool {
         self.slots.of(slot).iter().any(|&rank| Some(rank) != but && self.group_of(rank) == group)
     }
@@ -301,7 +308,7 @@ impl Balance {
         self.group.get(rank as usize).copied().unwrap_or(u32::MAX)
     }
 
-    /// Updates the balance of a node after it has gained or lost copies.
+    /// Updates the balance of a node after it has gained or lost replicas.
     fn settle(&mut self, rank: Rank, by: i64) {
         let lacked = self.lacks(rank);
         add_signed(&mut self.have, rank, by);
@@ -314,9 +321,10 @@ impl Balance {
     }
 }
 
-/// The nodes with a deficit, ordered by the deficit of their failure domain and then by their own. Giving each slot to the
-/// neediest nodes never leaves a node with a larger deficit than there are slots (Gale 1957; Ryser 1957). Ties are broken by a
-/// number that changes with the deficit, so that each node shares slots with all others equally.
+/// The nodes with a deficit, ordered by the deficit of their failure domain and then by their own. Giving
+/// each slot to the neediest nodes never leaves a node with a larger deficit than there are slots (Gale 1957;
+/// Ryser 1957). Ties are broken by a number that changes with the deficit, so that each node shares slots
+/// with all others equally.
 #[derive(Default)]
 struct Needy {
     groups: BTreeSet<(u64, u64, u32)>,
@@ -376,7 +384,8 @@ fn groups(nodes: &[(NodeIx, &Node)], apart: Option<u32>) -> Vec<u32> {
     nodes.iter().map(number).collect()
 }
 
-/// The number of copies for each node: first divides them among failure domains, then among the nodes of each.
+/// The number of replicas for each node: first divides them among failure domains, then among the nodes of
+/// each.
 fn wanted(total: u64, free: u64, claims: &[Claim], group: &[u32]) -> Vec<u64> {
     let mut of_group: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
     for (i, &group) in group.iter().enumerate() {
@@ -400,7 +409,7 @@ fn wanted(total: u64, free: u64, claims: &[Claim], group: &[u32]) -> Vec<u64> {
     want
 }
 
-/// Drops copies that no other node can take, because fewer failure domains remain than copies.
+/// Drops replicas that no other node can take, because fewer failure domains remain than replicas.
 fn shortened(has: Vec<Rank>, copies: usize, is_pinned: bool, stays: impl Fn(Rank) -> bool) -> Vec<Rank> {
     let mut spare = if is_pinned { 0 } else { has.len().saturating_sub(copies) };
     let mut keeps = |&rank: &Rank| {

@@ -1,8 +1,8 @@
 //! Hash tags: the part of a key that determines its slot.
 
-/// Returns the text between the first `{` of a key and the next `}`, or the whole key if there is none or it is empty. Keys
-/// with the same tag are in the same slot, so that one operation can use several of them (Redis Cluster specification, "Hash
-/// tags").
+/// Returns the text between the first `{` of a key and the next `}`, or the whole key if there is none or it
+/// is empty. Keys with the same tag are in the same slot, so that one operation can use several of them
+/// (Redis Cluster specification, "Hash tags").
 ///
 /// ```
 /// use quorate_hashring::hash_tag;

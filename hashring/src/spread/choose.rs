@@ -1,6 +1,7 @@
 //! Selects the nodes for the replicas of one key.
 //!
-//! Copies are spread over failure domains level by level. One greedy walk over all levels at once finds fewer valid places than exist.
+//! Replicas are spread over failure domains level by level. A single greedy pass over all levels would miss
+//! valid placements.
 
 use smallvec::SmallVec;
 
@@ -30,8 +31,9 @@ impl<'a, P: Place> Trail<'a, P> {
     }
 }
 
-/// Selects nodes for those of the `copies` that are not already on `preset` nodes. Goes level by level and takes the most
-/// preferred nodes that fit into the shares of their domains. The next level divides what each domain got at this one.
+/// Selects nodes for those of the `copies` that are not already on `preset` nodes. Goes level by level and
+/// takes the most preferred nodes that fit into the shares of their domains. The next level divides what each
+/// domain got at this one.
 pub(super) fn choose<P: Place>(
     domains: &Domains,
     trail: &mut Trail<'_, P>,
@@ -57,12 +59,12 @@ pub(super) fn choose<P: Place>(
     chosen
 }
 
-/// Number of copies in each domain, for domains that have any.
+/// Number of replicas in each domain, for domains that have any.
 #[derive(Default)]
 struct Counts(SmallVec<[(u32, u32); 8]>);
 
 impl Counts {
-    /// All copies in the single root domain.
+    /// All replicas in the single root domain.
     fn of_all(copies: u32) -> Self {
         Self(SmallVec::from_slice(&[(0, copies)]))
     }
@@ -82,7 +84,7 @@ impl Counts {
 /// The state of one level: what its domains may take, and what they have taken.
 struct Round<'a> {
     level: &'a Level,
-    /// For each parent domain that has copies: the shares of its domains.
+    /// For each parent domain that has replicas: the shares of its domains.
     shares: SmallVec<[(u32, Share); 4]>,
     taken: Counts,
 }
@@ -99,17 +101,17 @@ impl<'a> Round<'a> {
         round
     }
 
-    /// Counts a copy on a node if it fits into the share of the node's domain, and returns whether it did.
+    /// Counts a replica on a node if it fits into the share of the node's domain, and returns whether it did.
     fn take(&mut self, node: NodeIx) -> bool {
         let domain = self.level.domain(node);
-        let fits = self.taken.get(domain) < self.level.room(domain) && self.spend(domain);
+        let fits = self.taken.get(domain) < self.level.capacity(domain) && self.spend(domain);
         if fits {
             self.taken.raise(domain);
         }
         fits
     }
 
-    /// Whether the domain may take one more copy. Uses up one of the `extras` if this exceeds `base`.
+    /// Whether the domain may take one more replica. Uses up one of the `extras` if this exceeds `base`.
     fn spend(&mut self, domain: u32) -> bool {
         let parent = self.level.parent(domain);
         let Some((_, share)) = self.shares.iter_mut().find(|(other, _)| *other == parent) else {

@@ -1,11 +1,12 @@
-//! The failure domains of a table's nodes, and the number of copies that each can take.
+//! The failure domains of a table's nodes, and the number of replicas that each can take.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use super::rule::{Limit, Rule, RuleError};
 use crate::nodes::{NodeIx, Nodes};
 
-/// The domains of all levels that a rule names, the widest first. A rule without limits has one level with one domain.
+/// The domains of all levels that a rule names, the widest first. A rule without limits has one level with
+/// one domain.
 #[derive(Clone, Debug)]
 pub(super) struct Domains {
     pub(super) levels: Vec<Level>,
@@ -18,13 +19,15 @@ pub(super) struct Level {
     domain: Vec<u32>,
     /// The parent of each domain at the level above; 0, the root, at the first level.
     parent: Vec<u32>,
-    /// The number of copies that each domain can take.
-    room: Vec<u32>,
-    /// For each parent domain: the number of its domains that can take at least 1 copy, 2 copies, and so on.
+    /// The number of replicas that each domain can take.
+    capacity: Vec<u32>,
+    /// For each parent domain: the number of its domains that can take at least 1 replica, 2 replicas, and so
+    /// on.
     takers: Vec<Vec<u32>>,
 }
 
-/// The shares of domains with the same parent: each takes up to `base` copies, and `extras` of them take one more.
+/// The shares of domains with the same parent: each takes up to `base` replicas, and `extras` of them take
+/// one more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Share {
     pub(super) base: u32,
@@ -63,7 +66,7 @@ impl Domains {
 impl Level {
     /// A single domain that contains all nodes.
     fn of_all(nodes: &Nodes) -> Self {
-        Self { domain: vec![0; nodes.span()], parent: vec![0], room: vec![], takers: vec![] }
+        Self { domain: vec![0; nodes.span()], parent: vec![0], capacity: vec![], takers: vec![] }
     }
 
     /// The domains at `depth`, each with its parent at the level above.
@@ -83,26 +86,27 @@ impl Level {
                 *domain = id;
             }
         }
-        Ok(Self { domain, parent, room: vec![], takers: vec![] })
+        Ok(Self { domain, parent, capacity: vec![], takers: vec![] })
     }
 
-    /// Computes the capacity of each domain from its contents, and returns it with the parent of each domain for the next level.
+    /// Computes the capacity of each domain from its contents, and returns it with the parent of each domain
+    /// for the next level.
     fn fill(&mut self, contents: &[(u32, u32)], limit: Limit, copies: u32) -> Vec<(u32, u32)> {
         let most = if limit == Limit::Strict { 1 } else { copies };
-        self.room = vec![0; self.parent.len()];
-        for &(domain, room) in contents {
-            if let Some(sum) = self.room.get_mut(domain as usize) {
-                *sum = most.min(*sum + room);
+        self.capacity = vec![0; self.parent.len()];
+        for &(domain, capacity) in contents {
+            if let Some(sum) = self.capacity.get_mut(domain as usize) {
+                *sum = most.min(*sum + capacity);
             }
         }
         let parents = self.parent.iter().max().map_or(1, |&parent| parent as usize + 1);
         self.takers = vec![vec![]; parents];
-        for (&parent, &room) in self.parent.iter().zip(&self.room) {
+        for (&parent, &capacity) in self.parent.iter().zip(&self.capacity) {
             let Some(takers) = self.takers.get_mut(parent as usize) else { continue };
-            takers.resize(takers.len().max(room as usize), 0);
-            takers.iter_mut().take(room as usize).for_each(|count| *count += 1);
+            takers.resize(takers.len().max(capacity as usize), 0);
+            takers.iter_mut().take(capacity as usize).for_each(|count| *count += 1);
         }
-        self.parent.iter().copied().zip(self.room.iter().copied()).collect()
+        self.parent.iter().copied().zip(self.capacity.iter().copied()).collect()
     }
 
     pub(super) fn domain(&self, node: NodeIx) -> u32 {
@@ -113,11 +117,12 @@ impl Level {
         lookup(&self.parent, domain)
     }
 
-    pub(super) fn room(&self, domain: u32) -> u32 {
-        lookup(&self.room, domain)
+    pub(super) fn capacity(&self, domain: u32) -> u32 {
+        lookup(&self.capacity, domain)
     }
 
-    /// Divides `copies` among the domains within `parent`. If their capacity is lower, each takes what it can.
+    /// Divides `copies` among the domains within `parent`. If their capacity is lower, each takes what it
+    /// can.
     pub(super) fn share(&self, parent: u32, copies: u32) -> Share {
         let takers = self.takers.get(parent as usize).map_or(&[][..], Vec::as_slice);
         let mut share = Share { base: 0, extras: copies };

@@ -25,7 +25,8 @@ impl Replicas {
         self.places.iter().copied().flatten()
     }
 
-    /// The node at each position: see [`Rule::positional`](crate::Rule::positional). Without that option no position is empty.
+    /// The node at each position: see [`Rule::positional`](crate::Rule::positional). Without that option no
+    /// position is empty.
     pub fn places(&self) -> &[Option<NodeIx>] {
         &self.places
     }

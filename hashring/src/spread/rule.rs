@@ -2,10 +2,10 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-/// The number of replicas of a key, and the failure domains that they may share.
+/// A placement rule: the replication factor, and which failure domains the replicas of a key may share.
 ///
-/// Levels are those of [`Node::within`](crate::Node::within), where 0 is the widest. A domain is identified by its whole path:
-/// two racks with the same name in different zones are different domains.
+/// Levels are those of [`Node::within`](crate::Node::within), where 0 is the widest. A domain is identified
+/// by its whole path: two racks with the same name in different zones are different domains.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
 pub struct Rule {
@@ -17,29 +17,32 @@ pub struct Rule {
     pub(crate) positional: bool,
 }
 
-/// How copies may share the domains of a level.
+/// How replicas may share the domains of a level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Limit {
-    /// Divide the copies as evenly as possible. If there are fewer domains than copies, some share a domain.
+    /// Divide the replicas as evenly as possible. If there are fewer domains than replicas, some share a
+    /// domain.
     Even,
-    /// At most one copy per domain. If there are fewer domains than copies, some copies are not placed.
+    /// At most one replica per domain. If there are fewer domains than replicas, some replicas are not
+    /// placed.
     Strict,
 }
 
 impl Rule {
-    /// This number of copies, on different nodes.
+    /// A rule with this replication factor, which only requires distinct nodes.
+    #[doc(alias = "replication_factor")]
     pub const fn copies(copies: u16) -> Self {
         Self { copies, limits: Vec::new(), positional: false }
     }
 
-    /// Spreads the copies evenly over the domains of a level.
+    /// Spreads the replicas evenly over the domains of a level.
     #[must_use]
     pub fn even(self, level: usize) -> Self {
         self.limit(level, Limit::Even)
     }
 
-    /// Allows at most one copy in each domain of a level.
+    /// Allows at most one replica in each domain of a level.
     #[must_use]
     pub fn strict(self, level: usize) -> Self {
         self.limit(level, Limit::Strict)
@@ -51,16 +54,17 @@ impl Rule {
         self
     }
 
-    /// Keeps the position of every copy while other nodes are down: a replacement takes the position of the copy that it
-    /// replaces, and a position without a node stays empty. Use this for erasure codes, whose pieces differ. Otherwise later
-    /// copies move up, which suits replication with a leader. (Both are modes of CRUSH, Weil et al. 2006, section 3.2.2.)
+    /// Keeps the position of every replica while other nodes are down: a replacement takes the position of
+    /// the replica that it replaces, and a position without a node stays empty. Use this for erasure coding,
+    /// where each position stores a different fragment. By default, later replicas move up, which suits
+    /// primary-backup replication. (Both are modes of CRUSH, Weil et al. 2006, section 3.2.2.)
     #[must_use]
     pub const fn positional(mut self) -> Self {
         self.positional = true;
         self
     }
 
-    /// The number of copies.
+    /// The replication factor.
     pub const fn count(&self) -> u16 {
         self.copies
     }
@@ -77,8 +81,8 @@ fn widest_first<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RuleError {
-    /// The rule asks for 0 copies.
-    #[error("a rule asks for one copy at least")]
+    /// The rule asks for 0 replicas.
+    #[error("the replication factor must be at least 1")]
     NoCopies,
     /// The rule names a level twice.
     #[error("the rule names level {level} twice")]

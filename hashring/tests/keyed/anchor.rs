@@ -8,13 +8,15 @@ use quorate_sim::depth;
 
 use super::compared::equal;
 
-/// The definition in section 3 of the paper: each removed bucket stores the list of all buckets that remained.
+/// The definition in section 3 of the paper: each removed bucket stores the list of all buckets that
+/// remained.
 #[derive(Default)]
 struct Defined {
     capacity: Option<u32>,
     count: u32,
     left: Vec<u32>,
-    /// For each removed bucket: its number, its position, and the buckets that remained, the last one at the end.
+    /// For each removed bucket: its number, its position, and the buckets that remained, the last one at the
+    /// end.
     removed: Vec<(u32, usize, Vec<u32>)>,
 }
 
@@ -84,7 +86,8 @@ pub(crate) fn anchor_is_what_the_paper_defines() -> Result<String, String> {
                 let index = anchor.add(Node::new(format!("{step}"))).map_err(|error| error.to_string())?;
                 of_bucket[defined.add() as usize] = Some(index);
             } else if !defined.left.is_empty() {
-                // Remove any bucket, or one of the first few, so that the chains of the first positions grow long.
+                // Remove any bucket, or one of the first few, so that the chains of the first positions grow
+                // long.
                 let among = if seed % 3 == 0 { 2 } else { defined.left.len() as u64 };
                 let position = rng.below(among.min(defined.left.len() as u64));
                 let bucket = defined.left[usize::try_from(position).expect("small")];
@@ -127,10 +130,10 @@ fn steps(anchor: &Anchor, max: usize) -> Result<String, String> {
     Ok(format!("{} steps on average, {most} at most", sum / LOOKUPS))
 }
 
-/// Removes bucket 0, and then always the last one. In the plain algorithm one position then has a chain as long as
-/// the table, and a lookup takes 100,000 steps on average. Here it takes at most twice the logarithm of the table's
-/// size, also with many long chains. If 100,000 nodes leave in random order until one is left, each position has lost
-/// a dozen buckets, and a lookup takes half the square of that.
+/// Removes bucket 0, and then always the last one. In the plain algorithm one position then has a chain as
+/// long as the table, and a lookup takes 100,000 steps on average. Here it takes at most twice the logarithm
+/// of the table's size, even with many long chains. If 100,000 nodes leave in random order until one is left,
+/// each position has lost a dozen buckets, and a lookup takes half the square of that.
 pub(crate) fn an_adversary_cannot_make_lookups_slow() -> Result<String, String> {
     const NODES: u32 = 100_000;
     const LOG: usize = 17;
@@ -160,8 +163,8 @@ pub(crate) fn an_adversary_cannot_make_lookups_slow() -> Result<String, String> 
     Ok(report.join("; "))
 }
 
-/// Adding a node undoes the last removal. If all removed nodes come back in reverse order, the table is the same as
-/// before, including the steps of its lookups. Also tested with the last node, and with long chains.
+/// Adding a node undoes the last removal. If all removed nodes come back in reverse order, the table is the
+/// same as before, including the steps of its lookups. Also tested with the last node, and with long chains.
 pub(crate) fn adding_undoes_the_last_removal() -> Result<String, String> {
     fn seen(anchor: &Anchor) -> Vec<(Option<String>, usize)> {
         let name = |hash| {
@@ -200,7 +203,7 @@ pub(crate) fn adding_undoes_the_last_removal() -> Result<String, String> {
     Ok("50 nodes left one by one, and came back".to_owned())
 }
 
-/// Invalid nodes are refused with the reason, and change nothing.
+/// Invalid nodes are rejected with the reason, and change nothing.
 pub(crate) fn an_anchor_refuses_what_it_cannot_have() -> Result<String, String> {
     let mut anchor = grown(Anchor::reserving(Hashing::default(), 3), 3)?;
     let before = anchor.clone();
@@ -216,7 +219,7 @@ pub(crate) fn an_anchor_refuses_what_it_cannot_have() -> Result<String, String> 
     equal(|| "an unknown node".to_owned(), anchor.remove("9").is_err(), true)?;
     equal(|| "a weight".to_owned(), anchor.set_weight("1", weight).is_err(), true)?;
     equal(|| "weight 1".to_owned(), anchor.set_weight("1", Weight::ONE), Ok(Weight::ONE))?;
-    equal(|| "what is refused changes nothing".to_owned(), &anchor, &before)?;
+    equal(|| "what is rejected changes nothing".to_owned(), &anchor, &before)?;
     anchor.remove("0").map_err(|error| error.to_string())?;
     anchor.add(Node::new("3")).map_err(|error| error.to_string())?;
     let none = Anchor::reserving(Hashing::default(), 0).add(Node::new("0")).map_err(|error| error.reason);

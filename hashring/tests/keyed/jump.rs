@@ -37,7 +37,8 @@ pub(crate) fn jump_and_jump_back_agree_with_the_reference_implementations() -> R
     Ok(format!("{compared} values agree"))
 }
 
-/// Values from the tests of other implementations, and values that differ in implementations that round only once.
+/// Values from the tests of other implementations, and values that differ in implementations that round only
+/// once.
 pub(crate) fn jump_agrees_with_what_others_publish() -> Result<String, String> {
     const FIRST_TWENTY: [u32; 20] =
         [0, 55, 62, 8, 45, 59, 86, 97, 82, 59, 73, 37, 17, 56, 86, 21, 90, 37, 38, 83];
@@ -78,7 +79,8 @@ pub(crate) fn jump_agrees_with_what_others_publish() -> Result<String, String> {
     Ok(format!("{} values agree", 20 + SINGLE.len() + 19 * RUNS.len()))
 }
 
-/// The loop of the paper, unchanged: it goes through the octaves from the highest down, each with its own attempts.
+/// The loop of the paper, unchanged: it goes through the octaves from the highest down, each with its own
+/// attempts.
 fn loop_of_the_paper(key: u64, buckets: u32) -> u32 {
     let mut state = key;
     let mut draw = || {
@@ -118,8 +120,8 @@ fn loop_of_the_paper(key: u64, buckets: u32) -> u32 {
     0
 }
 
-/// The function without loops equals the paper's loop, for every small number of buckets and around every power of
-/// two.
+/// The function without loops equals the paper's loop, for every small number of buckets and around every
+/// power of two.
 pub(crate) fn jump_back_is_the_loop_of_the_paper() -> Result<String, String> {
     let mut rng = Rng::new(1);
     let around = (2..32).flat_map(|power| [(1_u32 << power) - 1, 1 << power, (1 << power) + 1]);
@@ -134,8 +136,8 @@ pub(crate) fn jump_back_is_the_loop_of_the_paper() -> Result<String, String> {
     Ok(format!("{} values agree", counts.len() * 500))
 }
 
-/// Consistency: an additional bucket takes keys from the others, and no other key moves. Checked for many keys, and
-/// for the lowest and highest hashes.
+/// Consistency: an additional bucket takes keys from the others, and no other key moves. Checked for many
+/// keys, and for the lowest and highest hashes.
 pub(crate) fn one_bucket_more_takes_keys_and_moves_no_others() -> Result<String, String> {
     let mut rng = Rng::new(2);
     let edges = [0, 1, u64::MAX, i64::MAX.unsigned_abs(), i64::MIN.unsigned_abs()];
@@ -166,7 +168,7 @@ pub(crate) fn one_bucket_more_takes_keys_and_moves_no_others() -> Result<String,
     Ok(format!("{} keys: {moved} moves, each to the bucket that had come", 2 * keys.len()))
 }
 
-/// The tables agree with the functions. Invalid changes are refused with the reason.
+/// The tables agree with the functions. Invalid changes are rejected with the reason.
 pub(crate) fn nodes_come_and_go_at_the_end_only() -> Result<String, String> {
     let (mut jumps, mut backs) = (Jump::new(Hashing::default()), JumpBack::new(Hashing::default()));
     let keys: Vec<_> = (0..200).map(KeyHash::mixed).collect();
@@ -191,7 +193,7 @@ pub(crate) fn nodes_come_and_go_at_the_end_only() -> Result<String, String> {
         let heavy = Node::new("heavy").weighing(weight);
         let refused = jumps.push(heavy.clone()).map_err(|error| (error.node, error.reason));
         equal(|| "heavy".to_owned(), refused, Err((heavy, AddReason::Weighted { weight })))?;
-        equal(|| "what is refused changes nothing".to_owned(), (jumps.clone(), backs.clone()), before)?;
+        equal(|| "what is rejected changes nothing".to_owned(), (jumps.clone(), backs.clone()), before)?;
     }
     while let Some((jumps_before, backs_before, node)) = steps.pop() {
         equal(|| "the last".to_owned(), (jumps.pop(), backs.pop()), (Some(node.clone()), Some(node)))?;

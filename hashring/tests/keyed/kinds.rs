@@ -1,4 +1,4 @@
-//! The tables that the laws are tested with.
+//! The tables that the properties are tested with.
 
 use std::num::NonZeroU32;
 

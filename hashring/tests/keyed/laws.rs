@@ -1,4 +1,4 @@
-//! The laws of every table.
+//! The properties of every table.
 
 use quorate_hashring::{
     AddReason, Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes,
@@ -116,8 +116,8 @@ pub(crate) fn only_keys_of_who_comes_or_goes_move() -> Result<String, String> {
     Ok(format!("{moves} moves, each to or from the node that changed"))
 }
 
-/// Tables that are independent of their history equal a table to which the same nodes were added in the order of
-/// their names. This applies to all preferences, so node indexes decide nothing.
+/// Tables that are independent of their history equal a table to which the same nodes were added in the order
+/// of their names. This applies to all preferences, so node indexes decide nothing.
 pub(crate) fn a_table_is_what_its_nodes_are() -> Result<String, String> {
     let hashes = hashes(8, 60);
     let mut compared = 0;
@@ -182,7 +182,7 @@ pub(crate) fn there_and_back_is_nowhere() -> Result<String, String> {
     Ok(format!("20 nodes of {} tables", KINDS.len()))
 }
 
-/// A refused change returns its argument and the reason, and changes nothing.
+/// A rejected change returns its argument and the reason, and changes nothing.
 pub(crate) fn what_is_refused_changes_nothing() -> Result<String, String> {
     let hashes = hashes(10, 100);
     let two = Weight::new(2).map_err(|error| error.to_string())?;
@@ -213,9 +213,9 @@ pub(crate) fn what_is_refused_changes_nothing() -> Result<String, String> {
     Ok(format!("{} tables refuse", KINDS.len()))
 }
 
-/// If preferences rank all nodes, a new node is inserted somewhere and the others keep their order. If they come from
-/// further hashes of the key, they lose at most one node for each hash that the new node takes, and keep their order
-/// if it takes none.
+/// If preferences rank all nodes, a new node is inserted somewhere and the others keep their order. If they
+/// come from rehashing the key, they lose at most one node for each hash that the new node takes, and keep
+/// their order if it takes none.
 pub(crate) fn a_new_node_takes_its_place_among_preferences() -> Result<String, String> {
     const FIRST: usize = 3;
     /// The number of hashes of a key to check. The first three preferences among twelve nodes need no more.

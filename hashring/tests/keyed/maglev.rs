@@ -61,8 +61,8 @@ pub(crate) fn a_table_has_a_prime_number_of_slots() -> Result<String, String> {
     Ok("2000 sizes are judged".to_owned())
 }
 
-/// With equal weights, the numbers of slots differ by at most one. Otherwise each share is exact to within a slot,
-/// apart from the slots that guarantee one to each node.
+/// With equal weights, the numbers of slots differ by at most one. Otherwise each share is exact to within a
+/// slot, apart from the slots that guarantee one to each node.
 pub(crate) fn slots_are_shared_by_weight() -> Result<String, String> {
     let mut rng = Rng::new(5);
     let mut compared = 0;
@@ -118,7 +118,7 @@ pub(crate) fn a_table_of_many_nodes_is_wide() -> Result<String, String> {
     Ok("65,536 nodes at 2 bytes a slot, 65,537 at 4".to_owned())
 }
 
-/// At most a few slots in a thousand move although their old node has not left and their new node is not the new one.
+/// At most a few slots in a thousand move between nodes that stay.
 pub(crate) fn few_slots_move_without_need() -> Result<String, String> {
     let mut report = Vec::new();
     for count in [10_u32, 100, 655] {
@@ -150,7 +150,7 @@ pub(crate) fn few_slots_move_without_need() -> Result<String, String> {
     Ok(format!("of 65,537 slots moved without need, when one node left: {}", report.join(", ")))
 }
 
-/// Invalid changes are refused with the reason, and change nothing. An empty table has no owner.
+/// Invalid changes are rejected with the reason, and change nothing. An empty table has no owner.
 pub(crate) fn a_maglev_table_refuses_what_it_cannot_have() -> Result<String, String> {
     let mut table = Maglev::new(Hashing::default(), size(2)?);
     equal(|| "no nodes".to_owned(), table.owner(b"key"), None)?;
@@ -168,7 +168,7 @@ pub(crate) fn a_maglev_table_refuses_what_it_cannot_have() -> Result<String, Str
     let refused = Maglev::new(Hashing::default(), size(2)?).with_nodes(three);
     let refused = refused.map_err(|error| (error.node, error.reason));
     equal(|| "three".to_owned(), refused, Err((Node::new("c"), AddReason::TooManyNodes { max: 2 })))?;
-    equal(|| "what is refused changes nothing".to_owned(), &table, &before)?;
+    equal(|| "what is rejected changes nothing".to_owned(), &table, &before)?;
     for name in ["a", "b"] {
         table.remove(name).map_err(|error| error.to_string())?;
     }

@@ -97,7 +97,7 @@ pub(crate) fn what_is_written_stays() -> Result<String, String> {
     Ok("3 tables are written as ever".to_owned())
 }
 
-/// Input that no table could have produced is refused.
+/// Input that no table could have produced is rejected.
 pub(crate) fn nonsense_is_not_read() -> Result<String, String> {
     fn refuses<T: DeserializeOwned + Debug>(json: &str) -> Result<(), String> {
         match serde_json::from_str::<T>(json) {
@@ -132,8 +132,8 @@ pub(crate) fn nonsense_is_not_read() -> Result<String, String> {
         refuses::<Maglev>(&format!(r#"{{"version":"maglev/1",{parts}}}"#))?;
         refused += 1;
     }
-    // Among all short histories of two nodes, the possible ones are read and give the same table. The others are
-    // refused.
+    // Among all short histories of two nodes, the possible ones are read and give the same table. The others
+    // are rejected.
     let (mut read, mut impossible) = (0, 0);
     let mut lists: Vec<Vec<Option<u32>>> = vec![vec![]];
     for length in 0..4 {

@@ -11,7 +11,7 @@ use super::{
 const TWINS: [[&str; 2]; 3] =
     [["node-20604", "node-24760"], ["node-20607", "node-24763"], ["node-20615", "node-24771"]];
 
-/// A table of these twins and other nodes in some order. The twins have equal weights.
+/// A table of these colliding nodes and others in some order. The colliding nodes have equal weights.
 fn table(others: u32, differ: bool, order: impl Fn(&mut Vec<Node>)) -> Result<Hrw, String> {
     let mut nodes = Vec::new();
     for (number, [first, second]) in (1..).zip(TWINS) {
@@ -27,9 +27,9 @@ fn table(others: u32, differ: bool, order: impl Fn(&mut Vec<Node>)) -> Result<Hr
     Ok(table)
 }
 
-/// Of two nodes with equal hashes, the first by name gets all keys, and the other is the next preference. This holds
-/// for any order of insertion, with and without weights, and for early and late preferences. Removing one of them
-/// removes the right one, and the other then gets its keys.
+/// Of two nodes with equal hashes, the first by name gets all keys, and the other is the next preference.
+/// This holds for any order of insertion, with and without weights, and for early and late preferences.
+/// Removing one of them removes the right one, and the other then gets its keys.
 pub(crate) fn twins_are_told_apart_by_name() -> Result<String, String> {
     for [first, second] in TWINS {
         let token = |name| Hashing::OneAtATime.token(name, 0);

@@ -24,7 +24,8 @@ fn twelve_seconds(load: &mut LoadSplit<u64>, rate: u32, mut key: impl FnMut() ->
     now
 }
 
-/// With uniform, skewed and clustered loads, there is a split point, and each side has 40 to 60 percent of the load.
+/// With uniform, skewed and clustered loads, there is a split point, and each side has 40 to 60 percent of
+/// the load.
 pub(crate) fn a_hot_range_is_cut_where_the_load_is() -> Result<String, String> {
     let mut worst = 0.5_f64;
     let limits = LoadLimits { imbalance_max: 150, samples: 40, ..LoadLimits::default() };
@@ -81,7 +82,8 @@ pub(crate) fn a_hot_key_is_not_cut_off() -> Result<String, String> {
     Ok(format!("{hot} hot keys, {undecided} too near to half to say"))
 }
 
-/// With a constant load, ranges are split or merged at first and then stay the same, even over many decision periods.
+/// With a constant load, ranges are split or merged at first and then stay the same, even over many decision
+/// periods.
 pub(crate) fn a_constant_load_never_flaps() -> Result<String, String> {
     let (mut cuts, mut joins) = (0, 0);
     let limits = LoadLimits {
@@ -201,7 +203,8 @@ pub(crate) fn spans_and_clocks_that_go_backwards() -> Result<String, String> {
     ensure!(wrong.decide(now) == right.decide(now), "a span that ends before it begins is not its first key");
     ensure!(matches!(right.decide(now), Decision::Split(380..=620)), "{:?}", right.decide(now));
 
-    // In the end the range is cold, and stays so when the clock goes back. At the end of time nothing overflows.
+    // In the end the range is cold, and stays so when the clock goes back. At the end of time nothing
+    // overflows.
     ensure!(right.decide(now + SECOND * 400) == Decision::Merge, "an idle range is not cold");
     ensure!(right.decide(SECOND) == Decision::Merge, "a clock that goes back makes it warm");
     right.record(Touched::Key(&1), u64::MAX, Duration::MAX);
@@ -305,7 +308,7 @@ pub(crate) fn hot_keys_are_served_by_several() -> Result<String, String> {
             *count.entry(node).or_insert(0) += 1;
         }
         let nodes = prefers.len().min((copies as usize).max(1));
-        ensure!(count.len() == nodes, "{copies} copies are {count:?}");
+        ensure!(count.len() == nodes, "{copies} replicas are {count:?}");
         ensure!(count.keys().all(|node| node.is_some_and(|node| prefers.contains(&node))), "{count:?}");
         let first = served(&vec![7], copies)[0];
         ensure!(first == prefers.first().copied(), "the first turn is {first:?}");
@@ -315,8 +318,8 @@ pub(crate) fn hot_keys_are_served_by_several() -> Result<String, String> {
     Ok("hot keys are served by the first nodes that they prefer".into())
 }
 
-/// A range is split or merged only after its load was high or low for the configured time. A short interruption
-/// restarts that time.
+/// A range is split or merged only after its load was high or low for the configured time. A short
+/// interruption restarts that time.
 pub(crate) fn nothing_is_done_in_a_hurry() -> Result<String, String> {
     let limits = LoadLimits {
         split_rate: 100,

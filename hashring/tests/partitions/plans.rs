@@ -135,7 +135,8 @@ pub(crate) fn plans_are_the_exact_difference() -> Result<String, String> {
     ))
 }
 
-/// The arcs of a plan and the unchanged ones add up to 2⁶⁴, and adjacent arcs with the same change are merged.
+/// The arcs of a plan and the unchanged ones add up to 2⁶⁴, and adjacent arcs with the same change are
+/// merged.
 pub(crate) fn arcs_of_plans_go_all_around() -> Result<String, String> {
     let [a, b] = ["a", "b"].map(|name| ring_of(Hashing::default(), [Node::new(name)]));
     let (a, b) = (a?, b?);
@@ -365,7 +366,7 @@ pub(crate) fn keys_are_counted_where_there_are_no_regions() -> Result<String, St
         ensure!(counted.moved == hashes.iter().filter(planned).count() as u64, "{counted:?}");
         ensure!(counted.minimum == plan.minimum(), "{counted:?}, not {}", plan.minimum());
     }
-    // `Hrw` moves no key without need, and `ModN` moves nearly all of them without need.
+    // `Hrw` moves no key unnecessarily, and `ModN` moves nearly all keys.
     let all = sound(Nodes::of(nodes(&[1, 1, 1, 1], &[])))?;
     let mut more = all.clone();
     sound(more.add(Node::new("e")))?;

@@ -142,7 +142,7 @@ pub fn step(map: &mut Map, model: &mut Model, op: Op) -> Result<(), String> {
             }
             let ours = ours.map_err(|error| error.reason);
             ensure!(ours == theirs, "{op:?}: {ours:?}, not {theirs:?}");
-            ensure!(is_refused(ours.is_err(), map, &before), "{op:?} is refused and has changed something");
+            ensure!(is_refused(ours.is_err(), map, &before), "{op:?} is rejected and has changed something");
         }
         Op::Merge { left, right, next, stale } => {
             let left = if next { model.keys[&left] } else { pick(left) };
@@ -151,7 +151,7 @@ pub fn step(map: &mut Map, model: &mut Model, op: Op) -> Result<(), String> {
             let ((a, b), (c, d)) = ((left, seen(left, stale)), (right, seen(right, false)));
             let (ours, theirs) = (map.merge((a, b), (c, d)), model.merge((a, b), (c, d)));
             ensure!(ours == theirs, "{op:?}: {ours:?}, not {theirs:?}");
-            ensure!(is_refused(ours.is_err(), map, &before), "{op:?} is refused and has changed something");
+            ensure!(is_refused(ours.is_err(), map, &before), "{op:?} is rejected and has changed something");
         }
         Op::Assign { range, value, stale } => {
             let id = model.keys.get(&range).copied().filter(|_| range % 4 > 0).unwrap_or_else(|| pick(range));
@@ -160,7 +160,7 @@ pub fn step(map: &mut Map, model: &mut Model, op: Op) -> Result<(), String> {
             let (ours, theirs) = (map.assign(id, value, epoch), model.assign(id, value, epoch));
             let ours = ours.map(|(epoch, _)| epoch).map_err(|error| error.reason);
             ensure!(ours == theirs, "{op:?}: {ours:?}, not {theirs:?}");
-            ensure!(is_refused(ours.is_err(), map, &before), "{op:?} is refused and has changed something");
+            ensure!(is_refused(ours.is_err(), map, &before), "{op:?} is rejected and has changed something");
         }
     }
     agree(map, model)

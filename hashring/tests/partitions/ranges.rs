@@ -28,8 +28,8 @@ impl Arbitrary for Op {
 pub(crate) fn ranges_are_a_map_from_each_key() -> Result<String, String> {
     fn holds(ops: Vec<Op>) -> Result<bool, String> {
         let (mut map, mut model) = (Map::new('a'), Model::new());
-        // In the model, a range could start at the first key. In the map, the first range has no start, so skip this
-        // split.
+        // In the model, a range could start at the first key. In the map, the first range has no start, so
+        // skip this split.
         let ops = ops.into_iter().filter(|op| !matches!(op, Op::Split { at: 0, .. }));
         for op in ops {
             step(&mut map, &mut model, op)?;
@@ -44,7 +44,7 @@ pub(crate) fn ranges_are_a_map_from_each_key() -> Result<String, String> {
         .map_err(|failed| format!("{failed:?}"))
 }
 
-/// Requests that were sent before the range changed are refused.
+/// Requests that were sent before the range changed are rejected.
 pub(crate) fn who_saw_an_older_range_is_refused() -> Result<String, String> {
     let mut map: RangeMap<u8, char> = RangeMap::new('a');
     let all = map.locate(&0);
@@ -59,6 +59,6 @@ pub(crate) fn who_saw_an_older_range_is_refused() -> Result<String, String> {
     let right = map.locate(&100).id;
     let refused = map.merge((id, current), (right, seen));
     ensure!(refused == Err(MergeError::StaleEpoch { id: right, current }), "an old epoch may merge");
-    ensure!(map == before, "a refused change has changed something");
-    Ok("old epochs are refused".into())
+    ensure!(map == before, "a rejected change has changed something");
+    Ok("old epochs are rejected".into())
 }

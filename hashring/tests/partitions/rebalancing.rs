@@ -1,4 +1,4 @@
-//! Checks of rebalancing: shares are fair, and nothing moves without need.
+//! Checks of rebalancing: shares are fair, and nothing moves unnecessarily.
 
 use quorate_hashring::{Node, Nodes, Place as _, RetargetError, SlotSpec, Slots};
 use quorate_machine::Rng;
@@ -72,8 +72,8 @@ fn sets(of: u32, copies: usize, together: &[(u32, u32)]) -> Vec<Vec<u32>> {
     all
 }
 
-/// With two and three replicas, with and without failure domains: every small table, compared with all tables that
-/// have the same loads.
+/// With two and three replicas, with and without failure domains: every small table, compared with all tables
+/// that have the same loads.
 pub(crate) fn no_table_with_as_many_copies_is_nearer() -> Result<String, String> {
     let zones = ["n", "n", "s", "w", "w"];
     let together = [(0, 1), (3, 4)];
@@ -112,7 +112,7 @@ pub(crate) fn no_table_with_as_many_copies_is_nearer() -> Result<String, String>
     }
     ensure!(!depth::is_full() || chained > 0, "no table needs a chain");
     Ok(format!(
-        "{tried} tables of several copies move as few as can be; {chained} need more than what is too much"
+        "{tried} tables of several replicas move as few as can be; {chained} need more than what is too much"
     ))
 }
 
@@ -128,8 +128,8 @@ fn world(rng: &mut Rng) -> (Vec<u32>, Vec<&'static str>) {
     (weights, zones)
 }
 
-/// The exact share of each node if it can have at most one replica of each slot, in units of `1 / scale`. Uses
-/// bisection, unlike the crate.
+/// The exact share of each node if it can have at most one replica of each slot, in units of `1 / scale`.
+/// Uses bisection, unlike the crate.
 fn exact(weights: &[u32], total: f64, most: f64) -> Vec<f64> {
     let (mut low, mut high) = (0.0, total);
     let fill = |level: f64| weights.iter().map(move |&weight| (level * f64::from(weight)).min(most));
@@ -140,8 +140,8 @@ fn exact(weights: &[u32], total: f64, most: f64) -> Vec<f64> {
     fill(high).collect()
 }
 
-/// Nodes are added, removed and reweighted at random. After each rebalancing, every node is within one slot of its
-/// share, and every slot has all its replicas.
+/// Nodes are added, removed and reweighted at random. After each rebalancing, every node is within one slot
+/// of its share, and every slot has all its replicas.
 pub(crate) fn shares_are_within_one_slot() -> Result<String, String> {
     let mut rng = Rng::new(1);
     let mut steps = 0;
@@ -169,7 +169,7 @@ fn check_shares(table: &Slots, weights: &[u32], zones: &[&str]) -> Result<(), St
     let copies = domains.min(table.spec().copies as usize);
     let missing =
         u64::from(table.count()) * u64::from(table.spec().copies - u32::try_from(copies).unwrap_or(0));
-    ensure!(table.shortfall() == missing, "{} of {missing} copies are missing", table.shortfall());
+    ensure!(table.shortfall() == missing, "{} of {missing} replicas are missing", table.shortfall());
     for slot in 0..table.count() {
         let own = table.replicas(slot);
         let zone = |node: &quorate_hashring::NodeIx| table.nodes().get(*node).and_then(|node| node.domain(0));
@@ -208,7 +208,7 @@ pub(crate) fn larger_tables_move_what_is_too_much() -> Result<String, String> {
                 let too_much =
                     loads(&table).iter().zip(loads(&after)).map(|(a, b)| a.saturating_sub(b)).sum::<u64>();
                 ensure!(moved >= too_much, "{moved} moves, {too_much} too much");
-                ensure!(moved == too_much, "{moved} moves of {copies} copies, {too_much} too much");
+                ensure!(moved == too_much, "{moved} moves of {copies} replicas, {too_much} too much");
                 (total, least) = (total + moved, least + too_much);
                 table = after;
             }
@@ -261,8 +261,8 @@ pub(crate) fn a_balanced_table_stays_as_it_is() -> Result<String, String> {
     Ok("100 balanced tables stay, and their epochs".into())
 }
 
-/// If there are at least as many nodes as replicas, the numbers of slots that nodes own are within one of their
-/// shares, where that is possible.
+/// If there are at least as many nodes as replicas, the numbers of slots that nodes own are within one of
+/// their shares, where that is possible.
 pub(crate) fn nodes_own_their_share() -> Result<String, String> {
     let (mut rng, mut off) = (Rng::new(14), 0);
     for _ in 0..100 {
@@ -280,10 +280,11 @@ pub(crate) fn nodes_own_their_share() -> Result<String, String> {
         let mut owned = vec![0; weights.len()];
         (0..128).filter_map(|slot| table.replicas(slot).first()).for_each(|owner| owned[owner.index()] += 1);
         ensure!(owned.iter().sum::<u64>() == 128, "{owned:?}");
-        // A node can only own slots of which it has a replica. So with very different weights this may be impossible.
+        // A node can only own slots of which it has a replica. So with very different weights this may be
+        // impossible.
         let is_even = weights.iter().max() <= weights.iter().min().map(|least| least * 3).as_ref();
         let is_fair = are_fair(&owned, &weights, 128);
-        ensure!(is_fair || !is_even, "{owned:?} for weights {weights:?} with {copies} copies");
+        ensure!(is_fair || !is_even, "{owned:?} for weights {weights:?} with {copies} replicas");
         off += u32::from(!is_fair);
     }
     Ok(format!("100 tables; in {off} a node cannot own its share"))
@@ -313,7 +314,7 @@ pub(crate) fn a_table_follows_its_list_of_nodes() -> Result<String, String> {
             ensure!(new.load(node.name()) == Some(0), "{:?} is gone and has something", node.name());
         }
         let domains: std::collections::BTreeSet<_> = after.iter().map(|(_, node)| node.domain(0)).collect();
-        ensure!((0..48).all(|slot| new.replicas(slot).len() == domains.len().min(2)), "copies are missing");
+        ensure!((0..48).all(|slot| new.replicas(slot).len() == domains.len().min(2)), "replicas are missing");
         ensure!(new.retargeted(&after).is_ok_and(|again| again == new), "the same list changes something");
     }
     let old = sound(Slots::new(spec(48, 2, Some(0))))?

@@ -15,7 +15,7 @@ fn abc(copies: u32) -> Result<Slots, String> {
     table(spec(12, copies), nodes(&[1, 1, 1], &[]))
 }
 
-/// Each change creates a new epoch. A change with another epoch is refused.
+/// Each change creates a new epoch. A change with another epoch is rejected.
 pub(crate) fn who_saw_an_older_table_is_refused() -> Result<String, String> {
     let mut slots = abc(1)?;
     let seen = slots.epoch();
@@ -30,7 +30,7 @@ pub(crate) fn who_saw_an_older_table_is_refused() -> Result<String, String> {
     ensure!(refused == Err(AssignReason::Stale(stale)), "an old epoch may assign: {refused:?}");
     ensure!(slots.pin(seen, slot) == Err(PinError::Stale(stale)), "an old epoch may pin");
     ensure!(slots.unpin(new.next(), slot).is_err(), "an epoch to come may unpin");
-    ensure!(slots == before, "a refused change has changed something");
+    ensure!(slots == before, "a rejected change has changed something");
 
     let mut epochs = vec![slots.epoch()];
     sound(slots.add(Node::new("d")))?;
@@ -78,7 +78,7 @@ pub(crate) fn nodes_come_and_go_without_their_slots() -> Result<String, String> 
     let error = slots.drained(&["b", "x"]).err().map(|error| (error.position, error.reason));
     ensure!(error == Some((1, DrainReason::Unknown)), "{error:?}");
     let drained = sound(slots.drained(&["b"]))?;
-    ensure!(drained.shortfall() == 12, "the copies of b are missing: {}", drained.shortfall());
+    ensure!(drained.shortfall() == 12, "the replicas of b are missing: {}", drained.shortfall());
     let mut left = drained;
     ensure!(left.remove("b").is_ok_and(|node| node.name() == "b"), "the drained node stays");
     sound(slots.pin(slots.epoch(), 7))?;
@@ -122,7 +122,7 @@ pub(crate) fn senseless_assignments_change_nothing() -> Result<String, String> {
         slots.replicas(12).is_empty() && slots.replicas(u32::MAX).is_empty(),
         "a slot that is none has nodes"
     );
-    ensure!(slots == before, "a refused assignment has changed something");
+    ensure!(slots == before, "a rejected assignment has changed something");
     sound(slots.pin(now, 0))?;
     let other = if slots.replicas(0) == [c] { a } else { c };
     let refused = slots.assign(slots.epoch(), 0, &[other]).map_err(|error| error.reason);
@@ -130,7 +130,7 @@ pub(crate) fn senseless_assignments_change_nothing() -> Result<String, String> {
     let mut none = sound(Slots::new(spec))?;
     ensure!(none.pin(none.epoch(), 0) == Err(PinError::Nobody), "nobody's slot is pinned");
     ensure!(Epoch::new(u64::MAX).next() == Epoch::new(u64::MAX), "epochs do not begin again");
-    Ok("senseless assignments are refused".into())
+    Ok("senseless assignments are rejected".into())
 }
 
 pub(crate) fn the_order_of_nodes_does_not_matter() -> Result<String, String> {
@@ -164,7 +164,7 @@ pub(crate) fn preferences_are_the_replicas() -> Result<String, String> {
         let all: Vec<_> = slots.preferences(&key).collect();
         ensure!(all == slots.replicas(slots.slot(&key)), "the preferences of {key:?} are {all:?}");
         ensure!(all.first().copied() == slots.locate(slots.hash(&key)), "the first is not the owner");
-        ensure!(all.len() == 3, "{} copies", all.len());
+        ensure!(all.len() == 3, "{} replicas", all.len());
     }
     for hash in [0, 1, 1 << 63, u64::MAX] {
         let slot = slots.slot_of(quorate_hashring::KeyHash::new(hash));
@@ -205,7 +205,7 @@ pub(crate) fn keys_are_in_the_slots_of_redis() -> Result<String, String> {
     Ok(format!("{} keys are in their slots", known.len()))
 }
 
-/// In another library, removing an unknown node reduced the number of nodes, so keys had fewer replicas.
+/// Removing an unknown node must not reduce the number of nodes or replicas.
 pub(crate) fn removing_a_stranger_takes_no_copies() -> Result<String, String> {
     let mut slots = table(spec(32, 2), nodes(&[1, 1], &[]))?;
     let before = slots.clone();
@@ -213,24 +213,28 @@ pub(crate) fn removing_a_stranger_takes_no_copies() -> Result<String, String> {
         ensure!(slots.remove(stranger) == Err(RemoveError::Unknown(UnknownNode)), "{stranger:?} has left");
         ensure!(slots.drained(&[stranger]).is_err(), "{stranger:?} is drained");
     }
-    ensure!(slots == before, "what was refused has changed something");
+    ensure!(slots == before, "what was rejected has changed something");
     for key in 0..100_u8 {
         ensure!(slots.preferences(&[key]).count() == 2, "key {key} has lost a copy");
     }
     Ok("strangers take nothing with them".into())
 }
 
-/// With more replicas than zones, other libraries panic, use a node twice, or silently return fewer replicas.
+/// With more replicas than zones, the table reports the shortfall, and never panics or uses a node twice.
 pub(crate) fn more_copies_than_zones_are_a_shortfall() -> Result<String, String> {
     let zones = ["n", "n", "n", "s", "s"];
     let apart = SlotSpec { apart: Some(0), ..spec(60, 3) };
     let slots = table(apart, nodes(&[1, 1, 1, 1, 1], &zones))?;
-    ensure!(slots.shortfall() == 60, "{} copies are missing where 3 shall be in 2 zones", slots.shortfall());
+    ensure!(
+        slots.shortfall() == 60,
+        "{} replicas are missing where 3 shall be in 2 zones",
+        slots.shortfall()
+    );
     ensure!((0..60).all(|slot| slots.replicas(slot).len() == 2), "a slot has a copy too few or too many");
 
     // A zone is removed. Every slot keeps a replica, and reports that two are missing.
     let mut one = sound(slots.drained(&["d", "e"]))?;
-    ensure!(one.shortfall() == 120, "{} copies are missing in 1 zone", one.shortfall());
+    ensure!(one.shortfall() == 120, "{} replicas are missing in 1 zone", one.shortfall());
     for name in ["d", "e"] {
         sound(one.remove(name))?;
     }
@@ -241,7 +245,7 @@ pub(crate) fn more_copies_than_zones_are_a_shortfall() -> Result<String, String>
         sound(one.add(Node::new(name).within([zone])))?;
     }
     let three = one.rebalanced();
-    ensure!(three.shortfall() == 0, "{} copies are missing in 3 zones", three.shortfall());
+    ensure!(three.shortfall() == 0, "{} replicas are missing in 3 zones", three.shortfall());
 
     // A zone with one node next to a zone with many must take a replica of each slot.
     let weights = [1; 21];
@@ -255,6 +259,6 @@ pub(crate) fn more_copies_than_zones_are_a_shortfall() -> Result<String, String>
 
     // Without the rule, there are at most as many replicas as nodes, each on another node.
     let few = table(spec(60, 5), nodes(&[1, 1, 1], &[]))?;
-    ensure!(few.shortfall() == 120, "{} copies are missing on 3 nodes", few.shortfall());
-    Ok("missing copies are counted".into())
+    ensure!(few.shortfall() == 120, "{} replicas are missing on 3 nodes", few.shortfall());
+    Ok("missing replicas are counted".into())
 }

@@ -1,4 +1,4 @@
-//! Checks of serialization: values survive it, and invalid input is refused.
+//! Checks of serialization: values survive it, and invalid input is rejected.
 
 use std::{fmt::Debug, sync::Arc};
 
@@ -132,7 +132,7 @@ fn refused<T: DeserializeOwned + Debug>(json: &str) -> Result<(), String> {
     }
 }
 
-/// Applies each change to valid JSON. The result must be refused.
+/// Applies each change to valid JSON. The result must be rejected.
 fn spoilt<T: DeserializeOwned + Debug>(json: &str, changes: &[(&str, &str)]) -> Result<usize, String> {
     ensure!(serde_json::from_str::<T>(json).is_ok(), "{json} is not read");
     for (from, to) in changes {

@@ -1,4 +1,4 @@
-//! Checks of schedules and progress, whoever executes them and however often they are restarted.
+//! Checks of schedules and progress, with executors that fail and restart.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,9 +17,9 @@ use super::{
     tables::{ensure, nodes, sound, table},
 };
 
-/// The nodes that really have a complete copy of each changing region.
+/// The nodes that really have a complete replica of each changing region.
 struct Cluster<R> {
-    /// Each region with its minimum and maximum number of copies, and the nodes that have one.
+    /// Each region with its minimum and maximum number of replicas, and the nodes that have one.
     regions: Vec<(R, usize, usize, BTreeSet<Arc<str>>)>,
 }
 
@@ -32,7 +32,7 @@ impl<R: Region> Cluster<R> {
         Self { regions: plan.changes().iter().map(region).collect() }
     }
 
-    /// Executes a step. Fails if it is impossible or leaves too few copies.
+    /// Executes a step. Fails if it is impossible or leaves too few replicas.
     fn carry_out(&mut self, step: &Step<R>) -> Result<(), String> {
         let found = self.regions.iter_mut().find(|(region, ..)| *region == step.region);
         let (_, least, most, holders) = found.ok_or("no such region")?;
@@ -49,8 +49,8 @@ impl<R: Region> Cluster<R> {
                 holders.remove(&step.node);
             }
         }
-        ensure!(holders.len() >= *least, "{step:?} leaves {} copies", holders.len());
-        ensure!(holders.len() <= *most, "{step:?} makes {} copies", holders.len());
+        ensure!(holders.len() >= *least, "{step:?} leaves {} replicas", holders.len());
+        ensure!(holders.len() <= *most, "{step:?} makes {} replicas", holders.len());
         Ok(())
     }
 
@@ -76,7 +76,7 @@ fn within<R: Region>(steps: &[Step<R>], limits: MoveLimits, size: &dyn Fn(&R) ->
     }
     ensure!(sources.values().all(|&count| count <= limits.per_source), "sources {sources:?}");
     ensure!(targets.values().all(|&count| count <= limits.per_target), "targets {targets:?}");
-    ensure!(count <= limits.in_all, "{count} copies at once");
+    ensure!(count <= limits.in_all, "{count} replicas at once");
     ensure!(total <= limits.size_in_all || count == 1, "{total} at once");
     Ok(())
 }
@@ -86,7 +86,8 @@ fn limits(rng: &mut Rng) -> MoveLimits {
     MoveLimits { per_source: few(), per_target: few(), in_all: 2 * few(), size_in_all: 20 * u64::from(few()) }
 }
 
-/// Executes every wave with its steps in random order, so a copy may be dropped before others are added elsewhere.
+/// Executes every wave with its steps in random order, so a replica may be dropped before others are added
+/// elsewhere.
 fn check_waves<R: Region>(plan: &Plan<R>, rng: &mut Rng) -> Result<(usize, usize), String> {
     let limits = limits(rng);
     let size = |_: &R| 10;
@@ -171,7 +172,7 @@ pub(crate) fn progress_outlives_whoever_makes_it() -> Result<String, String> {
                 }
                 progress.restart();
                 crashes += 1;
-                // If a copy was being dropped, it may be incomplete.
+                // If a replica was being dropped, it may be incomplete.
                 for (i, (.., holders)) in cluster.regions.iter().enumerate() {
                     let live = sound(plan.live(&progress, i))?.unwrap_or_default();
                     ensure!(live.iter().all(|name| holders.contains(name)), "{live:?} live after a crash");
@@ -236,7 +237,7 @@ pub(crate) fn steps_out_of_turn_change_nothing() -> Result<String, String> {
     nobody.number = moves;
     ensure!(progress.start(&nobody) == Err(StepError::NoSuchMove { moves }), "a step of no move begins");
 
-    // The progress of one plan is refused by another.
+    // The progress of one plan is rejected by another.
     let back = sound(Plan::between(&old.rebalanced(), &old, 1))?;
     let other = sound(Schedule::new(&back, MoveLimits::default(), |_| 1))?;
     let refused = other.ready(&progress).map(|_| ()).map_err(|error| (error.plan, error.progress));
@@ -257,5 +258,5 @@ pub(crate) fn steps_out_of_turn_change_nothing() -> Result<String, String> {
     let alone = |wave: Vec<Step<u32>>| wave.iter().filter(|step| step.action == Action::Add).count() <= 1;
     ensure!(schedule.waves().all(alone), "what is too large does not go alone");
     ensure!(schedule.waves().count() == plan.moves().count() + 1, "{} waves", schedule.waves().count());
-    Ok("steps out of turn are refused".into())
+    Ok("steps out of turn are rejected".into())
 }

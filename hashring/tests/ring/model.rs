@@ -1,4 +1,5 @@
-//! A simple model of a ring: sorted tokens with names. A hash belongs to the first token that is not below it.
+//! A simple model of a ring: sorted tokens with names. A hash belongs to the first token that is not below
+//! it.
 
 use std::num::NonZeroU32;
 
@@ -9,7 +10,7 @@ use quorate_machine::Rng;
 pub(crate) struct Model(pub(crate) Vec<(u64, String)>);
 
 impl Model {
-    /// The model for nodes with `per_weight` tokens per unit of weight and this hashing.
+    /// The model for nodes with `per_weight` tokens per unit of weight and this hash function.
     pub(crate) fn of<'a>(
         hashing: &Hashing,
         tokens: u32,
@@ -55,7 +56,7 @@ impl Model {
         Err(format!("{} tokens, not {}; first {differs:?}", tokens.len(), model.len()))
     }
 
-    /// The hashes most likely to reveal a mistake: each token, the hashes next to it, and the lowest and highest
+    /// The hashes most likely to reveal a bug: each token, the hashes next to it, and the lowest and highest
     /// ones.
     pub(crate) fn edges(&self) -> impl Iterator<Item = u64> {
         let beside = |&(token, _): &(u64, String)| [token.wrapping_sub(1), token, token.wrapping_add(1)];

@@ -11,8 +11,9 @@ pub(crate) fn chi_square(counts: &[u64], shares: &[f64]) -> f64 {
     counts.iter().zip(shares).map(term).sum()
 }
 
-/// Whether the chi-square is among the greatest one percent for this number of degrees of freedom. Uses the
-/// approximation of Wilson and Hilferty, which is within a tenth of a percent of the exact limit from 4 degrees on.
+/// Whether the chi-square is above the 99th percentile for this number of degrees of freedom. Uses the
+/// approximation of Wilson and Hilferty, which is within a tenth of a percent of the exact limit from 4
+/// degrees on.
 pub(crate) fn is_one_of_a_hundred(chi_square: f64, freedom: usize) -> bool {
     const QUANTILE: f64 = 2.326_348;
     let part = 2.0 / (9.0 * float(freedom as u64));

@@ -42,8 +42,8 @@ pub(crate) fn nodes(count: u32) -> Nodes {
         .expect("new")
 }
 
-/// Every table with this number of nodes of weight 1. Also anchors with as many removed nodes, and with twice the
-/// capacity.
+/// Every table with this number of nodes of weight 1. Also anchors with as many removed nodes, and with twice
+/// the capacity.
 pub(crate) fn tables(seed: u64, count: u32, slots: u32) -> Vec<(&'static str, Box<dyn Place>)> {
     let hashing = hashing(seed);
     let size = MaglevSize::new(slots).expect("a prime");

@@ -52,9 +52,9 @@ fn pairs(count: u32) -> Vec<Pair> {
     ]
 }
 
-/// With equal nodes, a new one takes `1 / (n + 1)` of the keys, and removing it returns them, within 5 standard
-/// deviations (6 · 10⁻⁷ for each of 12 tables). No other keys move, except `n / (n + 1)` of all keys in `ModN`, and
-/// up to one percent of the slots in `Maglev`.
+/// With equal nodes, a new one takes `1 / (n + 1)` of the keys, and removing it returns them, within 5
+/// standard deviations (6 · 10⁻⁷ for each of 12 tables). No other keys move, except `n / (n + 1)` of all keys
+/// in `ModN`, and up to one percent of the slots in `Maglev`.
 pub(crate) fn as_many_keys_move_as_have_to() -> Result<String, String> {
     let hashes = hashes(9, 0, depth::scaled(KEYS));
     let mut report = Vec::new();
@@ -82,8 +82,8 @@ pub(crate) fn as_many_keys_move_as_have_to() -> Result<String, String> {
     Ok(format!("keys moved to one node more: {}", report.join("; ")))
 }
 
-/// If one of 20 nodes changes its weight from 2 to 3, 3/41 − 2/40 of the keys move, all of them to that node, within
-/// 5 standard deviations.
+/// If one of 20 nodes changes its weight from 2 to 3, 3/41 − 2/40 of the keys move, all of them to that node,
+/// within 5 standard deviations.
 pub(crate) fn a_weight_that_changes_moves_as_many_keys_as_have_to() -> Result<String, String> {
     let hashes = hashes(9, 1, depth::scaled(KEYS));
     let [two, three] = [2, 3].map(|weight| Weight::new(weight).expect("not zero"));
@@ -105,9 +105,9 @@ pub(crate) fn a_weight_that_changes_moves_as_many_keys_as_have_to() -> Result<St
     if off > 5.0 { Err(report) } else { Ok(report) }
 }
 
-/// Of three replicas per key on `n` nodes, `3 / (n + 1)` must move to a new node. If preferences rank all nodes,
-/// exactly that many move. If they come from further hashes, up to `(3 − 1) / 2n` more do, because a key uses more
-/// than three hashes. Within 5 standard deviations (6 · 10⁻⁷, as for independent replicas).
+/// Of three replicas per key on `n` nodes, `3 / (n + 1)` must move to a new node. If preferences rank all
+/// nodes, exactly that many move. If they come from rehashes, up to `(3 − 1) / 2n` more do, because a key
+/// uses more than three hashes. Within 5 standard deviations (6 · 10⁻⁷, as for independent replicas).
 pub(crate) fn copies_move_hardly_more_than_they_have_to() -> Result<String, String> {
     const COPIES: u32 = 3;
     const COUNT: u32 = 20;
@@ -131,7 +131,7 @@ pub(crate) fn copies_move_hardly_more_than_they_have_to() -> Result<String, Stri
         let more = 1.0 + f64::from(COPIES - 1) / f64::from(2 * COUNT);
         let expected = if name == "rendezvous" { part } else { part * more };
         let off = deviations(lost, all, expected);
-        report.push(format!("{name}: {lost} of {all} copies, {twice} keys lose two"));
+        report.push(format!("{name}: {lost} of {all} replicas, {twice} keys lose two"));
         if off > 5.0 || name == "rendezvous" && twice > 0 {
             return Err(format!("{}, {off:.1} standard deviations off", report.join("; ")));
         }

@@ -10,8 +10,8 @@ use super::{
 
 const SEEDS: u64 = 100;
 
-/// First, second and third preferences are balanced like random ones. For each of nine tables, more than 10 of 300
-/// chi-squares are in the greatest percent with a probability of 3 · 10⁻⁴.
+/// First, second and third preferences are balanced like random ones. The test fails if more than 10 of 300
+/// chi-squares exceed the 99th percentile: a false alarm rate of 3 · 10⁻⁴ for each of nine tables.
 pub(crate) fn every_rank_of_preferences_is_even() -> Result<String, String> {
     let mut rejected: Vec<(&str, u32)> = tables(0, 1, 2).into_iter().map(|(name, _)| (name, 0)).collect();
     for seed in 0..depth::scaled(SEEDS) {
@@ -33,8 +33,9 @@ pub(crate) fn every_rank_of_preferences_is_even() -> Result<String, String> {
     if rejected.iter().any(|(_, rejected)| *rejected > 10) { Err(report) } else { Ok(report) }
 }
 
-/// If a node failed, its keys would spread evenly over all others. For each of nine tables, more than 6 of 100
-/// chi-squares of second preferences are in the greatest percent with a probability of 10⁻⁴.
+/// If a node failed, its keys would spread evenly over all others. The test fails if more than 6 of 100
+/// chi-squares of second preferences exceed the 99th percentile: a false alarm rate of 10⁻⁴ for each of nine
+/// tables.
 pub(crate) fn what_one_node_had_spreads_over_all_others() -> Result<String, String> {
     let mut rejected: Vec<(&str, u32)> = tables(0, 1, 2).into_iter().map(|(name, _)| (name, 0)).collect();
     for seed in 0..depth::scaled(SEEDS) {

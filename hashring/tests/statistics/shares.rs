@@ -8,8 +8,8 @@ use super::{
     keys::{FAMILIES, counts, hashes, hashing, nodes, tables},
 };
 
-/// 400 hash keys, each with 20,000 keys of one of five families, on ten nodes. One chi-square in 100 is in the
-/// greatest percent by chance; of 400, more than 12 are with a probability of 3 · 10⁻⁴, for each of nine tables.
+/// 400 hash keys, each with 20,000 keys of one of five families, on ten nodes. The test fails if more than 12
+/// of the 400 chi-squares exceed the 99th percentile: a false alarm rate of 3 · 10⁻⁴ for each of nine tables.
 /// (Maglev's slots are uneven by one in a thousand, which adds 0.02 to a chi-square of 9.)
 pub(crate) fn nodes_have_equal_shares_of_any_keys() -> Result<String, String> {
     const SEEDS: u64 = 400;
@@ -27,8 +27,8 @@ pub(crate) fn nodes_have_equal_shares_of_any_keys() -> Result<String, String> {
     Ok(format!("tables that are uneven in one of a hundred: {rejected:?}"))
 }
 
-/// With `n` nodes and `K` keys, no node has more than `1 + 1.25 √(2 n ln n / K)` times the mean. In a correct table,
-/// one has with a probability of `n · P(z > 1.25 √(2 ln n))`: 2 · 10⁻³ for 1000 nodes, and 7 · 10⁻³ for 100.
+/// With `n` nodes and `K` keys, no node has more than `1 + 1.25 √(2 n ln n / K)` times the mean. The false
+/// alarm rate is `n · P(z > 1.25 √(2 ln n))`: 2 · 10⁻³ for 1000 nodes, and 7 · 10⁻³ for 100.
 pub(crate) fn the_most_that_a_node_has_is_near_the_mean() -> Result<String, String> {
     let mut report = Vec::new();
     for (nodes, keys, slots) in
@@ -54,8 +54,9 @@ pub(crate) fn the_most_that_a_node_has_is_near_the_mean() -> Result<String, Stri
     Ok(format!("the most, times the mean: {}", report.join(", ")))
 }
 
-/// Weights from 1 to 10, and groups of many nodes whose weights differ by a factor of a million, with 100 hash keys
-/// each. More than 6 of 100 chi-squares are in the greatest percent with a probability of 10⁻⁴.
+/// Weights from 1 to 10, and groups of many nodes whose weights differ by a factor of a million, with 100
+/// hash keys each. The test fails if more than 6 of 100 chi-squares exceed the 99th percentile: a false alarm
+/// rate of 10⁻⁴.
 pub(crate) fn shares_are_in_proportion_to_weights() -> Result<String, String> {
     const SEEDS: u64 = 100;
     /// The number of nodes with each weight.
@@ -81,8 +82,8 @@ pub(crate) fn shares_are_in_proportion_to_weights() -> Result<String, String> {
             let hrw =
                 Hrw::new(hashing(seed)).with_nodes(weighed.clone()).map_err(|error| error.to_string())?;
             let mut tables: Vec<Box<dyn Place>> = vec![Box::new(hrw)];
-            // A Maglev table is exact to within a slot, so the distribution of keys over its slots is the same for
-            // all of them.
+            // A Maglev table is exact to within a slot, so the distribution of keys over its slots is the
+            // same for all of them.
             if seed % 20 == 0 {
                 let maglev = Maglev::new(hashing(seed), size).with_nodes(weighed.clone());
                 tables.push(Box::new(maglev.map_err(|error| error.to_string())?));

@@ -58,7 +58,8 @@ const MACHINE: &[(&str, &[&str])] = &[
     ("FullStoresRefuse", &["stuck"]),
 ];
 
-/// Two snapshots that do not include each other meet on one node. Only one random plan in thousands does that.
+/// Two snapshots that do not include each other meet on one node. Only one random plan in thousands does
+/// that.
 const INCOMPARABLE_STATES: &str = include_str!("../../tests/corpus/incomparable-states.plan");
 
 #[test]

@@ -7,13 +7,14 @@ use quorate_machine::NodeId;
 use super::members::Members;
 use crate::{CausalMessage, Dot, VClock};
 
-/// The sender of messages: a node and its birth. A node that has lost its disk starts again with a new birth.
+/// The sender of a message: a node and its incarnation. A node that has lost its disk starts a new
+/// incarnation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Origin {
     /// The node's id.
     pub node: NodeId,
-    /// The birth, from 1; 0 for a node that has not been heard of yet.
+    /// The incarnation number, from 1; 0 if nothing has been received from the node yet.
     pub birth: u64,
 }
 
@@ -23,13 +24,13 @@ pub struct Origin {
 pub enum Content {
     /// A payload of the application.
     Payload(Bytes),
-    /// The node becomes a member here.
+    /// A membership change that adds the node.
     Admit(NodeId),
-    /// The node stops being a member here.
+    /// A membership change that removes the node.
     Remove(NodeId),
 }
 
-/// A message with its place in the causal order.
+/// A broadcast message with its dot and its causal dependencies.
 pub type Entry = CausalMessage<Origin, Content>;
 
 /// Maximum encoded size of a clock's entry: three numbers.
@@ -48,7 +49,7 @@ pub(super) fn entry_bytes(entry: &Entry) -> usize {
     CLOCK_ENTRY_BYTES + clock_bytes(&entry.after) + 16 + content
 }
 
-/// The application's state at one place of the causal order.
+/// A snapshot of the application's state at a consistent cut.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Snapshot {
@@ -60,23 +61,23 @@ pub struct Snapshot {
     pub state: Bytes,
 }
 
-/// Splits the entries into batches of at most `bytes_max`, by the upper bound of their size. An entry that is larger
-/// gets a batch of its own.
+/// Splits the entries into batches of at most `bytes_max`, by the upper bound of their size. An entry that is
+/// larger gets a batch of its own.
 pub(super) fn batches(
     entries: impl IntoIterator<Item = Arc<Entry>>,
     bytes_max: usize,
 ) -> Vec<Vec<Arc<Entry>>> {
     let mut batches: Vec<Vec<Arc<Entry>>> = Vec::new();
-    let mut room = 0;
+    let mut budget = 0;
     for entry in entries {
         let bytes = entry_bytes(&entry);
         match batches.last_mut() {
-            Some(batch) if bytes <= room => {
-                room -= bytes;
+            Some(batch) if bytes <= budget => {
+                budget -= bytes;
                 batch.push(entry);
             }
             Some(_) | None => {
-                room = bytes_max.saturating_sub(bytes);
+                budget = bytes_max.saturating_sub(bytes);
                 batches.push(Vec::from([entry]));
             }
         }

@@ -12,26 +12,28 @@ use crate::{Dot, VClock};
 pub enum Command {
     /// Delivers this payload on every member, after all messages that have been delivered here.
     Broadcast(Bytes),
-    /// Makes the node a member.
+    /// Adds the node to the group.
+    #[doc(alias("add_member", "join"))]
     Admit(NodeId),
-    /// Removes the node from the members, until it is admitted again.
+    /// Removes the node from the group, until it is added again.
     Remove(NodeId),
-    /// Provides a snapshot of the application's state, so that the messages in it can be dropped. Compact after
-    /// [`Event::Stable`], and not only after a number of deliveries: if the stores are full, few messages are delivered
-    /// until others are dropped.
+    /// Compacts the message store: provides a snapshot of the application's state, so that the messages in it
+    /// can be dropped. Compact after [`Event::Stable`], and not only after a number of deliveries: if the
+    /// stores are full, few messages are delivered until others are dropped.
     Compact {
-        /// The messages that the state includes: `delivered` of the last event that the application has handled.
+        /// The messages that the state includes: `delivered` of the last event that the application has
+        /// handled.
         cut: VClock<Origin>,
         /// The state.
         state: Bytes,
     },
 }
 
-/// What the application is told, in the order in which it happened.
+/// An event for the application. Handle events in the order in which they are emitted.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
-    /// New messages. They and all their causes are on this node's disk. Each message is delivered once to each
-    /// instance of the application.
+    /// New messages. They and all their causes are on this node's disk. Each message is delivered once to
+    /// each instance of the application.
     Delivered {
         /// The application's messages, in causal order.
         entries: Vec<Arc<Entry>>,
@@ -43,7 +45,7 @@ pub enum Event {
         /// The state, and what it includes.
         snapshot: Arc<Snapshot>,
     },
-    /// A delivered message has changed the members.
+    /// The membership: emitted at startup, after a restore, and after each membership change.
     Members {
         /// The members, sorted by id.
         members: Vec<NodeId>,
@@ -53,8 +55,8 @@ pub enum Event {
         /// The clock of the stable messages.
         clock: VClock<Origin>,
     },
-    /// The broadcast, admission or removal is on this node's disk and is being sent. It will be delivered on every
-    /// member.
+    /// The broadcast or membership change is on this node's disk and is being sent. Every member will deliver
+    /// it.
     Done {
         /// The tag of the command.
         tag: Tag,
@@ -66,7 +68,8 @@ pub enum Event {
         /// The tag of the command.
         tag: Tag,
     },
-    /// The command had no effect and will have none. The event returns it.
+    /// The command was rejected: it had no effect and will have none.
+    #[doc(alias = "Rejected")]
     Refused {
         /// The tag of the command.
         tag: Tag,
@@ -75,15 +78,17 @@ pub enum Event {
         /// The reason.
         refusal: Refusal,
     },
-    /// Others have seen messages of this origin that it does not know: its disk was rolled back, or another node uses
-    /// the same id and birth. It refuses to send. Start it with an empty disk and a new birth.
+    /// Peers have seen messages from this origin that this node has no record of. Either its disk was rolled
+    /// back, or another node uses the same id and incarnation. It rejects all further broadcasts. Restart it
+    /// with an empty disk and a new `birth`.
     Impostor {
         /// The latest such message.
         seen: Dot<Origin>,
     },
 }
 
-/// Why a command is refused. The state is unchanged.
+/// Why a command is rejected. The state is unchanged.
+#[doc(alias = "Rejection")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum Refusal {
@@ -119,17 +124,17 @@ pub enum Refusal {
         /// The maximum.
         max: usize,
     },
-    /// The cut does not include the last snapshot, includes a message that has not been delivered, or leaves out a
-    /// cause of one that it includes.
+    /// The cut does not include the last snapshot, includes a message that has not been delivered, or leaves
+    /// out a cause of one that it includes.
     #[error("the snapshot's cut does not match the delivered messages")]
     NotACut,
     /// Another snapshot is still being written.
     #[error("another snapshot is being written")]
     Busy,
-    /// Another node uses this node's id and birth, or this node's disk was rolled back.
-    #[error("others have seen messages of this node that it does not know")]
+    /// Another node uses this node's id and incarnation, or this node's disk was rolled back.
+    #[error("this node's disk was rolled back, or another node uses its id and incarnation")]
     Impostor,
-    /// The node has used the greatest counter.
+    /// The node's message counter is exhausted.
     #[error("the counter is at its maximum")]
     Overflow,
 }

@@ -5,11 +5,11 @@ use quorate_machine::NodeId;
 use super::entry::{Content, Entry, Origin};
 use crate::Dot;
 
-/// The members, according to the delivered messages. Nodes that have delivered the same messages have the same
+/// The group's membership, as an add-wins set. Nodes that have delivered the same messages have the same
 /// members.
 ///
-/// For each node it keeps the changes that no later change has seen. The node is a member if one of these admits it.
-/// So if an admission and a removal are concurrent, the admission wins.
+/// For each node it keeps the changes that no later change has seen. The node is a member if one of these
+/// adds it. So if an addition and a removal are concurrent, the addition wins.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Members {
@@ -20,13 +20,13 @@ pub struct Members {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Change {
-    /// The message that made the change; `None` for a founder.
+    /// The message that made the change; `None` for an initial member.
     by: Option<Dot<Origin>>,
     admits: bool,
 }
 
 impl Members {
-    pub(super) fn founded(founders: &[NodeId]) -> Self {
+    pub(super) fn initial(founders: &[NodeId]) -> Self {
         let founder = |node: &NodeId| (*node, Vec::from([Change { by: None, admits: true }]));
         Self { changes: founders.iter().map(founder).collect() }
     }
@@ -42,7 +42,7 @@ impl Members {
         self.changes.iter().filter(is_member).map(|(node, _)| *node)
     }
 
-    /// Applies a delivered message, if it changes the members.
+    /// Applies a delivered message, if it is a membership change.
     pub(super) fn apply(&mut self, entry: &Entry) {
         let (node, admits) = match &entry.payload {
             Content::Payload(_) => return,

@@ -12,9 +12,9 @@ pub enum Message {
         /// The messages, in any order.
         entries: Vec<Arc<Entry>>,
     },
-    /// What the sender has delivered, and therefore has on disk.
+    /// An anti-entropy digest: what the sender has delivered, and therefore has on disk.
     Digest {
-        /// The sender's birth.
+        /// The sender's incarnation number.
         birth: u64,
         /// The clock of the messages that it has delivered.
         delivered: VClock<Origin>,
@@ -27,19 +27,19 @@ pub enum Message {
     Snapshot {
         /// The snapshot.
         snapshot: Arc<Snapshot>,
-        /// Messages that the receiver's own state includes and the snapshot does not, and others that may still be
-        /// requested from the receiver.
+        /// Messages that the receiver's own snapshot includes and this one does not, and others that peers
+        /// may still request from the receiver.
         entries: Vec<Arc<Entry>>,
     },
 }
 
-/// A request for messages that the sender of a digest has lacked for a while.
+/// A repair request for messages that have been missing for a digest interval.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Want {
     /// The missing messages, by origin.
     pub ranges: Vec<DotRange<Origin>>,
-    /// The cut of the requester's own state. If a snapshot is sent, the messages in this cut that the snapshot does
-    /// not include must come with it.
+    /// The cut of the requester's own snapshot. If the response is a snapshot, it must come with the messages
+    /// in this cut that it does not include.
     pub cut: VClock<Origin>,
 }

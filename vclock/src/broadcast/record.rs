@@ -9,7 +9,7 @@ use crate::{Dot, VClock};
 #[derive(Clone, Debug, PartialEq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
-    /// The node's id and birth.
+    /// The node's id and incarnation.
     Birth(Origin),
     /// Messages, in any order.
     Entries(Vec<Arc<Entry>>),
@@ -17,14 +17,14 @@ pub enum Record {
     Snapshot {
         /// The snapshot.
         snapshot: Arc<Snapshot>,
-        /// Messages stored with it: those that the former state included and this one does not, and others.
+        /// Messages stored with it, including those that only the previous snapshot contained.
         entries: Vec<Arc<Entry>>,
     },
     /// The messages up to this clock have been dropped.
     Pruned(VClock<Origin>),
 }
 
-/// The result of applying all records.
+/// The durable state of a node: the result of applying all its records.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Image {
@@ -37,7 +37,7 @@ pub struct Image {
 }
 
 impl Image {
-    /// The node's id and birth, if it has ever run.
+    /// The node's id and incarnation, if it has ever run.
     pub const fn origin(&self) -> Option<Origin> {
         self.origin
     }
@@ -61,7 +61,8 @@ impl Image {
             },
             Record::Entries(entries) => self.insert(entries),
             Record::Snapshot { snapshot, entries } => {
-                // If another node's snapshot does not include some dropped messages, nothing covers them any more.
+                // If another node's snapshot does not include some dropped messages, nothing covers them any
+                // more.
                 self.base.meet(&snapshot.cut);
                 self.snapshot = Some(snapshot);
                 self.insert(entries);
@@ -85,16 +86,16 @@ impl Image {
     }
 }
 
-/// Why a record cannot follow the others: the journal is damaged, or belongs to another node.
+/// Why a record cannot be applied: the write-ahead log is corrupt, or belongs to another node.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RecordError {
-    /// The record names a different node or birth.
+    /// The record names a different node or incarnation.
     #[error("a record of {origin} follows records of {before}")]
     Reborn {
-        /// The former one.
+        /// The origin in the earlier records.
         before: Origin,
-        /// The one in the record.
+        /// The origin in this record.
         origin: Origin,
     },
     /// The record drops messages that no snapshot includes.

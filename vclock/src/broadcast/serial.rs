@@ -55,7 +55,8 @@ impl Serialize for Config {
 
 /// Only `id`, `birth` and `founders` are required. Rejects unknown fields and invalid settings.
 ///
-/// If the file outlives the node's disk, overwrite [`Config::birth`] after reading it: a node that has lost its disk needs a new one.
+/// If the file outlives the node's disk, overwrite [`Config::birth`] after reading it: a node that has lost
+/// its disk needs a new one.
 impl<'de> Deserialize<'de> for Config {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let config = Fields::deserialize(deserializer)?;

@@ -8,7 +8,7 @@ use crate::VClock;
 /// A summary of a node's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// The node's id and birth.
+    /// The node's id and incarnation.
     pub origin: Origin,
     /// The members, as far as it knows.
     pub members: Vec<NodeId>,
@@ -32,14 +32,17 @@ pub struct Status {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Messages from nodes that are not members.
+    #[doc(alias = "non_members")]
     pub strangers: u64,
-    /// Digests of a former birth.
+    /// Digests from a previous incarnation.
     pub former: u64,
-    /// Messages that exceed a limit or are inconsistent.
+    /// Invalid messages: they exceed a limit or are inconsistent.
+    #[doc(alias = "invalid")]
     pub nonsense: u64,
-    /// Messages that were here already.
+    /// Duplicate messages.
+    #[doc(alias = "duplicates")]
     pub repeated: u64,
-    /// Messages for which the store had no room. They are requested again later.
+    /// Messages that were dropped because the store was full. They are requested again later.
     pub full: u64,
     /// Requests for missing messages.
     pub wants: u64,
@@ -61,7 +64,7 @@ impl Broadcast {
         &self.members
     }
 
-    /// The latest known birth of the node; 0 if there is none.
+    /// The latest known incarnation number of the node; 0 if there is none.
     pub fn birth_of(&self, node: NodeId) -> u64 {
         self.origin_of(node).birth
     }

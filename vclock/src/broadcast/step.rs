@@ -33,14 +33,14 @@ impl Machine for Broadcast {
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.started, self.origin, self.is_born, self.has_impostor, self.used).hash(&mut hasher);
+        (self.started, self.origin, self.is_origin_recorded, self.has_impostor, self.used).hash(&mut hasher);
         (&self.members, &self.snapshot, &self.compacted, &self.snapshot_issued, &self.base).hash(&mut hasher);
         self.store.keys().for_each(|dot| dot.hash(&mut hasher));
         self.pending.keys().for_each(|dot| dot.hash(&mut hasher));
         (&self.gathered, self.store_bytes, self.waiting_bytes).hash(&mut hasher);
         self.tags.keys().for_each(|dot| dot.hash(&mut hasher));
         self.unsynced.iter().for_each(|(_, mark)| mark.hash(&mut hasher));
-        (&self.buffer, &self.matrix, &self.births, &self.told).hash(&mut hasher);
+        (&self.buffer, &self.matrix, &self.births, &self.digests_sent).hash(&mut hasher);
         (&self.overdue, self.turn, &self.replay).hash(&mut hasher);
         (self.flush_at.is_some(), self.tick_at.is_some()).hash(&mut hasher);
     }

@@ -57,7 +57,7 @@ impl Broadcast {
         let dot = dot.ok_or(Refusal::Overflow)?;
         let entry = Entry { dot, after, payload: content };
         let bytes = entry_bytes(&entry);
-        if !self.has_room_to_send(bytes) {
+        if !self.has_capacity_to_send(bytes) {
             return Err(Refusal::Full);
         }
         self.used = dot.counter.get();

@@ -4,8 +4,8 @@ use super::{Iter, VClock};
 use crate::DotRange;
 
 impl<A: Ord> VClock<A> {
-    /// The events that this clock has seen and the other has not, sorted by actor. Send these to the owner of the
-    /// other.
+    /// The events that this clock has seen and the other has not, sorted by actor: what to send to the other
+    /// replica.
     ///
     /// ```
     /// use quorate_vclock::VClock;

@@ -8,11 +8,11 @@ use thiserror::Error;
 use super::VClock;
 use crate::Dot;
 
-/// The proof that an actor is gone and that every member has seen its last event. Only
+/// A proof that an actor has left and that every member has seen its last event. Only
 /// [`MatrixClock::retirement`](crate::MatrixClock::retirement) creates it.
 ///
-/// From then on every member's clock has the same entry for this actor, so removing it from all clocks loses nothing.
-/// [`VClock::reinstate`] puts it back.
+/// From then on every member's clock has the same entry for this actor, so removing it from all clocks loses
+/// nothing. [`VClock::reinstate`] puts it back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Retirement<A> {
     pub(crate) last: Dot<A>,
@@ -38,8 +38,8 @@ pub enum NotRetired {
         /// The number of events according to the proof.
         last: u64,
     },
-    /// The clock has seen more events of the actor than the proof states: the actor was not gone, or its name was
-    /// reused.
+    /// The clock has seen more events of the actor than the proof states: the actor had not left, or its id
+    /// was reused.
     #[error("the clock has seen event {seen} of the actor, whose last one should be {last}")]
     Later {
         /// The number of events that the clock has seen.
@@ -50,8 +50,9 @@ pub enum NotRetired {
 }
 
 impl<A: Ord> VClock<A> {
-    /// Removes the entry of an actor that is gone. Clocks without the entry compare with each other as before. To
-    /// compare with a clock that still has it, remove it there, or [`reinstate`](Self::reinstate) it here.
+    /// Safely removes the entry of an actor that has left. Clocks without the entry compare with each other
+    /// as before. To compare with a clock that still has it, remove it there, or
+    /// [`reinstate`](Self::reinstate) it here.
     ///
     /// # Errors
     /// If the clock has not seen exactly the events that the proof states.
@@ -88,11 +89,13 @@ impl<A: Ord> VClock<A> {
         Ok(())
     }
 
-    /// Keeps the `keep` entries with the greatest ranks and drops the others, **which loses information**. Of entries
-    /// with equal ranks, those of lower actors are kept, so all replicas drop the same ones.
+    /// Prunes the clock to the `keep` entries with the greatest ranks, **which loses information**. Ties go
+    /// to the lower actor, so all replicas drop the same entries.
     ///
-    /// Afterwards the clock may be concurrent with clocks that it was after. If a dropped actor continues under its
-    /// name, it reuses dots: check with [`Pruned::forgot`]. To remove entries safely, use [`retire`](Self::retire).
+    /// Afterwards the clock may be concurrent with clocks that it used to follow. If a dropped actor keeps
+    /// its id, it reuses dots: check with [`Pruned::forgot`]. To remove entries safely, use
+    /// [`retire`](Self::retire).
+    #[doc(alias = "prune")]
     pub fn truncate_lossy<R: Ord>(&mut self, keep: usize, mut rank: impl FnMut(Dot<&A>) -> R) -> Pruned<A>
     where
         A: Clone,
@@ -121,7 +124,7 @@ impl<A: Ord> VClock<A> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(bound(deserialize = "A: Ord + serde::Deserialize<'de>")))]
-#[must_use = "without it nobody can tell whether a dot has been used"]
+#[must_use = "it is the only way to detect reused dots"]
 pub struct Pruned<A> {
     dropped: VClock<A>,
 }
@@ -132,8 +135,8 @@ impl<A: Ord> Pruned<A> {
         &self.dropped
     }
 
-    /// Whether this event was seen, although the clock no longer shows it. An actor that creates such a dot must
-    /// continue under another name; otherwise others take its write for an old one.
+    /// Whether this event was seen and then pruned. An actor that creates such a dot needs a new id;
+    /// otherwise other replicas treat its write as a duplicate.
     pub fn forgot(&self, dot: &Dot<A>) -> bool {
         self.dropped.contains(dot)
     }

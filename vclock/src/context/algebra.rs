@@ -40,12 +40,12 @@ impl<A: Ord> CausalContext<A> {
         });
     }
 
-    /// Removes the events that the other contains. This can create gaps, which take memory; [`diff`](Self::diff)
-    /// returns the same events without storing them.
+    /// Removes the events that the other contains. This can create gaps, which take memory;
+    /// [`diff`](Self::diff) returns the same events without storing them.
     ///
     /// # Errors
     /// [`RangeTooLong`] if the result has a range above a gap with more than
-    /// [`RANGE_MAX`](crate::CausalContext::RANGE_MAX) events. The context is unchanged then.
+    /// [`RANGE_MAX`](crate::CausalContext::RANGE_MAX) events. The context is then unchanged.
     pub fn subtract(&mut self, other: &Self) -> Result<(), RangeTooLong<A>>
     where
         A: Clone,

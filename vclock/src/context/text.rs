@@ -6,14 +6,16 @@ use core::{num::NonZeroU64, str::FromStr};
 use super::{CausalContext, Seen};
 use crate::{TextError, TextMistake, text::Scanner};
 
-/// The number of events in all ranges of one text. A few characters can describe a range whose bitmap takes gigabytes.
+/// The maximum number of events in all ranges of one text. A few characters can describe a range whose bitmap
+/// takes gigabytes.
 const RANGE_EVENTS_MAX: u64 = 1 << 24;
 
-/// Parses the output of `Display`: `{a:2+5+8..=9, b:0+3}`. Actors may be in any order, and must not contain spaces, commas, braces
-/// or quotes. White space around entries and braces is ignored.
+/// Parses the output of `Display`: `{a:2+5+8..=9, b:0+3}`. Actors may be in any order, and must not contain
+/// spaces, commas, braces or quotes. Whitespace around entries and braces is ignored.
 ///
-/// Like deserialization, it rejects duplicate actors, actors without events, and events that are out of order. Ranges may have
-/// 2²⁴ events in total, which take about 3 MB; beyond that, memory is proportional to the text.
+/// Like deserialization, it rejects duplicate actors, actors without events, and events that are out of
+/// order. Ranges may have 2²⁴ events in total, which take about 3 MB; beyond that, memory is proportional to
+/// the text.
 impl<A: Ord + FromStr> FromStr for CausalContext<A> {
     type Err = TextError;
 

@@ -2,28 +2,28 @@ use thiserror::Error;
 
 use super::HlcStamp;
 
-/// The number of bits for the counter in a packed stamp.
+/// The number of bits for the counter in a packed timestamp.
 const LOGICAL_BITS: u32 = 16;
 
 /// The number of ticks since the epoch that can be packed.
 const WALLS: u64 = 1 << (u64::BITS - LOGICAL_BITS);
 
-/// Why a stamp cannot be packed or unpacked.
+/// Why a timestamp cannot be packed or unpacked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum PackError {
-    /// The stamp is before the epoch.
+    /// The timestamp is before the epoch.
     #[error("tick {wall} is before the epoch {epoch}")]
     BeforeEpoch {
-        /// The tick of the stamp.
+        /// The tick of the timestamp.
         wall: u64,
         /// The epoch.
         epoch: u64,
     },
-    /// The stamp is 2⁴⁸ ticks or more after the epoch.
+    /// The timestamp is 2⁴⁸ ticks or more after the epoch.
     #[error("tick {wall} is 2^48 ticks or more after the epoch {epoch}")]
     TooLate {
-        /// The tick of the stamp.
+        /// The tick of the timestamp.
         wall: u64,
         /// The epoch.
         epoch: u64,
@@ -31,7 +31,7 @@ pub enum PackError {
     /// The counter is 2¹⁶ or more.
     #[error("the counter {logical} exceeds 16 bits")]
     LogicalTooHigh {
-        /// The counter of the stamp.
+        /// The counter of the timestamp.
         logical: u32,
     },
     /// The unpacked tick would exceed 64 bits: the epoch is wrong.
@@ -45,13 +45,14 @@ pub enum PackError {
 }
 
 impl HlcStamp {
-    /// Packs the stamp into one number: 48 bits for the ticks since `epoch`, 16 bits for the counter (Kulkarni et al.
-    /// 2014, §6.2). Packed stamps with the same epoch are ordered like the original ones.
+    /// Packs the timestamp into one number: 48 bits for the ticks since `epoch`, 16 bits for the counter
+    /// (Kulkarni et al. 2014, §6.2). Packed timestamps with the same epoch are ordered like the original
+    /// ones.
     ///
-    /// A stamp that does not fit is an error. 2⁴⁸ milliseconds are 8,919 years, 2⁴⁸ microseconds are 8 years and 335
-    /// days, and 2⁴⁸ nanoseconds are only 3 days and 6 hours. If that is too short, use a coarser tick **for the
-    /// clock**, not just for packing. A clock can issue up to 2³² stamps per tick, but only the first 65,536 of them
-    /// can be packed.
+    /// A timestamp that does not fit is an error. 2⁴⁸ milliseconds are 8,919 years, 2⁴⁸ microseconds are 8
+    /// years and 335 days, and 2⁴⁸ nanoseconds are only 3 days and 6 hours. If that is too short, use a
+    /// coarser tick **for the clock**, not just for packing. A clock can issue up to 2³² timestamps per tick,
+    /// but only the first 65,536 of them can be packed.
     ///
     /// ```
     /// use quorate_vclock::HlcStamp;
@@ -65,7 +66,8 @@ impl HlcStamp {
     /// ```
     ///
     /// # Errors
-    /// If the stamp is before the epoch or too long after it, or if its counter is too high.
+    /// If the timestamp is before the epoch or too long after it, or if its counter is too high.
+    #[doc(alias("NTP64", "as_u64"))]
     #[inline]
     pub const fn pack(self, epoch: u64) -> Result<u64, PackError> {
         let Self { wall, logical } = self;
@@ -79,7 +81,8 @@ impl HlcStamp {
         Ok(since << LOGICAL_BITS | logical as u64)
     }
 
-    /// Unpacks a stamp that was [packed](Self::pack) with the same epoch. With another epoch the result is wrong.
+    /// Unpacks a timestamp that was [packed](Self::pack) with the same epoch. With another epoch the result
+    /// is wrong.
     ///
     /// # Errors
     /// If the epoch is so late that the tick would exceed 64 bits.

@@ -1,10 +1,10 @@
 use core::fmt;
 
-/// The time of an event according to an [`Hlc`](crate::Hlc). Stamps are ordered by `wall`, then by `logical`, and
-/// take 16 bytes.
+/// A timestamp of a hybrid logical clock ([`Hlc`](crate::Hlc)). Timestamps are ordered by `wall`, then by
+/// `logical`, and take 16 bytes.
 ///
-/// One clock never issues a stamp twice, but two clocks may issue equal stamps. For a total order, add the actor:
-/// `(stamp, actor)`.
+/// One clock never issues a timestamp twice, but two clocks may issue equal timestamps. For a total order,
+/// add the actor: `(stamp, actor)`.
 ///
 /// ```
 /// use quorate_vclock::HlcStamp;
@@ -15,6 +15,7 @@ use core::fmt;
 /// assert!((stamp, "alice") < (stamp, "bob"));
 /// # Ok::<(), quorate_vclock::TextError>(())
 /// ```
+#[doc(alias = "Timestamp")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct HlcStamp {
@@ -25,7 +26,7 @@ pub struct HlcStamp {
 }
 
 impl HlcStamp {
-    /// Creates the stamp of tick `wall` with the counter `logical`.
+    /// Creates the timestamp of tick `wall` with the counter `logical`.
     #[inline]
     pub const fn new(wall: u64, logical: u32) -> Self {
         Self { wall, logical }

@@ -8,14 +8,16 @@ use std::{
 
 use super::{HlcError, HlcStamp, follows};
 
-/// The limit for the time and for the drift, 146 million years. Their sum leaves more stamps than a process can issue.
+/// The limit for the time and for the drift, 146 million years. Their sum leaves more timestamps than a
+/// process can issue.
 const MILLIS_MAX: u64 = 1 << 62;
 
-/// A hybrid logical clock (HLC) that reads the system time and can be shared between threads. Needs the feature `std`.
+/// A hybrid logical clock (HLC) that reads the system time and can be shared between threads. Needs the
+/// feature `std`.
 ///
-/// Its stamps are strictly increasing, across all threads and even if the wall clock steps back. [`HlcStamp::wall`] is in
-/// milliseconds since the Unix epoch. After 65,536 stamps with the same time it moves on to the next millisecond, so the counter
-/// always fits into a [packed](HlcStamp::pack) stamp.
+/// Its timestamps are strictly increasing, across all threads and even if the wall clock steps back.
+/// [`HlcStamp::wall`] is in milliseconds since the Unix epoch. After 65,536 timestamps with the same time it
+/// moves on to the next millisecond, so the counter always fits into a [packed](HlcStamp::pack) timestamp.
 ///
 /// ```
 /// use std::time::Duration;
@@ -29,10 +31,11 @@ const MILLIS_MAX: u64 = 1 << 62;
 /// assert!(first < second);
 /// ```
 ///
-/// It persists nothing: if the wall clock is behind the last stamp after a restart, stamps can repeat. To prevent that, pass the
-/// greatest stamp in your storage to [`update`](Self::update) at startup. If that fails, the wall clock is more than `max_drift`
-/// behind: issue no stamps, wait, and retry. To cover stamps that were sent but not stored, use an [`Hlc`](crate::Hlc) with a
-/// persisted bound.
+/// It persists nothing: if the wall clock is behind the last timestamp after a restart, timestamps can
+/// repeat. To prevent that, pass the greatest timestamp in your storage to [`update`](Self::update) at
+/// startup. If that fails, the wall clock is more than `max_drift` behind: issue no timestamps, wait, and
+/// retry. To cover timestamps that were sent but not stored, use an [`Hlc`](crate::Hlc) with a persisted
+/// bound.
 #[derive(Debug)]
 #[doc(alias = "HLC")]
 pub struct SystemHlc {
@@ -43,35 +46,41 @@ pub struct SystemHlc {
 }
 
 impl SystemHlc {
-    /// Creates a clock that rejects received stamps more than `max_drift` ahead of the wall clock, rounded down to milliseconds.
-    /// Choose several times the usual clock skew between your hosts.
+    /// Creates a clock that rejects received timestamps more than `max_drift` ahead of the wall clock,
+    /// rounded down to milliseconds. Choose several times the usual clock skew between your hosts.
+    #[doc(alias = "with_max_delta")]
     pub const fn new(max_drift: Duration) -> Self {
         Self::with_clock(max_drift, SystemTime::now)
     }
 
-    /// Like [`new`](Self::new), with another source of time, for example in tests. Times before 1970 count as 1970.
+    /// Like [`new`](Self::new), with another source of time, for example in tests. Times before 1970 count
+    /// as 1970.
     pub const fn with_clock(max_drift: Duration, clock: fn() -> SystemTime) -> Self {
         Self { last: Mutex::new(HlcStamp::new(0, 0)), max_drift: millis(max_drift), clock }
     }
 
-    /// The stamp of a local event or of a message to send. Greater than all stamps that this clock has issued or accepted.
+    /// Issues the timestamp of a local or send event. It is greater than all that this clock has issued or
+    /// accepted.
     ///
-    /// It never fails. If the wall clock steps back, stamps keep the latest time and count up until it has caught up. Peers
-    /// reject them while that time is more than their `max_drift` ahead.
+    /// It never fails. If the wall clock steps back, timestamps keep the latest time and count up until it
+    /// has caught up. Peers reject them while that time is more than their `max_drift` ahead.
     ///
     /// ```
     /// use std::time::{Duration, UNIX_EPOCH};
     ///
     /// use quorate_vclock::{HlcStamp, SystemHlc};
     ///
-    /// let stopped = SystemHlc::with_clock(Duration::from_millis(500), || UNIX_EPOCH + Duration::from_secs(7));
+    /// let max_drift = Duration::from_millis(500);
+    /// let stopped = SystemHlc::with_clock(max_drift, || UNIX_EPOCH + Duration::from_secs(7));
     /// assert_eq!([stopped.now(), stopped.now()], [HlcStamp::new(7_000, 0), HlcStamp::new(7_000, 1)]);
     /// ```
+    #[doc(alias = "new_timestamp")]
     pub fn now(&self) -> HlcStamp {
         self.issue(self.physical(), HlcStamp::new(0, 0))
     }
 
-    /// Accepts a received stamp, and returns the stamp of receiving it: greater than `remote` and all stamps issued before.
+    /// Updates the clock with a received timestamp, and issues the timestamp of the receive event. It is
+    /// greater than `remote` and all that this clock has issued.
     ///
     /// ```
     /// use quorate_vclock::{HlcError, HlcStamp, SystemHlc};
@@ -86,8 +95,8 @@ impl SystemHlc {
     /// ```
     ///
     /// # Errors
-    /// [`HlcError::RemoteAhead`], in milliseconds, if `remote` is more than `max_drift` ahead of the wall clock. The clock is
-    /// unchanged then. Stamps that are behind the wall clock are always accepted.
+    /// [`HlcError::RemoteAhead`], in milliseconds, if `remote` is more than `max_drift` ahead of the wall
+    /// clock. The clock is then unchanged. Timestamps that are behind the wall clock are always accepted.
     #[doc(alias = "update_with_timestamp", alias = "receive")]
     pub fn update(&self, remote: HlcStamp) -> Result<HlcStamp, HlcError> {
         let physical = self.physical();
@@ -103,7 +112,7 @@ impl SystemHlc {
     }
 
     fn issue(&self, physical: u64, remote: HlcStamp) -> HlcStamp {
-        // Nothing panics while the lock is held, and any stamp is a valid state.
+        // Nothing panics while the lock is held, and any timestamp is a valid state.
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let latest = remote.max(*last);
         let wall = latest.wall.max(physical);

@@ -17,12 +17,12 @@ impl Writer {
             if self.used == 0 {
                 self.bytes.push(0);
             }
-            let room = 8 - self.used;
-            let step = left.min(room);
+            let available = 8 - self.used;
+            let step = left.min(available);
             left -= step;
             let [bits, ..] = (number >> left).to_le_bytes();
             if let Some(last) = self.bytes.last_mut() {
-                *last |= (bits & low(step)) << (room - step);
+                *last |= (bits & low(step)) << (available - step);
             }
             self.used = (self.used + step) % 8;
         }
@@ -55,10 +55,10 @@ impl<'a> Reader<'a> {
         let (mut number, mut left) = (0, count);
         while left > 0 {
             let byte = *self.bytes.get(self.at)?;
-            let room = 8 - self.used;
-            let step = left.min(room);
+            let available = 8 - self.used;
+            let step = left.min(available);
             left -= step;
-            number = number << step | u64::from(byte >> (room - step) & low(step));
+            number = number << step | u64::from(byte >> (available - step) & low(step));
             self.used += step;
             if self.used == 8 {
                 (self.at, self.used) = (self.at + 1, 0);

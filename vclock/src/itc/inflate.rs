@@ -1,4 +1,5 @@
-//! Recording an event: increments the history somewhere within the id, where it keeps the tree smallest (§5.3).
+//! Recording an event: increments the history somewhere within the id, where it keeps the tree smallest
+//! (§5.3).
 
 use alloc::vec::Vec;
 use core::iter;
@@ -35,9 +36,9 @@ impl Growth {
 
 /// How to record an event; `None` if the id owns nothing.
 ///
-/// Filling changes a history exactly where a part that is owned as a whole is not constant, or is lower than all of
-/// its sibling. If there is no such part, the cheapest leaf is incremented: the one with the fewest halvings, then
-/// the least depth, then the rightmost.
+/// `fill` changes a history exactly where a fully owned part is not constant, or is below the minimum of its
+/// sibling. If there is no such part, the cheapest leaf is incremented: the one with the fewest expansions,
+/// then the least depth, then the rightmost.
 pub(super) fn inflation(id: &Tree, history: &Tree) -> Option<Inflation> {
     let (mut cheapest, mut pending) = (None::<Growth>, Vec::new());
     let mut next = Some((id.cursor(), history.cursor(), 0, 0));
@@ -93,8 +94,8 @@ pub(super) fn fill(id: &Tree, history: &Tree) -> Tree {
 
 /// Increments the leaf: the rule `grow`.
 ///
-/// The tree stays in normal form. This relies on `fill` having nothing to do, so an owned leaf is above its sibling,
-/// or is part of a chain that starts here.
+/// The tree stays in normal form. This relies on `fill` having nothing to do, so an owned leaf is above its
+/// sibling, or is part of a chain that starts here.
 pub(super) fn grow(id: &Tree, history: &mut Tree, growth: Growth) {
     let (mut owner, mut at) = (id.cursor(), 0);
     while let Some(parent) = history.nodes.get_mut(at).filter(|node| !node.is_leaf()) {

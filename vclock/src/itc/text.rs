@@ -50,8 +50,9 @@ fn write_tree(f: &mut fmt::Formatter<'_>, tree: &Tree, bases: bool) -> fmt::Resu
     Ok(())
 }
 
-/// Parses the output of `Display`, with or without spaces after commas. Like [`Stamp::decode`], it rejects trees that are not in
-/// normal form or exceed the [default limits](Limits::default). The result is a copy of the stamp: only one may record events.
+/// Parses the output of `Display`, with or without spaces after commas. Like [`Stamp::decode`], it rejects
+/// trees that are not in normal form or exceed the [default limits](Limits::default). The result is a copy of
+/// the stamp: only one may record events.
 impl FromStr for Stamp {
     type Err = TextError;
 

@@ -1,11 +1,12 @@
 //! The tree behind ids and histories: a step function over the interval from 0 to 1, in prefix order.
 //!
-//! An id is a function to 0 and 1, a history is a function to counters. All nodes are in one allocation, each parent
-//! before its halves. So a clone copies one piece of memory, and no walk is recursive.
+//! An id is a function to 0 and 1, a history is a function to counters. All nodes are in one allocation, each
+//! parent before its halves. So a clone copies one piece of memory, and no walk is recursive.
 
 use alloc::{vec, vec::Vec};
 
-/// A node: the value that its halves have in common, and the number of nodes of the subtree, including itself.
+/// A node: the value that its halves have in common, and the number of nodes of the subtree, including
+/// itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Node {
     pub(super) base: u64,
@@ -22,8 +23,8 @@ impl Node {
     }
 }
 
-/// A tree in normal form (Almeida, Baquero, Fonte 2008, §5.2): one half of each parent has the minimum 0, and two
-/// equal leaves are merged into one. So equal functions have equal trees. Never empty.
+/// A tree in normal form (Almeida, Baquero, Fonte 2008, §5.2): one half of each parent has the minimum 0, and
+/// two equal leaves are merged into one. So equal functions have equal trees. Never empty.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Tree {
     pub(super) nodes: Vec<Node>,
@@ -120,11 +121,11 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Builds a tree in normal form from the values of a function, in prefix order: each `open` is followed by two
-/// halves, and each half is a `leaf`, a `copy` or another `open`.
+/// Builds a tree in normal form from the values of a function, in prefix order: each `open` is followed by
+/// two halves, and each half is a `leaf`, a `copy` or another `open`.
 ///
-/// Values are absolute. When a parent is complete, the part that its halves have in common moves up, so no sum ever
-/// exceeds a given value.
+/// Values are absolute. When a parent is complete, the part that its halves have in common moves up, so no
+/// sum ever exceeds a given value.
 #[derive(Default)]
 pub(super) struct Builder {
     nodes: Vec<Node>,
@@ -161,8 +162,8 @@ impl Builder {
         self.nodes.len()
     }
 
-    /// Starts a parent; its two halves follow. The half named in `raise`, which must be a leaf, is raised to the
-    /// minimum of the other half.
+    /// Starts a parent; its two halves follow. The half named in `raise`, which must be a leaf, is raised to
+    /// the minimum of the other half.
     pub(super) fn open(&mut self, raise: Option<Half>) {
         self.open.push(Open { at: self.nodes.len(), right: None, raise });
         self.nodes.push(Node::leaf(0));

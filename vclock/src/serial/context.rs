@@ -14,8 +14,8 @@ struct Shown {
     above: Vec<NonZeroU64>,
 }
 
-/// A map from actors to their events, sorted by actor. Each event above a gap is a number of its own; if there are
-/// many, use [`wire`](crate::wire), which is smaller.
+/// A map from actors to their events, sorted by actor. Each event above a gap is a number of its own; if
+/// there are many, use [`wire`](crate::wire), which is smaller.
 impl<A: Serialize> Serialize for CausalContext<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let entries = self.actors.iter().map(|(actor, seen)| (actor, Shown::of(seen)));
@@ -41,10 +41,10 @@ impl Shown {
     }
 }
 
-/// Refuses input that serializing would not produce. In human-readable formats, actors may be in any order.
+/// Rejects input that serializing would not produce. In human-readable formats, actors may be in any order.
 impl<'de, A: Ord + Clone + Deserialize<'de>> Deserialize<'de> for CausalContext<A> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let what = "a floor, and events above it that leave a gap and rise";
+        let what = "a floor, and ascending events above it that leave a gap";
         let actors: Vec<(A, Shown)> = by_actor(deserializer, what, Shown::is_sound)?;
         let floors = actors.iter().map(|(actor, shown)| (actor.clone(), shown.floor));
         let mut context = Self::from(floors.collect::<VClock<A>>());

@@ -1,4 +1,5 @@
-//! Actors as the keys of maps in human-readable formats, where JSON sets the rules: a key is a string, or a primitive in quotes.
+//! Actors as the keys of maps in human-readable formats, where JSON sets the rules: a key is a string, or a
+//! primitive in quotes.
 
 use core::{fmt, marker::PhantomData, str::FromStr};
 
@@ -13,7 +14,7 @@ pub(super) fn is_key(value: &impl Serialize) -> bool {
     value.serialize(IsKey).is_ok()
 }
 
-/// A serializer that writes nothing, and fails for what is no key.
+/// A serializer that writes nothing, and fails for values that cannot be keys.
 struct IsKey;
 
 type Never = Impossible<(), fmt::Error>;
@@ -76,8 +77,8 @@ impl Serializer for IsKey {
     }
 }
 
-/// Wraps a seed, deserializer or visitor of a key, so that primitives may come in quotes. `serde_json` removes the quotes itself, but
-/// not after serde has buffered the map for a tagged or untagged enum.
+/// Wraps a seed, deserializer or visitor of a key, so that primitives may come in quotes. `serde_json`
+/// removes the quotes itself, but not after serde has buffered the map for a tagged or untagged enum.
 pub(super) struct Key<T>(pub(super) T);
 
 impl<'de, A: Deserialize<'de>> DeserializeSeed<'de> for Key<PhantomData<A>> {
@@ -167,7 +168,7 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Key<V> {
     }
 }
 
-/// A key where a `T` is expected. Other formats than JSON have keys without quotes.
+/// A key where a `T` is expected. Formats other than JSON have keys without quotes.
 enum Primitive<T> {
     Quoted(T),
     Bool(bool),

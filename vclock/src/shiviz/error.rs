@@ -8,11 +8,11 @@ use crate::TextError;
 pub struct LogError {
     /// The line, from 1.
     pub line: usize,
-    /// The mistake in that line.
+    /// What is wrong in that line.
     pub mistake: LogMistake,
 }
 
-/// The mistakes in a log.
+/// The kinds of syntax errors in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum LogMistake {
@@ -31,9 +31,9 @@ pub enum LogMistake {
     #[error("this text is not followed by a line with a host and its clock")]
     NoClock,
     /// The regular expression in the first line has the parts of an event in an unknown order.
-    #[error("this expression is neither text, host, clock nor host, clock, text, on one line or two")]
+    #[error("unsupported expression: the order must be text, host, clock or host, clock, text")]
     Expression,
-    /// The delimiter in the second line is more than plain text around one name.
-    #[error("this delimiter is more than plain text around `(?<trace>.*)`")]
+    /// The delimiter in the second line is not plain text around one name.
+    #[error("unsupported delimiter: expected plain text around `(?<trace>.*)`")]
     Delimiter,
 }

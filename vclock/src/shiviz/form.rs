@@ -1,4 +1,4 @@
-//! Recognises the lines of a log.
+//! Recognizes the lines of a log.
 
 use alloc::string::String;
 
@@ -31,7 +31,7 @@ impl Layout {
         Self { form, before_host: 0, before_text: 0 }
     }
 
-    /// The layouts of logs that do not describe themselves, besides the usual one of two lines without times.
+    /// The layouts to try for a log without a header, if the usual one (two lines without times) fails.
     pub(super) const UNUSUAL: [Self; 5] = [
         Self::new(Form::ClockThenText),
         Self::new(Form::TextThenClock),
@@ -140,8 +140,8 @@ pub(super) fn is_expression(line: &str) -> bool {
     line.contains("(?<event>") && line.contains("(?<clock>") && !line.starts_with(' ')
 }
 
-/// Reads the first lines of a file, which may define form and delimiter. Also returns their number; `None` if they
-/// define nothing.
+/// Reads the first lines of a file, which may define form and delimiter. Also returns their number; `None` if
+/// they define nothing.
 pub(super) fn header(text: &str) -> Result<Option<(Layout, Delimiter<'_>, usize)>, LogError> {
     let mut lines = text.lines();
     let expression = lines.next().unwrap_or_default();

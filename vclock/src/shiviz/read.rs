@@ -7,8 +7,9 @@ use super::{
 };
 use crate::VClock;
 
-/// Parses a log as a whole, or fails. Empty lines and spaces at the ends of lines are ignored. A line that looks like
-/// a clock but is invalid counts as text if it directly follows an event; after a line of text it is an error.
+/// Parses a log as a whole, or fails. Empty lines and spaces at the ends of lines are ignored. A line that
+/// looks like a clock but is invalid counts as text if it directly follows an event; after a line of text it
+/// is an error.
 impl FromStr for Log {
     type Err = LogError;
 
@@ -40,11 +41,11 @@ fn read(text: &str, layout: Layout, delimiter: Delimiter<'_>, skipped: usize) ->
 
 /// Guesses the form of a log from its first and last lines.
 fn guess(text: &str) -> Result<Form, LogError> {
-    let tells = |line: &str| !line.trim().is_empty() && Delimiter::Customary.label(line).is_none();
-    let first = text.lines().enumerate().find(|(_, line)| tells(line));
+    let is_content = |line: &str| !line.trim().is_empty() && Delimiter::Customary.label(line).is_none();
+    let first = text.lines().enumerate().find(|(_, line)| is_content(line));
     let Some((at, line)) = first else { return Ok(Form::TextFirst) };
     let Some(clock) = read_line(line) else { return Ok(Form::TextFirst) };
-    let last = text.lines().rev().find(|line| tells(line)).and_then(read_line);
+    let last = text.lines().rev().find(|line| is_content(line)).and_then(read_line);
     let ends_in_clock = matches!(last, Some(Ok(_)));
     match clock {
         // An empty line before the first clock is that event's text.

@@ -14,8 +14,8 @@ pub struct Unwritable {
     pub host: String,
 }
 
-/// Appends an event in ShiViz' default format: a line of text, then a line with the host and its clock. Line breaks
-/// in the text become spaces.
+/// Appends an event in ShiViz' default format: a line of text, then a line with the host and its clock. Line
+/// breaks in the text become spaces.
 ///
 /// # Errors
 /// If the host's name is empty or contains spaces.

@@ -23,7 +23,7 @@ impl<A: Serialize, V: Serialize> Serialize for Siblings<A, V> {
     }
 }
 
-/// Refuses more values than writes. For the order of actors, the same rules apply as for clocks.
+/// Rejects more values than writes. For the order of actors, the same rules apply as for clocks.
 impl<'de, A, V> Deserialize<'de> for Siblings<A, V>
 where
     A: Ord + Deserialize<'de>,

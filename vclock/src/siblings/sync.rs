@@ -6,7 +6,9 @@ use super::{Siblings, entry::Entry};
 use crate::{Causality, VClock};
 
 impl<A: Ord, V> Siblings<A, V> {
-    /// Merges the siblings of another replica: its writes, what it has discarded, and its values (least upper bound).
+    /// Merges the siblings of another replica: its writes, what it has discarded, and its values (least upper
+    /// bound).
+    #[doc(alias = "merge")]
     pub fn sync(&mut self, other: &Self)
     where
         A: Clone,
@@ -32,7 +34,8 @@ impl<A: Ord, V> Siblings<A, V> {
         );
     }
 
-    /// Deletes the values that the context has seen, and records the context as seen. See [Deleting](Self#deleting).
+    /// Deletes the values that the context has seen, and records the context as seen. See
+    /// [Deleting](Self#deleting).
     pub fn discard(&mut self, context: &VClock<A>)
     where
         A: Clone,

@@ -23,12 +23,12 @@ impl<'a> Scanner<'a> {
         self.rest.starts_with(char)
     }
 
-    /// This mistake at the current position.
+    /// An error at the current position.
     pub(crate) fn mistake(&self, mistake: TextMistake) -> TextError {
         self.mistake_at(self.rest, mistake)
     }
 
-    /// This mistake where `rest` starts.
+    /// An error at the position where `rest` starts.
     fn mistake_at(&self, rest: &str, mistake: TextMistake) -> TextError {
         let read = self.whole.len().saturating_sub(rest.len());
         let column = self.whole.get(..read).map_or(0, |read| read.chars().count()) + 1;
@@ -57,7 +57,7 @@ impl<'a> Scanner<'a> {
         if self.take(char) { Ok(()) } else { Err(self.mistake(TextMistake::Separator)) }
     }
 
-    /// Returns the parsed value if only white space is left.
+    /// Returns the parsed value if only whitespace is left.
     pub(crate) fn end<T>(mut self, value: T) -> Result<T, TextError> {
         self.space();
         if self.is_at_end() { Ok(value) } else { Err(self.mistake(TextMistake::Trailing)) }

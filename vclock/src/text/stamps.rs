@@ -1,4 +1,5 @@
-//! Parses stamps, dots and ranges. An actor is all the text on its side of the separator, so any actor can be parsed back.
+//! Parses stamps, dots and ranges. An actor is all the text on its side of the separator, so any actor can be
+//! parsed back.
 
 use core::{num::NonZeroU64, str::FromStr};
 
@@ -22,7 +23,8 @@ impl FromStr for HlcStamp {
     }
 }
 
-/// Parses the output of `Display`: `7@alice`. The actor is all text after the first `@`, so trim a line before you parse it.
+/// Parses the output of `Display`: `7@alice`. The actor is all text after the first `@`, so trim a line
+/// before you parse it.
 impl<A: FromStr> FromStr for LamportStamp<A> {
     type Err = TextError;
 
@@ -34,7 +36,8 @@ impl<A: FromStr> FromStr for LamportStamp<A> {
     }
 }
 
-/// Parses the output of `Display`: `alice:7`. The actor is all text before the last colon, including white space.
+/// Parses the output of `Display`: `alice:7`. The actor is all text before the last colon, including
+/// whitespace.
 impl<A: FromStr> FromStr for Dot<A> {
     type Err = TextError;
 
@@ -44,7 +47,8 @@ impl<A: FromStr> FromStr for Dot<A> {
     }
 }
 
-/// Parses the output of `Display`: `alice:3..=7`. The actor is all text before the last colon, including white space.
+/// Parses the output of `Display`: `alice:3..=7`. The actor is all text before the last colon, including
+/// whitespace.
 impl<A: FromStr> FromStr for DotRange<A> {
     type Err = TextError;
 

@@ -5,8 +5,8 @@ use super::{DecodeError, Malformed, Reader, put_varint, varint_len};
 
 /// An actor with a canonical binary form, which may depend on the previous actor in the clock.
 ///
-/// Clocks sort their actors, so numbers are written as the difference from the previous one. Implementations need not
-/// check the order, because the clock does.
+/// Clocks sort their actors, so numbers are written as the difference from the previous one. Implementations
+/// need not check the order, because the clock does.
 ///
 /// ```
 /// use quorate_vclock::{VClock, wire::{Actor, DecodeError, Limits, Reader, Wire as _}};
@@ -47,12 +47,12 @@ pub trait Actor: Ord + Sized {
     /// Reads an actor. `before` is the previous actor in the clock.
     ///
     /// # Errors
-    /// The mistake and its offset.
+    /// If the bytes are not a valid actor. The error has the reason and the offset.
     fn decode(before: Option<&Self>, reader: &mut Reader<'_>) -> Result<Self, DecodeError>;
 }
 
-/// The difference from the previous number. It wraps if they are out of order, and decoding reverses that; the clock
-/// checks the order.
+/// The difference from the previous number. It wraps if they are out of order, and decoding reverses that;
+/// the clock checks the order.
 const fn rise(value: u64, before: Option<u64>) -> u64 {
     match before {
         None => value,

@@ -4,13 +4,13 @@ use thiserror::Error;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("byte {offset}: {why}")]
 pub struct DecodeError {
-    /// The offset of the mistake, from 0; the length of the input if it is too short.
+    /// The offset of the error, from 0; the length of the input if it is truncated.
     pub offset: usize,
-    /// The mistake.
+    /// The reason.
     pub why: Malformed,
 }
 
-/// The mistakes in encoded values.
+/// The ways in which an encoding can be malformed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Malformed {
@@ -33,10 +33,10 @@ pub enum Malformed {
     #[error("a counter is zero")]
     ZeroCounter,
     /// An actor or block is not greater than the previous one.
-    #[error("this is not greater than the previous one")]
+    #[error("the entries are not in strictly ascending order")]
     Unsorted,
     /// An actor or block has no events.
-    #[error("this part has no events")]
+    #[error("an actor or block has no events")]
     Nothing,
     /// A name is not valid UTF-8.
     #[error("a name is not UTF-8")]
@@ -48,7 +48,7 @@ pub enum Malformed {
         count: u64,
     },
     /// There are more entries than [`Limits`](super::Limits) allow.
-    #[error("{count} are more than the {max} that are allowed")]
+    #[error("{count} entries; at most {max} are allowed")]
     TooMany {
         /// The count.
         count: u64,

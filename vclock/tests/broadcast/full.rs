@@ -1,4 +1,4 @@
-//! Full stores refuse broadcasts for a while, but never block a group.
+//! Full stores reject broadcasts for a while, but never block a group.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ fn config(id: NodeId, birth: u64) -> Config {
 /// The members and their applications, which compact once a second.
 struct Group {
     lab: Lab<Broadcast>,
-    /// What each application has been told.
+    /// The messages that each application has received.
     told: BTreeMap<NodeId, VClock<Origin>>,
 }
 
@@ -85,7 +85,7 @@ impl Group {
         false
     }
 
-    /// Broadcasts until the node refuses, and returns how many messages it has accepted.
+    /// Broadcasts until the node rejects, and returns how many messages it has accepted.
     fn fill(&mut self, id: NodeId) -> usize {
         self.fill_with(id, usize::MAX)
     }
@@ -110,8 +110,8 @@ impl Group {
     }
 }
 
-/// Members that were separated until their stores were full deliver all messages when they meet again, even if they
-/// meet in pairs first, so that all stores are full and no message is with everybody.
+/// Members whose stores filled up during a partition deliver all messages when it heals. This holds even if
+/// they reconnect in pairs first, so that all stores are full and no message is on every node.
 pub(crate) fn full_stores_empty_when_members_meet() -> Result<String, String> {
     let mut accepted = 0;
     // The nodes may also be started again with smaller limits in between.
@@ -119,8 +119,8 @@ pub(crate) fn full_stores_empty_when_members_meet() -> Result<String, String> {
         let mut group = Group::new(|_| ())?;
         let pairs = |from: NodeId, to: NodeId, _: &Message| (from.0 <= 2) != (to.0 <= 2);
         group.lab.lose(pairs);
-        // The first message of each pair is that of the member with the higher id, which is not the first to be sent
-        // again.
+        // In each pair, the first message comes from the member with the higher id, which is not
+        // retransmitted first.
         for id in MEMBERS.into_iter().rev() {
             group.fill_with(id, 1);
             group.work(1);
@@ -139,13 +139,13 @@ pub(crate) fn full_stores_empty_when_members_meet() -> Result<String, String> {
     Ok(format!("{accepted} messages"))
 }
 
-/// If a disk is lost with the first of many messages, the others are never delivered. They take room, but leave enough
-/// to go on.
+/// If a disk is lost with the first of many messages, the others are never delivered. They use capacity, but
+/// leave enough for progress.
 pub(crate) fn messages_without_their_causes_block_nobody() -> Result<String, String> {
     let mut group = Group::new(|_| ())?;
     let lost = NodeId(4);
     for birth in 2..6 {
-        // Nobody gets its first message, nor hears of it.
+        // No peer receives its first message or learns of it.
         group.lab.lose(move |from, _, message| {
             from == lost
                 && match message {
@@ -186,13 +186,13 @@ pub(crate) fn the_largest_message_is_repaired() -> Result<String, String> {
     Ok(String::new())
 }
 
-/// The application is not told of changes of the members as messages, so no cut of its own ever includes the last ones.
+/// Membership changes are not delivered as messages, so the application's cut never includes the last ones.
 pub(crate) fn changes_of_members_do_not_fill_the_store() -> Result<String, String> {
     let mut group = Group::new(|_| ())?;
     for nth in 0..20 {
         for _ in 0..100 {
             if !group.accepts(MEMBERS[0], Command::Admit(MEMBERS[1])) {
-                return Err(format!("refused in round {nth}"));
+                return Err(format!("rejected in round {nth}"));
             }
         }
         group.work(3);
@@ -201,7 +201,8 @@ pub(crate) fn changes_of_members_do_not_fill_the_store() -> Result<String, Strin
     Ok("2000 changes".to_owned())
 }
 
-/// Separated members may all send their first messages, although their clocks then have more origins than is allowed.
+/// Partitioned members may all send their first messages, although their clocks then have more origins than
+/// allowed.
 pub(crate) fn first_messages_fit_into_full_clocks() -> Result<String, String> {
     let mut group = Group::new(|config| config.origins_max = 2)?;
     group.lab.lose(|_, _, _| true);

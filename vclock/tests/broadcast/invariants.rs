@@ -1,4 +1,4 @@
-//! Invariants that are checked after every step, against sets that are kept beside the clocks.
+//! Invariants that are checked after every step, against sets that are tracked independently of the clocks.
 #![allow(clippy::wildcard_enum_match_arm, reason = "an invariant looks only at the events that it is about")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,8 +50,8 @@ fn told<'a>(step: &Step<'a, Group>) -> impl Iterator<Item = &'a Entry> {
     told.map(|entry| &**entry)
 }
 
-/// A message is delivered after everything that its sender's application had been told when it was submitted, and
-/// once to each instance (Birman, Schiper and Stephenson 1991, §3).
+/// A message is delivered once to each instance, and after everything that its sender's application had
+/// received when it was submitted (Birman, Schiper and Stephenson 1991, §3).
 #[derive(Default)]
 struct CausalOrder {
     /// The messages that an application knew when it submitted the command with this tag.
@@ -60,7 +60,7 @@ struct CausalOrder {
     /// The messages that each application knows, according to the events alone.
     known: BTreeMap<NodeId, BTreeSet<Dot<Origin>>>,
     everything: BTreeSet<Dot<Origin>>,
-    /// Changes of the members. They are not reported as delivered.
+    /// Membership changes. They are not reported as delivered.
     about_members: BTreeSet<Dot<Origin>>,
 }
 
@@ -97,8 +97,8 @@ impl Invariant<Group> for CausalOrder {
                 Event::Delivered { entries, .. } => {
                     let known = self.known.entry(node).or_default();
                     for entry in entries {
-                        // A message that was stored before a crash was never reported as sent, so use the causes that
-                        // it names.
+                        // A message that was stored before a crash was never reported as sent, so use the
+                        // causes that it names.
                         let past = self.past.entry(entry.dot).or_insert_with(|| {
                             self.everything.iter().filter(|dot| entry.after.contains(dot)).copied().collect()
                         });
@@ -122,7 +122,7 @@ impl Invariant<Group> for CausalOrder {
     }
 }
 
-/// No dot names two messages, whatever crashes and whatever disk is lost, and no node is taken for an impostor.
+/// No dot identifies two messages, despite crashes and lost disks, and no node falsely reports `Impostor`.
 #[derive(Default)]
 struct OneNameOneMessage {
     named: BTreeMap<Dot<Origin>, (Content, VClock<Origin>)>,
@@ -150,7 +150,8 @@ impl Invariant<Group> for OneNameOneMessage {
     }
 }
 
-/// Every message that was delivered or reported as done is on this node's disk, as an entry or in the snapshot.
+/// Every message that was delivered or reported as done is on this node's disk, as an entry or in the
+/// snapshot.
 struct DeliveredIsKept;
 
 impl Invariant<Group> for DeliveredIsKept {
@@ -174,8 +175,8 @@ impl Invariant<Group> for DeliveredIsKept {
     }
 }
 
-/// When a node first reports an event as stable, it is on the disks of all other members that have not been born
-/// again since.
+/// When a node first reports an event as stable, it is on the disks of all other members that have not lost
+/// their disks since.
 #[derive(Default)]
 struct StableIsEverywhere {
     /// The messages that each node has reported as stable. Members that are admitted later may lack them.

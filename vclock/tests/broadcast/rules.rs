@@ -1,4 +1,4 @@
-//! Single rules of the broadcast machine: what it refuses, returns and ignores.
+//! Single rules of the broadcast state machine: what it rejects, returns and ignores.
 
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ impl Rig {
         rig
     }
 
-    /// Feeds an input, completes all writes at once, and wakes the node while it asks to be woken at once.
+    /// Feeds an input, completes all writes immediately, and wakes the node as long as its deadline is due.
     fn feed(&mut self, input: Input<Message, Command>) {
         let mut inputs = vec![input];
         while let Some(input) = inputs.pop() {
@@ -188,8 +188,8 @@ fn what_is_stable_and_in_the_snapshot_is_forgotten_and_comes_back_as_a_state() {
     assert_eq!(events[0], Event::Done { tag: Tag(7), dot: dot(ONE, 2) });
 }
 
-/// If a snapshot lacks messages that only this node's own state includes, they must come with it. Otherwise it would
-/// undo their delivery.
+/// If a snapshot lacks messages that exist only in this node's own snapshot, they must come with it.
+/// Otherwise installing it would lose them.
 #[test]
 fn a_state_that_would_take_something_back_is_not_taken_without_it() {
     let mut rig = Rig::new(|config| config.founders = vec![ONE, TWO]);
@@ -246,7 +246,8 @@ fn what_is_asked_for_goes_before_the_answer() {
     assert_eq!(entries[0].dot, dot(ONE, 1));
 }
 
-/// Its disk was rolled back, or another process uses its name. It must stop sending, so that it does not reuse dots.
+/// Its disk was rolled back, or another process uses its name. It must stop sending, so that it does not
+/// reuse dots.
 #[test]
 fn whoever_hears_of_dots_of_its_own_that_it_has_not_made_sends_no_more() {
     let mut rig = Rig::new(|_| ());
@@ -268,8 +269,8 @@ fn a_former_life_is_not_heard() {
     assert_eq!((rig.node.birth_of(TWO), rig.node.counters().former), (5, 1));
 }
 
-/// Nodes with the same messages have the same members, in whatever order concurrent messages arrived. An admission
-/// wins over a concurrent removal.
+/// Nodes with the same messages have the same members, in whatever order concurrent messages arrived. An
+/// admission wins over a concurrent removal.
 #[test]
 fn concurrent_changes_of_members_end_alike() {
     let about = |node, counter, payload| Entry { dot: dot(node, counter), after: VClock::new(), payload };

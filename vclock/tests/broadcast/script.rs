@@ -1,4 +1,4 @@
-//! What the universal laws of machines need to know about the broadcast machine.
+//! Inputs for the generic property tests of state machines.
 #![allow(clippy::wildcard_enum_match_arm, reason = "a claim is about the effects that it names")]
 
 use std::{sync::Arc, time::Duration};

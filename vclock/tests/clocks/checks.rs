@@ -1,4 +1,4 @@
-//! Checks of vector clocks. Each returns a summary, or the rule that does not hold.
+//! Checks of vector clocks. Each returns a summary, or the violated property.
 
 use std::{
     cmp::Ordering,
@@ -73,7 +73,7 @@ pub(crate) fn a_merge_is_the_least_upper_bound() -> Result<String, String> {
     Ok(format!("{triples} triples"))
 }
 
-/// All triples of small clocks satisfy the laws of a partial order and of a distributive lattice.
+/// All triples of small clocks satisfy the properties of a partial order and of a distributive lattice.
 pub(crate) fn small_clocks_are_a_distributive_lattice() -> Result<String, String> {
     let clocks = small();
     let join = |left: &VClock<u8>, right: &VClock<u8>| {
@@ -136,8 +136,8 @@ pub(crate) fn a_diff_is_what_the_other_lacks() -> Result<String, String> {
     Ok(format!("{ranges} ranges"))
 }
 
-/// In random executions, one event happened before another exactly if its clock is before the other's. Compared with
-/// the transitive closure of program order and messages (Mattern 1988, theorem 10; Fidge 1988).
+/// In random executions, one event happened before another exactly if its clock is before the other's.
+/// Compared with the transitive closure of program order and messages (Mattern 1988, theorem 10; Fidge 1988).
 pub(crate) fn clocks_are_happened_before() -> Result<String, String> {
     let mut found = BTreeMap::new();
     for seed in 0..40 {

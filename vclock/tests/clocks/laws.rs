@@ -1,5 +1,5 @@
-//! The laws of partial orders and lattices, on clocks of every shape that the code handles separately: equal actors,
-//! different actors, more than one block of eight, and one list much longer than the other.
+//! The properties of partial orders and lattices, on clocks of every shape that the code handles separately:
+//! equal actors, different actors, more than one block of eight, and one list much longer than the other.
 
 use std::cmp::Ordering;
 

@@ -77,8 +77,8 @@ fn equal_clocks_are_equal_however_they_came_about() {
     assert_eq!(grown.to_string(), "{a:2, b:1, c:1}");
 }
 
-/// A zero counter is no entry. Otherwise a clock with a zero entry and the empty clock could each be greater than the
-/// other.
+/// A zero counter is no entry. Otherwise a clock with a zero entry and the empty clock could each be greater
+/// than the other.
 #[test]
 fn zeros_do_not_break_antisymmetry() {
     let (zero, empty) = (VClock::from([("a", 0)]), VClock::new());

@@ -1,4 +1,4 @@
-//! Checks of causal delivery and stability. Each returns a summary, or the rule that does not hold.
+//! Checks of causal delivery and stability. Each returns a summary, or the violated property.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ type Message = CausalMessage<u8, u64>;
 /// The causes of a message as a set, to compare the clocks with.
 type Past = BTreeSet<Dot<u8>>;
 
-/// Nodes on a network that duplicates and reorders messages at random, but loses none for ever.
+/// Nodes on a network that duplicates and reorders messages at random, but loses none forever.
 struct Group {
     buffers: Vec<CausalBuffer<u8, u64>>,
     delivered: Vec<Vec<Dot<u8>>>,
@@ -75,7 +75,8 @@ impl Group {
     }
 }
 
-/// Safety and liveness of causal delivery (Birman, Schiper and Stephenson 1991, §5.1), compared with sets of causes.
+/// Safety and liveness of causal delivery (Birman, Schiper and Stephenson 1991, §5.1), compared with sets of
+/// causes.
 pub(crate) fn delivery_is_a_linear_extension() -> Result<String, String> {
     let (mut messages, mut waited) = (0, 0);
     for seed in 0..depth::scaled(60) {
@@ -110,7 +111,8 @@ pub(crate) fn delivery_is_a_linear_extension() -> Result<String, String> {
     Ok(format!("{messages} messages, {waited} arrivals were early"))
 }
 
-/// After any arrivals, `missing` returns exactly the events that a message waits for and that have not arrived.
+/// After any arrivals, `missing` returns exactly the events that a message waits for and that have not
+/// arrived.
 pub(crate) fn missing_is_what_is_lacking() -> Result<String, String> {
     let mut asked = 0;
     for seed in 0..300 {
@@ -147,7 +149,8 @@ pub(crate) fn missing_is_what_is_lacking() -> Result<String, String> {
     }
 }
 
-/// The stable events are those in every member's row, in whatever order observations arrive, and never decrease.
+/// The stable events are those in every member's row, in whatever order observations arrive, and never
+/// decrease.
 pub(crate) fn stable_is_what_every_row_has() -> Result<String, String> {
     let (mut observations, mut advances) = (0, 0);
     for seed in 0..400 {

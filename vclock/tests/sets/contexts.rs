@@ -1,4 +1,4 @@
-//! Checks that causal contexts behave like sets of dots. Each returns a summary, or the rule that does not hold.
+//! Checks that causal contexts behave like sets of dots. Each returns a summary, or the violated property.
 
 use std::{
     collections::BTreeSet,
@@ -91,8 +91,8 @@ fn pair(left: (&Context, &Dots), right: (&Context, &Dots)) -> Result<(), String>
     denotes(&rest, &left.1.difference(right.1).copied().collect()).map_err(|why| format!("difference, {why}"))
 }
 
-/// Two actors: all sets of the first two events of one, and of the three events around the end of a block of the
-/// other, with all or none of the events before these.
+/// Two actors: all sets of the first two events of one, and of the three events around the end of a block of
+/// the other, with all or none of the events before these.
 fn small() -> Vec<Dots> {
     let set = |n: u64| {
         let first = (0..2).filter(move |bit| n >> bit & 1 == 1).map(|bit| (0, bit + 1));

@@ -1,4 +1,4 @@
-//! The general laws of values, from `quorate-sim`, for contexts and siblings.
+//! The general properties of values, from `quorate-sim`, for contexts and siblings.
 
 use std::cmp::Ordering;
 

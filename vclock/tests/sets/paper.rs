@@ -1,4 +1,5 @@
-//! Dotted version vectors (Preguiça et al. 2012): the purpose of each operation, and the mistakes of other designs.
+//! Dotted version vectors (Preguiça et al. 2012): the purpose of each operation, and the flaws of other
+//! designs.
 
 use quorate_vclock::{Causality, Dot, Siblings, UpdateError, VClock};
 
@@ -132,8 +133,8 @@ fn values_can_be_counted_and_changed() {
 
 #[test]
 fn two_writes_of_one_server_with_one_context_are_both_kept() {
-    // If writes are tagged with a version vector per server, one of them is lost. Which one depends on the order of
-    // merging.
+    // If writes are tagged with a version vector per server, one of them is lost. Which one depends on the
+    // order of merging.
     let mut at_server = Key::new();
     put(&mut at_server, &clock([]), "s", "x");
     let earlier = at_server.clone();
@@ -170,8 +171,8 @@ fn a_deleted_value_stays_deleted() {
 
 #[test]
 fn a_late_tombstone_does_not_bury_a_new_write() {
-    // Two primaries and a fallback have five writes and then a tombstone. The primaries drop the key, and it is
-    // written again.
+    // Two primaries and a fallback have five writes and then a tombstone. The primaries drop the key, and it
+    // is written again.
     let mut fallback = Siblings::new();
     for value in 1..=5 {
         fallback.update(&fallback.context(), ("a", 0), Some(value)).unwrap();

@@ -1,5 +1,5 @@
-//! Checks that siblings are exactly the values that no other write has overwritten. Each returns a summary, or the
-//! rule that does not hold.
+//! Checks that siblings are exactly the values that no other write has overwritten. Each returns a summary,
+//! or the violated property.
 
 use std::collections::BTreeMap;
 
@@ -155,7 +155,8 @@ pub(crate) fn two_replicas_are_sets_of_dots() -> Result<String, String> {
         };
         for at in 0..2 {
             let reads = [VClock::new(), key.ours[0].context(), key.ours[1].context()];
-            // A read never includes writes that its replica has not made yet, so any read can be used at any replica.
+            // A read never includes writes that its replica has not made yet, so any read can be used at any
+            // replica.
             for read in &reads {
                 let mut next = key.clone();
                 next.put(at, read)?;
@@ -201,8 +202,8 @@ pub(crate) fn replicas_are_sets_of_dots() -> Result<String, String> {
     Ok(format!("{steps} steps, up to {siblings_max} siblings"))
 }
 
-/// Three clients write in turn through two servers, each with the context of its last read. The number of siblings
-/// stays bounded, however seldom the servers sync.
+/// Three clients write in turn through two servers, each with the context of its last read. The number of
+/// siblings stays bounded, however seldom the servers sync.
 pub(crate) fn stale_writes_do_not_multiply() -> Result<String, String> {
     let (mut most, mut rng) = (0, Rng::new(1));
     let mut servers = [Ours::new(), Ours::new()];

@@ -1,4 +1,4 @@
-//! Checks of the binary form. Each returns a summary, or the rule that does not hold.
+//! Checks of the binary form. Each returns a summary, or the violated property.
 
 use std::fmt::Debug;
 
@@ -63,7 +63,7 @@ fn strings(symbols: &[u8], len_max: u32) -> impl Iterator<Item = Vec<u8>> {
     })
 }
 
-/// Each string of up to nine selected bytes is refused, or is the only encoding of a value.
+/// Each string of up to nine selected bytes is rejected, or is the only encoding of a value.
 pub(crate) fn only_canonical_bytes_decode() -> Result<String, String> {
     let (mut tried, mut values) = (0, 0);
     // 1 and 2 are counts, lengths, actors and counters; 0x80 starts longer numbers.
@@ -112,7 +112,7 @@ pub(crate) fn no_flipped_bit_goes_unnoticed() -> Result<String, String> {
             }
         }
     }
-    Ok(format!("{refused} of {} flipped bits are refused", refused + other))
+    Ok(format!("{refused} of {} flipped bits are rejected", refused + other))
 }
 
 /// `encoded_len` is the length of the encoding.
@@ -141,8 +141,8 @@ fn same_length<T: Wire + Debug>(value: &T) -> Result<(), String> {
     if told == written { Ok(()) } else { Err(format!("{value:?} has {written} bytes, not {told}")) }
 }
 
-/// Contexts with many gaps survive encoding, and `encoded_len` is correct. After a flipped bit, decoding fails or
-/// returns a different context. The order in which events were inserted does not affect the bytes.
+/// Contexts with many gaps survive encoding, and `encoded_len` is correct. After a flipped bit, decoding
+/// fails or returns a different context. The order in which events were inserted does not affect the bytes.
 pub(crate) fn contexts_come_back() -> Result<String, String> {
     let mut rng = Rng::new(11);
     let (mut contexts, mut refused, mut flips) = (0, 0, 0);
@@ -171,5 +171,5 @@ pub(crate) fn contexts_come_back() -> Result<String, String> {
             flips += 1;
         }
     }
-    Ok(format!("{contexts} contexts; {refused} of {flips} flipped bits are refused"))
+    Ok(format!("{contexts} contexts; {refused} of {flips} flipped bits are rejected"))
 }

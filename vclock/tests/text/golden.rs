@@ -1,4 +1,4 @@
-//! The bytes of some values, which must never change, and bytes that are refused, with offset and reason.
+//! The bytes of some values, which must never change, and bytes that are rejected, with offset and reason.
 
 use quorate_machine::NodeId;
 use quorate_vclock::{
@@ -166,5 +166,5 @@ fn counts_and_lengths_are_limited_before_anything_is_reserved() {
     let few = Limits { entries_max: 1, ..Limits::default() };
     let two = VClock::from([(1_u8, 1), (2, 1)]).to_bytes();
     let error = VClock::<u8>::decode(&two, &few).unwrap_err();
-    assert_eq!(error.to_string(), "byte 0: 2 are more than the 1 that are allowed");
+    assert_eq!(error.to_string(), "byte 0: 2 entries; at most 1 are allowed");
 }

@@ -1,4 +1,4 @@
-//! Values survive JSON and postcard, and inconsistent input is refused.
+//! Values survive JSON and postcard, and inconsistent input is rejected.
 
 use core::fmt::Debug;
 use std::collections::BTreeMap;
@@ -49,10 +49,13 @@ fn contexts_come_back_and_nothing_else() {
         r#"{"7":{"floor":2,"above":[5,4]}}"#,
         r#"{"7":{"floor":2,"above":[4,4]}}"#,
     ] {
-        assert!(refused::<CausalContext<u8>>(wrong).contains("that leave a gap and rise"), "{wrong}");
+        assert!(
+            refused::<CausalContext<u8>>(wrong).contains("ascending events above it that leave a gap"),
+            "{wrong}"
+        );
     }
     let twice = r#"{"7":{"floor":2,"above":[]},"7":{"floor":3,"above":[]}}"#;
-    assert!(refused::<CausalContext<u8>>(twice).contains("an actor comes twice"));
+    assert!(refused::<CausalContext<u8>>(twice).contains("duplicate actor"));
     assert!(postcard::from_bytes::<CausalContext<u8>>(&[2, 9, 1, 0, 7, 1, 0]).is_err(), "9 before 7");
 }
 
@@ -71,7 +74,7 @@ fn siblings_come_back_and_nothing_else() {
     );
     assert!(refused::<Siblings<u8, u8>>(r#"{"7":{"seen":0,"values":[]}}"#).contains("nonzero"));
     let twice = r#"{"7":{"seen":1,"values":[]},"7":{"seen":1,"values":[]}}"#;
-    assert!(refused::<Siblings<u8, u8>>(twice).contains("an actor comes twice"));
+    assert!(refused::<Siblings<u8, u8>>(twice).contains("duplicate actor"));
 }
 
 fn refused<T: DeserializeOwned + Debug>(json: &str) -> String {
@@ -81,7 +84,7 @@ fn refused<T: DeserializeOwned + Debug>(json: &str) -> String {
 #[test]
 fn what_does_not_hold_together_is_refused() {
     assert!(refused::<VClock<String>>(r#"{"a":0}"#).contains("nonzero"));
-    assert!(refused::<VClock<String>>(r#"{"a":1,"b":1,"a":2}"#).contains("an actor comes twice"));
+    assert!(refused::<VClock<String>>(r#"{"a":1,"b":1,"a":2}"#).contains("duplicate actor"));
     assert!(refused::<VClock<String>>(r#"{"a":-1}"#).contains("invalid value"));
     assert!(refused::<VClock<u8>>(r#"{"256":1}"#).contains("expected u8"));
     assert!(refused::<Dot<u8>>(r#"{"actor":1,"counter":0}"#).contains("nonzero"));

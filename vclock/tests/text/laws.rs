@@ -1,4 +1,4 @@
-//! The general laws of encodings, from `quorate-sim`.
+//! The general properties of encodings, from `quorate-sim`.
 
 use quickcheck::{Arbitrary as _, Gen};
 use quorate_sim::laws::{

@@ -1,4 +1,4 @@
-//! Checks of logs. Each returns a summary, or the rule that does not hold.
+//! Checks of logs. Each returns a summary, or the violated property.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +11,13 @@ use quorate_vclock::{
 
 use crate::executions::{make, pasts, shuffle};
 
-/// Whether some execution has these clocks. An event must have seen the previous event at its host, the event that
-/// each entry names, everything that these have seen, and nothing else.
+/// Whether some execution has these clocks. An event must have seen the previous event at its host, the event
+/// that each entry names, everything that these have seen, and nothing else.
 fn could_happen(events: &[Event]) -> bool {
     let find = |host: &str, number: u64| {
         let is_it = |event: &Event| event.host == host && event.number() == number;
         let mut found = events.iter().enumerate().filter(|(_, event)| is_it(event)).map(|(at, _)| at);
-        // Two events with the same dot are a mistake.
+        // Two events with the same dot are invalid.
         found.next().filter(|_| found.next().is_none())
     };
     let mut causes = Vec::new();
@@ -57,8 +57,8 @@ fn event(host: &str, entries: &[(&str, u64)], line: usize) -> Event {
     Event { host: host.to_owned(), clock, text: String::new(), line }
 }
 
-/// `check` reports exactly the impossible logs, among all logs of four events at two hosts and of three events at
-/// three, with entries up to 2.
+/// `check` reports exactly the impossible logs, among all logs of four events at two hosts and of three
+/// events at three, with entries up to 2.
 pub(crate) fn exactly_what_cannot_happen_is_broken() -> Result<String, String> {
     let (mut sound, mut all) = (0, 0);
     for number in 0..9_u64.pow(4) {
@@ -142,8 +142,8 @@ pub(crate) fn a_log_is_read_as_it_was_written() -> Result<String, String> {
     Ok(format!("{logs} logs"))
 }
 
-/// The reconstructed messages, together with the order at each host, give exactly the real causes of each event, and
-/// no message is redundant.
+/// The reconstructed messages, together with the order at each host, give exactly the real causes of each
+/// event, and no message is redundant.
 pub(crate) fn messages_are_what_clocks_tell() -> Result<String, String> {
     let mut rng = Rng::new(5);
     let (mut messages, mut pairs) = (0, 0);

@@ -2,8 +2,8 @@
 
 use quorate_vclock::VClock;
 
-/// Postcard accepts a short list of pairs as a clock exactly if it is sorted, without duplicate actors and without
-/// zeros. The clock then has these entries.
+/// Postcard accepts a short list of pairs as a clock exactly if it is sorted, without duplicate actors and
+/// without zeros. The clock then has these entries.
 pub(crate) fn only_sorted_pairs_come_out_of_postcard() -> Result<String, String> {
     let (mut taken, mut refused) = (0, 0);
     // A length, and three pairs of one of three actors and one of two counters.
@@ -25,5 +25,5 @@ pub(crate) fn only_sorted_pairs_come_out_of_postcard() -> Result<String, String>
         }
         if clock.is_some() { taken += 1 } else { refused += 1 }
     }
-    Ok(format!("{taken} taken, {refused} refused"))
+    Ok(format!("{taken} taken, {refused} rejected"))
 }

@@ -7,7 +7,8 @@ fn read(text: &str) -> Result<String, (usize, TextMistake)> {
     clock.map(|clock| clock.to_string()).map_err(|TextError { column, mistake }| (column, mistake))
 }
 
-/// Every small clock can be parsed from its own output, with every character that a name without quotes may contain.
+/// Every small clock can be parsed from its own output, with every character that a name without quotes may
+/// contain.
 pub(crate) fn what_is_shown_is_read() -> Result<String, String> {
     let names = ["a", "10.0.0.1:7001", "n=1:", "日本", "-", "[::1]:80", "1", "a.b/c"];
     let mut clocks = 0;

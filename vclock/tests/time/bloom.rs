@@ -32,8 +32,8 @@ fn a_clock_with_one_counter_admits_that_it_knows_nothing() -> Result<(), quorate
     Ok(())
 }
 
-/// An event increments one counter in each block. Which ones must never change, because other processes use the same
-/// ones.
+/// An event increments one counter in each block. Which ones must never change, because other processes use
+/// the same ones.
 #[test]
 fn an_event_raises_one_counter_of_each_block() -> Result<(), quorate_vclock::Overflow> {
     let mut clock = BloomClock::<24, 3>::new();

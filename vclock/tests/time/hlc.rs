@@ -49,8 +49,9 @@ fn the_bound_stays_near_the_physical_clock() {
     reached(checks::hlc::the_bound_stays_near_the_physical_clock());
 }
 
-/// One clock is ten ticks ahead, and its message goes round. With the naive rule each round would increase the lead.
-/// Here the counter increases until the physical clocks catch up (Kulkarni et al. 2014, figures 4 and 6).
+/// One clock is ten ticks ahead, and its message goes round. With the naive rule each round would increase
+/// the lead. Here the counter increases until the physical clocks catch up (Kulkarni et al. 2014, figures 4
+/// and 6).
 #[test]
 fn the_papers_run_of_four_nodes() -> Result<(), HlcError> {
     let stamp = HlcStamp::new;
@@ -149,7 +150,8 @@ fn a_million_packed_stamps_compare_as_the_stamps_do() -> Result<(), PackError> {
         HlcStamp::new(EPOCH + rng.below(spread), logical)
     };
     for number in 0..depth::scaled(1_000_000_u64) {
-        // Half of the stamps are close together, so that their ticks are often equal and the counters decide.
+        // Half of the timestamps are close together, so that their ticks are often equal and the counters
+        // decide.
         let spread = if number % 2 == 0 { 3 } else { 1 << 48 };
         let (left, right) = (draw(spread), draw(spread));
         let (packed_left, packed_right) = (left.pack(EPOCH)?, right.pack(EPOCH)?);

@@ -1,4 +1,4 @@
-//! `serde` for these clocks, and the input that it refuses.
+//! `serde` for these clocks, and the input that it rejects.
 
 use std::{error::Error, fmt::Debug};
 
@@ -32,7 +32,7 @@ fn clocks_come_back_from_json_and_postcard() -> Result<(), Box<dyn Error>> {
 #[test]
 fn what_is_no_clock_is_refused() {
     let stamp = |json| serde_json::from_str::<Stamp>(json).map_err(|error| error.to_string());
-    assert!(stamp("[137,145]").is_err_and(|why| why.contains("not as it is encoded")));
+    assert!(stamp("[137,145]").is_err_and(|why| why.contains("not canonical")));
     assert!(stamp("[137]").is_err_and(|why| why.contains("does not end")));
     assert!(stamp("[300]").is_err());
     assert!(serde_json::from_str::<BloomClock<6, 2>>("[1,0,0,1,0]").is_err());

@@ -1,18 +1,18 @@
-//! Chains of moves, for copies that no single move can place: one node gives a copy to a second, which gives a copy of another
-//! slot to a third.
+//! Chains of moves, for replicas that no single move can place: one node gives a replica to a second, which
+//! gives a replica of another slot to a third.
 
 use alloc::{vec, vec::Vec};
 use core::cmp::Reverse;
 
 use super::{Balance, Rank};
 
-/// The cheapest way to reach a node: how many more copies end up on nodes that did not have them before, the number of moves,
-/// and the previous node.
+/// The cheapest way to reach a node: how many more replicas end up on nodes that did not have them before,
+/// the number of moves, and the previous node.
 #[derive(Clone, Copy, Debug)]
 struct Reached {
     cost: i64,
     moves: u32,
-    /// The node that gives it a copy, and the slot. The node is `None` if the copy was missing.
+    /// The node that gives it a replica, and the slot. The node is `None` if the replica was missing.
     by: Option<(Option<Rank>, usize)>,
 }
 
@@ -23,11 +23,11 @@ impl Reached {
 }
 
 impl Balance {
-    /// Sends copies along shortest paths from nodes with an excess to nodes with a deficit until there is no such path. Among
-    /// paths of equal cost it takes the one with the fewest moves, which never moves two copies of a slot where one move is
-    /// enough.
+    /// Sends replicas along shortest paths from nodes with an excess to nodes with a deficit until there is
+    /// no such path. Among paths of equal cost it takes the one with the fewest moves, which never moves two
+    /// replicas of a slot where one move is enough.
     pub(super) fn chains(&mut self) {
-        // Each round places one copy.
+        // Each round places one replica.
         let lacking: u64 =
             (0..self.want.len()).filter_map(|rank| Some(self.lacks(Rank::try_from(rank).ok()?))).sum();
         for _ in 0..lacking {
@@ -40,8 +40,8 @@ impl Balance {
         }
     }
 
-    /// The cheapest path to each node (Bellman 1958). No cycle has a negative cost, so a path has at most as many moves as there
-    /// are nodes.
+    /// The cheapest path to each node (Bellman 1958). No cycle has a negative cost, so a path has at most as
+    /// many moves as there are nodes.
     fn reach(&self) -> Vec<Option<Reached>> {
         let mut reached: Vec<Option<Reached>> = vec![None; self.want.len()];
         for (rank, place) in (0..).zip(&mut reached) {
@@ -66,8 +66,8 @@ impl Balance {
         reached
     }
 
-    /// Tries the moves of one slot that could shorten a path: to nodes that had the slot before, and to nodes whose present path
-    /// costs more than a move to a new node.
+    /// Tries the moves of one slot that could shorten a path: to nodes that had the slot before, and to nodes
+    /// whose current path costs more than a move to a new node.
     fn relax(
         &self,
         slot: usize,
@@ -106,7 +106,7 @@ impl Balance {
         has_changed
     }
 
-    /// A node that is to have no slots is not used on the way either.
+    /// A node whose target is 0 is not used as an intermediate step either.
     fn never_takes(&self, rank: Rank) -> bool {
         super::get(&self.want, rank) == 0
     }

@@ -8,16 +8,16 @@ use super::Rank;
 #[derive(Clone)]
 pub(super) struct Held {
     width: usize,
-    /// Unused entries are [`NOBODY`].
+    /// Unused entries are [`NO_NODE`].
     ranks: Vec<Rank>,
 }
 
-/// Marks an unused entry. There are fewer nodes.
-const NOBODY: Rank = Rank::MAX;
+/// Marks an unused entry. No node has this rank.
+const NO_NODE: Rank = Rank::MAX;
 
 impl Held {
     pub(super) fn new(slots: usize, width: usize) -> Self {
-        Self { width, ranks: vec![NOBODY; slots * width] }
+        Self { width, ranks: vec![NO_NODE; slots * width] }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -26,7 +26,7 @@ impl Held {
 
     pub(super) fn of(&self, slot: usize) -> &[Rank] {
         let list = self.ranks.get(slot * self.width..(slot + 1) * self.width).unwrap_or_default();
-        let len = list.iter().position(|&rank| rank == NOBODY).unwrap_or(list.len());
+        let len = list.iter().position(|&rank| rank == NO_NODE).unwrap_or(list.len());
         list.get(..len).unwrap_or_default()
     }
 
@@ -36,7 +36,7 @@ impl Held {
 
     /// Replaces `from` by `to`, or appends `to` if `from` is `None`.
     pub(super) fn put(&mut self, slot: usize, from: Option<Rank>, to: Rank) {
-        let from = from.unwrap_or(NOBODY);
+        let from = from.unwrap_or(NO_NODE);
         if let Some(place) = self.of_mut(slot).iter_mut().find(|rank| **rank == from) {
             *place = to;
         }

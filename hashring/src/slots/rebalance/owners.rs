@@ -1,11 +1,12 @@
-//! Selects the owner of each slot among its replicas. This copies no data, but the owner of a slot may have more work.
+//! Selects the owner (primary) of each slot among its replicas. This moves no data, but balances the extra
+//! work of owners.
 
 use alloc::{vec, vec::Vec};
 
 use super::{Balance, Rank, add, get};
 use crate::slots::apportion::{Claim, apportion};
 
-/// How a node can get to own one more slot.
+/// How the search reached a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reached {
     Not,
@@ -19,8 +20,8 @@ enum Reached {
 }
 
 impl Balance {
-    /// Gives each node its share of owned slots, as closely as its copies permit: first by direct changes between two replicas,
-    /// then along chains of slots. A slot keeps its owner unless that owns too many.
+    /// Gives each node its share of owned slots, as closely as its replicas permit: first by direct changes
+    /// between two replicas, then along chains of slots. A slot keeps its owner unless that owns too many.
     pub(super) fn owners(&mut self) {
         let mut owners = self.owned();
         for slot in 0..self.slots.len() {
@@ -33,7 +34,7 @@ impl Balance {
             let most = replicas.max_by_key(|&rank| (owners.lacks(rank), core::cmp::Reverse(rank)));
             if let Some(to) = most.filter(|&rank| owners.lacks(rank) > 0) {
                 self.slots.promote(slot, to);
-                owners.hand_over(from, to);
+                owners.transfer(from, to);
             }
         }
         let lacking: u64 = (0..).take(owners.want.len()).map(|rank| owners.lacks(rank)).sum();
@@ -47,7 +48,7 @@ impl Balance {
                 give(&mut owned, slot, from, to);
                 to = from;
             }
-            owners.hand_over(to, end);
+            owners.transfer(to, end);
         }
     }
 
@@ -132,7 +133,7 @@ impl Owners {
         get(&self.want, rank).saturating_sub(get(&self.have, rank))
     }
 
-    fn hand_over(&mut self, from: Rank, to: Rank) {
+    fn transfer(&mut self, from: Rank, to: Rank) {
         super::add_signed(&mut self.have, from, -1);
         add(&mut self.have, to, 1);
     }

@@ -8,17 +8,17 @@ fn name(scene: u64, event: u64) -> [u8; 16] {
     (u128::from(scene) << 64 | u128::from(event)).to_be_bytes()
 }
 
-/// Two clocks with a common past. Then one event is recorded here and `others` there. It is hidden if the other clock
-/// covers its counters.
+/// Two clocks with a common past. Then one event is recorded here and `others` there. It is hidden if the
+/// other clock covers its counters.
 struct Hiding {
     others: u32,
     trials: u32,
 }
 
 impl Hiding {
-    /// The event is hidden as often as the formula says, within four standard deviations. When it is, the reported
-    /// bound is not below the real probability. The formula: in each of K blocks, one of the others hits the same of
-    /// W counters with the probability 1 − (1 − 1/W)^others.
+    /// The event is hidden as often as the formula says, within four standard deviations. When it is, the
+    /// reported bound is not below the real probability. The formula: in each of K blocks, one of the others
+    /// hits the same of W counters with the probability 1 − (1 − 1/W)^others.
     #[allow(clippy::cast_precision_loss, reason = "small numbers")]
     fn measure<const M: usize, const K: usize>(&self) -> Result<String, String> {
         let width = (M / K) as f64;
@@ -71,8 +71,8 @@ pub(crate) fn false_positives_are_as_the_formula_says() -> Result<String, String
     Ok(results.join("; "))
 }
 
-/// The probability that another event, with random hashes, increments only counters in which `other` is ahead of
-/// `past`.
+/// The probability that another event, with random hashes, increments only counters in which `other` is ahead
+/// of `past`.
 #[allow(clippy::cast_precision_loss, reason = "small numbers")]
 fn chance_to_cover<const M: usize, const K: usize>(past: &BloomClock<M, K>, other: &BloomClock<M, K>) -> f64 {
     let blocks = past.counters().chunks(M / K).zip(other.counters().chunks(M / K));
@@ -85,9 +85,9 @@ fn admits(mistaken: f64, chance: f64) -> bool {
     mistaken >= chance * (1.0 - 1e-12) && mistaken <= 1.0
 }
 
-/// A cause is always reported as before its effect. Checked for clocks so small that most concurrent events are
-/// hidden, and for larger ones. For a hidden event, the reported bound is not below the real probability, even after
-/// merges.
+/// A cause is always reported as before its effect. Checked for clocks so small that most concurrent events
+/// are hidden, and for larger ones. For a hidden event, the reported bound is not below the real probability,
+/// even after merges.
 pub(crate) fn causes_are_never_missed() -> Result<String, String> {
     Ok([missed::<4, 2>()?, missed::<60, 3>()?].join("; "))
 }
@@ -104,8 +104,8 @@ fn missed<const M: usize, const K: usize>() -> Result<String, String> {
                     Err(format!("seed {seed}: {} is {exact} {}, shown as {found:?}", left.exact, right.exact))
                 };
                 let mistaken = match found {
-                    // Also if the clocks are equal: an event may be hidden by others that its own clock was merged
-                    // with.
+                    // This holds even if the clocks are equal: an event may be hidden by others that its own
+                    // clock was merged with.
                     BloomCausality::ProbablyBefore { mistaken }
                     | BloomCausality::ProbablyEqual { mistaken } => Some(mistaken),
                     BloomCausality::ProbablyAfter { .. } | BloomCausality::Concurrent => None,

@@ -7,7 +7,7 @@ use super::execution::{Execution, Kind};
 /// The maximum deviation of physical clocks from real time, in both directions.
 const EPSILON: u64 = 5;
 
-/// An execution with stamps, by actors whose physical clocks deviate and jump back.
+/// An execution with timestamps, by actors whose physical clocks deviate and jump back.
 struct Stamped {
     execution: Execution,
     physical: Vec<u64>,
@@ -34,7 +34,7 @@ impl Stamped {
     }
 }
 
-/// A cause has a lower stamp than its effect (Kulkarni et al. 2014, theorem 1).
+/// A cause has a lower timestamp than its effect (Kulkarni et al. 2014, theorem 1).
 pub(crate) fn stamps_rise_along_happened_before() -> Result<String, String> {
     let mut pairs = 0;
     for seed in 0..40 {
@@ -49,9 +49,9 @@ pub(crate) fn stamps_rise_along_happened_before() -> Result<String, String> {
     Ok(format!("{pairs} causes with their effects"))
 }
 
-/// A stamp is never behind the physical clock, and ahead of it by at most the difference between clocks. Its time is
-/// the greatest physical time in the event's past, and its counter is at most the number of past events in that tick
-/// (theorems 2 and 3, corollaries 1 and 2).
+/// A timestamp is never behind the physical clock, and ahead of it by at most the difference between clocks.
+/// Its time is the greatest physical time in the event's past, and its counter is at most the number of past
+/// events in that tick (theorems 2 and 3, corollaries 1 and 2).
 pub(crate) fn stamps_stay_near_the_physical_clock() -> Result<String, String> {
     let (mut farthest, mut highest) = (0, 0);
     for seed in 0..40 {
@@ -72,7 +72,7 @@ pub(crate) fn stamps_stay_near_the_physical_clock() -> Result<String, String> {
     Ok(format!("at most {farthest} ticks ahead, counters up to {highest}"))
 }
 
-/// The events up to any stamp include all causes of each of them (§6.1).
+/// The events up to any timestamp include all causes of each of them (§6.1).
 pub(crate) fn what_is_up_to_a_stamp_is_a_consistent_cut() -> Result<String, String> {
     let mut cuts = 0;
     for seed in 0..depth::scaled(20) {
@@ -89,8 +89,8 @@ pub(crate) fn what_is_up_to_a_stamp_is_a_consistent_cut() -> Result<String, Stri
     Ok(format!("{cuts} cuts"))
 }
 
-/// If the physical clock stands still, the counter increases to its maximum. Then there are no more stamps, instead
-/// of stamps with a later tick.
+/// If the physical clock stands still, the counter increases to its maximum. Then there are no more
+/// timestamps, instead of timestamps with a later tick.
 pub(crate) fn the_counter_never_carries_into_time() -> Result<String, String> {
     const LEFT: u32 = 1000;
     let mut clock = Hlc::after(HlcStamp::new(7, u32::MAX - LEFT), 10);
@@ -116,8 +116,8 @@ pub(crate) fn the_counter_never_carries_into_time() -> Result<String, String> {
     }
 }
 
-/// A stamp that is ahead by exactly the allowed drift is accepted. One tick more is refused, and nothing changes.
-/// Stamps from the past have no limit.
+/// A timestamp that is ahead by exactly the allowed drift is accepted. One tick more is rejected, and nothing
+/// changes. Timestamps from the past have no limit.
 pub(crate) fn drift_is_checked_forwards_and_before_anything_changes() -> Result<String, String> {
     let mut tried = 0;
     for max in [0, 1, 10, 1000] {
@@ -160,7 +160,7 @@ impl Process {
         Self { clock: Hlc::restore(disk, max_drift), disk, writing: None }
     }
 
-    /// One step of a driver that persists bounds in the background. Returns the stamp, if there is one.
+    /// One step of a driver that persists bounds in the background. Returns the timestamp, if there is one.
     fn step(&mut self, rng: &mut Rng, physical: u64) -> Option<HlcStamp> {
         if let Some((bound, left)) = self.writing.take() {
             if left == 0 {
@@ -179,8 +179,8 @@ impl Process {
     }
 }
 
-/// Every stamp is greater than all earlier ones, wherever the process stops and whatever the clock shows after the
-/// restart. A bound that was being written may or may not be on disk.
+/// Every timestamp is greater than all earlier ones, wherever the process stops and whatever the clock shows
+/// after the restart. A bound that was being written may or may not be on disk.
 pub(crate) fn no_stamp_is_reused_after_a_restart() -> Result<String, String> {
     let (mut crashes, mut restarted) = (0, 0);
     for seed in 0..30 {
@@ -221,7 +221,8 @@ pub(crate) fn no_stamp_is_reused_after_a_restart() -> Result<String, String> {
     Ok(format!("{restarted} stamps after {crashes} crashes"))
 }
 
-/// The restart recipe of the documentation, with its numbers. Returns the stamp, and updates the bound on `disk`.
+/// The restart recipe of the documentation, with its numbers. Returns the timestamp, and updates the bound on
+/// `disk`.
 fn recipe(
     clock: &mut Hlc,
     disk: &mut u64,
@@ -241,7 +242,8 @@ fn recipe(
     attempt().or_else(|_| attempt())
 }
 
-/// However far a peer is ahead within the drift, and however rarely it sends, one retry suffices. Writes stay rare.
+/// However far a peer is ahead within the drift, and however rarely it sends, one retry suffices. Writes stay
+/// rare.
 pub(crate) fn the_recipe_accepts_every_stamp_within_the_drift() -> Result<String, String> {
     for ahead in [0, 499, 1_000, 2_000, 5_000] {
         for pause in [1, 100, 10_000] {
@@ -262,7 +264,8 @@ pub(crate) fn the_recipe_accepts_every_stamp_within_the_drift() -> Result<String
     Ok("15 peers".into())
 }
 
-/// Neither a crash loop nor a stamp that is no longer within the drift moves the bound far into the future.
+/// Neither a crash loop nor a timestamp that is no longer within the drift moves the bound far into the
+/// future.
 pub(crate) fn the_bound_stays_near_the_physical_clock() -> Result<String, String> {
     let mut disk = 0;
     for physical in (1_000_000..1_010_000).step_by(100) {
@@ -288,8 +291,8 @@ fn drifts(rng: &mut Rng, physical: u64) -> u64 {
     }
 }
 
-/// Figure 5 of the paper, with our limits: the new `(l, c)` of a clock at `(l, c)` with the time `physical`, after
-/// receiving the stamp if there is one.
+/// Figure 5 of the paper, with our limits: the new `(l, c)` of a clock at `(l, c)` with the time `physical`,
+/// after receiving the timestamp if there is one.
 fn figure_5(
     last: HlcStamp,
     physical: u64,
@@ -318,7 +321,7 @@ fn figure_5(
     u32::try_from(c).map(|c| HlcStamp::new(l, c)).map_err(|_| HlcError::LogicalOverflow { wall: l })
 }
 
-/// Every step of every small clock follows figure 5, and refused steps change nothing.
+/// Every step of every small clock follows figure 5, and rejected steps change nothing.
 pub(crate) fn every_small_step_is_the_papers() -> Result<String, String> {
     let stamps: Vec<HlcStamp> = (0..4)
         .flat_map(|wall| [0, 1, 2, u32::MAX - 1, u32::MAX].map(|logical| HlcStamp::new(wall, logical)))
@@ -358,10 +361,10 @@ pub(crate) fn every_small_step_is_the_papers() -> Result<String, String> {
             }
         }
     }
-    Ok(format!("{steps} steps, {refused} of them refused"))
+    Ok(format!("{steps} steps, {refused} of them rejected"))
 }
 
-/// A clock with this bound and this last stamp.
+/// A clock with this bound and this last timestamp.
 fn restored(last: HlcStamp, max: u64, bound: u64) -> Option<Hlc> {
     let mut clock = Hlc::restore(0, max);
     clock.persisted(bound);

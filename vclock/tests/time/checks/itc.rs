@@ -170,8 +170,8 @@ impl Run {
     }
 }
 
-/// In long random runs, every stamp agrees with the paper's rules, compares like its causal history (also with late
-/// messages), and survives encoding. The ids of all live stamps partition the interval.
+/// In long random runs, every stamp agrees with the paper's rules, compares like its causal history (also
+/// with late messages), and survives encoding. The ids of all live stamps partition the interval.
 pub(crate) fn stamps_are_the_causal_histories() -> Result<String, String> {
     let (mut steps, mut events, mut largest, mut longest) = (0, 0, 0, 0);
     for seed in 0..depth::scaled(24) {
@@ -254,7 +254,8 @@ pub(crate) fn joining_undoes_forking() -> Result<String, String> {
     Ok(format!("{tried} stamps"))
 }
 
-/// All strings of up to two bytes, and many longer ones, are refused or equal the encoding of the decoded stamp.
+/// All strings of up to two bytes, and many longer ones, are rejected or equal the encoding of the decoded
+/// stamp.
 pub(crate) fn only_what_is_encoded_is_decoded() -> Result<String, String> {
     let mut rng = Rng::new(7);
     let short = (0..=u16::MAX).map(|bits| bits.to_be_bytes().to_vec());
@@ -272,8 +273,8 @@ pub(crate) fn only_what_is_encoded_is_decoded() -> Result<String, String> {
     Ok(format!("{stamps} stamps in {tried} byte strings"))
 }
 
-/// Every stamp that fits into two bytes, whether a run can produce it or not, forks and records events according to
-/// the paper's rules. So does comparing and joining many pairs of them.
+/// Every stamp that fits into two bytes, whether a run can produce it or not, forks and records events
+/// according to the paper's rules. So does comparing and joining many pairs of them.
 pub(crate) fn every_small_stamp_obeys_the_rules() -> Result<String, String> {
     let decoded =
         (0..=u16::MAX).filter_map(|bits| Stamp::decode(&bits.to_be_bytes(), Limits::default()).ok());

@@ -4,7 +4,7 @@ use quorate_vclock::{Lamport, LamportStamp};
 
 use super::execution::{Execution, Kind};
 
-/// A cause has a lower stamp than its effect, and no two stamps are equal.
+/// A cause has a lower timestamp than its effect, and no two timestamps are equal.
 pub(crate) fn stamps_rise_along_happened_before() -> Result<String, String> {
     let (mut pairs, mut unrelated) = (0, 0);
     for seed in 0..40 {

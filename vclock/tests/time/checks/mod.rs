@@ -1,4 +1,4 @@
-//! Checks of all clocks except vector clocks. Each returns a summary, or the rule that does not hold.
+//! Checks of all clocks except vector clocks. Each returns a summary, or the violated property.
 
 pub(crate) mod bloom;
 pub(crate) mod execution;

@@ -77,7 +77,7 @@ pub(crate) fn no_received_stamp_exhausts_the_clock() -> Result<String, String> {
     Ok("the greatest counter and the greatest stamp".into())
 }
 
-/// While a peer is ahead, all stamps have its time, and only the counter increases.
+/// While a peer is ahead, all timestamps have its time, and only the counter increases.
 pub(crate) fn every_stamp_can_be_packed() -> Result<String, String> {
     let clock = clock_at_noon(Duration::from_millis(500));
     clock.update(HlcStamp::new(NOON + 400, 65_533)).unwrap();

@@ -1,5 +1,5 @@
-//! Interval tree clocks exactly as the paper defines them, with recursive rules on boxed trees: slow, but easy to
-//! read.
+//! Interval tree clocks exactly as the paper defines them, with recursive rules on boxed trees: slow, but
+//! easy to read.
 
 use std::fmt;
 
