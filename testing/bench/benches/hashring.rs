@@ -1,4 +1,4 @@
-//! Compares hash rings and other tables of keys.
+//! Compares consistent hashing algorithms.
 
 mod common;
 

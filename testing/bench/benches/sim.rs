@@ -1,4 +1,4 @@
-//! Compares simulators by the time per message, and explorers by the time per scope.
+//! Compares simulators by the time per message, and model checkers by the time of a full search.
 
 use core::{hint::black_box, time::Duration};
 

@@ -1,4 +1,5 @@
-//! Runs the same work with several crates in turn, and prints tables of the results.
+//! Runs the same work with several crates in interleaved rounds, and prints tables of the results. A
+//! *contest* is one benchmark, and an *entrant* is one crate in it.
 
 use core::{
     fmt::{self, Write as _},

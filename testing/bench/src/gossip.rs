@@ -1,4 +1,4 @@
-//! Group membership beside foca: the cost of an update, the memory of a member, and wrong declarations of death.
+//! Compares gossip membership with foca: the cost of an update, the memory per member, and false positives.
 
 pub mod foca;
 pub mod quorate;

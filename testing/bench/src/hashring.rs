@@ -1,4 +1,4 @@
-//! Placement of keys, beside other crates. All entrants of a [`Contest`] do the same work in turn.
+//! Compares consistent hashing with other crates. All entrants of a [`Contest`] do the same work.
 //!
 //! All hash the same keys of 16 bytes with SipHash-1-3 and a key of zeros, if the hash can be chosen. Crates with the same
 //! tokens or the same function must return the same owners, which is asserted.

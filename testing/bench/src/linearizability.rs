@@ -1,4 +1,4 @@
-//! Checkers of linearizability on the same histories.
+//! Runs linearizability checkers on the same histories.
 
 use std::{
     fs,
@@ -42,10 +42,10 @@ fn timed(judge: impl FnOnce() -> (bool, u64)) -> Judged {
     Judged { linearizable, time: cpu_time().saturating_sub(begun), steps }
 }
 
-/// The logs of Jepsen's etcd tests in a folder, sorted by name.
+/// The logs of Jepsen's etcd tests in a directory, sorted by name.
 ///
 /// # Errors
-/// The folder cannot be read.
+/// The directory cannot be read.
 pub fn logs(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     let mut logs: Vec<_> =
         fs::read_dir(folder)?.map(|file| file.map(|file| file.path())).collect::<Result<_, _>>()?;

@@ -1,4 +1,4 @@
-//! Failure detectors beside other crates, on the same heartbeats: speed, memory and mistakes.
+//! Compares failure detectors with other crates, on the same heartbeats: speed, memory and false positives.
 //!
 //! The others compute φ by a logistic approximation of the normal distribution. None has a deadline, so the caller has to
 //! poll. The module of chitchat's detector is private, so only its formula takes part.

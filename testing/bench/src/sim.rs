@@ -1,4 +1,4 @@
-//! The simulator beside other crates. All run the same protocol, the register in the documentation of `quorate-machine`.
+//! Compares the simulator with other crates. All run the example register of `quorate-machine`.
 //!
 //! A [`Race`] runs once in quorate-sim and turmoil, and counts messages. A [`Search`] explores every order of events with
 //! `quorate_sim::explore` and stateright, and counts states.

@@ -1,5 +1,5 @@
-//! Logical clocks beside other crates. All entrants of a [`Contest`] do the same work in turn, and must compute the same
-//! result.
+//! Compares logical clocks with other crates. All entrants of a [`Contest`] do the same work, and must
+//! compute the same result.
 
 mod broadcast;
 mod clocks;

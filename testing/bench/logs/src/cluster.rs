@@ -17,7 +17,7 @@ pub trait Cluster {
     fn propose(&mut self, count: usize);
     /// Delivers messages until there are none. Then the leader has applied all proposals.
     fn pump(&mut self);
-    /// Tells the followers of the last commit, if they would learn of it only with the next proposals.
+    /// Notifies the followers of the last commit, if the engine would piggyback it on the next proposals.
     fn settle(&mut self) {}
     /// Compacts every node's log to its last [`KEEP`] entries.
     fn compact(&mut self);

@@ -1,4 +1,5 @@
-//! Replicated logs beside other crates: three nodes in one thread. Messages move by value, without serialization.
+//! Compares Raft and Paxos with other crates: three nodes in one thread. Messages are passed by value,
+//! without serialization.
 #![forbid(unsafe_code)]
 
 mod applied;

@@ -1,4 +1,5 @@
-//! Measures requests on three copies in memory, beside the maps of crdts, and what a repair sends. Prints Markdown.
+//! Measures requests to three in-memory replicas, compared with the maps of crdts, and anti-entropy traffic.
+//! Prints Markdown.
 //!
 //! With the arguments REQUESTS and BATCH it runs only quorate's writes, for example under a profiler.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
@@ -67,7 +68,7 @@ fn measure(requests: u64, mut work: impl FnMut()) -> (u128, u64) {
     (times[ROUNDS / 2], allocations)
 }
 
-/// The CPU time of this process, which other processes do not disturb as much as the time of day.
+/// The CPU time of this process, which other processes disturb less than wall-clock time.
 fn cpu_time() -> Duration {
     Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default()
 }

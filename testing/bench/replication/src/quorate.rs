@@ -1,4 +1,4 @@
-//! Three nodes in one thread, whose messages move by value. Each acknowledges its records at once.
+//! Three nodes in one thread. Messages are passed by value, and records are durable immediately.
 
 use std::collections::VecDeque;
 

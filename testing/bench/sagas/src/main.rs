@@ -48,7 +48,7 @@ fn median(mut times: Vec<u128>) -> u128 {
     times[times.len() / 2]
 }
 
-/// The CPU time of this process, which other processes do not disturb as much as the time of day.
+/// The CPU time of this process, which other processes disturb less than wall-clock time.
 fn cpu_time() -> Duration {
     Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default()
 }

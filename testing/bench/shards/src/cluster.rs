@@ -1,4 +1,4 @@
-//! Machines whose networks and disks take time. Computing takes none.
+//! Simulated hosts with network and disk delays. Computation takes no time.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -1,6 +1,8 @@
-//! Measures idle groups beside raft-rs, the CPU time of a write beside one group, and writes per second on simulated hardware. Prints Markdown.
+//! Measures idle groups compared with raft-rs, the CPU time of a write compared with a single group, and
+//! writes per second on simulated hardware. Prints Markdown.
 //!
-//! With the arguments PARTS and WRITES it only writes, for example under a profiler. No parts stand for `quorate-replica`.
+//! With the arguments PARTS (the number of shards) and WRITES it only writes, for example under a profiler. 0
+//! shards selects `quorate-replica`.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 
 mod cluster;

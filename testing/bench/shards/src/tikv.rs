@@ -1,4 +1,5 @@
-//! Idle groups of raft-rs, with a heartbeat every 100 ms. It leaves sharing heartbeats, and hibernation, to its users.
+//! Idle groups of raft-rs, with a heartbeat every 100 ms. It leaves heartbeat coalescing and quiescence to
+//! its users.
 
 use raft::{Config, RawNode, StateRole, prelude::Message, storage::MemStorage};
 

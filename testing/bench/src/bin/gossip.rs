@@ -1,4 +1,4 @@
-//! Compares group membership with foca: the cost of an update, the memory of a member, and wrong declarations of death.
+//! Compares gossip membership with foca: the cost of an update, the memory per member, and false positives.
 //! Prints Markdown.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 

@@ -1,4 +1,4 @@
-//! Compares hash rings and other tables of keys: `hashring [ROUNDS] [TABLE]` prints medians in Markdown.
+//! Compares consistent hashing algorithms: `hashring [ROUNDS] [TABLE]` prints medians in Markdown.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 
 use std::{alloc::System, env, error::Error};

@@ -1,4 +1,4 @@
-//! Compares checkers of linearizability: `linearizability [FOLDER OF ETCD LOGS]` prints a table in Markdown.
+//! Compares linearizability checkers: `linearizability [DIRECTORY OF ETCD LOGS]` prints a table in Markdown.
 
 use std::{env, error::Error, path::Path, time::Duration};
 

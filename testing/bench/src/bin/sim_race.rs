@@ -1,4 +1,4 @@
-//! Compares simulators: `sim_race [ROUNDS]` prints the best of all turns in Markdown.
+//! Compares simulators: `sim_race [ROUNDS]` prints the best round in Markdown.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 
 use std::{env, error::Error};

@@ -1,4 +1,4 @@
-//! Compares explorers: `sim_search [ROUNDS]` prints the best of all turns in Markdown.
+//! Compares model checkers: `sim_search [ROUNDS]` prints the best round in Markdown.
 #![expect(clippy::print_stdout, reason = "it prints a table")]
 
 use std::{env, error::Error};

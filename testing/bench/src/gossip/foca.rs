@@ -1,4 +1,4 @@
-//! foca behind the interface of our machines, so that both run in the same simulation.
+//! Wraps foca as one of our state machines, so that both run in the same simulation.
 
 use std::{
     cmp::Reverse,
@@ -44,7 +44,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// The members of a group who all know each other.
+    /// The members of a group in which all nodes know each other.
     pub fn group(nodes: u32) -> Vec<Self> {
         (1..=u64::from(nodes)).map(|id| Self::knowing(id, nodes)).collect()
     }
@@ -60,7 +60,7 @@ impl Node {
         node
     }
 
-    /// Receives the news that these nodes are up.
+    /// Receives updates that these nodes are alive.
     pub fn hear(&mut self, ids: impl Iterator<Item = u64>, out: &mut OutboxOf<Self>) {
         let members = ids.map(|id| Member::alive(Id(id, 0)));
         let driver = Driver { now: Time::ZERO, timers: &mut self.timers, set: &mut self.set, out };

@@ -12,7 +12,7 @@ use super::Change;
 pub struct Node(Gossip);
 
 impl Node {
-    /// The members of a group who all know each other.
+    /// The members of a group in which all nodes know each other.
     pub fn group(nodes: u32) -> Vec<Self> {
         let mut group: Vec<_> = (1..=u64::from(nodes)).map(Self::alone).collect();
         let claims: Vec<_> = group.iter().map(Self::claim).collect();

@@ -1,4 +1,4 @@
-//! Measures the time from the bytes of a key to its owner, beside the time of the hash alone.
+//! Measures the time of a whole lookup, compared with the time of the hash alone.
 
 use core::hint::black_box;
 

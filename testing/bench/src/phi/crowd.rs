@@ -18,9 +18,9 @@ pub struct Load {
     pub share: f64,
     /// The number of wake-ups or polls per second.
     pub wakes: f64,
-    /// The number of them without news.
+    /// The number of these that reported nothing.
     pub idle: f64,
-    /// The total number of peers that were reported as silent.
+    /// The total number of peers that were suspected.
     pub suspected: u64,
 }
 

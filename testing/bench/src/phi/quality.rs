@@ -1,8 +1,8 @@
-//! Measures how often detectors are mistaken, and how fast they are at equal rates of mistakes.
+//! Measures the false positive rate of detectors, and their detection time at equal false positive rates.
 //!
-//! All detectors receive the same heartbeats, and φ is read just before each. This shows how often each threshold would have
-//! been mistaken. The detection time is a mean over all times at which the sender could have crashed between two
-//! heartbeats.
+//! All detectors receive the same heartbeats, and φ is read just before each. This shows how often each
+//! threshold would have given a false positive. The detection time is a mean over all times at which the
+//! sender could have crashed between two heartbeats.
 
 use core::time::Duration;
 
@@ -34,7 +34,7 @@ pub const TRACES: [Setting; 4] = [
 
 /// The values of φ whose accuracy is measured.
 pub const LEVELS: [f64; 6] = [1.0, 2.0, 3.0, 4.0, 5.0, 8.0];
-/// The rates of mistakes per second at which detection times are compared.
+/// The false positives per second at which detection times are compared.
 pub const RATES: [f64; 4] = [1e-2, 1e-3, 1e-4, 1e-5];
 /// The heartbeats of the warm-up.
 const LEARNED: usize = 1_000;
@@ -135,7 +135,7 @@ impl Record {
         self.seeds.iter().map(|seed| seed.trials).sum()
     }
 
-    /// The shortest mean detection time of all thresholds with at most this rate of mistakes, in seconds.
+    /// The shortest mean detection time of all thresholds with at most this false positive rate, in seconds.
     pub fn detection_time(&self, rate: f64) -> Option<f64> {
         let seconds: f64 = self.seeds.iter().map(|seed| seed.seconds).sum();
         let asked: f64 = self.seeds.iter().map(|seed| seed.asked).sum();

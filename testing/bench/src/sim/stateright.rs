@@ -1,4 +1,4 @@
-//! Runs the search in stateright. The register is an actor on a network without loss, repetition or order.
+//! Runs the search in stateright. The register is an actor on an unordered network without loss or duplication.
 
 use std::{
     borrow::Cow,

@@ -1,4 +1,4 @@
-//! Runs the race in turmoil: the same machine behind a small async host, with one simulated UDP socket per node.
+//! Runs the race in turmoil: the same state machine behind a small async host, with one simulated UDP socket per node.
 
 use core::{cell::Cell, convert::Infallible, time::Duration};
 use std::{collections::VecDeque, io::ErrorKind, net::SocketAddr, rc::Rc};

@@ -1,4 +1,4 @@
-//! Causal broadcast in one thread, without faults and with disks that answer at once. No other crate does the same.
+//! Causal broadcast in one thread, without faults and with disks that respond immediately. No other crate does the same.
 
 use core::time::Duration;
 use std::collections::VecDeque;

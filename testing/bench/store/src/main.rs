@@ -1,4 +1,4 @@
-//! Measures puts and gets per second of the store beside etcd and Redis, on the same machine and disk.
+//! Measures puts and gets per second of the store, etcd and Redis, on the same machine and disk.
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,
