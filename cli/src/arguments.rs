@@ -27,13 +27,13 @@ Examples:
   quorate clock draw LOG -o log.svg         a diagram of events with vector clocks
   quorate ring compare                      which keys move, for each hashing algorithm
   quorate phi ping tcp:127.0.0.1:7001       watch an address with a failure detector
-  quorate gossip --id 1 --listen 7301       a member of a group, which sees who is alive
+  quorate gossip --id 1 --listen 7301       join a gossip group and watch its membership
   quorate cluster                           three nodes of the store, until Ctrl-C
   quorate client SET greeting hello         one command; redis-cli works too
 
 `quorate help COMMAND` explains a command and its options, with examples.";
 
-/// The toolbox of the quorate crates: explore, simulate, check and run distributed systems.
+/// Explore, simulate, check and run distributed systems with the quorate crates.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, after_help = EXAMPLES, arg_required_else_help = true)]
 pub(crate) struct Arguments {

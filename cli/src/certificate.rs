@@ -1,4 +1,4 @@
-//! `quorate certificate`: an authority, and certificates for the nodes.
+//! `quorate certificate`: a certificate authority (CA), and certificates for the nodes.
 
 use std::{
     fs,
@@ -21,23 +21,24 @@ Examples:
   quorate certificate 1=10.0.0.1 2=10.0.0.2 3=10.0.0.3
   quorate certificate 1=node-a,10.0.0.1 --cluster-id orders --days 90
 
-Copy the folder of each node to its machine, for `quorate serve --certificates FOLDER`. Clients need ca.crt. Whoever has ca.key can make \
-certificates, so keep it off the nodes. The same command makes new certificates for the same keys, which nodes use without a restart.";
+Copy each node's directory to its host, for mutual TLS (mTLS) with `quorate serve --certificates DIR`. \
+Clients need ca.crt. Anyone with ca.key can issue certificates, so keep it off the nodes. Run the same \
+command again to renew the certificates for the same keys; nodes reload them without a restart.";
 
 /// Create a certificate authority (CA) and TLS certificates for nodes
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// Number of a node, and the host names or IP addresses at which clients reach it
-    #[arg(value_name = "NUMBER=NAME[,NAME]", value_parser = node, required = true)]
+    /// Node id, and the host names or IP addresses at which clients reach the node
+    #[arg(value_name = "ID=NAME[,NAME]", value_parser = node, required = true)]
     nodes: Vec<Node>,
-    /// Name of the cluster, as for `quorate serve`
+    /// Cluster name, as for `quorate serve`
     #[arg(long, value_name = "NAME", default_value = "quorate")]
     cluster_id: String,
-    /// Folder for the authority and for a folder of each node; created if missing
-    #[arg(long, value_name = "FOLDER", default_value = "certificates")]
+    /// Output directory, with the CA and a subdirectory for each node; created if missing
+    #[arg(long, value_name = "DIR", default_value = "certificates")]
     folder: PathBuf,
-    /// How long the nodes' certificates are valid
+    /// Lifetime of the node certificates, in days
     #[arg(long, value_name = "COUNT", default_value_t = 365, value_parser = clap::value_parser!(u64).range(1..=3650))]
     days: u64,
 }
@@ -49,9 +50,9 @@ struct Node {
 }
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// How long an authority is valid that was made here.
+/// The lifetime of a new CA certificate.
 const AUTHORITY_DAYS: u32 = 3650;
-/// Clients on the same machine need these names.
+/// Clients on the same host need these names.
 const LOCAL: [&str; 2] = ["localhost", "127.0.0.1"];
 
 fn node(text: &str) -> Result<Node, String> {
@@ -75,7 +76,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     terminal::say(format_args!("{}  signs certificates: keep it off the nodes", key.display()));
     if is_renewed {
         terminal::say(format_args!(
-            "{}  is new, because the old one ends too early: copy it to all nodes and clients",
+            "{}  was renewed, because it would have expired too early: copy it to all nodes and clients",
             certificate.display()
         ));
     }
@@ -91,7 +92,8 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Makes the certificate of the authority, unless there is one that lasts as long as those of the nodes. Returns whether it has replaced one.
+/// Issues the CA certificate, unless the existing one outlives the node certificates. Returns whether it has
+/// replaced one.
 ///
 /// The new one is for the same key, so what was signed before stays valid.
 fn certify(
@@ -102,13 +104,13 @@ fn certify(
 ) -> Result<bool, Problem> {
     let old = read_if_exists(file)?;
     if let Some(old) = &old {
-        // The certificate of another authority is refused when it does not fit to those of the nodes.
+        // The certificate of another CA is rejected later, because it does not match the node certificates.
         if authority.end_of(old).is_none_or(|end| end >= needed) {
             return Ok(false);
         }
         if old.matches("-----BEGIN CERTIFICATE-----").count() > 1 {
-            return Err(Problem::new("the first certificate would end before those of the nodes").of(file).hint(
-                "take fewer --days, or move the file away: this command then makes a new one for the same key",
+            return Err(Problem::new("the first certificate would expire before the node certificates").of(file).hint(
+                "use fewer --days, or move the file away: this command then issues a new one for the same key",
             ));
         }
     }
@@ -140,7 +142,8 @@ fn issue(
     Ok(())
 }
 
-/// The private key in a file, which is created if it does not exist. Nobody else may read it, and it is never overwritten.
+/// The private key in a file, which is created if it does not exist. Only its owner may read it, and it is
+/// never overwritten.
 fn key_in(file: &Path) -> Result<String, Problem> {
     let failed = |error| Problem::new(error).of(file);
     if let Some(folder) = file.parent() {
@@ -162,7 +165,7 @@ fn read_if_exists(file: &Path) -> Result<Option<String>, Problem> {
     exists.then(|| text::open(file)).transpose()
 }
 
-/// Replaces a file at once, because a running node may read it. A link stays.
+/// Replaces a file atomically, because a running node may read it. A symbolic link is preserved.
 fn write(file: &Path, text: &str) -> Result<(), Problem> {
     let file = &fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
     let new = file.with_extension("new");

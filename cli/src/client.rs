@@ -27,19 +27,19 @@ Examples:
 Replies look like those of redis-cli: quoted on a terminal, plain in a pipe. The exit code is 1 if a reply is an error. \
 An error that begins with UNKNOWN means that the write may or may not have happened.";
 
-/// Send a command to the cluster, or many from a prompt
+/// Send a command to the store, or start an interactive prompt
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// Address of a node for clients; if you give several, the first that can be reached is used
+    /// Client address of a node; if repeated, the first reachable one is used
     #[arg(long = "client", value_name = "ADDRESS", value_parser = units::reachable, default_values = DEFAULT_CLIENTS)]
     clients: Vec<String>,
     /// Timeout for a connection or a reply
-    #[arg(long, value_name = "SPAN", default_value = "5s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = units::span)]
     timeout: Duration,
     #[command(flatten)]
     access: Access,
-    /// The command and its arguments; without it, you get a prompt
+    /// The command and its arguments; omit it for a prompt
     #[arg(trailing_var_arg = true, value_name = "COMMAND")]
     command: Vec<String>,
 }

@@ -1,4 +1,4 @@
-//! `quorate clock`: which of two vector clocks came first, and logs of events with clocks, checked and drawn.
+//! `quorate clock`: compares vector clocks, and checks and draws event logs.
 
 mod arrow;
 mod check;
@@ -26,14 +26,14 @@ Examples:
   quorate clock compare '{a:3, b:1}' '{a:2, b:1, c:4}'   concurrent, and why
   quorate clock compare 'a:1 b:2' '{\"a\": 1, \"b\": 5}'     before; also reads JSON and bare entries
   quorate sim raft --seeds 1 --export run.log            a log for ShiViz
-  quorate clock check run.log                            are these clocks possible?
+  quorate clock check run.log                            are these clocks valid?
   quorate clock draw run.log -o run.svg                  a space-time diagram, for a browser
 
 A log has two lines for each event: its text, and the host with its clock, like n1 {\"n1\": 2, \"n2\": 1}, in either order. \
-The exit code is 1 if a clock of a log breaks a rule, 3 if something cannot be read or written, and otherwise 0. Errors name \
+The exit code is 1 if a log has an invalid clock, 3 if something cannot be read or written, and otherwise 0. Errors name \
 the column or the line.";
 
-/// Compare vector clocks; check and draw logs of events with clocks
+/// Compare vector clocks; check and draw event logs
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
@@ -54,10 +54,10 @@ struct DrawOptions {
     /// Which execution to draw if the log holds several; the first is 1
     #[arg(long, value_name = "NTH", default_value_t = 1)]
     execution: usize,
-    /// Output file; without it, the picture is printed
+    /// Output file [default: standard output]
     #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// A log for ShiViz
+    /// A log in the ShiViz format
     #[arg(value_name = "LOG")]
     log: PathBuf,
 }
@@ -82,7 +82,7 @@ fn draw(options: &DrawOptions) -> Result<ExitCode, Problem> {
     let (name, held) = (options.log.display(), log.executions.len());
     let nth = options.execution.checked_sub(1);
     let execution = nth.and_then(|nth| log.executions.get(nth)).ok_or_else(|| {
-        Problem::new(format!("{name}: it has no execution {}", options.execution))
+        Problem::new(format!("{name}: there is no execution {}", options.execution))
             .hint(format!("--execution is 1 to {held} for this log"))
     })?;
     if held > 1 {
@@ -101,7 +101,7 @@ fn draw(options: &DrawOptions) -> Result<ExitCode, Problem> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Tells what the picture leaves out or shows in red.
+/// Reports what the diagram omits or shows in red.
 fn remark_on(layout: &Layout<'_>, execution: &Execution, log: &Path) {
     let name = log.display();
     let (shown, all) = (layout.rows.len(), execution.events.len());
@@ -110,7 +110,7 @@ fn remark_on(layout: &Layout<'_>, execution: &Execution, log: &Path) {
     }
     if let Some(first) = layout.broken.values().next() {
         let count = layout.broken.len();
-        terminal::remark(format_args!("{name}: clocks that break a rule, drawn in red: {count}"));
+        terminal::remark(format_args!("{name}: invalid clocks, drawn in red: {count}"));
         terminal::remark(format_args!("{name}: {first}"));
     }
 }

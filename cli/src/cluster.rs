@@ -1,4 +1,4 @@
-//! `quorate cluster`: several nodes on this machine, each a process of its own.
+//! `quorate cluster`: a local cluster, with one process per node.
 
 use std::{collections::BTreeMap, path::PathBuf, process::ExitCode, time::Duration};
 
@@ -19,23 +19,23 @@ const EXAMPLES: &str = "\
 Examples:
   quorate cluster                                  three nodes, clients at 7001, 7002 and 7003
   quorate cluster --nodes 5 --port 8001            five nodes, clients at 8001 to 8005
-  quorate cluster --data ../elsewhere              another folder for the data
+  quorate cluster --data ../elsewhere              another data directory
 
-Nodes listen on loopback: for clients at PORT and up, for each other 100 ports higher, for metrics 200 ports higher. \
-Data is kept, and the same command continues with it. A killed node is not restarted, so that you can see how the \
-others do without it; the command that restarts it is printed.";
+Nodes listen on loopback. Client ports start at --port, peer ports 100 higher, and metrics ports 200 \
+higher. Data is kept, so the same command resumes the cluster. A killed node is not restarted, so that you \
+can watch the failover; the command that restarts it is printed.";
 
-/// Start a cluster on this machine, and watch it until Ctrl-C
+/// Run a local cluster until Ctrl-C
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
     /// Number of nodes
     #[arg(long, value_name = "COUNT", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
-    /// Folder for the nodes' data; created if missing
-    #[arg(long, value_name = "FOLDER", default_value = "quorate-data")]
+    /// Directory for the nodes' data; created if missing
+    #[arg(long, value_name = "DIR", default_value = "quorate-data")]
     data: PathBuf,
-    /// Port for clients of the first node; the other nodes use the following ports
+    /// Client port of the first node; the other nodes use the following ports
     #[arg(long, value_name = "PORT", default_value_t = 7001, value_parser = clap::value_parser!(u16).range(1..=65_000))]
     port: u16,
 }
@@ -48,7 +48,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let layout = Layout { nodes: options.nodes, port: options.port, data: options.data };
     check_members(&layout)?;
     layout.check_ports()?;
-    terminal::detach(); // Ctrl-C must work while nobody reads
+    terminal::detach(); // Ctrl-C must work even if the output is blocked
     let failed = |error| Problem::new(format!("signals cannot be caught: {error}"));
     let mut interrupt = platform::ctrl_c().map_err(failed)?;
     let mut terminate = platform::terminate().map_err(failed)?;
@@ -68,7 +68,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     outcome
 }
 
-/// The folder names the members. Another number of nodes would be a different cluster with the same data.
+/// The directory determines the members. Another number of nodes would be a different cluster with the same
+/// data.
 fn check_members(layout: &Layout) -> Result<(), Problem> {
     let found = process::nodes_in(&layout.data);
     if found.is_empty() || found == layout.ids().collect::<Vec<_>>() {
@@ -79,7 +80,7 @@ fn check_members(layout: &Layout) -> Result<(), Problem> {
         "{data} holds the data of {count} nodes, and {} are to be started",
         layout.nodes
     ))
-    .hint(format!("use --nodes {count}, or another folder with --data")))
+    .hint(format!("use --nodes {count}, or another directory with --data")))
 }
 
 struct Cluster {
@@ -117,11 +118,12 @@ impl Cluster {
                 }
                 News::Ended(status) => {
                     self.nodes.remove(&id);
-                    let problem = Problem::new(format!("node {id} {} at its start", process::ending(status)));
+                    let problem =
+                        Problem::new(format!("node {id} {} during startup", process::ending(status)));
                     return Err(if last_words.is_empty() {
                         problem
                     } else {
-                        problem.hint("its message above says why")
+                        problem.hint("see its message above")
                     });
                 }
             }
@@ -149,7 +151,7 @@ impl Cluster {
              {program} client --client {last} GET greeting\n  \
              {program} status {}\n  \
              {} {pid}\n\n\
-             Data stays in {}; the same command continues with it. Ctrl-C stops all nodes.\n",
+             Data stays in {}; run the same command to resume. Ctrl-C stops all nodes.\n",
             second.port(),
             clients.join(" "),
             platform::KILL,
@@ -178,22 +180,22 @@ impl Cluster {
             }
         }
         Err(Problem::new("no node is left").hint(format!(
-            "all acknowledged writes are in {}; the same command continues from there",
+            "all acknowledged writes are in {}; run the same command to resume",
             self.layout.data.display()
         )))
     }
 
-    /// Followers repeat the leader's news, so each change is printed once.
+    /// Followers also report each new leader, so print it only once.
     fn tell_role(&mut self, id: u16, role: &str, term: u64, leader: Option<u16>) {
         let known = (term, leader);
         if leader.is_some() && known > self.leader {
             self.leader = known;
-            self.tell(format_args!("node {} leads in term {term}", leader.unwrap_or(id)));
+            self.tell(format_args!("node {} is the leader in term {term}", leader.unwrap_or(id)));
             return;
         }
         match role {
             "pre-candidate" => self.tell(format_args!("node {id} has no leader")),
-            "candidate" => self.tell(format_args!("node {id} asks for votes in term {term}")),
+            "candidate" => self.tell(format_args!("node {id} starts an election in term {term}")),
             _ => {}
         }
     }

@@ -1,4 +1,4 @@
-//! `quorate curves`: how groups of any size behave, measured in a simulation.
+//! `quorate curves`: simulated measurements of gossip at several group sizes.
 
 mod chart;
 
@@ -15,7 +15,7 @@ const EXAMPLES: &str = "\
 Simulates members of `quorate gossip` with the default settings. Messages take 0.2 to 2 ms, and by default none or 10 % are lost. \
 Each group runs for a minute; then one member publishes a value, and is killed.
 
-10,000 members take 10 GB of memory and some minutes, because each knows all others.
+Memory grows with the square of the group size: allow 10 GB for 10,000 members.
 
 Examples:
   quorate curves                                  groups of 10 to 1,000
@@ -27,13 +27,13 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// Numbers of members, from 3 to 20,000
+    /// Group sizes, from 3 to 20,000
     #[arg(long, value_name = "COUNTS", value_delimiter = ',', default_values_t = [10, 30, 100, 300, 1_000], value_parser = clap::value_parser!(u32).range(3..=20_000))]
     nodes: Vec<u32>,
-    /// Shares of lost messages, in percent
+    /// Message loss rates, in percent
     #[arg(long, value_name = "PERCENTS", value_delimiter = ',', default_values_t = [0, 10], value_parser = clap::value_parser!(u32).range(0..=50))]
     loss: Vec<u32>,
-    /// The seed of all randomness
+    /// Random seed
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Draw the curves as an SVG picture
@@ -80,7 +80,8 @@ fn object(it: &Measured) -> String {
 }
 
 fn table(all: &[Measured]) -> Vec<[String; 8]> {
-    let head = ["members", "loss", "news", "death: first", "all", "suspected/h", "false deaths", "bytes/s"];
+    let head =
+        ["members", "loss", "update", "crash: first", "all", "suspected/h", "false positives", "bytes/s"];
     let row = |it: &Measured| {
         [
             it.nodes.to_string(),

@@ -1,4 +1,4 @@
-//! `quorate demo`: a tour that ends by itself.
+//! `quorate demo`: a scripted fault injection test of three real nodes.
 
 mod client;
 mod history;
@@ -25,14 +25,14 @@ const EXAMPLES: &str = "\
 Example:
   quorate demo
 
-It uses free ports and a temporary folder, takes about 15 seconds, and leaves nothing behind. The exit code is \
-1 if the history of the clients is not linearizable.";
+It uses free ports and a temporary directory, takes about 15 seconds, and leaves nothing behind. The exit code is \
+1 if the clients' history is not linearizable.";
 
-/// Crash and pause three real nodes, and check what their clients saw
+/// Crash and pause three real nodes, and check linearizability
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// Number of clients that read and write during the tour
+    /// Number of concurrent clients
     #[arg(long, value_name = "COUNT", default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=64))]
     clients: u64,
 }
@@ -55,16 +55,16 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
 
 async fn tour(clients: u64) -> Result<ExitCode, Problem> {
     let start = Instant::now();
-    let folder =
-        tempfile::tempdir().map_err(|error| Problem::new(format!("no temporary folder: {error}")))?;
+    let folder = tempfile::tempdir()
+        .map_err(|error| Problem::new(format!("cannot create a temporary directory: {error}")))?;
     let layout = Layout::on_free_ports(NODES, folder.path())?;
     let recorder = Arc::new(Recorder::new());
 
-    terminal::say("1. Three nodes, each a process of its own with its own data folder. They elect a leader.");
+    terminal::say("1. Three nodes start, each with its own process and data directory, and elect a leader.");
     let mut stage = Stage::open(layout).await?;
 
     terminal::say(format_args!(
-        "\n2. {clients} clients GET, SET, SETNX and APPEND through all three nodes. Whatever they see is recorded."
+        "\n2. {clients} clients send GET, SET, SETNX and APPEND to all three nodes. Their history is recorded."
     ));
     let mut running = JoinSet::new();
     for nth in 0..clients {
@@ -86,16 +86,16 @@ async fn tour(clients: u64) -> Result<ExitCode, Problem> {
         count(verdict.keys)
     ));
     terminal::say(format_args!(
-        "   {} calls were acknowledged, {} were refused without effect, and the outcome of {} is unknown:",
+        "   {} calls were acknowledged, {} were rejected without effect, and the outcome of {} is unknown:",
         count(verdict.known),
         count(verdict.refused),
         count(verdict.unknown)
     ));
-    terminal::say("   a node was lost before it answered, so they may have been carried out or not.");
+    terminal::say("   a node failed before it replied, so they may or may not have taken effect.");
     match verdict.judgement {
         Judgement::Linearizable => {}
         Judgement::Wrong(why) => {
-            return Err(Problem::new(format!("what the clients saw is not linearizable: {why}")));
+            return Err(Problem::new(format!("the history is not linearizable: {why}")));
         }
         Judgement::Undecided => {
             return Err(Problem::new("the search for a linearization reached its limit")
@@ -103,13 +103,13 @@ async fn tour(clients: u64) -> Result<ExitCode, Problem> {
         }
     }
     terminal::say(
-        "   Everything the clients saw is linearizable: as if one machine had carried out one call at a time,",
+        "   The history is linearizable: it is as if a single server had executed one call at a time,",
     );
     terminal::say(
-        "   each at some moment between its request and its answer. No acknowledged write was lost.",
+        "   each at some moment between its request and its reply. No acknowledged write was lost.",
     );
     terminal::say(format_args!(
-        "\nThat took {}. `quorate cluster` starts a cluster that stays.",
+        "\nThat took {}. `quorate cluster` starts a cluster that keeps running.",
         span(start.elapsed())
     ));
     Ok(ExitCode::SUCCESS)
@@ -117,15 +117,13 @@ async fn tour(clients: u64) -> Result<ExitCode, Problem> {
 
 async fn kill_the_leader(stage: &mut Stage, recorder: &Recorder) -> Result<(), Problem> {
     let (leader, _) = stage.leader().await?;
-    terminal::say(format_args!("\n3. kill -9 of node {leader}, the leader. It cannot warn the others."));
+    terminal::say(format_args!("\n3. kill -9 of node {leader}, the leader. The others get no warning."));
     recorder.start_watch();
     stage.kill(leader).await?;
     stage.leader().await?;
     watch(recorder).await;
     tell_outage(recorder);
-    terminal::say(format_args!(
-        "   Node {leader} starts again from its journal and catches up with the others."
-    ));
+    terminal::say(format_args!("   Node {leader} recovers from its write-ahead log and catches up."));
     stage.start(leader).await?;
     stage.wait_until_caught_up(leader).await
 }
@@ -137,7 +135,7 @@ async fn pause_the_leader(stage: &mut Stage, recorder: &Recorder) -> Result<(), 
     }
     let (leader, _) = stage.leader().await?;
     terminal::say(format_args!(
-        "\n4. Node {leader}, the leader, is paused (SIGSTOP). The others take it for dead, and it does not notice the pause."
+        "\n4. Node {leader}, the leader, is paused (SIGSTOP). The others elect a new leader."
     ));
     recorder.start_watch();
     stage.pause(leader);
@@ -145,14 +143,14 @@ async fn pause_the_leader(stage: &mut Stage, recorder: &Recorder) -> Result<(), 
     tell_outage(recorder);
     stage.resume(leader);
     terminal::say(
-        "   It continues, and still believes that it leads. Its state is old, so it asks the others before it answers a read.",
+        "   It resumes as a stale leader, but serves no stale reads, because each read needs a quorum.",
     );
     watch(recorder).await;
     stage.wait_until_caught_up(leader).await
 }
 
 async fn kill_all(stage: &mut Stage, recorder: &Recorder) -> Result<(), Problem> {
-    terminal::say("\n5. kill -9 of all three at once, and a restart. Only what was on their disks is left.");
+    terminal::say("\n5. kill -9 of all three at once, and a restart. Only the data on disk survives.");
     recorder.start_watch();
     for id in stage.ids() {
         stage.kill(id).await?;
@@ -175,7 +173,7 @@ async fn watch(recorder: &Recorder) {
 
 fn tell_outage(recorder: &Recorder) {
     terminal::say(format_args!(
-        "   The longest time in which no client got an answer: {}.",
+        "   Longest time without a reply to any client: {}.",
         span(recorder.longest_gap())
     ));
 }

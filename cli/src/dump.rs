@@ -24,16 +24,17 @@ Examples:
   quorate dump store.quorate --client 7002           from this node
   quorate dump - | gzip > store.gz                   to standard output
 
-The file holds all keys, values and expiry times of one moment, with checksums. You can ask any node. An existing file is \
-replaced when the dump is complete, and keeps its permissions. On Unix, a new one is readable by its owner only.";
+The file is a consistent snapshot of all keys, values and expiry times, with checksums. Any node can serve \
+it. An existing file is replaced when the dump is complete, and keeps its permissions. On Unix, a new one \
+is readable by its owner only.";
 
-/// Write all keys and values to a file
+/// Back up the store to a file
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
     /// The file, or - for standard output
     file: PathBuf,
-    /// Address of a node for clients
+    /// Client address of a node
     #[arg(long, value_name = "ADDRESS", value_parser = units::reachable, default_value = "127.0.0.1:7001")]
     client: String,
     #[command(flatten)]
@@ -82,11 +83,11 @@ pub(crate) fn explain(error: &DumpError) -> Problem {
     match error {
         DumpError::Connection { .. } | DumpError::NamedConnection { .. } => problem
             .hint("is the node running at this address (--client)? An interrupted restore may have written a part of the dump"),
-        DumpError::Answer => problem.hint("is this the address of a node of quorate?"),
+        DumpError::Answer => problem.hint("is this the address of a quorate node?"),
         DumpError::NotEmpty { .. } => problem.hint("FLUSHALL empties it: `quorate client FLUSHALL`"),
         DumpError::NotADump { .. } | DumpError::Damaged { .. } => problem.hint("nothing was restored"),
         DumpError::OtherFormat { .. } => problem.hint(
-            "nothing was restored; only the output of `quorate dump` can be, unchanged: unpack it first, as in `gunzip -c FILE | quorate restore -`",
+            "nothing was restored; restore needs the unchanged output of `quorate dump`: unpack it first, as in `gunzip -c FILE | quorate restore -`",
         ),
         _ => problem,
     }

@@ -14,29 +14,28 @@ use self::show::Show;
 use crate::{problem::Problem, serve::log_to_stderr, signals::Signals, units};
 
 const EXAMPLES: &str = "\
-Three members, each line in a terminal of its own:
+Three members, each line in its own terminal:
   quorate gossip --id 1 --listen 7301
   quorate gossip --id 2 --join 7301
   quorate gossip --id 3 --join 7301 --json      one JSON object per line, for programs
 
-Each prints which members come and go and why, and what they publish and say. Type, or pipe in:
+Each prints joins, departures and failures, and the values and broadcasts of other members. Type, or pipe in:
   set KEY VALUE    publish a value under a key; quote words with spaces: set motd \"all is well\"
   unset KEY        remove the value
-  tell TEXT        send a message to all live members
-  leave            leave the group and end, like Ctrl-C
+  tell TEXT        broadcast a message to all live members
+  leave            leave the group and exit, like Ctrl-C
 
-With --join, commands wait until a member has answered. An address is 127.0.0.1:PORT or PORT. To reach other machines, listen on an \
-address of this one, and give all members the same --secret-file. Traffic is authenticated, but not encrypted. The exit code is 1 if the \
+With --join, commands wait until a member has answered. An address is 127.0.0.1:PORT or PORT. To reach other hosts, listen on a non-loopback address, and give all members the same --secret-file. Traffic is authenticated, but not encrypted. The exit code is 1 if the \
 member cannot start or another process has its id, and otherwise 0.";
 
 /// Join a SWIM group: watch members, publish values, send messages
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// Number of the member; it must be unique
-    #[arg(long, value_name = "NUMBER")]
+    /// Unique id of this member
+    #[arg(long, value_name = "ID")]
     id: u64,
-    /// Address to listen on; without it, any free port on loopback
+    /// Address to listen on [default: any free port on loopback]
     #[arg(long, value_name = "ADDRESS", value_parser = units::address, default_value = "0", hide_default_value = true)]
     listen: SocketAddr,
     /// Address at which the other members reach this one, if it differs from --listen: behind NAT, or when listening on 0.0.0.0
@@ -51,15 +50,15 @@ pub(crate) struct Options {
     /// File with another secret that is accepted but not used for sending, to rotate the secret without downtime
     #[arg(long, value_name = "FILE", requires = "secret_file")]
     accept_secret_file: Option<PathBuf>,
-    /// Interval at which each member probes another one; the same on all members. A death is detected after about 5 intervals
-    #[arg(long, value_name = "SPAN", value_parser = units::span, default_value = "1s")]
+    /// Probe interval, the same on all members. A failure is detected after about 5 intervals
+    #[arg(long, value_name = "DURATION", value_parser = units::span, default_value = "1s")]
     interval: Duration,
     /// Print one JSON object per line
     #[arg(long)]
     json: bool,
 }
 
-/// The secret of groups on loopback, which every process on this machine may join.
+/// The secret of groups on loopback, which any local process may join.
 const LOCAL_SECRET: &str = "quorate";
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
@@ -88,7 +87,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
 impl Options {
     fn config(&self) -> Result<Config, Problem> {
         if self.interval.is_zero() {
-            return Err(Problem::new("--interval needs a span above zero"));
+            return Err(Problem::new("--interval must be greater than zero"));
         }
         let (has_secret, advertises) = (self.secret_file.is_some(), self.advertise.is_some());
         listen::check(self.listen, has_secret, advertises, &listen::own_addresses()?)?;

@@ -25,7 +25,7 @@ Examples:
   quorate history stats *.edn                          counts operations and processes
   quorate history convert --to json history.edn        prints it as JSON
   quorate history convert --to edn etcd.log etcd.edn   writes it to a file
-  quorate history convert --to native --model cas-register etcd.log   also stores the kind of object
+  quorate history convert --to native --model cas-register etcd.log   also stores the model
   quorate history convert --to plume --forget-time txns.edn    for other checkers
   quorate history gen --model queue --operations 1000 --bad queue.jsonl   with one wrong result
   quorate history gen --model list-append --level snapshot-isolation --seed 7";
@@ -59,7 +59,7 @@ struct StatsOptions {
     files: Vec<PathBuf>,
 }
 
-/// Write a history in another format; refused if information would be lost
+/// Convert a history to another format; fails if information would be lost
 #[derive(Debug, Args)]
 struct ConvertOptions {
     /// Format of the history
@@ -68,19 +68,19 @@ struct ConvertOptions {
     /// Format to write
     #[arg(long, value_name = "FORMAT")]
     to: FormatName,
-    /// Kind of object; the native format stores it
+    /// Model of the object; the native format stores it
     #[arg(long, value_name = "MODEL")]
     model: Option<Model>,
     /// Initial value of the object, as EDN; the native format stores it
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     init: Option<Value>,
-    /// Keep only the order within each process; formats of sessions have no real-time order
+    /// Keep only the order within each process, for session formats, which have no real-time order
     #[arg(long)]
     forget_time: bool,
     /// The history
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Output file; without it, the result is printed
+    /// Output file [default: standard output]
     #[arg(value_name = "OUT")]
     out: Option<PathBuf>,
 }
@@ -132,12 +132,12 @@ fn convert(options: &ConvertOptions) -> Result<ExitCode, Problem> {
         recording.header.order = Order::Sessions;
     }
     let Some(to) = options.to.format() else {
-        return Err(Problem::new("--to needs a format to write, and auto is none"));
+        return Err(Problem::new("--to needs a specific format, not auto"));
     };
     let text = recording.write(to).map_err(|error| {
         Problem::new(format!("{name}: {error}")).hint(
             "native holds everything, EDN all but sessions; JSON has no keywords and no sets, the log no keys; \
-             see --forget-time for formats of sessions",
+             see --forget-time for session formats",
         )
     })?;
     put(&text, options.out.as_deref())

@@ -36,7 +36,7 @@ pub(crate) async fn ask(address: &str, pass: &Pass, patience: Duration) -> Resul
         return Err(line);
     }
     let text = reply.into_text().ok_or("it does not answer INFO")?;
-    parse(&text).ok_or_else(|| "it is not a node of quorate".to_owned())
+    parse(&text).ok_or_else(|| "it is not a quorate node".to_owned())
 }
 
 fn parse(text: &str) -> Option<NodeInfo> {

@@ -1,18 +1,6 @@
+//! The `quorate` command: a playground, a deterministic simulator, a history checker, shell tools for the
+//! primitives, and the example key-value store. `quorate --help` lists all subcommands.
 #![forbid(unsafe_code)]
-// The first definition of a link counts: these replace the relative ones of the README, which only work in the repository.
-//! [The store]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/store.md
-//! [Operators]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/operate.md
-//! [Several machines]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/machines.md
-//! [Simulator]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/sim.md
-//! [Histories]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/histories.md
-//! [Vector clocks]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/clock.md
-//! [Hash rings]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/ring.md
-//! [Failure detectors]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/phi.md
-//! [Gossip]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/gossip.md
-//! [cannot return]: https://github.com/quorate-rs/quorate/blob/main/runtime/host/docs/replaced-folders.md
-//! [The tests]: https://github.com/quorate-rs/quorate/blob/main/cli/docs/tests.md
-//!
-#![doc = include_str!("../README.md")]
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,
@@ -58,7 +46,8 @@ use crate::{
     problem::Problem,
 };
 
-/// glibc's allocator gives nothing back to the system after `FLUSHALL`, because newer blocks lie above those that are free.
+/// glibc's allocator returns no memory to the system after `FLUSHALL`, because newer blocks lie above the
+/// free ones.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,4 +1,4 @@
-//! `quorate member`: shows and changes the members of a running cluster.
+//! `quorate member`: membership changes in a running cluster.
 
 mod cluster;
 mod view;
@@ -19,16 +19,16 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate member list                        who is a member, and where
+  quorate member list                        the members and their addresses
   quorate member add 4 10.0.0.4:7101         node 4, which was started with `quorate serve --join`
-  quorate member replace 3 4 10.0.0.4:7101   node 4 takes the place of node 3, which may be lost
-  quorate member remove 4                    then stop node 4, and delete its folder
+  quorate member replace 3 4 10.0.0.4:7101   node 4 replaces node 3, which may be down
+  quorate member remove 4                    then stop node 4, and delete its data directory
 
-A new member first gets the data, and votes once it has it. Until then, another change can undo this one. The commands wait until the \
-change is complete; after Ctrl-C it goes on without them. Clients can read and write all the time. Name all nodes with --client, so that the \
-leader is among them.";
+A new member catches up as a learner, and then becomes a voter. Until then, another change can cancel this \
+one. The commands wait until the change is complete; after Ctrl-C it continues in the background. Clients \
+can read and write throughout. Name all nodes with --client, so that the leader is among them.";
 
-/// List, add, remove or replace the members of a running cluster
+/// Change the membership: list, add, remove or replace nodes
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
@@ -38,13 +38,13 @@ pub(crate) struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Show the members, and how far a change is
+    /// Show the members, and the progress of a membership change
     List(Nodes),
     /// Add a node that was started with `quorate serve --join`, or change the address of a member
     Add {
-        /// Number of the node
+        /// Node id
         id: u64,
-        /// Its address for the other nodes
+        /// Its peer address
         #[arg(value_parser = units::reachable)]
         address: String,
         #[command(flatten)]
@@ -52,18 +52,18 @@ enum Action {
     },
     /// Remove a member
     Remove {
-        /// Number of the node
+        /// Node id
         id: u64,
         #[command(flatten)]
         nodes: Nodes,
     },
-    /// Add a node and remove another one, in one change
+    /// Add a node and remove another, in one membership change
     Replace {
-        /// Number of the member that leaves
+        /// Id of the member to remove
         id: u64,
-        /// Number of the new node, which was never used before
+        /// Id of the new node; it must never have been used
         new: u64,
-        /// The address of the new node for the other nodes
+        /// Peer address of the new node
         #[arg(value_parser = units::reachable)]
         address: String,
         #[command(flatten)]
@@ -73,11 +73,11 @@ enum Action {
 
 #[derive(Debug, Args)]
 struct Nodes {
-    /// Address of a node for clients; repeat it for each node
+    /// Client address of a node; repeat it for each node
     #[arg(long = "client", value_name = "ADDRESS", value_parser = units::reachable, default_values = DEFAULT_CLIENTS)]
     clients: Vec<String>,
-    /// How long to wait for an answer
-    #[arg(long, value_name = "SPAN", default_value = "5s", value_parser = units::span)]
+    /// Timeout for a reply
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = units::span)]
     timeout: Duration,
     /// Print the members as JSON
     #[arg(long)]
@@ -95,7 +95,7 @@ impl Nodes {
 
 /// How long no node may know a leader before a change is given up.
 const BEGIN_MAX: Duration = Duration::from_secs(30);
-/// How long a new member may be silent before that is told.
+/// How long a new member may be unresponsive before that is reported.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// The pause between two looks at a change.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -125,7 +125,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     tokio::select! {
         begun = change.begin(&cluster) => begun?,
         _ = &mut pressed => {
-            terminal::remark("interrupted; `quorate member list` tells whether the change has begun");
+            terminal::remark("interrupted; `quorate member list` shows whether the change has begun");
             return Ok(ExitCode::from(interrupt::EXIT_CODE));
         }
     }
@@ -135,7 +135,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
             Ok(ExitCode::SUCCESS)
         }
         _ = &mut pressed => {
-            terminal::remark(format_args!("the change goes on without this command; `quorate member list` shows how far it is{}", change.undo()));
+            terminal::remark(format_args!("the change continues in the background; `quorate member list` shows its progress{}", change.undo()));
             Ok(ExitCode::from(interrupt::EXIT_CODE))
         }
     }
@@ -158,7 +158,8 @@ struct Change {
 }
 
 impl Change {
-    /// Asks until a node has begun the change. Asking twice does no harm, because it says who shall be a member.
+    /// Retries until a node has begun the change. The request is idempotent, because it names the desired
+    /// members.
     async fn begin(&self, cluster: &Cluster) -> Result<(), Problem> {
         let give_up_at = Instant::now() + BEGIN_MAX;
         loop {
@@ -173,14 +174,14 @@ impl Change {
             }
             if Instant::now() >= give_up_at {
                 return Err(
-                    Problem::new(why).hint("are most of the nodes running? `quorate status` shows them")
+                    Problem::new(why).hint("is a majority of the nodes running? `quorate status` shows them")
                 );
             }
             sleep(LOOK_EVERY).await;
         }
     }
 
-    /// Waits until the change is complete, and tells what it waits for.
+    /// Waits until the change is complete, and reports its progress.
     async fn complete(&self, cluster: &Cluster) -> Result<View, Problem> {
         let (mut told, mut has_begun, begun_at) = (String::new(), false, Instant::now());
         loop {
@@ -188,13 +189,13 @@ impl Change {
                 Ok(view) if view.settled && self.is_wanted(&view) => return Ok(view),
                 // A node that lags behind the leader may not know of the change yet.
                 Ok(view) if view.settled && has_begun => {
-                    return Err(Problem::new("another change has undone this one"));
+                    return Err(Problem::new("another change has reverted this one"));
                 }
                 Ok(view) => {
                     has_begun |= !view.settled;
                     view.waits_for(begun_at.elapsed() > SILENCE_MAX)
                 }
-                Err(_) => "no node that can be reached knows a leader".to_owned(),
+                Err(_) => "no reachable node knows a leader".to_owned(),
             };
             if news != told {
                 terminal::remark(&news);
@@ -209,7 +210,7 @@ impl Change {
     }
 
     fn undo(&self) -> String {
-        let undo = |id| format!("; `quorate member remove {id}` undoes it while node {id} gets the data");
+        let undo = |id| format!("; `quorate member remove {id}` cancels it while node {id} is catching up");
         self.adds.filter(|_| self.removes.is_none()).map(undo).unwrap_or_default()
     }
 }

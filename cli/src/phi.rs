@@ -20,23 +20,24 @@ use crate::{in_runtime, problem};
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate phi read beats.txt                          suspicions, and how many were wrong
+  quorate phi read beats.txt                          suspicions and false positives
   quorate phi read beats.txt --model akka --svg phi.svg   with another model, and a picture
   quorate phi read beats.txt --every 1s               φ every second
   quorate phi ping tcp:127.0.0.1:6379                 watch this address until Ctrl-C
   quorate phi answer udp:127.0.0.1:9999               a server for quorate phi ping
   quorate phi compare beats.txt                       every model on the same heartbeats
-  quorate phi make cloud --seed 7 > beats.txt         heartbeats like those of a crowded cloud
+  quorate phi make cloud --seed 7 > beats.txt         heartbeats like those of a busy cloud
 
-A file has a line for each heartbeat: its time of arrival, its number if heartbeats are numbered, and the number of the sender's \
-life if it restarts, like 12.345 17 2. A line like 15.0 down means that the sender is known to be down from then on, and 20.0 end that \
-nobody listened any longer. Text after # is a comment. φ is −log10 of the probability that a heartbeat comes even later. If the model \
-fits, a threshold of 3 is wrong once in 1000 heartbeats. The measured φ shows whether it fits.
+A file has a line for each heartbeat: its arrival time, optionally followed by its sequence number and the \
+sender's generation (restart count), as in 12.345 17 2. The line 15.0 down marks the sender as down from \
+then on, and 20.0 end ends the recording. Text after # is a comment. φ is −log10 of the probability that a \
+heartbeat arrives even later. If the model fits, a threshold of 3 gives one false positive in 1000 \
+heartbeats. The measured φ shows whether it fits.
 
 The exit code is 1 if nothing answered a ping, 3 if something cannot be read, reached or written, and otherwise 0. Errors name \
 the line.";
 
-/// Run a failure detector on heartbeats, from a file or live
+/// Run a phi accrual failure detector on recorded or live heartbeats
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {

@@ -1,4 +1,4 @@
-//! `quorate play`: distributed systems to watch and to break, in a browser on this machine.
+//! `quorate play`: serves the interactive playground to a local browser.
 
 use std::{convert::Infallible, future::ready, net::Ipv4Addr, process::ExitCode};
 
@@ -24,22 +24,22 @@ const EXAMPLES: &str = "\
 Open the address that it prints. The page runs the same code as in production, with a network, disks and a clock that you control:
   quorate play                  until Ctrl-C
   quorate play cap              begins with the scene about the CAP theorem
-  quorate play cap --print      tells the same as text
+  quorate play cap --print      prints that scene as text
   quorate play --port 8080      if the usual port is taken
 
-The address of the page holds all that you have done, so a bookmark brings it back. Only browsers on this machine can connect.";
+The page's URL records everything that you do, so you can bookmark a run. Only local browsers can connect.";
 
 /// Watch and break Raft, Paxos, gossip and more in your browser
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// The scene to begin with, such as cap, paxos, gossip or phi
+    /// Initial scene, such as cap, paxos, gossip or phi
     #[arg(value_name = "SCENE", value_parser = lesson)]
     scene: Option<&'static Lesson>,
-    /// Print what happens in the scene, instead of showing it in a browser
+    /// Print the scene as text instead of serving it
     #[arg(long, requires = "scene")]
     print: bool,
-    /// Port on loopback; 0 takes any free one
+    /// Port on loopback; 0 picks a free one
     #[arg(long, value_name = "NUMBER", default_value_t = 7500)]
     port: u16,
 }
@@ -83,7 +83,7 @@ async fn serve(stream: TcpStream, port: u16) {
 async fn answer(request: Request<Incoming>, port: u16) -> Result<Response<Full<Bytes>>, Infallible> {
     let header = |name: HeaderName| request.headers().get(name).map(|value| value.as_bytes().to_vec());
     let (status, kind, body) = if !is_own(header(HOST).as_deref(), header(ORIGIN).as_deref(), port) {
-        (StatusCode::FORBIDDEN, "text/plain", "This page is for browsers on this machine.".into())
+        (StatusCode::FORBIDDEN, "text/plain", "This page is served only to local browsers.".into())
     } else if request.uri().path() == "/" && request.method() == Method::GET {
         (StatusCode::OK, "text/html", page())
     } else if request.uri().path() == "/film" && request.method() == Method::POST {
@@ -110,8 +110,8 @@ async fn play(body: Incoming) -> Result<String, String> {
     spawn_blocking(move || film(&scene)).await.map_err(|error| error.to_string())
 }
 
-/// Whether the request is meant for this server and comes from its own page. Otherwise a page of somebody else could have the browser
-/// send it, under a name that leads to this machine.
+/// Whether the request is addressed to this server and comes from its own page. This prevents cross-site
+/// requests and DNS rebinding.
 fn is_own(host: Option<&[u8]>, origin: Option<&[u8]>, port: u16) -> bool {
     let names = [format!("127.0.0.1:{port}"), format!("localhost:{port}")];
     let is_ours = |name: &String| {

@@ -108,20 +108,20 @@ impl Layout {
         let mut layouts = (0..100).map(|nth| Self { nodes, port: first + nth * 30, data: data.to_owned() });
         layouts
             .find(|layout| layout.check_ports().is_ok())
-            .ok_or_else(|| Problem::new("no free ports were found on this machine"))
+            .ok_or_else(|| Problem::new("no free ports were found"))
     }
 }
 
 fn busy(id: u16, address: SocketAddr, what: &str, error: &io::Error) -> Problem {
     if error.kind() != io::ErrorKind::AddrInUse {
-        return Problem::new(format!("{address} cannot be listened on: {error}"));
+        return Problem::new(format!("cannot listen on {address}: {error}"));
     }
     Problem::new(format!("{address} is in use by another program; node {id} needs it for {what}")).hint(
-        "if that is a cluster, use it (`quorate status`) or stop it; else choose other ports, say with --port 8001",
+        "if that is a cluster, use it (`quorate status`) or stop it; otherwise choose other ports, for example with --port 8001",
     )
 }
 
-/// News of a node's process.
+/// An event of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum News {
     /// Clients can connect.
@@ -144,7 +144,7 @@ pub(crate) struct NodeProcess {
 }
 
 impl NodeProcess {
-    /// Starts a node, which sends its news to `news`.
+    /// Starts a node, which sends its events to `news`.
     pub(crate) fn start(
         layout: &Layout,
         id: u16,
@@ -176,7 +176,7 @@ impl NodeProcess {
         self.kill.notify_one();
     }
 
-    /// Sends SIGSTOP. Connections stay open, but silent.
+    /// Sends SIGSTOP. Connections stay open, but unresponsive.
     pub(crate) fn pause(&self) {
         platform::set_paused(self.pid, true);
     }
@@ -186,7 +186,7 @@ impl NodeProcess {
     }
 }
 
-/// Reports news until the process has ended and all of its output is read.
+/// Reports events until the process has exited and all of its output is read.
 async fn follow(mut child: Child, id: u16, news: mpsc::UnboundedSender<(u16, News)>, kill: Arc<Notify>) {
     let (said, complained) = (child.stdout.take(), child.stderr.take());
     let said = lines(said, |line| {
@@ -239,9 +239,9 @@ fn parse(line: &str) -> Option<News> {
 pub(crate) fn ending(status: ExitStatus) -> String {
     match (status.code(), platform::fatal_signal(status)) {
         (Some(0), _) => "stopped".to_owned(),
-        (Some(code), _) => format!("ended with exit code {code}"),
+        (Some(code), _) => format!("exited with code {code}"),
         (None, Some(9)) => "was killed (signal 9)".to_owned(),
-        (None, Some(signal)) => format!("was ended by signal {signal}"),
+        (None, Some(signal)) => format!("was terminated by signal {signal}"),
         (None, None) => "ended".to_owned(),
     }
 }

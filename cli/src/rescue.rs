@@ -1,4 +1,4 @@
-//! `quorate rescue`: saves what one node has left.
+//! `quorate rescue`: disaster recovery from one node's data directory.
 
 use std::{path::PathBuf, process::ExitCode};
 
@@ -13,15 +13,16 @@ use crate::{
 };
 
 const EXAMPLES: &str = "\
-Example, after two of three nodes were lost for good:
-  quorate rescue quorate-data/n1 n1.quorate          the data folder of the node that is left, and the dump
+Example, after two of three nodes were lost permanently:
+  quorate rescue quorate-data/n1 n1.quorate          the surviving node's data directory, and the dump
   quorate cluster --data new-data                    a new, empty cluster
   quorate restore n1.quorate
 
-Use this only if the majority of the nodes can never come back: otherwise start them. Stop the node first. If several nodes are left, \
-rescue all, and restore the dump of the one with the highest term, and of these the one with the most entries. That is the best \
-guess, but a node with a lower term can have acknowledged writes that it lacks, so keep all dumps. Give the new cluster \
-another name (`quorate serve --cluster-id`), so that old nodes stay out if somebody starts them: with the same name, an old node ends the new ones.
+Use this only if a majority of the nodes can never come back. Stop the node first. If several nodes \
+survive, rescue all of them, and restore the dump with the highest term and, within that term, the most \
+entries. That is only the best guess: a node with a lower term can have acknowledged writes that it lacks, \
+so keep all dumps. Give the new cluster another name (`quorate serve --cluster-id`). With the same name, \
+an old node that is started by mistake makes the new nodes stop.
 
 The data directory is only read, so its disk may be full or read-only, and the dump must go elsewhere. A torn or corrupt end of \
 the write-ahead log is left out, with a warning.";
@@ -30,7 +31,7 @@ the write-ahead log is left out, with a warning.";
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// The data folder of the node
+    /// The node's data directory
     data: PathBuf,
     /// The file for the dump, or - for standard output
     file: PathBuf,
@@ -47,7 +48,7 @@ pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
         format_args!("{keys} keys ({bytes} bytes of keys and values) are in {}", file.display()),
     );
     dump::tell(file, format_args!("the node's log ends in term {term}, after {} entries", count(entries)));
-    dump::tell(file, "writes that only the lost nodes had are missing, also acknowledged ones");
+    dump::tell(file, "writes that only the lost nodes had are missing, even if they were acknowledged");
     if let Some(dropped) = dropped_tail {
         terminal::remark(format_args!("warning: {dropped}"));
     }
@@ -60,7 +61,7 @@ fn explain(error: &RescueError) -> Problem {
         RescueError::Folder(FolderError::Locked { .. }) => Problem::new(error).hint("stop the node first"),
         RescueError::OutputInData { .. } => Problem::new(error).hint("write the dump to another directory"),
         RescueError::NoNode => Problem::new(error)
-            .hint("`quorate cluster` keeps those of its nodes in quorate-data/n1 and so on"),
+            .hint("`quorate cluster` keeps its data directories in quorate-data/n1 and so on"),
         _ => Problem::new(error),
     }
 }

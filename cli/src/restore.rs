@@ -23,13 +23,13 @@ Examples:
 
 The whole file is checked before anything is written. The store must be empty; FLUSHALL empties it.";
 
-/// Load a dump into an empty store
+/// Restore a backup into an empty store
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
     /// File from `quorate dump`, or - for standard input
     file: PathBuf,
-    /// Address of a node for clients
+    /// Client address of a node
     #[arg(long, value_name = "ADDRESS", value_parser = units::reachable, default_value = "127.0.0.1:7001")]
     client: String,
     #[command(flatten)]

@@ -45,7 +45,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     notify("STOPPING=1");
     tokio::select! {
         stopped = node.stop() => stopped.map_err(|error| explain::end(&error))?,
-        () = signals.again() => return Err(Problem::new("asked a second time: stopped without draining")),
+        () = signals.again() => return Err(Problem::new("second signal: stopped without draining")),
     }
     terminal::say(format_args!("stopped node={}", options.id));
     Ok(ExitCode::SUCCESS)
@@ -118,7 +118,8 @@ fn stdin_closes() -> oneshot::Receiver<()> {
     told
 }
 
-/// Logs to standard error. From now on, no output waits for its reader, because the process has to answer others in time.
+/// Logs to standard error. From now on, output never blocks, because the process must respond to peers in
+/// time.
 pub(crate) fn log_to_stderr(filter: &str) -> Result<(), Problem> {
     let errors = terminal::detach();
     let mut log = tracing_subscriber::fmt::layer().with_writer(move || errors);

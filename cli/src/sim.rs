@@ -1,5 +1,5 @@
-//! `quorate sim`: simulates machines with lost messages, crashes and wrong clocks, and checks their invariants after every
-//! step.
+//! `quorate sim`: deterministic simulation with message loss, crashes and clock faults. Invariants are
+//! checked after every step.
 
 mod explore;
 mod export;
@@ -17,37 +17,38 @@ use self::mix::Mix;
 use crate::problem::Problem;
 
 const EXAMPLES: &str = "\
-Each seed is a plan: the number of nodes, the faults and the clients' commands. A plan determines its run completely. Each runs \
-twice, and both runs must be equal. The invariants of the machine are checked after every step. When the faults are over, the cluster must \
-recover. The first plan that fails is shrunk, printed and saved, with the command that replays it.
+Each seed generates a plan, or fault schedule: the number of nodes, the injected faults and the clients' \
+commands. Each plan runs twice, to check that it is deterministic. Invariants are checked after every \
+step, and the cluster must recover once the faults stop. The first failing plan is shrunk, printed and \
+saved, with the command that replays it.
 
 Exit codes: 0 no invariant was violated, 1 one was violated, 130 interrupted (the coverage so far is printed).
 
 Examples:
   quorate sim raft                                        a thousand simulated clusters
   quorate sim raft --seeds 100000 --nodes 5               a long test of clusters of five
-  quorate sim kv --mix swizzle --json                     one generator of plans, and JSON
+  quorate sim kv --mix swizzle --json                     one plan generator, with JSON output
   quorate sim raft --plan raft-17.plan --html run.html    replays a plan, and draws the run
   quorate sim raft --explore 'nodes 3, wakes 2, crashes 1'
-                                                          every order of events in a small world";
+                                                          every order of events within a small scope";
 
-/// Simulate Raft, Paxos or the store under crashes and partitions
+/// Test Raft, Paxos or the store by deterministic simulation
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// The replicated log of Raft or of Paxos, or whole nodes of the store
+    /// What to simulate: the Raft log, the Paxos log, or whole nodes of the store
     #[arg(value_enum)]
     machine: Name,
-    /// Number of plans
+    /// Number of plans (fault schedules) to run
     #[arg(long, value_name = "COUNT", default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
     /// The first seed
     #[arg(long, value_name = "SEED", default_value_t = 0)]
     first: u64,
-    /// Generator of plans: that of the machine's own tests, the simulator's mix, or one part of it
+    /// Plan generator: the default for this protocol, a mix of all, or a single one
     #[arg(long, value_enum, default_value_t = Mix::Default)]
     mix: Mix,
-    /// Number of nodes; without it, each plan chooses
+    /// Number of nodes [default: chosen by each plan]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=9))]
     nodes: Option<u8>,
     /// Number of threads
@@ -56,8 +57,8 @@ pub(crate) struct Options {
     /// Run the plan in this file instead
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "first", "mix", "nodes"])]
     plan: Option<PathBuf>,
-    /// Number of runs for shrinking a plan that fails; 0 does not shrink it. By default, generated plans are shrunk in
-    /// 2,000 runs, and a plan from a file is not
+    /// Maximum number of runs for shrinking a failing plan; 0 disables shrinking [default: 2000 for generated
+    /// plans, 0 for --plan]
     #[arg(long, value_name = "RUNS", num_args = 0..=1, default_missing_value = "2000")]
     shrink: Option<u64>,
     /// Draw the run that failed, or the first one, as an HTML page
@@ -67,7 +68,7 @@ pub(crate) struct Options {
     /// vector clocks as .log for `ShiViz`
     #[arg(long, value_name = "FILE")]
     export: Option<PathBuf>,
-    /// Explore every order of events in a small world of this scope instead
+    /// Instead, exhaustively explore every order of events within this scope (model checking)
     #[arg(long, value_name = "SCOPE", conflicts_with_all = ["seeds", "first", "mix", "nodes", "plan", "html", "export", "shrink"])]
     explore: Option<Scope>,
     /// Print a summary in JSON

@@ -21,18 +21,18 @@ Examples:
   quorate status --client 8001 --client 8002         these nodes
   quorate status --json                              for programs
 
-committed: the last log entry that cannot be lost any more. applied: the last entry that this node's store includes. log: \
-the number of entries that this node keeps in memory. The exit code is 1 if a node does not answer, or knows no leader.";
+committed is the node's commit index, applied its applied index, and log the number of entries that it \
+keeps in memory. The exit code is 1 if a node does not respond, or knows no leader.";
 
 /// Show each node's role, term, leader, log and uptime
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// Address of a node for clients; repeat it for each node
+    /// Client address of a node; repeat it for each node
     #[arg(long = "client", value_name = "ADDRESS", value_parser = units::reachable, default_values = DEFAULT_CLIENTS)]
     clients: Vec<String>,
-    /// How long to wait for an answer
-    #[arg(long, value_name = "SPAN", default_value = "2s", value_parser = units::span)]
+    /// Timeout for a reply
+    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = units::span)]
     timeout: Duration,
     /// Print JSON
     #[arg(long)]
@@ -92,11 +92,10 @@ async fn leaderless(answers: &[&NodeInfo], cluster: &Cluster) -> Problem {
     let answered: BTreeSet<u64> = answers.iter().map(|info| info.node).collect();
     match cluster.look().await.map(|view| view.without(&answered)) {
         Ok(missing) if !missing.is_empty() => problem
-            .also(format_args!("; no answer from {}", missing.join(", ")))
-            .hint("a leader needs most of the members; --client asks further ones"),
-        _ => {
-            problem.hint("an election takes about a second; if this lasts, the nodes do not reach each other")
-        }
+            .also(format_args!("; no response from {}", missing.join(", ")))
+            .hint("an election needs a majority of the members; add --client to query more nodes"),
+        _ => problem
+            .hint("an election takes about a second; if this persists, the nodes cannot reach each other"),
     }
 }
 

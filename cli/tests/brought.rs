@@ -50,7 +50,7 @@ fn a_history_without_operations_is_unknown_and_an_empty_file_an_error() {
     let nemesis = "{:process :nemesis, :type :info, :f :kill, :value nil}\n";
     let (verdict, code, told) = folder.check("nemesis.edn", nemesis, &["--model", "register"]);
     assert_eq!((verdict.as_str(), code), ("unknown", Some(2)));
-    assert!(told.contains("nemesis.edn: there are no operations to judge"), "{told}");
+    assert!(told.contains("nemesis.edn: there are no operations to check"), "{told}");
     assert_eq!(folder.check("empty.edn", "", &["--model", "register"]).1, Some(3));
 }
 

@@ -35,12 +35,15 @@ fn certificates_do_not_outlive_their_authority() {
     let (done, said) = certify("30");
     assert!(done && !said.contains("is new") && read("ca.crt") == old, "{said}");
     let (done, said) = certify("90");
-    assert!(done && said.contains("ca.crt  is new, because the old one ends too early"), "{said}");
+    assert!(done && said.contains("ca.crt  was renewed, because it would have expired too early"), "{said}");
     assert!(authority.end_of(&read("ca.crt")).unwrap() > now + 90 * DAY);
     assert_eq!((read("node-1/ca.crt"), read("ca.key")), (read("ca.crt"), key));
 
     // Another authority's certificate in the same file would be lost.
     fs::write(file("ca.crt"), old.repeat(2)).unwrap();
     let (done, said) = certify("90");
-    assert!(!done && said.contains("the first certificate would end before those of the nodes"), "{said}");
+    assert!(
+        !done && said.contains("the first certificate would expire before the node certificates"),
+        "{said}"
+    );
 }

@@ -79,13 +79,9 @@ fn a_violation_is_explained() {
     for model in ["cas-register", "register"] {
         let told = check(&["--model", model, "--explain", &bad]);
         let text = stdout(&told);
-        for part in [
-            "line 7",
-            "process 1",
-            "`read nil`",
-            "invoked in line 6",
-            "  1; still to come: `write 2` (line 5)",
-        ] {
+        for part in
+            ["line 7", "process 1", "`read nil`", "invoked in line 6", "  1; still open: `write 2` (line 5)"]
+        {
             assert!(text.contains(part), "{part} is not in {text}");
         }
     }
@@ -281,7 +277,7 @@ fn transactions_are_judged_by_level() {
     for (arguments, why) in [
         (
             ["--model", "rw-register", "--level", "cursor-stability", &sessions],
-            "not judged for cursor-stability",
+            "cannot be checked for cursor-stability",
         ),
         (["--model", "register", "--level", "causal", &sessions], "are for transactions"),
         (["--model", "list-append", "--level", "nonsense", &skew], "it must be one of"),

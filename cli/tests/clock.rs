@@ -31,13 +31,13 @@ fn clocks_are_compared_and_the_difference_is_told() {
     };
     assert_eq!(
         told("{a:3, b:1}", r#"{"a": 2, "b": 1, "c": 4}"#),
-        "concurrent: each has seen what the other has not, so neither can have led to the other\n  \
+        "concurrent: each has seen events that the other has not, so neither happened before the other\n  \
          the first has seen event 3 of a, and the second only the first 2\n  \
          the second has seen events 1 to 4 of c, and the first none\n"
     );
     assert_eq!(
         told("a:1 b:2", "a=1,b=4"),
-        "before: whatever the first has seen, the second has seen, and more\n  \
+        "before: the second has seen all events of the first, and more\n  \
          the second has seen events 3 to 4 of b, and the first only the first 2\n"
     );
     assert!(told("{a:1}", "{}").starts_with("after: "));
@@ -58,7 +58,7 @@ fn a_clock_that_cannot_be_read_is_told_with_its_column() {
     let told = output(&["clock", "compare", "{a:1}", "{a:1, b:x}"]);
     assert_eq!((told.status.code(), stdout(&told)), (Some(3), String::new()));
     assert!(stderr(&told).starts_with("error: the second clock: column 9: "), "{}", stderr(&told));
-    assert!(stderr(&told).contains("hint: a clock is like {a:1, b:2}"), "{}", stderr(&told));
+    assert!(stderr(&told).contains("hint: write a clock as {a:1, b:2}"), "{}", stderr(&told));
 }
 
 /// An export of the simulator keeps the rules of vector clocks.
@@ -139,7 +139,7 @@ fn a_picture_holds_every_event_and_message() {
     assert_eq!(stdout(&drawn).matches("<circle").count(), 1);
     let drawn = output(&["clock", "draw", "--execution", "3", &two]);
     assert_eq!(drawn.status.code(), Some(3));
-    assert!(stderr(&drawn).contains("it has no execution 3"), "{}", stderr(&drawn));
+    assert!(stderr(&drawn).contains("there is no execution 3"), "{}", stderr(&drawn));
 }
 
 /// The picture is a valid XML file, even if names and texts contain markup.

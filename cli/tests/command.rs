@@ -95,7 +95,7 @@ fn status_fails_without_a_leader_and_names_the_missing_nodes() {
         (status.status.code() == Some(1)).then_some(status)
     });
     let said = stderr(&failed);
-    assert!(said.contains("no leader is known to node 1; no answer from node 2 (127.0.0.1:"), "{said}");
+    assert!(said.contains("no leader is known to node 1; no response from node 2 (127.0.0.1:"), "{said}");
     let told: serde_json::Value = serde_json::from_slice(&failed.stdout).unwrap();
     assert!(told[0]["node"] == 1 && told[0]["leader"].is_null(), "{told}");
 }
@@ -165,7 +165,7 @@ pub(crate) fn cluster(folder: &std::path::Path, port: u16) -> Running {
     let (data, port) = (folder.join("data"), port.to_string());
     let command = quorate(&["cluster", "--port", &port, "--data", data.to_str().unwrap()]);
     let running = Running::start(command);
-    running.wait_until_it_says("leads in term");
+    running.wait_until_it_says("is the leader in term");
     running
 }
 

@@ -46,7 +46,7 @@ fn what_one_node_has_left_is_rescued_into_a_new_cluster() {
     assert!(output(&["restore", file, "--client", &new.address(1)]).status.success());
     assert_eq!(new.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
     let nobody = output(&["rescue", nodes.folder.path().join("n9").to_str().unwrap(), file]);
-    assert!(stderr(&nobody).contains("not the data folder of a node"), "{}", stderr(&nobody));
+    assert!(stderr(&nobody).contains("not the data directory of a node"), "{}", stderr(&nobody));
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_file_of_another_format_is_named_and_not_called_corrupt() {
         (b"\x28\xb5\x2f\xfd", "compressed with zstd"),
         (b"REDIS0010\xfa", "an RDB file"),
         (b"*2\r\n$6\r\nSELECT\r\n", "an append-only file"),
-        (b"SET a 1\n", "not a whole dump"),
+        (b"SET a 1\n", "not a complete quorate dump"),
     ] {
         fs::write(&file, [start, &[b'x'; 100]].concat()).unwrap();
         // The file is checked before a connection is made.

@@ -70,7 +70,10 @@ fn keys_on_standard_input_are_the_same_in_each_encoding() {
         assert_eq!(stdout(&with_input(&place, &keys)), expected, "{bytes:?}");
     }
     fs::write(&keys, "a\nb \n\n").unwrap();
-    assert_eq!(stderr(&with_input(&place, &keys)), "warning: line 2 is the key \"b \": white space counts\n");
+    assert_eq!(
+        stderr(&with_input(&place, &keys)),
+        "warning: line 2 is the key \"b \": white space is part of a key\n"
+    );
 }
 
 #[test]

@@ -59,7 +59,7 @@ fn reasons_and_a_timeline_are_told() {
     println!("{text}");
     assert_eq!(told.status.code(), Some(1));
     for part in [
-        "  1; still to come: `write 2` (line 7)",
+        "  1; still open: `write 2` (line 7)",
         "`read` cannot return 7: the register holds 1",
         "`write 2` leads to 2",
         "`read` cannot return 7: the register holds 2",

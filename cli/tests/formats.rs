@@ -49,8 +49,8 @@ fn a_native_file_says_what_it_is() {
     let silent = folder.write("silent.jsonl", REGISTER.replace(", \"model\": \"cas-register\"", ""));
     assert_eq!(check(&[&strange, &silent, &good]), (format!("{good}\ttrue\n"), Some(3)));
     let why = stderr(&output(&["check", &strange, &silent]));
-    assert!(why.contains("a history of teapot, which is no model"), "{why}");
-    assert!(why.contains("silent.jsonl: it does not say what it is a history of"), "{why}");
+    assert!(why.contains("the file names the unknown model teapot"), "{why}");
+    assert!(why.contains("silent.jsonl: the file does not name its model"), "{why}");
     let unfit = folder.write("unfit.jsonl", REGISTER.replace("cas-register", "queue"));
     let why = stderr(&output(&["check", &unfit]));
     assert!(why.contains("unfit.jsonl: --init 0 does not fit the model"), "{why}");
@@ -192,7 +192,7 @@ fn sessions_are_judged_by_versions() {
     let bad = folder.write("bad.edn", op(0, "write", "1") + &op(0, "read", "[]"));
     let twice = folder.write("twice.edn", op(0, "write", "1") + &op(1, "write", "1"));
     let told = format!(
-        "{good}\ttrue\n{bad}\tfalse\n  not read your writes: line 3 does not cover line 1, although line 1 asks for it\n"
+        "{good}\ttrue\n{bad}\tfalse\n  not read your writes: line 3 does not cover line 1, although line 1 requires it\n"
     );
     assert_eq!(check(&["--model", "versioned-sessions", "--explain", &good, &bad, &twice]), (told, Some(3)));
     let why = stderr(&output(&["check", "--model", "versioned-sessions", &twice]));

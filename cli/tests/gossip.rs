@@ -140,7 +140,7 @@ fn a_member_that_cannot_start_says_why() {
         (&["--listen", &first.address][..], "cannot listen on 127.0.0.1:"),
         (&["--secret-file", "/nowhere/secret"], &format!("/nowhere/secret: {NOT_FOUND}")),
         (&["--secret-file", empty.path().to_str().unwrap()], "the group's secret is empty"),
-        (&["--interval", "0ms"], "--interval needs a span above zero"),
+        (&["--interval", "0ms"], "--interval must be greater than zero"),
     ] {
         let told = output(&[&["gossip", "--id", "2"], arguments].concat());
         assert_eq!(told.status.code(), Some(1), "{arguments:?}");

@@ -32,7 +32,7 @@ fn what_a_history_holds_is_counted() {
   operations   4: 1 returned, 1 failed, 2 pending
                1 cas, 2 read, 1 write
   processes    3
-  at once      2, with pending ones 3
+  concurrent   2, or 3 with pending operations
 "
     );
     assert_eq!(stdout(&told), expected);
@@ -45,7 +45,7 @@ fn what_a_history_holds_is_counted() {
     let told = output(&["history", "stats", &twice, &file]);
     assert_eq!((told.status.code(), stdout(&told)), (Some(3), expected));
     assert!(
-        stderr(&told).contains("twice.edn: line 7: its process has an operation open"),
+        stderr(&told).contains("twice.edn: line 7: this process already has an open operation"),
         "{}",
         stderr(&told)
     );

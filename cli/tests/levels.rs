@@ -121,7 +121,7 @@ fn sessions_know_no_real_time() {
     let sessions = files.write("sessions.txt", "w 0 1\n=====\nr 0 1\n");
     assert_eq!(check(&["--weakest", &sessions]), (format!("{sessions}\tserializable\n"), Some(0)));
     let refused = output(&["check", "--model", "rw-register", "--level", "strict-serializable", &sessions]);
-    assert!(stderr(&refused).contains("who ended before whom is not known"), "{}", stderr(&refused));
+    assert!(stderr(&refused).contains("needs a real-time order"), "{}", stderr(&refused));
     assert_eq!((stdout(&refused), refused.status.code()), (String::new(), Some(3)));
     let torn = files.write("torn.txt", "w 0 1\nw 0 2\n=====\nr 0 1\n");
     assert_eq!(check(&["--weakest", &torn]), (format!("{torn}\tnone\n"), Some(1)));
@@ -134,7 +134,10 @@ fn all_levels_are_of_registers_alone() {
     for (arguments, why) in [
         (["--model", "queue", "--weakest", &skew], "--weakest is for registers"),
         (["--model", "rw-register", "--level=causal", "--weakest"], "cannot be used with"),
-        (["--model", "rw-register", "--level=repeatable-read", &skew], "not judged for repeatable-read"),
+        (
+            ["--model", "rw-register", "--level=repeatable-read", &skew],
+            "cannot be checked for repeatable-read",
+        ),
     ] {
         let mut all = vec!["check"];
         all.extend(arguments);

@@ -179,7 +179,7 @@ fn machines_serve_clients_over_tls_while_one_of_them_is_cut_off() {
         assert!(!output.status.success(), "{arguments}");
         stdout(&output) + &stderr(&output)
     };
-    assert!(refused("GET greeting").contains("the node wants TLS; --authority FILE connects with it"));
+    assert!(refused("GET greeting").contains("the node requires TLS; use --authority FILE"));
     let unknown = refused("--authority certificates/ca.crt GET greeting");
     assert!(unknown.starts_with("NOAUTH Authentication required."), "{unknown}");
 

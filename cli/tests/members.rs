@@ -269,19 +269,19 @@ fn a_member_is_added_and_removed() {
     assert!(removed.status.success(), "{}", stderr(&removed));
     assert_eq!(stdout(&removed).lines().count(), 4);
     // Both sides say why they do not talk any more.
-    cluster.said(4, "this node is being removed from the cluster: when that is complete, stop it and delete its data folder");
-    cluster.said(4, "refused: the connecting node is no member");
+    cluster.said(4, "this node is being removed from the cluster: when that is complete, stop it and delete its data directory");
+    cluster.said(4, "refused: the connecting node is not a member");
     eventually("a member that has refused the removed one", || {
         cluster
             .running
             .values()
-            .any(|node| node.said().contains("refused n4: the connecting node is no member"))
+            .any(|node| node.said().contains("refused n4: the connecting node is not a member"))
             .then_some(())
     });
     cluster.stop(4);
 
     for (words, why) in [
-        ("remove 9", "node 9 is no member; the members are 1, 2, 3"),
+        ("remove 9", "node 9 is not a member; the members are 1, 2, 3"),
         ("add 5 192.0.2.1:7105", "192.0.2.1:7105 is not a loopback address"),
         ("replace 3 3 7105", "the new node needs another id"),
     ] {
@@ -303,7 +303,7 @@ fn a_change_goes_on_after_ctrl_c() {
     adding.wait_until_it_says("node 2 does not answer");
     adding.signal(crate::common::Signal::INT);
     assert_eq!(adding.wait().code(), Some(130));
-    assert!(adding.said().contains("`quorate member remove 2` undoes it"), "{}", adding.said());
+    assert!(adding.said().contains("`quorate member remove 2` cancels it"), "{}", adding.said());
     assert!(stdout(&cluster.member("list")).contains("joining"));
     let undone = cluster.member("remove 2");
     assert!(undone.status.success(), "{}", stderr(&undone));
@@ -333,10 +333,10 @@ fn the_last_node_begins_a_cluster_of_its_own() {
     }
     // These two are a majority. The first one still counts as a member.
     cluster.run(2, &[1, 2, 4], false);
-    cluster.said(2, "refused: the connecting node is no member");
+    cluster.said(2, "refused: the connecting node is not a member");
     cluster.use_clients(&[1]);
     let mixed = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
     let mixed = quorate(&mixed.iter().map(String::as_str).collect::<Vec<_>>());
     let _mixed = Running::start(mixed);
-    cluster.said(2, "refusing all messages of a peer that belongs to another cluster");
+    cluster.said(2, "rejecting all messages of a peer that belongs to another cluster");
 }

@@ -70,7 +70,9 @@ fn crossings_are_told_to_the_instant_and_the_account_is_kept() {
     fs::write(&file, regular().replace("100.5 down", "")).unwrap();
     let told = said(&["read", "--quiet", "--model", "timeout", file.to_str().unwrap()]);
     assert!(
-        told.ends_with("it is silent now, which counts as a mistake: nothing says that it is down\n"),
+        told.ends_with(
+            "the last suspicion counts as a false positive, because the sender is not marked as down\n"
+        ),
         "{told}"
     );
 }
@@ -98,7 +100,7 @@ fn phi_is_told_over_time() {
     let told = stdout(&piped.wait_with_output().unwrap());
     let phis: Vec<_> = told.lines().filter_map(|line| line.trim().split_once("  φ ")).collect();
     assert_eq!(phis, [("10.500", "0.500"), ("11.000", "1.000"), ("11.500", "0.500"), ("12.000", "1.000")]);
-    assert!(!told.contains("it is silent now"), "{told}");
+    assert!(!told.contains("the last suspicion counts"), "{told}");
 }
 
 #[test]
@@ -189,11 +191,11 @@ fn mistakes_are_told_with_their_place() {
     for (text, what) in [
         (
             "1\n2\nsoon\n",
-            "line 3: \"soon\" is no time; it is a number like 12.345\nhint: a line has the time",
+            "line 3: \"soon\" is not a time; write a number like 12.345\nhint: a line has a heartbeat",
         ),
-        ("", "there is no heartbeat"),
-        ("# nothing\n", "there is no heartbeat"),
-        ("1 2 3 4\n", "line 1: there is something after the end: \"4\""),
+        ("", "there are no heartbeats"),
+        ("# nothing\n", "there are no heartbeats"),
+        ("1 2 3 4\n", "line 1: unexpected text after the end: \"4\""),
         ("1700000000000\n", "if it is in milliseconds, use --unit ms"),
     ] {
         fs::write(file, text).unwrap();
@@ -206,9 +208,9 @@ fn mistakes_are_told_with_their_place() {
         (&["read", file, "--window", "0"][..], "a window must have 1 to 4096 samples"),
         (&["read", file, "--min-deviation", "0ms"], "the minimum deviation must be above zero"),
         (&["read", file, "--interval", "0ms"], "the first interval must be above zero"),
-        (&["read", file, "--every", "0ms"], "--every needs a span above zero"),
+        (&["read", file, "--every", "0ms"], "--every must be greater than zero"),
         (&["read", "/nowhere/beats"], &format!("/nowhere/beats: {NOT_FOUND}")),
-        (&["ping", "udp:127.0.0.1:0", "--interval", "0ms"], "above zero"),
+        (&["ping", "udp:127.0.0.1:0", "--interval", "0ms"], "must be greater than zero"),
     ] {
         let told = output(&[&["phi"], arguments].concat());
         assert_eq!(told.status.code(), Some(3), "{arguments:?}: {}", stderr(&told));

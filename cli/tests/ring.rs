@@ -68,7 +68,7 @@ fn copies_keep_out_of_each_other_s_domains_and_it_is_said_if_they_are_too_few() 
     }
     let short = output(&["ring", "place", &list, "user:1", "--copies", "3", "--strict", "0"]);
     assert_eq!(short.status.code(), Some(1));
-    assert!(stderr(&short).contains("copies are missing of 1 of the keys"), "{}", stderr(&short));
+    assert!(stderr(&short).contains("replicas are missing for 1 of the keys"), "{}", stderr(&short));
 
     let whole = json(&["place", &list, "user:1", "--copies", "3", "--positional"]);
     let down = whole["nodes"][1].as_str().unwrap();
@@ -96,7 +96,10 @@ fn a_plan_tells_what_moves_and_in_which_waves() {
     );
 
     let told = said(&["plan", &before, &after, "--by", "slots", "--slots", "4", "--moves"]);
-    assert!(told.contains("slots: 25.00 % of all copies move; 25.00 % have to"), "{told}");
+    assert!(
+        told.contains("slots: 25.00 % of all replicas move; the minimum for a perfect balance is 25.00 %"),
+        "{told}"
+    );
     assert!(told.contains("wave 1\n  copy slot "), "{told}");
     let rest = said(&["plan", &before, &after, "--by", "mod-n", "--keys", "10000"]);
     assert!(rest.contains("of 10,000 keys move; 25.00 % have to"), "{rest}");

@@ -187,7 +187,7 @@ fn a_node_that_is_not_a_member_is_told_so() {
         &own,
     ]);
     let stranger = Running::start(command);
-    stranger.wait_until_it_says("refused: the connecting node is no member: add it");
+    stranger.wait_until_it_says("refused: the connecting node is not a member: add it");
 }
 
 #[test]
@@ -275,7 +275,7 @@ fn a_file_in_place_of_the_folder_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("file");
     fs::write(&file, "").unwrap();
-    assert_explains(&refused(file.to_str().unwrap(), free_ports(1), &[]), "is not a folder", "--data");
+    assert_explains(&refused(file.to_str().unwrap(), free_ports(1), &[]), "is not a directory", "--data");
     let below = file.join("n1");
     assert_explains(&refused(below.to_str().unwrap(), free_ports(1), &[]), "cannot be used", "--data");
 }
@@ -292,7 +292,7 @@ fn a_damaged_journal_is_named_with_the_offset() {
     bytes[middle] ^= 0x40;
     fs::write(&path, &bytes).unwrap();
     let output = refused(&data, free_ports(1), &[]);
-    assert_explains(&output, "journal-", "must not go on");
+    assert_explains(&output, "journal-", "must not continue");
     assert!(stderr(&output).contains("byte"), "{}", stderr(&output));
     assert_eq!(fs::read(&path).unwrap(), bytes);
 }
@@ -309,7 +309,7 @@ fn wrong_arguments_are_explained() {
     assert!(stderr(&address).contains("write an address as 127.0.0.1:7001"), "{}", stderr(&address));
 
     let missing = output(&["serve", "--id", "4", "--data", "x", "--client", "7001", "--peer", "1=7101"]);
-    assert_explains(&missing, "where node 4 itself listens", "--peer 4=");
+    assert_explains(&missing, "the address of node 4 itself", "--peer 4=");
 
     let limits = ["--command-bytes-max", "8M"];
     let data = tempfile::tempdir().unwrap();

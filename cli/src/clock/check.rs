@@ -11,13 +11,14 @@ use serde::Serialize;
 use super::open;
 use crate::{problem::Problem, terminal};
 
-/// Check whether the clocks of a log are possible: hosts count their events one by one, and clocks include all causes
+/// Check that a log's vector clocks are valid: each host counts its events without gaps, and each clock
+/// includes all causes
 #[derive(Debug, Args)]
 pub(super) struct Options {
     /// Print one JSON object per file
     #[arg(long)]
     json: bool,
-    /// Logs for ShiViz
+    /// Logs in the ShiViz format
     #[arg(required = true, value_name = "LOG")]
     logs: Vec<PathBuf>,
 }

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::{problem::Problem, terminal};
 
-/// Tell how two vector clocks are related, and which entries decide
+/// Show the causal relation between two vector clocks, and the entries that decide it
 #[derive(Debug, Args)]
 pub(super) struct Options {
     /// Print a JSON object
@@ -15,7 +15,7 @@ pub(super) struct Options {
     /// A clock, like {a:1, b:2}
     #[arg(value_name = "LEFT", allow_hyphen_values = true)]
     left: String,
-    /// Another one
+    /// The clock to compare it with
     #[arg(value_name = "RIGHT", allow_hyphen_values = true)]
     right: String,
 }
@@ -52,7 +52,7 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
 fn read(which: &str, text: &str) -> Result<VClock<String>, Problem> {
     text.parse().map_err(|error| {
         Problem::new(format!("the {which} clock: {error}: {text:?}"))
-            .hint("a clock is like {a:1, b:2}, {\"a\": 1, \"b\": 2}, a:1 b:2, or {} if it has seen nothing")
+            .hint("write a clock as {a:1, b:2}, {\"a\": 1, \"b\": 2}, a:1 b:2, or {} if it is empty")
     })
 }
 
@@ -62,10 +62,10 @@ impl Compared<'_> {
         let Self { relation, left, right, left_lacks, right_lacks } = self;
         let meaning = match relation {
             Causality::Equal => "they have seen the same events",
-            Causality::Before => "whatever the first has seen, the second has seen, and more",
-            Causality::After => "whatever the second has seen, the first has seen, and more",
+            Causality::Before => "the second has seen all events of the first, and more",
+            Causality::After => "the first has seen all events of the second, and more",
             Causality::Concurrent => {
-                "each has seen what the other has not, so neither can have led to the other"
+                "each has seen events that the other has not, so neither happened before the other"
             }
         };
         let mut lines = vec![format!("{relation}: {meaning}")];

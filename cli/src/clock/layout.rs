@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_vclock::shiviz::{Broken, Event, Execution, Message};
 
-/// The most events in a picture. Nobody reads more.
+/// The maximum number of events in a diagram.
 const EVENTS_MAX: usize = 5_000;
 
 /// Each host has a column. Each event has a row below all of its causes.

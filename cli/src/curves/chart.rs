@@ -24,12 +24,12 @@ fn draw_into<'a>(all: &[Measured], svg: &'a mut String) -> Result<(), Box<dyn Er
     paper.fill(&WHITE)?;
     let (above, below) = paper.split_vertically(480);
     let times: [Curve; 3] = [
-        ("all have a new value", |it| it.news.as_secs_f64()),
-        ("one has noticed a death", |it| it.first.as_secs_f64()),
-        ("all have noticed it", |it| it.all.as_secs_f64()),
+        ("all have an update", |it| it.news.as_secs_f64()),
+        ("one has detected a crash", |it| it.first.as_secs_f64()),
+        ("all have detected it", |it| it.all.as_secs_f64()),
     ];
     draw_chart(&above, all, "seconds until …", &times)?;
-    draw_chart(&below, all, "bytes that a member sends in a second", &[("bytes", |it| it.bytes)])?;
+    draw_chart(&below, all, "bytes sent per member and second", &[("bytes", |it| it.bytes)])?;
     paper.present()?;
     Ok(())
 }

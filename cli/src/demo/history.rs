@@ -164,7 +164,7 @@ impl Known {
 
     fn end(&mut self, OpenCall { process, op }: OpenCall, reply: &Reply) {
         match reply {
-            // The call stays open for ever, so its process is not used again.
+            // The call stays open forever, so its process is not used again.
             Reply::Error(text) if text.starts_with("UNKNOWN") => noted(&self.history.info(process)),
             Reply::Error(_) => {
                 noted(&self.history.fail(process));

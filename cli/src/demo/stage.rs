@@ -35,7 +35,7 @@ impl Stage {
             stage.start(id).await?;
         }
         let (leader, term) = stage.leader().await?;
-        crate::terminal::say(format_args!("   Node {leader} leads in term {term}."));
+        crate::terminal::say(format_args!("   Node {leader} is the leader in term {term}."));
         Ok(stage)
     }
 
@@ -86,7 +86,7 @@ impl Stage {
             }
         }
         let why = complaint.unwrap_or_else(|| "it gave no reason".to_owned());
-        Err(Problem::new(format!("node {id} did not do what the tour needs ({why})")))
+        Err(Problem::new(format!("node {id} failed during the demo ({why})")))
     }
 
     /// Waits for a leader that a majority follows. Returns it with its term.

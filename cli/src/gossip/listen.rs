@@ -1,4 +1,4 @@
-//! Decides where a member may listen, so that nobody opens a port to other machines by mistake.
+//! Decides where a member may listen, so that no port is exposed to other hosts by mistake.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -22,13 +22,13 @@ pub(super) fn check(
         return Ok(());
     }
     if ip.is_unspecified() && !advertises {
-        return Err(Problem::new(format!("{ip} means every address of this machine, and others need one"))
-            .hint(
-                "name the address at which the other members reach this machine, in --listen or --advertise",
-            ));
+        return Err(Problem::new(format!(
+            "{ip} means every address of this host, but other members need a specific one"
+        ))
+        .hint("name the address at which the other members reach this host, in --listen or --advertise"));
     }
     if !ip.is_unspecified() && !own.contains(&ip) {
-        return Err(Problem::new(format!("{ip} is not an address of this machine")));
+        return Err(Problem::new(format!("{ip} is not an address of this host")));
     }
     if !has_secret {
         return Err(Problem::new(format!("anyone who can reach {ip} could join the group"))
@@ -41,7 +41,7 @@ pub(super) fn check(
 pub(super) fn check_reach(listen: SocketAddr, join: &[SocketAddr]) -> Result<(), Problem> {
     match join.iter().find(|other| listen.ip().is_loopback() && !other.ip().is_loopback()) {
         Some(other) => Err(Problem::new(format!("{other} cannot be reached from {}", listen.ip()))
-            .hint("use --listen with an address of this machine that the other member can reach")),
+            .hint("use --listen with an address of this host that the other member can reach")),
         None => Ok(()),
     }
 }
@@ -81,10 +81,10 @@ mod tests {
             assert!(told(listen, false).contains("could join the group\nhint: give all members"));
         }
         for listen in ["0.0.0.0:1", "[::]:1"] {
-            assert!(told(listen, true).contains("means every address of this machine"));
+            assert!(told(listen, true).contains("means every address of this host"));
         }
         for listen in ["192.0.2.8:1", "224.0.0.1:1", "255.255.255.255:1"] {
-            assert!(told(listen, true).ends_with("is not an address of this machine"));
+            assert!(told(listen, true).ends_with("is not an address of this host"));
         }
     }
 

@@ -36,14 +36,14 @@ fn text(event: &Event) -> String {
         Event::Up { id, address } => format!("member {} is up at {address}", id.0),
         Event::Gone { id, why } => match why {
             Why::Left => format!("member {} has left", id.0),
-            Why::Silent { by } => format!("member {} is gone: it does not answer member {}", id.0, by.0),
+            Why::Silent { by } => format!("member {} is gone: it did not respond to member {}", id.0, by.0),
             Why::Restarted => format!("member {} is gone: it has restarted", id.0),
         },
         Event::Set { id, key, value: Some(value) } => {
             format!("member {} sets {} to {}", id.0, quoted(key), quoted(value))
         }
-        Event::Set { id, key, value: None } => format!("member {} takes back {}", id.0, quoted(key)),
-        Event::Told { id, message } => format!("member {} tells {}", id.0, quoted(message)),
+        Event::Set { id, key, value: None } => format!("member {} unsets {}", id.0, quoted(key)),
+        Event::Told { id, message } => format!("member {} broadcasts {}", id.0, quoted(message)),
         Event::Replaced { by } => format!("another process has this id, at {by}"),
         Event::Full => "the group is full: new members are ignored".to_owned(),
         other => format!("{other:?}"),
@@ -92,7 +92,7 @@ mod tests {
     fn what_others_send_cannot_control_the_terminal() {
         let message = "\u{1b}[2J\u{9b}2J\u{7f}\"é";
         let told = Event::Told { id: NodeId(2), message: message.into() };
-        assert_eq!(text(&told), r#"member 2 tells "\x1b[2J\xc2\x9b2J\x7f\"é""#);
+        assert_eq!(text(&told), r#"member 2 broadcasts "\x1b[2J\xc2\x9b2J\x7f\"é""#);
         let line = escaped(&json(&told));
         assert!(!line.contains(char::is_control), "{line}");
         let read: serde_json::Value = serde_json::from_str(&line).unwrap();

@@ -11,7 +11,8 @@ use crate::{problem::Problem, terminal, words};
 pub(super) async fn carry_out(member: &Member, joins: bool) {
     let mut lines = lines();
     if joins {
-        // Wait for a first member, since nobody else could hear a message. This fails only if the member has ended.
+        // Wait for a first peer, since a broadcast would otherwise reach no member. This fails only if the
+        // member has stopped.
         let _ = member.watch().wait_for(|view| view.group.live > 0).await;
     }
     while let Some(line) = lines.recv().await {

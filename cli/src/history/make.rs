@@ -13,10 +13,10 @@ use quorate_consistency::{
 
 use crate::{problem::Problem, recorded::FormatName, terminal};
 
-/// Generate a random history of objects or of a database: a correct one, or with one wrong result
+/// Generate a random history of an object or a database: a correct one, or one with a wrong result
 #[derive(Debug, Args)]
 pub(super) struct Options {
-    /// Kind of object
+    /// Model of the object
     #[arg(long, value_name = "MODEL")]
     model: Made,
     /// Seed; equal options and seeds generate equal histories
@@ -50,10 +50,10 @@ pub(super) struct Options {
     /// Make one operation return an impossible result
     #[arg(long)]
     bad: bool,
-    /// Format to write; formats of sessions need --failed 0 and --pending 0
+    /// Format to write; session formats need --failed 0 and --pending 0
     #[arg(long, value_name = "FORMAT", default_value = "native")]
     format: FormatName,
-    /// Output file; without it, the history is printed
+    /// Output file [default: standard output]
     #[arg(value_name = "OUT")]
     pub(super) out: Option<PathBuf>,
 }
@@ -141,7 +141,7 @@ pub(super) fn make(options: &Options) -> Result<String, Problem> {
         }
     }
     let Some(format) = options.format.format() else {
-        return Err(Problem::new("--format needs a format to write, and auto is none"));
+        return Err(Problem::new("--format needs a specific format, not auto"));
     };
     if format.is_of_sessions() {
         recording.header.order = Order::Sessions;

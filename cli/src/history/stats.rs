@@ -45,7 +45,7 @@ impl Stats {
             keys.extend(&entry.key);
             if entry.kind == Kind::Invoke {
                 if open.insert(entry.process, at).is_some() {
-                    return Err((entry.line, "its process has an operation open"));
+                    return Err((entry.line, "this process already has an open operation"));
                 }
                 *stats.by_operation.entry(entry.f.clone()).or_default() += 1;
                 stats.operations += 1;
@@ -54,7 +54,7 @@ impl Stats {
                 continue;
             }
             let Some(began) = open.remove(&entry.process) else {
-                return Err((entry.line, "its process has no operation open"));
+                return Err((entry.line, "this process has no open operation"));
             };
             match entry.kind {
                 Kind::Ok => stats.returned += 1,
@@ -97,7 +97,7 @@ impl Stats {
             ),
             format!("             {}", kinds.join(", ")),
             format!("processes    {}", self.processes),
-            format!("at once      {}, with pending ones {}", self.concurrent_max, self.open_max),
+            format!("concurrent   {}, or {} with pending operations", self.concurrent_max, self.open_max),
         ]
     }
 }

@@ -29,7 +29,8 @@ impl Cluster {
         Ok(self.best().await?.1)
     }
 
-    /// Has the leader change the members, if its address is known, because only the leader tells why it refuses. Otherwise another node.
+    /// Sends the membership change to the leader if its address is known, because only the leader explains a
+    /// rejection. Otherwise uses another node.
     pub(super) async fn change(&self, words: &[String]) -> Result<(), Failed> {
         let (address, view) = self.best().await.map_err(Failed::Refused)?;
         let all: Vec<&str> =
@@ -40,7 +41,7 @@ impl Cluster {
                 let problem = Problem::new(line.strip_prefix("ERR ").unwrap_or(&line));
                 let leader = view.leader.filter(|_| line.contains("ask it directly"));
                 Err(Failed::Refused(match leader {
-                    Some(id) => problem.hint(format!("node {id} leads: name it with --client")),
+                    Some(id) => problem.hint(format!("node {id} is the leader: name it with --client")),
                     None => problem,
                 }))
             }
@@ -56,10 +57,9 @@ impl Cluster {
             asked.spawn(async move {
                 let view = match ask(&address, &pass, timeout, &["QUORATE", "MEMBERS"]).await {
                     Ok(Reply::Error(line)) => Err(line),
-                    Ok(reply) => reply
-                        .into_text()
-                        .and_then(|text| View::parse(&text))
-                        .ok_or_else(|| "it is no node of this version".to_owned()),
+                    Ok(reply) => reply.into_text().and_then(|text| View::parse(&text)).ok_or_else(|| {
+                        "it is not a quorate node with support for membership changes".to_owned()
+                    }),
                     Err(why) => Err(why),
                 };
                 (address, view)
@@ -74,13 +74,13 @@ impl Cluster {
         }
         silent.sort();
         views.into_iter().max_by_key(|(_, view)| view.rank()).ok_or_else(|| {
-            Problem::new(format!("no node can be asked ({})", silent.join("; ")))
+            Problem::new(format!("no node responds ({})", silent.join("; ")))
                 .hint("--client ADDRESS says where the nodes are")
         })
     }
 }
 
-/// Whether the reason of a refusal may be gone soon.
+/// Whether a rejection is transient.
 fn is_passing(line: &str) -> bool {
     ["UNKNOWN", "CLUSTERDOWN", "BUSY"].iter().any(|code| line.starts_with(code))
 }

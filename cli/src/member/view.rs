@@ -76,10 +76,10 @@ impl View {
     pub(super) fn waits_for(&self, is_late: bool) -> String {
         match self.members.iter().find(|member| member.state == "joining") {
             Some(Member { id, log: None, address, .. }) if self.leads && is_late => {
-                format!("node {id} does not answer at {address} yet; was it started with --join?")
+                format!("node {id} does not respond at {address} yet; was it started with --join?")
             }
-            Some(Member { id, .. }) => format!("node {id} gets the data"),
-            None => "the members agree on the change".to_owned(),
+            Some(Member { id, .. }) => format!("node {id} is catching up"),
+            None => "waiting for the change to commit".to_owned(),
         }
     }
 
@@ -90,7 +90,7 @@ impl View {
         for Member { id, state, address, log } in &self.members {
             let address = if address.is_empty() { "-" } else { address };
             let more = match log {
-                _ if self.leader == Some(*id) => ", leads".to_owned(),
+                _ if self.leader == Some(*id) => ", leader".to_owned(),
                 Some(log) if state == "joining" => {
                     format!(", has {} of {} log entries", count(*log), count(self.log))
                 }
@@ -113,16 +113,16 @@ mod tests {
         let view = |new: &str| View::parse(&format!("{head}{old}{new}")).unwrap();
         let silent = view("id=4 state=joining address=node-d:7101\n");
         assert!(
-            silent.waits_for(true).starts_with("node 4 does not answer at node-d:7101 yet"),
+            silent.waits_for(true).starts_with("node 4 does not respond at node-d:7101 yet"),
             "{}",
             silent.waits_for(true)
         );
         let behind = view("id=4 state=joining address=node-d:7101 log=1200\n");
-        assert_eq!([behind.waits_for(true), silent.waits_for(false)], ["node 4 gets the data"; 2]);
+        assert_eq!([behind.waits_for(true), silent.waits_for(false)], ["node 4 is catching up"; 2]);
         assert_eq!([1, 3, 4, 5].map(|id| behind.will_have(id)), [true, false, true, false]);
         let table = "\
 node  address         state
-1     127.0.0.1:7101  member, leads
+1     127.0.0.1:7101  member, leader
 3     -               leaving
 4     node-d:7101     joining, has 1,200 of 5,000 log entries";
         assert_eq!(behind.table(), table);

@@ -11,10 +11,10 @@ use tokio::{
 use super::ping::{Target, target};
 use crate::{problem::Problem, terminal};
 
-/// Answer the requests of `quorate phi ping`; until Ctrl-C
+/// Respond to `quorate phi ping` until Ctrl-C
 #[derive(Debug, Args)]
 pub(super) struct Options {
-    /// tcp:HOST:PORT accepts and closes connections, udp:HOST:PORT sends packets back
+    /// tcp:HOST:PORT accepts and closes connections, udp:HOST:PORT echoes packets
     #[arg(value_name = "ADDRESS", value_parser = target)]
     target: Target,
 }

@@ -16,8 +16,8 @@ use crate::{
     text,
 };
 
-const FORM: &str = "a line has the time at which a heartbeat came, and perhaps its number and the number of the sender's life, \
-                    like 12.345 17 2; or it is like 15.0 down or 20.0 end";
+const FORM: &str = "a line has a heartbeat's arrival time, optionally followed by its sequence number and the sender's generation, \
+                    as in 12.345 17 2; other lines look like 15.0 down or 20.0 end";
 
 /// The unit of times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -68,7 +68,7 @@ pub(super) enum What {
     Heartbeat(Option<Stamp>),
     /// The sender is known to be down until its next heartbeat.
     Down,
-    /// Nobody listened any longer.
+    /// The recording ends.
     End,
 }
 
@@ -133,22 +133,23 @@ fn parse(text: &str, unit: Unit) -> Result<Option<Line>, String> {
         (Some("down"), None) => What::Down,
         (Some("end"), None) => What::End,
         (Some(sequence), generation) => {
-            let number =
-                |word: &str| word.parse().map_err(|_| format!("{word:?} is no number of a heartbeat"));
+            let number = |word: &str| {
+                word.parse().map_err(|_| format!("{word:?} is not a sequence number or generation"))
+            };
             let sequence = number(sequence)?;
             let generation = generation.map_or(Ok(0), number)?;
             What::Heartbeat(Some(Stamp { generation, sequence }))
         }
     };
     match words.next() {
-        Some(word) => Err(format!("there is something after the end: {word:?}")),
+        Some(word) => Err(format!("unexpected text after the end: {word:?}")),
         None => Ok(Some(Line { at, what })),
     }
 }
 
 /// A decimal number with up to nanoseconds. Further digits are ignored.
 fn time(word: &str, unit: Unit) -> Result<Time, String> {
-    let wrong = || format!("{word:?} is no time; it is a number like 12.345");
+    let wrong = || format!("{word:?} is not a time; write a number like 12.345");
     let (whole, part) = word.split_once('.').unwrap_or((word, ""));
     let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     if whole.is_empty() || !is_digits(whole) || !is_digits(part) {
@@ -159,7 +160,7 @@ fn time(word: &str, unit: Unit) -> Result<Time, String> {
     format!("{whole}{part}")
         .parse()
         .map(Time::from_nanos)
-        .map_err(|_| format!("{word} is more than 64 bits of nanoseconds hold{}", unit.advice(whole)))
+        .map_err(|_| format!("{word} needs more than 64 bits of nanoseconds{}", unit.advice(whole)))
 }
 
 #[cfg(test)]
@@ -214,14 +215,14 @@ mod tests {
     #[test]
     fn mistakes_have_a_line() {
         for (text, line, what) in [
-            ("1\nsoon", 2, "\"soon\" is no time"),
-            ("-1", 1, "is no time"),
-            ("NaN", 1, "is no time"),
-            (".5", 1, "is no time"),
-            ("1e3", 1, "is no time"),
+            ("1\nsoon", 2, "\"soon\" is not a time"),
+            ("-1", 1, "is not a time"),
+            ("NaN", 1, "is not a time"),
+            (".5", 1, "is not a time"),
+            ("1e3", 1, "is not a time"),
             ("1 2 3 4", 1, "after the end: \"4\""),
-            ("1 down now", 1, "\"down\" is no number"),
-            ("1 -2", 1, "\"-2\" is no number"),
+            ("1 down now", 1, "\"down\" is not a sequence number"),
+            ("1 -2", 1, "\"-2\" is not a sequence number"),
             ("\n\n99999999999999999999", 3, "more than 64 bits"),
         ] {
             let mistake = lines(text, Unit::S).unwrap_err();

@@ -84,7 +84,7 @@ impl Chart<'_> {
         let mut mesh = chart.configure_mesh();
         mesh.light_line_style(WHITE)
             .label_style(FONT)
-            .x_desc("seconds (the last bar has all that are longer)");
+            .x_desc("seconds (the last bar includes all longer intervals)");
         mesh.y_desc("heartbeats").draw()?;
         chart.draw_series(counts.iter().enumerate().map(|(bin, count)| {
             let left = from + width * bin as f64;

@@ -17,7 +17,7 @@ use crate::{
     terminal,
 };
 
-/// Give every model the same heartbeats, and compare accuracy, mistakes and detection times
+/// Compare the accuracy, false positives and detection times of all models on the same heartbeats
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
@@ -36,7 +36,7 @@ pub(super) struct Options {
     /// Print one line of JSON per model
     #[arg(long)]
     json: bool,
-    /// File with the times of the heartbeats; - is standard input
+    /// File with heartbeat arrival times; - is standard input
     #[arg(value_name = "FILE", default_value = "-")]
     file: PathBuf,
 }
@@ -48,7 +48,7 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
         summaries.push(options.watch(*name, &lines)?);
     }
     if summaries.iter().all(|summary| summary.heartbeats == 0) {
-        return Err(Problem::new("there is no heartbeat"));
+        return Err(Problem::new("there are no heartbeats"));
     }
     if options.json {
         for summary in &summaries {
@@ -80,7 +80,8 @@ impl Options {
 }
 
 fn table(summaries: &[Summary]) -> Vec<String> {
-    let head = ["model", "φ", "measured φ", "95 %", "mistakes", "per hour", "lasting", "detected after"];
+    let head =
+        ["model", "φ", "measured φ", "95 %", "false positives", "per hour", "lasting", "detected after"];
     let mut rows = vec![head.map(str::to_owned)];
     for summary in summaries {
         let mut name = summary.model.clone();

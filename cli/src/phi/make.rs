@@ -13,7 +13,7 @@ use quorate_phi_detector::trace::{Arrival, Trace, TraceConfig};
 use super::arrivals::{Line, What};
 use crate::{problem::Problem, units};
 
-/// Generate heartbeats, to try detectors with them
+/// Generate a synthetic heartbeat trace
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
@@ -33,10 +33,10 @@ pub(super) struct Making {
     #[arg(long, value_name = "N", default_value_t = 10_000)]
     heartbeats: usize,
     /// Time at which the sender crashes
-    #[arg(long, value_name = "SPAN", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", value_parser = units::span)]
     crash: Option<Duration>,
     /// How long the recording continues after the crash
-    #[arg(long, value_name = "SPAN", default_value = "60s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = units::span)]
     end: Duration,
 }
 
@@ -47,9 +47,9 @@ pub(super) enum Kind {
     Lan,
     /// Every 100 ms over a wide area network, with bursts of losses
     Wan,
-    /// Every second from a crowded cloud: one in a hundred is lost, and the sender pauses now and then
+    /// Every second from a busy cloud: 1 % loss, and occasional pauses of the sender
     Cloud,
-    /// Every 100 ms, with jitter that changes
+    /// Every 100 ms, with regime shifts in the jitter
     Shifts,
 }
 

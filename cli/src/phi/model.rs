@@ -56,23 +56,23 @@ pub(super) struct Parameters {
     /// Size of the window, in intervals
     #[arg(long, value_name = "N", default_value_t = 1000)]
     window: u16,
-    /// Expected interval before the first one is known; for chen, the interval of the sender
-    #[arg(long, value_name = "SPAN", default_value = "1s", value_parser = units::span)]
+    /// Expected interval until the first one is measured; for chen, the sender's interval
+    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = units::span)]
     interval: Duration,
-    /// Pause that is added to the expected interval, in normal models
-    #[arg(long, value_name = "SPAN", default_value = "0ms", value_parser = units::span)]
+    /// Acceptable heartbeat pause, added to the expected interval in normal models
+    #[arg(long, value_name = "DURATION", default_value = "0ms", value_parser = units::span)]
     pause: Duration,
-    /// Smallest standard deviation
-    #[arg(long, value_name = "SPAN", default_value = "10ms", value_parser = units::span)]
+    /// Minimum standard deviation
+    #[arg(long, value_name = "DURATION", default_value = "10ms", value_parser = units::span)]
     min_deviation: Duration,
-    /// Longest interval that is learned
-    #[arg(long, value_name = "SPAN", default_value = "60s", value_parser = units::span)]
+    /// Longest interval that the model learns from
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = units::span)]
     longest: Duration,
     /// Delay per φ, for chen and two-windows
-    #[arg(long, value_name = "SPAN", default_value = "100ms", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "100ms", value_parser = units::span)]
     margin: Duration,
     /// Silence per φ, for timeout
-    #[arg(long, value_name = "SPAN", default_value = "1s", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = units::span)]
     timeout: Duration,
 }
 
@@ -116,7 +116,7 @@ impl Parameters {
 pub(super) struct Levels(pub(super) Vec<Threshold>);
 
 pub(super) fn levels(text: &str) -> Result<Levels, String> {
-    let number = |word: &str| word.trim().parse::<f64>().map_err(|_| format!("{word:?} is no φ"));
+    let number = |word: &str| word.trim().parse::<f64>().map_err(|_| format!("{word:?} is not a value of φ"));
     let told = |error: &dyn Display| error.to_string();
     let threshold = |word| Threshold::new(number(word)?).map_err(|error| told(&error));
     let levels: Vec<_> = text.split(',').map(threshold).collect::<Result<_, _>>()?;

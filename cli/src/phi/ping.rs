@@ -15,15 +15,15 @@ use tokio::{
 use super::{read::Watching, watch::Watch};
 use crate::{problem::Problem, terminal, units};
 
-/// Ask an address for signs of life, and tell how suspicious its silence is; until Ctrl-C
+/// Probe an address and report the suspicion level φ, until Ctrl-C
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
     watching: Watching,
-    /// Number of requests; without it, until Ctrl-C
+    /// Number of probes [default: until Ctrl-C]
     #[arg(long, value_name = "N")]
     count: Option<u64>,
-    /// tcp:HOST:PORT opens connections, udp:HOST:PORT sends packets that must come back
+    /// tcp:HOST:PORT opens connections, udp:HOST:PORT sends packets and expects an echo
     #[arg(value_name = "ADDRESS", value_parser = target)]
     target: Target,
 }
@@ -52,7 +52,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode, Problem> {
     let mut watch = options.watching.watch()?;
     let every = options.watching.parameters.interval();
     if every.is_zero() {
-        return Err(Problem::new("--interval needs a span above zero"));
+        return Err(Problem::new("--interval must be greater than zero"));
     }
     let (answer, mut answers) = mpsc::channel(ANSWERS_MAX);
     let asking = Asking::start(options.target, answer).await?;
@@ -164,7 +164,7 @@ async fn connected(to: SocketAddr) -> io::Result<UdpSocket> {
 async fn hear(socket: Arc<UdpSocket>, answer: Sender<u64>) {
     let mut bytes = [0; 64];
     loop {
-        // An error means that nobody listens there, so it is no sign of life.
+        // An error means that nothing listens there, so it is not a heartbeat.
         let Ok(len) = socket.recv(&mut bytes).await else {
             time::sleep(Duration::from_millis(1)).await;
             continue;

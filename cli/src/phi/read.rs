@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{problem::Problem, terminal, units};
 
-/// Tell when a sender became suspicious, how often that was a mistake, and how fast crashes were detected
+/// Report suspicions, false positives and detection times for a heartbeat trace
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
@@ -22,7 +22,7 @@ pub(super) struct Options {
     /// Unit of the times
     #[arg(long, value_name = "UNIT", default_value = "s")]
     unit: Unit,
-    /// File with the times of the heartbeats; - is standard input
+    /// File with heartbeat arrival times; - is standard input
     #[arg(value_name = "FILE", default_value = "-")]
     file: PathBuf,
 }
@@ -39,7 +39,7 @@ pub(super) struct Watching {
     #[arg(long, value_name = "PHI,…", default_value = "1,3,8", value_parser = levels)]
     pub(super) levels: Levels,
     /// Print φ at this interval
-    #[arg(long, value_name = "SPAN", value_parser = units::span)]
+    #[arg(long, value_name = "DURATION", value_parser = units::span)]
     every: Option<Duration>,
     /// Print only the summary
     #[arg(long)]
@@ -55,7 +55,7 @@ pub(super) struct Watching {
 impl Watching {
     pub(super) fn watch(&self) -> Result<Watch, Problem> {
         if self.every.is_some_and(|every| every.is_zero()) {
-            return Err(Problem::new("--every needs a span above zero"));
+            return Err(Problem::new("--every must be greater than zero"));
         }
         let scale = self.model.scale();
         let own =
@@ -100,7 +100,7 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
         watch.line(line, &mut |told| options.watching.tell(&told));
     })?;
     if watch.heartbeats == 0 {
-        return Err(Problem::new("there is no heartbeat").of(&options.file));
+        return Err(Problem::new("there are no heartbeats").of(&options.file));
     }
     options.watching.conclude(watch)?;
     Ok(ExitCode::SUCCESS)

@@ -1,4 +1,4 @@
-//! Prints the news of an observation, and its summary.
+//! Prints the events of an observation, and its summary.
 
 use std::time::Duration;
 
@@ -16,21 +16,23 @@ use crate::{
 /// The confidence of the limits of mistake rates.
 const CONFIDENCE: f64 = 0.95;
 
-/// News as text.
+/// An event as text.
 pub(super) fn line(told: &Told) -> String {
     let at = seconds(told.at);
     match told.news {
         News::Reached { phi, silence } => {
             format!("{at:>14.3}  φ reaches {phi} after {} of silence", terminal::span(silence))
         }
-        News::Trusted { silence } => format!("{at:>14.3}  heard again after {}", terminal::span(silence)),
-        News::Restarted { generation } => format!("{at:>14.3}  restarted: this is life {generation}"),
+        News::Trusted { silence } => {
+            format!("{at:>14.3}  heartbeat received after {}", terminal::span(silence))
+        }
+        News::Restarted { generation } => format!("{at:>14.3}  restarted: this is generation {generation}"),
         News::Down => format!("{at:>14.3}  known to be down"),
         News::Phi { phi } => format!("{at:>14.3}  φ {phi:.3}"),
     }
 }
 
-/// News as JSON.
+/// An event as JSON.
 pub(super) fn object(told: &Told) -> Value {
     let at = seconds(told.at);
     match told.news {
@@ -136,7 +138,7 @@ impl Summary {
             "{} heartbeats in {watched}{}{}",
             terminal::count(self.heartbeats),
             strange(self.stale, "stale"),
-            strange(self.backwards, "against the clock")
+            strange(self.backwards, "with a backward timestamp")
         )
     }
 
@@ -151,14 +153,25 @@ impl Summary {
     pub(super) fn lines(&self) -> Vec<String> {
         let mut lines = vec![self.title()];
         lines.extend(self.intervals.as_ref().map(Spread::line));
-        let head =
-            ["φ", "late", "measured φ", "95 %", "mistakes", "per hour", "lasting", "right", "detected after"];
+        let head = [
+            "φ",
+            "late",
+            "measured φ",
+            "95 %",
+            "false positives",
+            "per hour",
+            "lasting",
+            "accuracy",
+            "detected after",
+        ];
         let head = head.map(str::to_owned);
         let rows: Vec<_> = [head].into_iter().chain(self.levels.iter().map(Level::cells)).collect();
         lines.extend(aligned([Align::Right; 9], &rows));
         if self.doubted {
-            lines
-                .push("it is silent now, which counts as a mistake: nothing says that it is down".to_owned());
+            lines.push(
+                "the last suspicion counts as a false positive, because the sender is not marked as down"
+                    .to_owned(),
+            );
         }
         lines
     }

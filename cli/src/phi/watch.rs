@@ -1,4 +1,4 @@
-//! Watches one sender: reports news while heartbeats arrive, and collects the statistics.
+//! Watches one sender: reports events while heartbeats arrive, and collects the statistics.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use super::{
 };
 use crate::problem::Problem;
 
-/// News with their time.
+/// An event with its time.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Told {
     pub(super) at: Time,

@@ -17,7 +17,7 @@ pub(super) fn start(error: &StartError, options: &Options) -> Problem {
         StartError::Address(error) | StartError::Open(OpenError::Address(error)) => address(error, options),
         StartError::HalfProtected { .. } => Problem::new(error).hint(PROTECT_CLIENTS),
         StartError::Tls(error) | StartError::Open(OpenError::Tls(error)) => Problem::new(error)
-            .hint("`quorate certificate --help` tells how to make certificates for this node"),
+            .hint("`quorate certificate --help` explains how to create certificates for this node"),
         StartError::Open(OpenError::Folder(error)) | StartError::Rescue(RescueError::Folder(error)) => {
             folder(error)
         }
@@ -34,14 +34,14 @@ pub(super) fn start(error: &StartError, options: &Options) -> Problem {
 pub(super) fn end(error: &EndError) -> Problem {
     match error {
         EndError::Run(RunError::Journal(failed)) if failed.source.kind() == ErrorKind::StorageFull => {
-            Problem::new(error).hint("make room on that disk, then start the node again")
+            Problem::new(error).hint("free some space on that disk, then start the node again")
         }
         EndError::Run(RunError::Journal(_)) => {
             Problem::new(error).hint("the disk may be failing; check it before the node is started again")
         }
         EndError::Run(RunError::OtherFolder { .. }) => Problem::new(error).hint(
-            "start it with its old folder; if that is lost, start a node with a new number, an empty folder and --join, and have `quorate member replace` \
-             put it in the place of this one",
+            "start it with its old directory; if that is lost, start a node with a new id, an empty directory and --join, and run \
+             `quorate member replace`",
         ),
         EndError::Broken => Problem::new(error).hint(REPLACE),
         other => Problem::new(other),
@@ -49,12 +49,13 @@ pub(super) fn end(error: &EndError) -> Problem {
 }
 
 const PROTECT_CLIENTS: &str =
-    "add --client-certificates FOLDER and --client-password-file FILE, or use 127.0.0.1:PORT";
+    "add --client-certificates DIR and --client-password-file FILE, or use 127.0.0.1:PORT";
 
-const MAKE_ROOM: &str = "the disk is full: make room for a copy of the journal, then start the node again";
+const MAKE_ROOM: &str =
+    "the disk is full: free enough space for a copy of the write-ahead log, then start the node again";
 
 const REPLACE: &str =
-    "keep a copy of the folder; this version cannot read it, and has not changed any file in it";
+    "keep a copy of the directory; this build cannot read it, and has not changed any file in it";
 
 fn address(error: &AddressError, options: &Options) -> Problem {
     match error {
@@ -64,7 +65,7 @@ fn address(error: &AddressError, options: &Options) -> Problem {
                 "--metrics" => {
                     "use 127.0.0.1:PORT, or add --public-metrics to let anyone who can reach the port read /metrics and /health"
                 }
-                _ => "nodes on several machines need --certificates FOLDER; others use 127.0.0.1:PORT",
+                _ => "nodes on several hosts need --certificates DIR; otherwise use 127.0.0.1:PORT",
             })
         }
         AddressError::Bind { address, source } if source.kind() == ErrorKind::AddrInUse => {
@@ -74,7 +75,7 @@ fn address(error: &AddressError, options: &Options) -> Problem {
             )
         }
         AddressError::Bind { address, source } if source.kind() == ErrorKind::PermissionDenied => {
-            Problem::new(format!("{address} cannot be listened on: {source}"))
+            Problem::new(format!("cannot listen on {address}: {source}"))
                 .hint("ports below 1024 are for privileged programs; choose a higher one")
         }
         other => Problem::new(other),
@@ -95,25 +96,25 @@ fn folder(error: &FolderError) -> Problem {
     let problem = Problem::new(error);
     match error {
         FolderError::Locked { .. } => {
-            problem.hint("this node is running already; a folder serves one process at a time")
+            problem.hint("this node is running already; only one process can use a data directory")
         }
         FolderError::Unwritable { source, .. } if source.kind() == ErrorKind::StorageFull => {
             problem.hint(MAKE_ROOM)
         }
         FolderError::Unwritable { .. } => {
-            problem.hint("choose another folder with --data, or change its permissions")
+            problem.hint("choose another directory with --data, or change its permissions")
         }
         FolderError::NotAFolder { .. } | FolderError::NotOurs { .. } => {
-            problem.hint("choose an empty or new folder with --data; nothing was changed in this one")
+            problem.hint("choose an empty or new directory with --data; nothing was changed in this one")
         }
         FolderError::Foreign { found, .. } => problem.hint(format!(
-            "start it with --id {} --cluster-id {}, or choose another folder with --data",
+            "start it with --id {} --cluster-id {}, or choose another directory with --data",
             found.node.0, found.cluster
         )),
         FolderError::OtherMembers { found, .. } => {
             let peers: Vec<_> = found.iter().map(|node| format!("--peer {}=ADDRESS", node.0)).collect();
             problem.hint(format!(
-                "give {}; `quorate member` changes the members, and a node that was off meanwhile needs the old list once",
+                "pass {}; `quorate member` changes the members, and a node that was down meanwhile needs the old list once",
                 peers.join(" ")
             ))
         }
@@ -132,7 +133,7 @@ fn journal(error: &JournalFolderError) -> Problem {
         JournalFolderError::Io { .. } => {
             problem.hint("check the disk and the permissions; the data itself is not the cause")
         }
-        _ => problem.hint(format!("acknowledged data is damaged, so this node must not go on; {REPLACE}")),
+        _ => problem.hint(format!("acknowledged data is corrupt, so this node must not continue; {REPLACE}")),
     }
 }
 
@@ -157,7 +158,7 @@ mod tests {
     fn a_full_disk_is_told_from_a_broken_one() {
         let full = ended(ErrorKind::StorageFull);
         assert!(
-            full.contains("disk full while writing n1/journal-1") && full.contains("make room"),
+            full.contains("disk full while writing n1/journal-1") && full.contains("free some space"),
             "{full}"
         );
         let broken = ended(ErrorKind::Other);

@@ -1,4 +1,4 @@
-//! Options for nodes and clients on other machines.
+//! Options for nodes and clients on other hosts.
 
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
 
@@ -10,21 +10,25 @@ use quorate_machine::NodeId;
 use crate::{problem::Problem, units};
 
 #[derive(Debug, Args)]
-#[command(next_help_heading = "Other machines")]
+#[command(next_help_heading = "Remote access")]
 pub(super) struct NetworkOptions {
-    /// Folder with ca.crt, tls.crt and tls.key, from `quorate certificate`; nodes then talk over TLS, and may be on other machines
-    #[arg(long, value_name = "FOLDER")]
+    /// Enable mutual TLS (mTLS) between nodes, with ca.crt, tls.crt and tls.key from this directory; required
+    /// for non-loopback peers. See `quorate certificate`
+    #[arg(long, value_name = "DIR")]
     certificates: Option<PathBuf>,
-    /// Address to listen on for the other nodes, if --peer has another one, which is forwarded to it
+    /// Address to bind for peers, if the one in --peer is forwarded to it
     #[arg(long, value_name = "ADDRESS", value_parser = units::address)]
     listen: Option<SocketAddr>,
-    /// Folder with tls.crt and tls.key for clients, who must then use TLS; it may be the same folder
-    #[arg(long, value_name = "FOLDER")]
+    /// Require TLS from clients, with tls.crt and tls.key from this directory; it may be the same as
+    /// --certificates
+    #[arg(long, value_name = "DIR")]
     client_certificates: Option<PathBuf>,
-    /// File with the password of clients; it may have a line for the next one, too, and `# comments`. Changes count without a restart
+    /// File with the accepted client passwords, one per line, and optional `# comments`; reloaded without a
+    /// restart
     #[arg(long, value_name = "FILE")]
     client_password_file: Option<PathBuf>,
-    /// Allow --metrics beyond loopback, for Prometheus, a load balancer or a kubelet; the pages have neither TLS nor a password, and show no keys
+    /// Allow a non-loopback --metrics address, for Prometheus, a load balancer or a kubelet; the endpoints
+    /// have neither TLS nor a password, and show no keys
     #[arg(long, requires = "metrics")]
     public_metrics: bool,
 }

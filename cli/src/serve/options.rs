@@ -9,21 +9,22 @@ use super::network::NetworkOptions;
 use crate::{problem::Problem, units};
 
 const EXAMPLES: &str = "\
-A cluster of three, each line in a terminal of its own:
+A cluster of three, each line in its own terminal:
   quorate serve --id 1 --data n1 --client 7001 --peer 1=7101 --peer 2=7102 --peer 3=7103
   quorate serve --id 2 --data n2 --client 7002 --peer 1=7101 --peer 2=7102 --peer 3=7103
   quorate serve --id 3 --data n3 --client 7003 --peer 1=7101 --peer 2=7102 --peer 3=7103
 
-It prints `ready …` when clients can connect, and `role …` when its role changes. After Ctrl-C, SIGTERM or SIGHUP it answers \
-pending requests, syncs, and ends with exit code 0. An address is 127.0.0.1:PORT or PORT. Sizes are in bytes or with K, M, G; spans are like \
-250ms, 2s, 1m.
+The node prints `ready …` when clients can connect, and `role …` when its role changes. After Ctrl-C, \
+SIGTERM or SIGHUP it transfers leadership, answers pending requests, syncs, and exits with code 0. An \
+address is 127.0.0.1:PORT or PORT. Sizes are in bytes, or have a suffix K, M or G. Durations look like \
+250ms, 2s or 1m.
 
-On three machines, after `quorate certificate 1=10.0.0.1 2=10.0.0.2 3=10.0.0.3`; this is the first of them:
+On three hosts, after `quorate certificate 1=10.0.0.1 2=10.0.0.2 3=10.0.0.3`; this is the first of them:
   quorate serve --id 1 --data n1 --client 10.0.0.1:7001 \\
     --peer 1=10.0.0.1:7101 --peer 2=10.0.0.2:7101 --peer 3=10.0.0.3:7101 \\
     --certificates node-1 --client-certificates node-1 --client-password-file password
 
-A fourth node for the first cluster. The second command adds it, and waits until it has the data:
+A fourth node for the first cluster. The second command adds it, and waits until it has caught up:
   quorate serve --id 4 --data n4 --client 7004 --peer 4=7104 --peer 1=7101 --peer 2=7102 --peer 3=7103 --join
   quorate member add 4 7104";
 
@@ -31,25 +32,27 @@ A fourth node for the first cluster. The second command adds it, and waits until
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
-    /// Number of the node in its cluster
-    #[arg(long, value_name = "NUMBER")]
+    /// Node id
+    #[arg(long, value_name = "ID")]
     pub(crate) id: u64,
-    /// Folder for its data; created if missing
-    #[arg(long, value_name = "FOLDER")]
+    /// Data directory; created if missing
+    #[arg(long, value_name = "DIR")]
     pub(crate) data: PathBuf,
-    /// Address for clients
+    /// Address to listen on for clients
     #[arg(long, value_name = "ADDRESS", value_parser = units::address)]
     pub(crate) client: SocketAddr,
-    /// Address of a node for the others; repeat it for each node, including this one. Only `quorate member` changes their numbers
-    #[arg(long = "peer", value_name = "NUMBER=ADDRESS", value_parser = units::numbered, required = true)]
+    /// Id and peer address of a node; repeat it for each node, including this one. Only `quorate member` can
+    /// change the set of ids
+    #[arg(long = "peer", value_name = "ID=ADDRESS", value_parser = units::numbered, required = true)]
     pub(crate) peers: Vec<(u64, String)>,
-    /// Join a running cluster, whose members --peer names besides this node; then `quorate member add` or `replace` makes it a member
+    /// Join the running cluster that --peer names, instead of bootstrapping one; then run
+    /// `quorate member add` or `replace`
     #[arg(long)]
     pub(crate) join: bool,
-    /// Address for metrics in the format of Prometheus, at /metrics, and for health checks, at /health
+    /// Address for Prometheus metrics (/metrics) and health checks (/health)
     #[arg(long, value_name = "ADDRESS", value_parser = units::address)]
     pub(crate) metrics: Option<SocketAddr>,
-    /// Name of the cluster; nodes of other clusters are refused
+    /// Cluster name; nodes of other clusters are rejected
     #[arg(long, value_name = "NAME", default_value = "quorate")]
     pub(crate) cluster_id: String,
     /// Log level on standard error: error, warn, info, debug, or per crate, like `warn,quorate_host=debug`
@@ -67,38 +70,39 @@ pub(crate) struct Options {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Limits")]
 struct LimitOptions {
-    /// Most clients at once; fewer if the hard limit of open files is lower
+    /// Maximum number of clients; fewer if the hard limit on open files is lower
     #[arg(long, value_name = "COUNT", default_value_t = 10_000)]
     connections_max: usize,
-    /// The longest command, in bytes; unfinished and waiting commands of all clients together take at most 256 times this
+    /// Maximum size of a command; incomplete and pending commands of all clients together may use 256 times
+    /// this
     #[arg(long, value_name = "BYTES", default_value = "1000000", value_parser = units::bytes)]
     command_bytes_max: u64,
-    /// The longest record in the journal and the longest message to a peer, in bytes; more than the longest command
+    /// Maximum size of a write-ahead log record or a peer message; must exceed --command-bytes-max
     #[arg(long, value_name = "BYTES", default_value = "4M", value_parser = units::bytes)]
     record_bytes_max: u64,
-    /// The longest frame accepted from a peer, in bytes; no less than the longest record
+    /// Maximum size of a frame from a peer; at least --record-bytes-max
     #[arg(long, value_name = "BYTES", default_value = "8M", value_parser = units::bytes)]
     frame_bytes_max: u64,
-    /// Memory for keys and values; writes that need more are refused
+    /// Memory limit for keys and values; writes that need more are rejected
     #[arg(long, value_name = "BYTES", default_value = "4G", value_parser = units::bytes)]
     memory_bytes_max: u64,
-    /// Most bytes of log in memory; at least twice --snapshot-log-bytes-min
+    /// Maximum size of the Raft log in memory; at least twice --snapshot-log-bytes-min
     #[arg(long, value_name = "BYTES", default_value = "256M", value_parser = units::bytes)]
     log_bytes_max: u64,
-    /// Length of the log from which a snapshot replaces it
+    /// Size of the Raft log that triggers a snapshot and log compaction
     #[arg(long, value_name = "BYTES", default_value = "64M", value_parser = units::bytes)]
     snapshot_log_bytes_min: u64,
-    /// Length of the journal on disk from which it is compacted
+    /// Size of the write-ahead log (WAL) that triggers a checkpoint
     #[arg(long, value_name = "BYTES", default_value = "64M", value_parser = units::bytes)]
     checkpoint_bytes_min: u64,
-    /// Time without a leader after which followers elect a new one; each waits between once and twice this long
-    #[arg(long, value_name = "SPAN", default_value = "300ms", value_parser = units::span)]
+    /// Election timeout; each follower waits a random time between once and twice this long
+    #[arg(long, value_name = "DURATION", default_value = "300ms", value_parser = units::span)]
     election_timeout: Duration,
-    /// Interval of an idle leader's heartbeats; at most half of --election-timeout
-    #[arg(long, value_name = "SPAN", default_value = "50ms", value_parser = units::span)]
+    /// Heartbeat interval; at most half of --election-timeout
+    #[arg(long, value_name = "DURATION", default_value = "50ms", value_parser = units::span)]
     heartbeat: Duration,
-    /// Time after which a command without an outcome is refused, or its outcome is reported as unknown
-    #[arg(long, value_name = "SPAN", default_value = "3s", value_parser = units::span)]
+    /// Time after which a pending command is rejected, or its outcome is reported as unknown
+    #[arg(long, value_name = "DURATION", default_value = "3s", value_parser = units::span)]
     outcome_timeout: Duration,
 }
 
@@ -119,7 +123,7 @@ impl Options {
         config.host.check().map_err(Problem::new)?;
         config.validate().map_err(|error| {
             Problem::new(error)
-                .hint("--command-bytes-max must fit into --record-bytes-max, that into --frame-bytes-max")
+                .hint("--command-bytes-max must fit into --record-bytes-max, and that into --frame-bytes-max")
         })?;
         if self.join {
             config = config
@@ -137,11 +141,8 @@ impl Options {
             }
         }
         if !book.contains_key(&NodeId(self.id)) {
-            return Err(Problem::new(format!(
-                "no --peer says where node {} itself listens for the others",
-                self.id
-            ))
-            .hint(format!("add --peer {}=127.0.0.1:PORT, the same on every node", self.id)));
+            return Err(Problem::new(format!("no --peer gives the address of node {} itself", self.id))
+                .hint(format!("add --peer {}=127.0.0.1:PORT, the same on every node", self.id)));
         }
         Ok(book)
     }

@@ -1,4 +1,4 @@
-//! Explores every order of events in a small world.
+//! Exhaustively explores every order of events within a small scope.
 
 use std::{
     collections::BTreeMap,
@@ -35,8 +35,9 @@ struct Summary<'a> {
 
 pub(super) fn run(machine: &Machine, scope: &Scope, json: bool) -> Result<ExitCode, Problem> {
     let Some(explore) = machine.explore else {
-        return Err(Problem::new("the store is too large to be explored")
-            .hint("`quorate sim raft --explore …` can be"));
+        return Err(
+            Problem::new("the store is too large to be explored").hint("try `quorate sim raft --explore …`")
+        );
     };
     let begun = Instant::now();
     let exploration = explore(scope);

@@ -6,7 +6,7 @@ use quorate_sim::{Bounds, Plan, generate};
 /// A generator of plans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Mix {
-    /// The generator of the machine's own tests
+    /// The generator that the protocol's own tests use
     Default,
     /// A mix of all the following
     All,
@@ -14,13 +14,13 @@ pub(super) enum Mix {
     Calm,
     /// Every kind of fault at a mild rate
     Uniform,
-    /// Half of the kinds of faults, at any rate
+    /// A random half of the fault kinds, at any rate
     Swarm,
-    /// Crashes right after a certain record, message or event
+    /// Crashes right after a chosen record, message or event
     Targeted,
     /// Nodes are blocked one after the other, and released in another order
     Swizzle,
-    /// Every new leader crashes, is cut off or is paused
+    /// Every new leader crashes, or is partitioned or paused
     Ladder,
     /// Some links deliver nothing until the end
     Priority,

@@ -84,14 +84,17 @@ impl Summary {
         match outcome {
             Outcome::Passed => terminal::say(format_args!("{tally}\nno invariant was violated")),
             Outcome::Interrupted => {
-                terminal::say(format_args!("{tally}\ninterrupted: none was violated so far"));
+                terminal::say(format_args!("{tally}\ninterrupted: no invariant was violated so far"));
             }
             Outcome::Failed(failure) => {
                 terminal::say(&failure.report.recording);
                 if let Some(explanation) = &failure.report.explanation {
                     terminal::say(explanation);
                 }
-                terminal::say(format_args!("the plan, from {} to {}:\n", failure.before, failure.after));
+                terminal::say(format_args!(
+                    "the plan, shrunk from {} to {}:\n",
+                    failure.before, failure.after
+                ));
                 terminal::say(&failure.plan);
             }
         }

@@ -79,7 +79,7 @@ fn sim_tells_on_ctrl_c_what_it_has_covered() {
     sim.signal(Signal::INT);
     let told = sim.wait_with_output();
     assert_eq!(told.status.code(), Some(130));
-    assert!(stdout(&told).ends_with("interrupted: none was violated so far\n"), "{}", stdout(&told));
+    assert!(stdout(&told).ends_with("interrupted: no invariant was violated so far\n"), "{}", stdout(&told));
 }
 
 #[test]
@@ -100,7 +100,8 @@ fn ctrl_c_ends_a_long_search_with_what_is_known() {
     ]);
     make(&["--model", "register", &easy]);
     let check = Running::start(quorate(&["check", "--steps", "1000000000000", &easy, &hard, &easy]));
-    check.wait_until_it_says("a long search: Ctrl-C ends it with what is known\n");
+    check
+        .wait_until_it_says("this search is taking a while: Ctrl-C stops it and prints the results so far\n");
     check.signal(Signal::INT);
     let told = check.wait_with_output();
     assert_eq!((stdout(&told), told.status.code()), (format!("{easy}\ttrue\n{hard}\tunknown\n"), Some(2)));

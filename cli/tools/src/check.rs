@@ -61,8 +61,8 @@ part of that history is checked. Ctrl-C ends a long search; undecided results ar
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Options {
-    /// Kind of object, to check linearizability; or a weaker model of registers; or a kind of transactions
-    /// [default: what the file names]
+    /// An object to check for linearizability, a weaker consistency model for registers, or a transactional
+    /// workload [default: the model that the file names]
     #[arg(long, value_name = "MODEL")]
     model: Option<Model>,
     /// Print the strongest models that hold for a history of registers, or none; with --model rw-register, the strongest
@@ -72,8 +72,8 @@ pub struct Options {
     /// Initial value of the object, as EDN [default: nil for registers, 0 for a counter]
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     init: Option<Value>,
-    /// Isolation level, like read-committed. Without it, transactions are checked for strict-serializable, but those on
-    /// registers only for anomalies and causal consistency. All levels of registers respect the order of sessions
+    /// Isolation level, such as read-committed. By default, lists are checked for strict-serializable, and
+    /// registers only for anomalies and causal consistency. All levels for registers respect session order
     #[arg(long, value_name = "LEVEL")]
     level: Option<txn::LevelName>,
     #[command(flatten)]
@@ -84,7 +84,7 @@ pub struct Options {
     /// Meaning of :fail for a compare-and-set [default: that of the format]
     #[arg(long, value_name = "MEANING")]
     failed_cas: Option<FailedCasName>,
-    /// Steps of the search after which the result is unknown
+    /// Maximum number of search steps, after which the result is unknown
     #[arg(long, value_name = "COUNT", default_value_t = STEPS)]
     steps: u64,
     /// Explain why a history is not correct
@@ -124,7 +124,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Problem> {
             .hint("use it alone, or with --model list-append or --model rw-register for transactions"));
     }
     if options.level.is_some() && options.model.is_some() && !has_levels {
-        return Err(Problem::new("--level is for lists and registers under transactions")
+        return Err(Problem::new("--level is for transactions on lists and registers")
             .hint("use --model list-append or --model rw-register with it"));
     }
     let is_of_object = options.model.is_none_or(|model| matches!(model, Model::Object(_)));
@@ -139,7 +139,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Problem> {
     for (nth, file) in options.files.iter().enumerate() {
         if watch.is_interrupted() {
             let left = options.files.len() - nth;
-            terminal::remark(format_args!("interrupted: {left} more were not judged"));
+            terminal::remark(format_args!("interrupted: {left} more were not checked"));
             unknown = true;
             break;
         }
@@ -170,7 +170,7 @@ fn fits(options: &Options, model: Model) -> Result<(), Problem> {
     let is_of_transactions = matches!(model, Model::Transactions(_));
     let is_of_sessions = options.format.format().is_some_and(Format::is_of_sessions);
     if !is_of_transactions && (options.level.is_some() || is_of_sessions) {
-        return Err(Problem::new("--level and formats of sessions are for transactions")
+        return Err(Problem::new("--level and session formats are for transactions")
             .hint("use --model list-append or --model rw-register with them"));
     }
     Ok(())
@@ -188,7 +188,7 @@ fn judge(options: &Options, file: &Path, watch: &Watch) -> Result<Verdict, Probl
     let mut recording = match Recording::read(&source.text, source.format) {
         // Jepsen's faults are entries of a process with this name.
         Err(error) if error.mistake == Mistake::Empty && source.text.contains("nemesis") => {
-            terminal::remark(format_args!("warning: {}: there are no operations to judge", file.display()));
+            terminal::remark(format_args!("warning: {}: there are no operations to check", file.display()));
             return say_unknown(options, file);
         }
         _ => source.recording()?,
@@ -200,7 +200,7 @@ fn judge(options: &Options, file: &Path, watch: &Watch) -> Result<Verdict, Probl
     };
     let is_timeless = recording.header.order == Order::Sessions;
     if is_timeless && matches!(model, Some(Model::Object(_) | Model::Registers(WeakModel::Linearizable))) {
-        let problem = Problem::new(format!("{}: its sessions have no order in time", file.display()));
+        let problem = Problem::new(format!("{}: its sessions have no real-time order", file.display()));
         return Err(
             problem.hint("check transactions, or a model without real time, like causal or sequential")
         );
@@ -227,7 +227,7 @@ fn judge(options: &Options, file: &Path, watch: &Watch) -> Result<Verdict, Probl
     }
 }
 
-/// Tells that nothing was judged.
+/// Reports that nothing was checked.
 fn say_unknown(options: &Options, file: &Path) -> Result<Verdict, Problem> {
     let nothing = WeakReport::new(Verdict::Unknown, None, 0);
     show_weak(options, file, &nothing)
@@ -240,11 +240,11 @@ fn model_of(options: &Options, file: &Path, recording: &Recording) -> Result<Mod
     }
     let name = file.display();
     let Some(said) = &recording.header.model else {
-        let problem = Problem::new(format!("{name}: it does not say what it is a history of"));
+        let problem = Problem::new(format!("{name}: the file does not name its model"));
         return Err(problem.hint("name the model with --model, or use --weakest for registers"));
     };
     let model = Model::from_str(said, false).map_err(|_| {
-        Problem::new(format!("{name}: it says that it is a history of {said}, which is no model"))
+        Problem::new(format!("{name}: the file names the unknown model {said}"))
             .hint("name the model with --model")
     })?;
     fits(options, model)?;

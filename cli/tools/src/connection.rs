@@ -21,14 +21,14 @@ use crate::{problem::Problem, reply::Reply, terminal};
 /// The nodes of `quorate cluster`.
 pub const DEFAULT_CLIENTS: [&str; 3] = ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"];
 
-/// What nodes ask of clients from other machines
+/// Credentials for remote nodes
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Access")]
 pub struct Access {
-    /// Connect with TLS; the file has the certificate of the nodes' authority (ca.crt)
+    /// Connect with TLS, and trust the certificate authority (CA) in this file (ca.crt)
     #[arg(long, value_name = "FILE")]
     pub authority: Option<PathBuf>,
-    /// File with the password in its first line that is neither blank nor a `# comment`
+    /// File with the password, in its first line that is neither blank nor a `# comment`
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
 }
@@ -72,7 +72,7 @@ pub struct Connection {
 pub enum CallError {
     Connect(io::Error),
     Broken(RespError),
-    /// The password, or another command before the first request, was refused with this line.
+    /// The password, or another command before the first request, was rejected with this line.
     Refused(String),
     Late,
 }
@@ -85,11 +85,11 @@ impl Display for CallError {
             Self::Broken(RespError::EndOfInput) => f.write_str("connection lost: closed by the node"),
             // The first byte of an alert in TLS.
             Self::Broken(RespError::UnknownType(0x15)) => {
-                f.write_str("the node wants TLS; --authority FILE connects with it")
+                f.write_str("the node requires TLS; use --authority FILE")
             }
             Self::Broken(error) => write!(f, "connection lost: {error}"),
             Self::Refused(line) => f.write_str(line),
-            Self::Late => f.write_str("no answer in time"),
+            Self::Late => f.write_str("timed out"),
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::{problem::Problem, text};
 /// The formats of the command line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum FormatName {
-    /// Recognize the format by the beginning of the file
+    /// Detect the format from the beginning of the file
     Auto,
     /// Jepsen's operations as EDN maps
     Edn,

@@ -21,16 +21,16 @@ const EXAMPLES: &str = "\
 Examples:
   quorate ring place caches.txt user:42 user:43          the node of each key
   cut -f1 keys.tsv | quorate ring place caches.txt       keys from a pipe, one per line
-  quorate ring place nodes.toml user:42 --copies 3 --even 0   three copies in different places
+  quorate ring place nodes.toml user:42 --copies 3 --even 0   three replicas in different failure domains
   quorate ring plan before.txt after.txt                 all moves, in a possible order
-  quorate ring balance caches.txt --svg shares.svg       each node's share beside its fair share
-  quorate ring compare                                   all algorithms on one change of the nodes
+  quorate ring balance caches.txt --svg shares.svg       each node's share and its fair share
+  quorate ring compare                                   all algorithms on one membership change
 
 A list has a line for each node: its name, and optionally weight=N and its failure domains, in=WIDEST/…/NARROWEST. Text after # \
 is a comment. A table from a spreadsheet needs a header with the columns name, weight and in. A file that ends in .toml has [[node]] with name, weight and in = [\"WIDEST\", …]. \
-Two programs place keys alike if they have the same nodes, algorithm, tokens and seed, whatever the order of the lists.
+Two programs place keys identically if they have the same nodes, algorithm, tokens and seed, whatever the order of the lists.
 
-The exit code is 1 if copies are missing, 3 if something cannot be read, built or written, and otherwise 0. Errors name the line.";
+The exit code is 1 if replicas are missing, 3 if something cannot be read, built or written, and otherwise 0. Errors name the line.";
 
 /// Place keys by consistent hashing; plan and compare rebalancing
 #[derive(Debug, Args)]

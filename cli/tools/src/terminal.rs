@@ -17,8 +17,8 @@ pub use self::detached::Detached;
 /// Standard output and standard error, of commands that must not wait for a reader.
 static DETACHED: OnceLock<[Detached; 2]> = OnceLock::new();
 
-/// From now on, printing never waits. Lines that nobody reads are dropped in the end, and counted. Call [`flush`] before the process ends. Returns
-/// standard error, for the log.
+/// From now on, printing never blocks. If the output is not read, lines are eventually dropped and counted.
+/// Call [`flush`] before the process exits. Returns standard error, for the log.
 pub fn detach() -> &'static Detached {
     let mut is_new = false;
     let [out, err] = DETACHED.get_or_init(|| {
@@ -33,7 +33,7 @@ pub fn detach() -> &'static Detached {
 }
 
 fn tell_dropped(lines: usize, stream: &str) {
-    remark(format_args!("nobody read standard {stream} for a while, so {lines} lines of it were dropped"));
+    remark(format_args!("standard {stream} was blocked for a while, so {lines} lines of it were dropped"));
 }
 
 /// Writes what waits for the threads of [`detach`], if there is a reader.

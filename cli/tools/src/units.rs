@@ -13,7 +13,7 @@ pub fn bytes(text: &str) -> Result<u64, String> {
         "k" => 10,
         "m" => 20,
         "g" => 30,
-        _ => return Err(format!("{unit:?} is no unit of bytes; use K, M or G")),
+        _ => return Err(format!("{unit:?} is not a unit of size; use K, M or G")),
     };
     let number: u64 = number.parse().map_err(|_| "write a size as 4096, 64K, 1M or 2G".to_owned())?;
     number.checked_mul(1 << shift).ok_or_else(|| "that is more than 64 bits can hold".to_owned())
@@ -26,10 +26,10 @@ pub fn span(text: &str) -> Result<Duration, String> {
         "ms" => 1,
         "s" => 1_000,
         "m" => 60_000,
-        "" => return Err("a span needs a unit: 250ms, 2s or 1m".to_owned()),
-        _ => return Err(format!("{unit:?} is no unit of time; use ms, s or m")),
+        "" => return Err("a duration needs a unit: 250ms, 2s or 1m".to_owned()),
+        _ => return Err(format!("{unit:?} is not a unit of time; use ms, s or m")),
     };
-    let number: u64 = number.parse().map_err(|_| "write a span as 250ms, 2s or 1m".to_owned())?;
+    let number: u64 = number.parse().map_err(|_| "write a duration as 250ms, 2s or 1m".to_owned())?;
     number.checked_mul(millis).map(Duration::from_millis).ok_or_else(|| "that is too long".to_owned())
 }
 
@@ -45,7 +45,7 @@ pub fn address(text: &str) -> Result<SocketAddr, String> {
     }
 }
 
-/// Like [`address`], or the name or address of another machine, as in `node-a:7001`.
+/// Like [`address`], or the name or address of another host, as in `node-a:7001`.
 pub fn reachable(text: &str) -> Result<String, String> {
     if let Ok(address) = address(text) {
         return Ok(address.to_string());
@@ -62,9 +62,9 @@ pub fn reachable(text: &str) -> Result<String, String> {
 /// `1=127.0.0.1:7101`: a node's number and its address.
 pub fn numbered(text: &str) -> Result<(u64, String), String> {
     let Some((number, node)) = text.split_once('=') else {
-        return Err("write the node's number before its address, as in 1=127.0.0.1:7101".to_owned());
+        return Err("write the node's id before its address, as in 1=127.0.0.1:7101".to_owned());
     };
-    let number = number.parse().map_err(|_| format!("{number:?} is no node number"))?;
+    let number = number.parse().map_err(|_| format!("{number:?} is not a node id"))?;
     Ok((number, reachable(node)?))
 }
 

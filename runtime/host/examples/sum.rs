@@ -1,4 +1,4 @@
-//! Runs a machine of your own: it adds numbers, stops, and continues from its data folder.
+//! Runs a custom state machine: it adds numbers, stops, and recovers from its data directory.
 #![allow(clippy::print_stdout, reason = "an example shows what it does")]
 
 use std::{convert::Infallible, error::Error, hash::Hasher};

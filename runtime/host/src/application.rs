@@ -5,7 +5,7 @@ use quorate_wire::Codec;
 
 use crate::{Address, peers::Change, wall_clock::WallClock};
 
-/// Your code around a machine: it receives the machine's events and can submit commands.
+/// Your code around a state machine: it receives the machine's events and can submit commands.
 ///
 /// The event loop calls these methods between steps, one at a time. They must not block.
 pub trait Application {
@@ -14,7 +14,8 @@ pub trait Application {
     /// How messages and records are encoded. [`Postcard`](quorate_wire::Postcard) works for all types that implement serde's traits.
     type Codec: Codec<<Self::Machine as Machine>::Message> + Codec<<Self::Machine as Machine>::Record>;
 
-    /// Called once, after the machine was recovered and before anything else. If the machine keeps the list of members, connect to them here.
+    /// Called once after recovery, before any other method. If the state machine manages the membership,
+    /// connect to the members here.
     fn on_start(
         &mut self,
         machine: &Self::Machine,
@@ -31,8 +32,8 @@ pub trait Application {
         commands: &mut Commands<<Self::Machine as Machine>::Command>,
     );
 
-    /// Called in each turn of the event loop, after the machine's inputs. Use it for methods of the machine that are no commands, and to look
-    /// at its state. What they add to `out` is carried out like the effects of a step.
+    /// Called in each turn of the event loop, after the inputs. Use it to inspect the state machine, or to
+    /// call its methods directly. Effects that they add to `out` are executed like those of a step.
     fn on_turn(
         &mut self,
         now: Time,
@@ -46,15 +47,15 @@ pub trait Application {
     /// Called after each turn of the event loop. Send replies here rather than one by one in [`on_event`](Self::on_event).
     fn on_turn_end(&mut self) {}
 
-    /// Whether a caller still waits for an answer. A stopping host runs on until this is `false`, but for no longer than
+    /// Whether any request is still pending. A graceful shutdown waits until this is `false`, for at most
     /// [`Limits::drain_max`](crate::Limits::drain_max).
     fn has_pending(&self) -> bool {
         false
     }
 }
 
-/// Takes commands for the machine and changes of the peers from inside the event loop. The machine gets these commands in order, and before
-/// those of [`Handle`](crate::Handle).
+/// Queues commands and peer changes from inside the event loop. The state machine gets these commands in
+/// order, and before those from a [`Handle`](crate::Handle).
 #[derive(Debug)]
 pub struct Commands<C> {
     waiting: VecDeque<(Tag, C)>,
@@ -72,25 +73,26 @@ impl<C> Commands<C> {
         self.waiting.push_back((tag, command));
     }
 
-    /// Connects to a new member, or to one that has another address now, and accepts its connections. Does nothing if the host knows it at
-    /// this address, or if it is this node itself.
+    /// Connects to a new member, or to a member's new address, and accepts its connections. Does nothing if
+    /// the address is unchanged, or if `peer` is this node.
     pub fn connect(&mut self, peer: NodeId, address: Address) {
         self.connect_any(peer, [address]);
     }
 
-    /// The same for a member that may be at any of these addresses. They are tried in this order, and the last one is told to other nodes. Without any,
-    /// the host accepts the member's connections, and connects to it as soon as another member tells where it is.
+    /// Like [`connect`](Self::connect), with several addresses. They are tried in order, and the last one is
+    /// advertised to other nodes. With no address, the host accepts the member's connections, and connects
+    /// once another member reports an address for it.
     pub fn connect_any(&mut self, peer: NodeId, addresses: impl IntoIterator<Item = Address>) {
         self.changes.push_back(Change::Connect(peer, addresses.into_iter().collect()));
     }
 
-    /// Ends the connections with a node that is no longer a member, and refuses it from now on.
+    /// Closes the connections to a removed member, and rejects it from now on.
     pub fn disconnect(&mut self, peer: NodeId) {
         self.changes.push_back(Change::Disconnect(peer));
     }
 
-    /// Ends the connections with all nodes that the application has connected to, except these, and refuses the others from now on. Members that
-    /// only peers know so far may be newer than this list, and stay.
+    /// Disconnects and rejects all nodes that the application has connected to, except `members`. Nodes that
+    /// are known only through peers stay connected, since they may be newer than this list.
     pub fn disconnect_others(&mut self, members: impl IntoIterator<Item = NodeId>) {
         self.changes.push_back(Change::KeepOnly(members.into_iter().collect()));
     }
@@ -100,12 +102,12 @@ impl<C> Commands<C> {
         self.clock.now()
     }
 
-    /// The number of waiting commands.
+    /// The number of queued commands.
     pub fn len(&self) -> usize {
         self.waiting.len()
     }
 
-    /// Whether no command waits.
+    /// Whether no command is queued.
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }

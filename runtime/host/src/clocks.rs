@@ -1,16 +1,17 @@
-//! The wall clock that a host offers to its application. It does not follow one clock that is wrong, be it that of this node or of a peer.
+//! The wall clock that a host offers to its application. It tolerates one wrong clock, whether local or a
+//! peer's.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_machine::NodeId;
 
-/// By how much a clock may change at once, or differ from others, without being suspect. In microseconds.
+/// The largest jump or skew that is considered normal, in microseconds.
 const TOLERANCE: u64 = 1_000_000;
 /// How long a jump of the own clock must last before it counts without a majority.
 const JUMP_LASTS: Duration = Duration::from_secs(60);
 /// How long after a jump of the own clock the peers have reported theirs. They do so once a second.
 const REPORTS_TAKE: Duration = Duration::from_millis(1_500);
-/// For how long a peer's clock counts after it was heard.
+/// How long a peer's clock report stays valid.
 const HEARD_COUNTS: Duration = Duration::from_secs(10);
 
 /// The clocks that a host knows, as a plain value. In all methods, `at` is the time of a monotonic clock, and `wall` is what the own wall clock
@@ -39,8 +40,8 @@ struct Heard {
 }
 
 impl Clocks {
-    /// The median of this node's clock and those of its peers; of two, the earlier. So a forward jump counts as soon as a majority reports it. Without
-    /// peers, nobody can confirm a jump, and it has to last.
+    /// The lower median of this node's clock and its peers' clocks. A forward jump counts as soon as a
+    /// majority reports it. Without peers, a jump counts only once it has lasted.
     pub(crate) fn median(&mut self, at: Duration, wall: Duration) -> Duration {
         let mut times: Vec<Duration> = self.heard(at).map(|offset| shown(at, offset)).collect();
         if times.is_empty() {
@@ -61,7 +62,8 @@ impl Clocks {
         (!is_open).then_some(median)
     }
 
-    /// This node's clock without short backward jumps, which is what peers are told. They have to see a forward jump to find a majority for it.
+    /// This node's clock without short backward jumps, as reported to peers. They must see a forward jump to
+    /// find a majority for it.
     pub(crate) fn own(&mut self, at: Duration, wall: Duration) -> Duration {
         shown(at, self.follow(at, wall).max(offset(at, wall)))
     }
@@ -72,12 +74,12 @@ impl Clocks {
         recent.map(|heard| heard.offset)
     }
 
-    /// Takes what a peer's clock has just shown.
+    /// Records a peer's clock report.
     pub(crate) fn hear(&mut self, at: Duration, peer: NodeId, wall: Duration) {
         self.peers.insert(peer, Heard { offset: offset(at, wall), at });
     }
 
-    /// Follows small changes of the own clock at once, and a jump once it has lasted for a while.
+    /// Follows small changes of the local clock immediately, and a jump once it has lasted for a while.
     fn follow(&mut self, at: Duration, wall: Duration) -> i64 {
         let offset = offset(at, wall);
         let own = self.own.get_or_insert(Own { offset, jump: None, left_at: None });

@@ -1,5 +1,6 @@
-//! The identity of a cluster, which the file `CLUSTER` keeps. Its name alone is not enough: two clusters get the same one if somebody starts new nodes
-//! with a longer list instead of having them join. Messages between the two would destroy the data of one of them.
+//! The cluster id, which is stored in the file `CLUSTER`. The name alone is not enough: two clusters get the
+//! same name if an operator bootstraps new nodes with a longer list instead of having them join. Messages
+//! between the two would destroy the data of one of them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,7 +18,7 @@ use tokio::sync::watch;
 use crate::{Folder, FolderError, peer_folders};
 
 const CLUSTER: &str = "CLUSTER";
-/// The file with the folder's own id.
+/// The file with the directory's own id.
 const ID: &str = "ID";
 
 /// A number that nodes of one cluster share.
@@ -29,7 +30,7 @@ pub(crate) struct Cluster {
     folder: Weak<Folder>,
     /// `None` for a node that joins and has not met a member yet, and for clusters that began before there were such ids.
     id: Mutex<Option<ClusterId>>,
-    /// Whether the id is that of the first member that tells one.
+    /// Whether this node adopts the first id that a member reports.
     is_joining: bool,
     /// Whether this node is an initial member of a cluster that began [from data](begin_from).
     is_restored: bool,
@@ -80,7 +81,8 @@ impl Cluster {
         *self.lock()
     }
 
-    /// Whether a peer that tells this id may be of the same cluster. A node that joins takes it over, which blocks once.
+    /// Whether a peer that reports this id may be in the same cluster. A joining node adopts the id, which
+    /// blocks once.
     pub(crate) fn meet(&self, peer: NodeId, told: Option<ClusterId>) -> io::Result<bool> {
         self.reported.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, told);
         let mut id = self.lock();
@@ -110,7 +112,7 @@ impl Cluster {
         self.strangers.send_if_modified(|strangers| strangers.insert(peer));
     }
 
-    /// A peer has disconnected. It may come back with another folder.
+    /// A peer has disconnected. It may come back with another directory.
     pub(crate) fn part(&self, peer: NodeId) {
         self.strangers.send_if_modified(|strangers| strangers.remove(&peer));
     }
@@ -128,10 +130,12 @@ impl Cluster {
     }
 }
 
-/// Says that the cluster of a new folder does not begin empty, but from some data, such as a backup. Nodes that begin from something else refuse this one.
+/// Records that the cluster of a new directory is bootstrapped from existing data, such as a backup. Nodes
+/// that are bootstrapped from other data reject this one.
 ///
-/// Two clusters that begin from the same data tell their nodes apart by the ids of their data directories, and reject each other's messages. Such a node does not
-/// stop with [`RunError::OtherFolder`](crate::RunError::OtherFolder), since the peer that knows it by another directory may be left over from an earlier restore.
+/// Two clusters that start from the same data distinguish their nodes by directory ids, and reject each
+/// other's messages. Such a node does not stop with [`RunError::OtherFolder`](crate::RunError::OtherFolder),
+/// since the peer that knows it by another directory may be left over from an earlier restore.
 ///
 /// # Errors
 /// If this cannot be written.
@@ -143,16 +147,18 @@ pub fn begin_from<'a>(
     store(folder, begun_by(founders, data))
 }
 
-/// Whether the data folder of a node has lost the list of the nodes that the cluster began with. Only people delete it: it is written before the folder's id.
-/// Released versions told them to do so in the copy of a folder, to start its node alone after the majority of a cluster was lost for good.
+/// Whether the list of initial members (`MEMBERS`) is missing from a data directory that has been used. A
+/// crash cannot cause this, since the list is written before the directory's id. An operator deletes it from
+/// a copy of a directory to start that node alone after a majority is lost permanently.
 ///
 /// # Errors
-/// If the folder cannot be read.
+/// If the directory cannot be read.
 pub fn lacks_founders(data: &Path) -> Result<bool, FolderError> {
     Ok(data.join(ID).exists() && Folder::founders(data)?.is_none())
 }
 
-/// Like [`begin_from`], for the copy of another folder. Nodes that know the original refuse the copy from now on.
+/// Like [`begin_from`], for a copy of another data directory. Nodes that know the original reject the copy
+/// from now on.
 ///
 /// # Errors
 /// If this cannot be written.

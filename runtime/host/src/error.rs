@@ -5,7 +5,7 @@ use quorate_tls::TlsError;
 
 use crate::{AddressError, ConfigError, FolderError, JournalFolderError, WriteError};
 
-/// Why a host cannot be opened. `E` is the machine's error.
+/// An error from opening a host. `E` is the state machine's error.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OpenError<E> {
@@ -18,14 +18,14 @@ pub enum OpenError<E> {
     /// The certificates cannot be used. Nothing has changed on disk.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The data folder cannot be used.
+    /// The data directory cannot be used.
     #[error(transparent)]
     Folder(#[from] FolderError),
-    /// The journal cannot be opened.
+    /// The write-ahead log (WAL) cannot be opened.
     #[error(transparent)]
     Journal(#[from] JournalFolderError),
-    /// A frame of the journal cannot be decoded, although it is undamaged. A torn tail may have been truncated, but nothing else has
-    /// changed.
+    /// A WAL record has a valid checksum but cannot be decoded. A torn tail may have been truncated, but
+    /// nothing else has changed.
     #[error("{}: the record at byte {offset} cannot be decoded: {source}", path.display())]
     Record {
         /// The file.
@@ -35,8 +35,8 @@ pub enum OpenError<E> {
         /// The codec's error.
         source: Box<dyn Error + Send + Sync>,
     },
-    /// The machine rejects a record. A torn tail may have been truncated, but nothing else has changed.
-    #[error("{}: the record at byte {offset} does not fit those before it: {error}", path.display())]
+    /// The state machine rejects a record. A torn tail may have been truncated, but nothing else has changed.
+    #[error("{}: the record at byte {offset} is inconsistent with earlier records: {error}", path.display())]
     Absorb {
         /// The file.
         path: PathBuf,
@@ -45,40 +45,42 @@ pub enum OpenError<E> {
         /// The machine's error.
         error: E,
     },
-    /// The machine rejects its configuration, or the records as a whole. A torn tail may have been truncated, but nothing else has
-    /// changed.
-    #[error("the machine cannot be recovered: {0}")]
+    /// The state machine rejects its configuration, or the records as a whole. A torn tail may have been
+    /// truncated, but nothing else has changed.
+    #[error("the state machine cannot be recovered: {0}")]
     Recover(E),
-    /// The journal's thread cannot be started.
-    #[error("the journal's thread cannot be started: {0}")]
+    /// The WAL thread cannot be started.
+    #[error("the WAL thread cannot be started: {0}")]
     Thread(#[source] io::Error),
 }
 
-/// Why a running host has ended by itself. Everything that it has acknowledged is on disk. Open it again to continue.
+/// A fatal error of a running host. Everything that it has acknowledged is on disk. Open it again to
+/// continue.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RunError {
-    /// The journal could not be written.
+    /// The write-ahead log (WAL) could not be written.
     #[error(transparent)]
     Journal(#[from] Arc<WriteError>),
-    /// The journal's thread has panicked.
-    #[error("the journal's thread has ended unexpectedly")]
+    /// The WAL thread has panicked.
+    #[error("the WAL thread has exited unexpectedly")]
     JournalThread,
-    /// The machine has issued a record that is too long or cannot be encoded.
-    #[error("the machine has issued a record that cannot be written: {0}")]
+    /// The state machine issued a record that is too long or cannot be encoded.
+    #[error("the state machine issued a record that cannot be written: {0}")]
     Record(#[source] Box<dyn Error + Send + Sync>),
-    /// The runtime does not accept the listening socket.
+    /// The listening socket cannot be registered with the runtime.
     #[error("the listener cannot be used: {0}")]
     Listen(#[source] io::Error),
-    /// A peer has met this node with another data folder. This one may lack votes and records that the node has acknowledged.
+    /// A peer knows this node by another data directory. This one may lack votes and records that the node
+    /// has acknowledged.
     #[error(
-        "{} is not the data folder that node {} knows this node by: \
-         votes and writes that this node has acknowledged may be missing in it", path.display(), peer.0
+        "{} is not the data directory that node {} knows this node by: \
+         votes and writes that this node has acknowledged may be missing from it", path.display(), peer.0
     )]
     OtherFolder {
         /// The peer.
         peer: NodeId,
-        /// The folder of this node.
+        /// This node's directory.
         path: PathBuf,
     },
     /// The initial members run [another protocol](crate::Network::with_protocol) than this node.

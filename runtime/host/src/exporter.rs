@@ -17,7 +17,7 @@ const EXCHANGE_MAX: Duration = Duration::from_secs(5);
 /// If all connections are taken and none ends in this time, they are closed. Idle clients must not make a health check fail.
 const STALL_MAX: Duration = Duration::from_millis(200);
 
-/// Whether a node serves, or a sentence that says why not.
+/// `Ok` if the node is healthy, otherwise the reason.
 type Health = Result<(), String>;
 
 /// The functions that write the two pages.
@@ -26,12 +26,13 @@ struct Pages {
     health: Option<Box<dyn Fn() -> Health + Send + Sync>>,
 }
 
-/// Answers `GET /metrics` with the text that `source` returns, for as long as this future is polled. Each connection gets one answer.
+/// Serves `GET /metrics` with the text that `source` returns, for as long as this future is polled. Each
+/// connection gets one response.
 ///
 /// `HEAD` and `OPTIONS` get the same status as `GET`. A query string is ignored.
 ///
 /// # Errors
-/// If the listener is not on loopback, or the runtime does not accept it.
+/// If the listener is not on loopback, or cannot be registered with the runtime.
 pub async fn serve_metrics<F>(listener: Listener, source: F) -> io::Result<()>
 where
     F: Fn() -> String + Send + Sync + 'static,
@@ -40,10 +41,11 @@ where
     serve(listener, Pages { metrics: Box::new(source), health: None }).await
 }
 
-/// Like [`serve_metrics`], and answers `GET /health` with status 200, or with status 503 and the sentence that `health` returns.
+/// Like [`serve_metrics`], and serves `GET /health` with status 200, or with status 503 and the error that
+/// `health` returns.
 ///
 /// # Errors
-/// If the listener is not on loopback, or the runtime does not accept it.
+/// If the listener is not on loopback, or cannot be registered with the runtime.
 pub async fn serve_metrics_and_health<F, H>(listener: Listener, source: F, health: H) -> io::Result<()>
 where
     F: Fn() -> String + Send + Sync + 'static,
@@ -57,7 +59,7 @@ where
 /// TLS nor authentication: anyone who can reach the port can read both pages.
 ///
 /// # Errors
-/// If the runtime does not accept the listener.
+/// If the listener cannot be registered with the runtime.
 pub async fn serve_public_metrics_and_health<F, H>(listener: Listener, source: F, health: H) -> io::Result<()>
 where
     F: Fn() -> String + Send + Sync + 'static,
@@ -72,7 +74,7 @@ async fn serve(listener: Listener, pages: Pages) -> io::Result<()> {
     let mut exchanges = JoinSet::new();
     loop {
         let Ok((stream, _)) = listener.accept().await else {
-            // No file descriptor is free. Wait a moment instead of trying again at once.
+            // No file descriptor is free, so an immediate retry would spin.
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };

@@ -1,4 +1,4 @@
-//! The journal's reports as metrics and logs, and as news that the event loop can await.
+//! Turns the journal's reports into metrics, logs, and notifications that the event loop can await.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ fn record(report: &Report<'_>, metrics: &Metrics, tell: &watch::Sender<()>) {
             match metrics.slow_disk.judge(Instant::now(), *took) {
                 Some(News::Slow) => tracing::warn!(
                     ?took,
-                    "the disk is slow: writes wait for it, and a leader may be replaced because it answers late"
+                    "the disk is slow: writes wait for it, and a leader may be replaced because it responds late"
                 ),
                 Some(News::FastAgain(slow_syncs)) => tracing::warn!(slow_syncs, "the disk is fast again"),
                 None => {}
@@ -44,8 +44,10 @@ fn record(report: &Report<'_>, metrics: &Metrics, tell: &watch::Sender<()>) {
             metrics.checkpoint_bytes.set(*bytes);
             tracing::info!(generation, bytes, "checkpoint published");
         }
-        Report::Failed(error) => tracing::error!(%error, "cannot write the journal"),
-        Report::NotCut(error) => tracing::warn!(%error, "cannot cut off the unsynced end of the journal"),
+        Report::Failed(error) => tracing::error!(%error, "cannot write the write-ahead log"),
+        Report::NotCut(error) => {
+            tracing::warn!(%error, "cannot truncate the unsynced tail of the write-ahead log")
+        }
         _ => {}
     }
 }

@@ -66,26 +66,26 @@ metrics! {
     connections_accepted: "quorate_connections_total" r#"{direction="incoming"}"# "counter" "Connections made.";
     connections_lost: "quorate_connections_lost_total" r#"{direction="outgoing"}"# "counter" "Connections lost.";
     connections_closed: "quorate_connections_lost_total" r#"{direction="incoming"}"# "counter" "Connections lost.";
-    dials_failed: "quorate_dials_failed_total" "" "counter" "Attempts to connect to a peer that failed or were refused.";
-    refused_stranger: "quorate_connections_refused_total" r#"{reason="stranger"}"# "counter" "Incoming connections refused.";
-    refused_cluster: "quorate_connections_refused_total" r#"{reason="foreign_cluster"}"# "counter" "Incoming connections refused.";
-    refused_target: "quorate_connections_refused_total" r#"{reason="wrong_target"}"# "counter" "Incoming connections refused.";
-    refused_stale: "quorate_connections_refused_total" r#"{reason="old_incarnation"}"# "counter" "Incoming connections refused.";
-    refused_version: "quorate_connections_refused_total" r#"{reason="version"}"# "counter" "Incoming connections refused.";
-    refused_malformed: "quorate_connections_refused_total" r#"{reason="malformed"}"# "counter" "Incoming connections refused.";
-    refused_certificate: "quorate_connections_refused_total" r#"{reason="certificate"}"# "counter" "Incoming connections refused.";
-    refused_crowded: "quorate_connections_refused_total" r#"{reason="too_many"}"# "counter" "Incoming connections refused.";
-    journal_records: "quorate_journal_records_total" "" "counter" "Records appended to the journal.";
-    journal_bytes_written: "quorate_journal_written_bytes_total" "" "counter" "Bytes appended to the journal.";
-    journal_syncs: "quorate_journal_syncs_total" "" "counter" "Syncs of the journal.";
-    journal_sync_nanos: "quorate_journal_sync_nanoseconds_total" "" "counter" "Time spent in syncs of the journal.";
-    journal_sync_nanos_max: "quorate_journal_sync_nanoseconds_max" "" "gauge" "The longest sync of the journal.";
-    journal_bytes: "quorate_journal_bytes" "" "gauge" "Bytes in the journal since the latest checkpoint.";
+    dials_failed: "quorate_dials_failed_total" "" "counter" "Attempts to connect to a peer that failed or were rejected.";
+    refused_stranger: "quorate_connections_refused_total" r#"{reason="stranger"}"# "counter" "Incoming connections rejected.";
+    refused_cluster: "quorate_connections_refused_total" r#"{reason="foreign_cluster"}"# "counter" "Incoming connections rejected.";
+    refused_target: "quorate_connections_refused_total" r#"{reason="wrong_target"}"# "counter" "Incoming connections rejected.";
+    refused_stale: "quorate_connections_refused_total" r#"{reason="old_incarnation"}"# "counter" "Incoming connections rejected.";
+    refused_version: "quorate_connections_refused_total" r#"{reason="version"}"# "counter" "Incoming connections rejected.";
+    refused_malformed: "quorate_connections_refused_total" r#"{reason="malformed"}"# "counter" "Incoming connections rejected.";
+    refused_certificate: "quorate_connections_refused_total" r#"{reason="certificate"}"# "counter" "Incoming connections rejected.";
+    refused_crowded: "quorate_connections_refused_total" r#"{reason="too_many"}"# "counter" "Incoming connections rejected.";
+    journal_records: "quorate_journal_records_total" "" "counter" "Records appended to the write-ahead log (WAL).";
+    journal_bytes_written: "quorate_journal_written_bytes_total" "" "counter" "Bytes appended to the write-ahead log (WAL).";
+    journal_syncs: "quorate_journal_syncs_total" "" "counter" "WAL syncs.";
+    journal_sync_nanos: "quorate_journal_sync_nanoseconds_total" "" "counter" "Time spent in WAL syncs.";
+    journal_sync_nanos_max: "quorate_journal_sync_nanoseconds_max" "" "gauge" "The longest WAL sync.";
+    journal_bytes: "quorate_journal_bytes" "" "gauge" "Bytes in the WAL since the latest checkpoint.";
     checkpoints: "quorate_checkpoints_total" "" "counter" "Checkpoints published.";
     checkpoint_bytes: "quorate_checkpoint_bytes" "" "gauge" "Bytes of the latest checkpoint.";
     turns: "quorate_loop_turns_total" "" "counter" "Turns of the event loop.";
-    turn_nanos_max: "quorate_loop_turn_nanoseconds_max" "" "gauge" "The longest turn of the event loop, during which the host did not react to anything.";
-    inputs: "quorate_loop_inputs_total" "" "counter" "Inputs of the machine.";
+    turn_nanos_max: "quorate_loop_turn_nanoseconds_max" "" "gauge" "The longest turn of the event loop, during which the host was unresponsive.";
+    inputs: "quorate_loop_inputs_total" "" "counter" "Inputs to the state machine.";
 }
 
 /// One value of a metric, for a page in the Prometheus text format.
@@ -93,11 +93,11 @@ metrics! {
 pub struct Sample {
     /// The name of the metric.
     pub family: &'static str,
-    /// Its labels, as in `{direction="sent"}`, or nothing.
+    /// Its labels, such as `{direction="sent"}`, or an empty string.
     pub labels: &'static str,
     /// `counter` or `gauge`.
     pub kind: &'static str,
-    /// Its description, in a line.
+    /// A one-line description.
     pub help: &'static str,
     /// The value.
     pub value: u64,
@@ -109,7 +109,7 @@ impl Sample {
         Self { family, labels: "", kind, help, value }
     }
 
-    /// The samples in the Prometheus text format. Those of one metric must follow each other.
+    /// Formats samples in the Prometheus text format. The samples of one metric must be consecutive.
     pub fn page(samples: impl IntoIterator<Item = Self>) -> String {
         let mut text = String::new();
         let mut family = "";

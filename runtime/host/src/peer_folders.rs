@@ -1,10 +1,12 @@
-//! The ids of the peers' data folders, which the file `PEERS` keeps.
+//! The ids of the peers' data directories, which are stored in the file `PEERS`.
 //!
-//! A member that returns with an empty folder has forgotten its votes and the records that it has acknowledged. Together with a node that lags
-//! behind, it could elect a leader that lacks acknowledged writes. So the other members refuse it.
+//! A member that returns with an empty directory has forgotten its votes and the records that it has
+//! acknowledged. Together with a lagging node, it could elect a leader that lacks acknowledged writes. So the
+//! other members reject it.
 //!
-//! Two restores from one backup have the same cluster id, so only these ids tell their nodes apart. Restored nodes therefore share the ids of all initial
-//! members. Otherwise a node that has met neither cluster could become a member of both.
+//! Two restores from one backup have the same cluster id, so only these ids distinguish their nodes. Restored
+//! nodes therefore share the ids of all initial members. Otherwise a node that has contacted neither cluster
+//! could become a member of both.
 //!
 //! They also share the ids that they have rejected. Otherwise a member that lost its directory and was restored again could form a majority with one that
 //! was down, and has therefore never met the lost directory.
@@ -25,18 +27,18 @@ pub(crate) const PEERS: &str = "PEERS";
 /// The ids of some nodes' data directories.
 pub(crate) type FolderIds = BTreeMap<NodeId, FolderId>;
 
-/// The id of this node's folder, and those of the peers that it has met.
+/// The id of this node's directory, and those of the peers that it has been in contact with.
 pub(crate) struct PeerFolders {
     node: NodeId,
     own: FolderId,
-    /// Upgraded to write the file. The journal's thread keeps the folder open and locked for as long as the host runs.
+    /// Upgraded to write the file. The WAL thread keeps the directory open and locked while the host runs.
     folder: Weak<Folder>,
     known: Mutex<FolderIds>,
     /// The nodes whose ids are shared with peers: the initial members of a restored cluster, otherwise none.
     shared: BTreeSet<NodeId>,
     /// The latest directory of each peer that turned out to belong to another restore. Not stored: such a peer keeps connecting while it runs.
     rejected: Mutex<FolderIds>,
-    /// Peers that are connected and have not told the id yet. Those of an earlier version never do.
+    /// Connected peers that have not reported their id yet. Older versions never do.
     silent: Mutex<BTreeSet<NodeId>>,
 }
 
@@ -73,23 +75,23 @@ impl PeerFolders {
         self.rejected.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Has the peer introduce itself again, because it may have gone back to a version without these ids.
+    /// Makes the peer report its id again, because it may have been downgraded to a version without ids.
     pub(crate) fn on_connection(&self, peer: NodeId) {
         self.silent().insert(peer);
     }
 
-    /// Whether the peer has told the id of its folder, now or when it was last connected.
+    /// Whether the peer has reported its directory id, now or when it was last connected.
     pub(crate) fn has_met(&self, peer: NodeId) -> bool {
         !self.silent().contains(&peer) && self.of(peer).is_some()
     }
 
-    /// Whether a peer has connected, and not told the id of its folder.
+    /// Whether a peer has connected without reporting its directory id.
     pub(crate) fn has_silent(&self) -> bool {
         !self.silent().is_empty()
     }
 
-    /// Compares the id of a peer's folder with the known one, and returns whether they are the same. The id of a new peer is stored first, which
-    /// blocks, but happens only once for each peer.
+    /// Whether a peer's directory id matches the stored one. The id of a new peer is stored first, which
+    /// blocks, but only once for each peer.
     pub(crate) fn meet(&self, peer: NodeId, found: FolderId) -> io::Result<bool> {
         self.silent().remove(&peer);
         let mut known = self.lock();

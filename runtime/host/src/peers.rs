@@ -17,7 +17,7 @@ use crate::{
 pub(crate) struct Peers {
     caller: Caller,
     known: BTreeMap<NodeId, Peer>,
-    /// The members whose address the application does not know. Other members may tell it.
+    /// The members whose address the application does not know. Other members may report it.
     expected: BTreeSet<NodeId>,
     /// The outgoing connections. They end when this is dropped.
     connections: JoinSet<()>,
@@ -86,7 +86,7 @@ impl Peers {
         }
     }
 
-    /// Also talks to the members that the application's peers know, for as long as they do.
+    /// Also connects to the members that the application's peers know, for as long as they do.
     pub(crate) fn follow_news(&mut self) {
         let news = self.caller.facts.directory.as_ref().and_then(|directory| directory.news());
         let Some(told) = news else { return };
@@ -106,7 +106,7 @@ impl Peers {
         self.tell_members();
     }
 
-    /// Tells the peers about those that the application calls members.
+    /// Advertises the application's members to the peers.
     fn tell_members(&self) {
         let Some(directory) = &self.caller.facts.directory else { return };
         let own = self.known.iter().filter(|(_, known)| !known.is_introduced);
@@ -115,8 +115,8 @@ impl Peers {
         directory.set_own(own.collect());
     }
 
-    /// Accepts a member whose address the application does not know. What other members have told of it counts from now on, also after they
-    /// are gone.
+    /// Accepts a member whose address the application does not know. An address that other members have
+    /// reported stays valid after they are gone.
     fn expect(&mut self, peer: NodeId) {
         if peer == self.caller.gate.identity.node {
             return;

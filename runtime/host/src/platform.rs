@@ -4,7 +4,8 @@ use std::{io, time::Duration};
 
 use tokio::net::TcpStream;
 
-/// A monotonic clock that goes on while the system is suspended, so that waking up is no jump of the wall clock. `Instant` does not on these systems.
+/// A monotonic clock that keeps running while the system is suspended, so that resuming does not look like a
+/// jump of the wall clock. `Instant` does not on these systems.
 #[cfg(any(target_os = "linux", target_os = "macos"))]
 pub(crate) fn uptime() -> Duration {
     use rustix::time::{ClockId, clock_gettime};

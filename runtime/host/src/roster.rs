@@ -10,31 +10,33 @@ use quorate_machine::{NodeId, Time};
 
 use crate::{Address, Commands};
 
-/// The first pause between two attempts to tell this node's address.
+/// The initial delay between attempts to announce this node's address.
 const PAUSE: Duration = Duration::from_secs(6);
 /// The longest one.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// Connects to the members that a machine knows, for an application whose members change: it tries the addresses in this node's configuration and those
-/// in the machine's list, tells the members where this node is, and disconnects from removed ones.
+/// Keeps the host's connections in step with membership changes. It connects to members, announces this
+/// node's address, and disconnects from removed members. It tries both the configured addresses and those in
+/// the state machine's member list.
 #[derive(Clone, Debug)]
 pub struct Roster {
     own: NodeId,
     /// The addresses in this node's configuration. They are tried before those in the list, because all nodes may have moved since.
     listed: BTreeMap<NodeId, Address>,
-    /// Everybody who was a member since the start, and is still connected. Others are left alone: a node that catches up reads old lists, which
-    /// lack those who have joined later.
+    /// All connected nodes that have been members since the start. Others are left alone: a node that catches
+    /// up reads old lists, which lack the members that joined later.
     met: BTreeSet<NodeId>,
     /// When to disconnect from removed members.
     removed: BTreeMap<NodeId, Time>,
     farewell: Duration,
-    /// When to tell this node's address, and the pause after that. `None` once the members have it: if somebody changes it later, that counts.
+    /// When to announce this node's address, and the delay after that. `None` once the members have it, so
+    /// that a later change by an operator is not overwritten.
     next_attempt: Option<(Time, Duration)>,
 }
 
 impl Roster {
-    /// For node `own`, whose configuration has the addresses `listed`, its own among them. Removed members stay connected for the time `farewell`, so that
-    /// they can learn of their removal.
+    /// Creates the roster of node `own`, whose configured addresses are `listed`, including its own. Removed
+    /// members stay connected for `farewell`, so that they can learn of their removal.
     pub const fn new(own: NodeId, listed: BTreeMap<NodeId, Address>, farewell: Duration) -> Self {
         Self {
             own,
@@ -46,8 +48,9 @@ impl Roster {
         }
     }
 
-    /// Whether a node of a cluster that began with the `founders` may be started with the list `listed`. `latest` is the latest list in its log, if it has
-    /// one. While the members are the founders, all nodes list them, and nobody else. Otherwise new nodes could form a cluster of their own with this one.
+    /// Whether a node may start with the member list `listed`, if the initial members were `founders`.
+    /// `latest` is the latest membership in its log, if any. Until the membership changes, a node must list
+    /// exactly the initial members. Otherwise new nodes could form a second cluster with it.
     pub fn may_list(
         listed: &[NodeId],
         founders: &[NodeId],
@@ -56,8 +59,8 @@ impl Roster {
         listed == founders || latest.is_some_and(|members| !members.keys().eq(founders))
     }
 
-    /// Connects to these members. Call it when the machine has another list, or when the list is settled: committed, and no change is in progress. An
-    /// address is empty if the members do not know it.
+    /// Connects to these members. Call it when the membership changes, and when it is settled, that is,
+    /// committed with no change in progress. An unknown address is empty.
     pub fn follow<C>(
         &mut self,
         now: Time,
@@ -79,8 +82,8 @@ impl Roster {
         }
     }
 
-    /// Disconnects from removed members whose time is over. Call it in each turn. The leader stays: this node may be reading an old list, and the leader
-    /// sends it the next one.
+    /// Disconnects from removed members whose grace period is over. Call it in each turn. The leader stays
+    /// connected: this node may be replaying an old membership, and needs the leader to send the next one.
     pub fn part<C>(&mut self, now: Time, leader: Option<NodeId>, commands: &mut Commands<C>) {
         let Self { met, removed, .. } = self;
         removed.retain(|id, at| {
@@ -93,8 +96,8 @@ impl Roster {
         });
     }
 
-    /// This node's own address, if it is a member, the others do not know the address yet, and it is time to tell them. Call it in each turn while there is a
-    /// leader and the list is settled.
+    /// Returns this node's address if it is time to announce it: the node is a member, and the others do not
+    /// know the address yet. Call it in each turn while there is a leader and the membership is settled.
     pub fn introduce(&mut self, now: Time, members: &BTreeMap<NodeId, Bytes>) -> Option<Address> {
         let (_, pause) = self.next_attempt.filter(|(at, _)| *at <= now)?;
         let told = parse(self.own, members.get(&self.own)?);

@@ -1,4 +1,4 @@
-//! Tells when the disk has become too slow, and when it is fast again.
+//! Detects when the disk has become too slow, and when it has recovered.
 
 use std::{
     sync::{Mutex, PoisonError},
@@ -22,7 +22,7 @@ struct Syncs {
     slow: Option<(Instant, u64)>,
 }
 
-/// A change of the disk's speed, which the log tells.
+/// A change of the disk's speed, which is logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum News {
     Slow,

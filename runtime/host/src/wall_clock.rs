@@ -12,7 +12,7 @@ use crate::{
     platform::uptime,
 };
 
-/// How often the own clock is checked, and told to each peer.
+/// How often the local clock is checked, and reported to each peer.
 pub(crate) const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// The clocks of this node and its peers, shared by the event loop, the connections and the application.
@@ -42,7 +42,7 @@ impl WallClock {
         }
     }
 
-    /// What this host tells its peers.
+    /// What this host reports to its peers.
     pub(crate) fn own(&self) -> Duration {
         self.with(|clocks, at| clocks.own(at, system()))
     }
@@ -60,11 +60,11 @@ impl WallClock {
             if is_far_off && !was_far_off {
                 let direction = if system > now { "ahead of" } else { "behind" };
                 tracing::warn!(
-                    "this node's clock is {:.1} s {direction} the time that this host goes by: check the clocks of all nodes",
+                    "this node's clock is {:.1} s {direction} the cluster's time: check the clocks of all nodes",
                     system.abs_diff(now).as_secs_f64()
                 );
             } else if was_far_off && !is_far_off {
-                tracing::info!("this node's clock is close to the time that this host goes by again");
+                tracing::info!("this node's clock is close to the cluster's time again");
             }
             was_far_off = is_far_off;
             tokio::time::sleep(CHECK_EVERY).await;

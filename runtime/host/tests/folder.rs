@@ -35,7 +35,7 @@ fn a_folder_of_another_node_or_cluster_is_refused() {
     assert!(matches!(error, FolderError::Foreign { .. }));
     assert_eq!(
         error.to_string(),
-        "the data folder belongs to node 1 of cluster \"test\", not to node 2 of cluster \"test\""
+        "the data directory belongs to node 1 of cluster \"test\", not to node 2 of cluster \"test\""
     );
     fs::write(cluster.data(2).join("FORMAT"), "format 1\ncluster other\nnode 2\n").unwrap();
     assert!(matches!(refused(&mut cluster, 2), FolderError::Foreign { .. }));

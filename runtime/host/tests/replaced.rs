@@ -25,7 +25,7 @@ fn a_member_with_an_empty_folder_ends_and_can_return_with_the_old_one() {
         let replaced = cluster.start(2);
         let error = soon("the end", replaced.running).await.unwrap().unwrap_err();
         assert!(matches!(&error, RunError::OtherFolder { peer: NodeId(1), .. }), "{error}");
-        assert!(error.to_string().contains("n2 is not the data folder that node 1 knows"), "{error}");
+        assert!(error.to_string().contains("n2 is not the data directory that node 1 knows"), "{error}");
 
         fs::remove_dir_all(cluster.data(2)).unwrap();
         fs::rename(kept, cluster.data(2)).unwrap();

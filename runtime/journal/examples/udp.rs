@@ -49,14 +49,14 @@ pub(crate) fn run(id: NodeId, nodes: &BTreeMap<NodeId, SocketAddr>) -> Result<()
             Output::Send { to, message } => {
                 let mut datagram = Vec::new();
                 Postcard::encode(&message, &mut datagram)?;
-                let _ = socket.send_to(&datagram, nodes[&to]); // Raft repeats what is lost
+                let _ = socket.send_to(&datagram, nodes[&to]); // Raft retransmits lost messages
             }
             Output::Emit(Event::Committed { entries, .. }) => {
                 for line in entries.data() {
                     println!("{}", String::from_utf8_lossy(line));
                 }
             }
-            Output::Emit(_) => {} // who leads, and what has become of each command
+            Output::Emit(_) => {} // leader changes and the outcomes of commands
         }
     }
     Ok(())

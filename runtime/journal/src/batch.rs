@@ -14,7 +14,7 @@ pub(crate) const BUFFER_BYTES_KEPT: usize = 4 << 20;
 pub(crate) type Encode =
     Box<dyn FnOnce(&mut Writer, &mut Vec<u8>) -> Result<(), Box<dyn Error + Send + Sync>> + Send>;
 
-/// The records of a burst that were not encoded at once, so that the driver can go on with other work.
+/// The records of a burst that are left for the WAL thread to encode, so that the driver can continue.
 pub(crate) struct Rest {
     pub(crate) frames: Writer,
     pub(crate) records: Vec<Encode>,

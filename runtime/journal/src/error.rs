@@ -7,7 +7,8 @@ use std::{
 
 use quorate_wire::journal::JournalError;
 
-/// Why the journal cannot be opened. Unless a variant says otherwise, nothing on disk has changed.
+/// An error from opening the write-ahead log (WAL). Unless a variant says otherwise, nothing on disk has
+/// changed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum JournalFolderError {
@@ -19,21 +20,21 @@ pub enum JournalFolderError {
         /// The system's error.
         source: io::Error,
     },
-    /// A file is damaged, or is not a journal.
+    /// A file is corrupt, or is not a WAL file.
     #[error("{}: {source}", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
-        /// The damage and its place.
+        /// The kind of corruption and its offset.
         source: JournalError,
     },
-    /// The file `CURRENT` does not say which files count.
-    #[error("{} is damaged", path.display())]
+    /// The file `CURRENT`, which names the current generation, is corrupt.
+    #[error("{} is corrupt", path.display())]
     Marker {
         /// The file.
         path: PathBuf,
     },
-    /// A file that belongs to the journal does not exist.
+    /// A WAL segment or checkpoint is missing.
     #[error("{} is missing", path.display())]
     Missing {
         /// The file.
@@ -69,7 +70,8 @@ impl JournalFolderError {
     }
 }
 
-/// Why the journal could not be written. The instance has ended; everything that it has acknowledged is on disk.
+/// An error from writing the write-ahead log. The journal has stopped; everything that it has acknowledged is
+/// on disk.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{} {}: {source}; nothing acknowledged is lost",
@@ -90,14 +92,14 @@ impl WriteError {
     }
 }
 
-/// Why a machine cannot be recovered from its folder. `E` is the machine's error.
+/// An error from recovering a state machine from its data directory. `E` is the state machine's error.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError<E> {
-    /// The journal cannot be opened.
+    /// The write-ahead log (WAL) cannot be opened.
     #[error(transparent)]
     Journal(#[from] JournalFolderError),
-    /// A frame of the journal cannot be decoded, although it is undamaged. A torn tail may have been truncated, but nothing else has
-    /// changed.
+    /// A WAL record has a valid checksum but cannot be decoded. A torn tail may have been truncated, but
+    /// nothing else has changed.
     #[error("{}: the record at byte {offset} cannot be decoded: {source}", path.display())]
     Record {
         /// The file.
@@ -107,8 +109,8 @@ pub enum OpenError<E> {
         /// The codec's error.
         source: Box<dyn Error + Send + Sync>,
     },
-    /// The machine rejects a record. A torn tail may have been truncated, but nothing else has changed.
-    #[error("{}: the record at byte {offset} does not fit those before it: {error}", path.display())]
+    /// The state machine rejects a record. A torn tail may have been truncated, but nothing else has changed.
+    #[error("{}: the record at byte {offset} is inconsistent with earlier records: {error}", path.display())]
     Absorb {
         /// The file.
         path: PathBuf,
@@ -117,25 +119,26 @@ pub enum OpenError<E> {
         /// The machine's error.
         error: E,
     },
-    /// The machine rejects its configuration, or the records as a whole. A torn tail may have been truncated, but nothing else has
-    /// changed.
-    #[error("the machine cannot be recovered: {0}")]
+    /// The state machine rejects its configuration, or the records as a whole. A torn tail may have been
+    /// truncated, but nothing else has changed.
+    #[error("the state machine cannot be recovered: {0}")]
     Recover(E),
-    /// The journal's thread cannot be started.
-    #[error("the journal's thread cannot be started: {0}")]
+    /// The WAL thread cannot be started.
+    #[error("the WAL thread cannot be started: {0}")]
     Thread(#[source] io::Error),
 }
 
-/// Why no more records can be written. Everything that was acknowledged is on disk: open the folder again to continue.
+/// A fatal error of a running journal. Everything that was acknowledged is on disk. Open the directory again
+/// to continue.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// The journal could not be written.
+    /// The write-ahead log (WAL) could not be written.
     #[error(transparent)]
     Journal(Arc<WriteError>),
-    /// The journal's thread has panicked.
-    #[error("the journal's thread has ended unexpectedly")]
+    /// The WAL thread has panicked.
+    #[error("the WAL thread has exited unexpectedly")]
     Thread,
-    /// The machine has issued a record that is too long or cannot be encoded.
-    #[error("the machine has issued a record that cannot be written: {0}")]
+    /// The state machine issued a record that is too long or cannot be encoded.
+    #[error("the state machine issued a record that cannot be written: {0}")]
     Record(#[source] Box<dyn Error + Send + Sync>),
 }

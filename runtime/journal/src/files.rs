@@ -68,8 +68,8 @@ pub(crate) fn generation_in(name: &str, kind: &str) -> Option<u64> {
     name.strip_prefix(kind)?.parse().ok()
 }
 
-/// The header of a new file. Its salt is random, so that neither the frames of an older file nor the data of a client can be taken for
-/// frames of this one.
+/// The header of a new file. Its salt is random, so that neither the frames of an older file nor a client's
+/// data can be mistaken for frames of this one.
 pub(crate) fn new_header(first: u64) -> Header {
     Header::new(RandomState::new().build_hasher().finish(), first)
 }

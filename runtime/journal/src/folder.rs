@@ -28,31 +28,32 @@ pub(crate) const TEMPORARY: &str = "TEMPORARY";
 /// The node that a data folder belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
-    /// The cluster's name: 1 to 64 of `A-Z a-z 0-9 . _ -`.
+    /// The cluster's name: 1 to 64 characters from `A-Z a-z 0-9 . _ -`.
     pub cluster: String,
-    /// The node within it.
+    /// The node's id.
     pub node: NodeId,
 }
 
 impl Identity {
-    /// The name that this node's certificate must have. It says which node of which cluster this is, and not where.
+    /// The name that this node's certificate must have: `NODE.CLUSTER.quorate.internal`. It is independent of
+    /// the node's address.
     pub fn certificate_name(&self) -> String {
         format!("{}.{}.quorate.internal", self.node.0, self.cluster)
     }
 }
 
-/// Why a data folder cannot be used.
+/// An error from opening a data directory.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum FolderError {
     /// Another process has the folder open. Nothing has changed.
-    #[error("the data folder {} is in use by another process", path.display())]
+    #[error("the data directory {} is in use by another process", path.display())]
     Locked {
         /// The folder.
         path: PathBuf,
     },
     /// The folder, or a file in it, cannot be created, read or written. The folder may have been created.
-    #[error("the data folder cannot be used: {}: {source}", path.display())]
+    #[error("the data directory cannot be used: {}: {source}", path.display())]
     Unwritable {
         /// The file or folder that failed.
         path: PathBuf,
@@ -60,32 +61,32 @@ pub enum FolderError {
         source: io::Error,
     },
     /// The path names a file. Nothing has changed.
-    #[error("{} is not a folder", path.display())]
+    #[error("{} is not a directory", path.display())]
     NotAFolder {
         /// The path.
         path: PathBuf,
     },
     /// The folder has files of another program. Nothing has changed.
-    #[error("{} holds other files (among them {found:?}) and is not a data folder of quorate", path.display())]
+    #[error("{} holds other files (among them {found:?}) and is not a quorate data directory", path.display())]
     NotOurs {
         /// The folder.
         path: PathBuf,
         /// One of its files.
         found: String,
     },
-    /// A later version of this crate has written the folder. Nothing has changed.
+    /// The directory has a newer format than this crate can read. Nothing has changed.
     #[error(
-        "the data folder has format {found}, this version knows formats up to {known}: use a newer quorate"
+        "the data directory has format {found}, but this build reads formats up to {known}: use a newer quorate"
     )]
     NewerFormat {
         /// The folder's format.
         found: u32,
-        /// The highest format that this version can read.
+        /// The highest format that this crate can read.
         known: u32,
     },
     /// The folder belongs to another node or another cluster. Nothing has changed.
     #[error(
-        "the data folder belongs to node {} of cluster {:?}, not to node {} of cluster {:?}",
+        "the data directory belongs to node {} of cluster {:?}, not to node {} of cluster {:?}",
         found.node.0, found.cluster, expected.node.0, expected.cluster
     )]
     Foreign {
@@ -94,22 +95,22 @@ pub enum FolderError {
         /// The node that it belongs to.
         found: Identity,
     },
-    /// One of the small text files cannot be understood. Nothing has changed.
-    #[error("{} is damaged", path.display())]
+    /// One of the small text files is corrupt. Nothing has changed.
+    #[error("{} is corrupt", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
     },
     /// The folder belongs to a cluster with other nodes. Nothing has changed.
     #[error(
-        "the data folder {} belongs to a cluster of the nodes {}, not {}: \
+        "the data directory {} belongs to a cluster of the nodes {}, not {}: \
          start it with exactly these ids; only the addresses may change. New nodes are started with `joining`, and then a running one can `add` them",
         path.display(), members::list(found, ", "), members::list(expected, ", ")
     )]
     OtherMembers {
         /// The folder.
         path: PathBuf,
-        /// The ids that it was to be opened with: the founders, or else the peers and the node itself.
+        /// The ids that the caller passed: the initial members, or else the peers and the node itself.
         expected: BTreeSet<NodeId>,
         /// The ids that it was first opened with.
         found: BTreeSet<NodeId>,
@@ -123,7 +124,7 @@ impl FolderError {
     }
 }
 
-/// A random number that tells a folder from others of the same node.
+/// A random id that distinguishes a data directory from others of the same node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FolderId(NonZeroU64);
 
@@ -133,17 +134,17 @@ impl FolderId {
         Self(NonZeroU64::new(random).unwrap_or(NonZeroU64::MIN))
     }
 
-    /// Reads what `Display` writes.
+    /// Parses the `Display` form.
     pub fn parse(text: &str) -> Option<Self> {
         u64::from_str_radix(text, 16).ok().and_then(NonZeroU64::new).map(Self)
     }
 
-    /// The number in bytes, as nodes tell it to each other.
+    /// The id in its wire format.
     pub const fn to_bytes(self) -> [u8; 8] {
         self.0.get().to_le_bytes()
     }
 
-    /// Returns `None` for zeros.
+    /// Decodes the wire format. Returns `None` if all bytes are zero.
     pub fn from_bytes(bytes: [u8; 8]) -> Option<Self> {
         NonZeroU64::new(u64::from_le_bytes(bytes)).map(Self)
     }
@@ -155,7 +156,8 @@ impl fmt::Display for FolderId {
     }
 }
 
-/// An open data folder. It is locked until this value is dropped.
+/// An open data directory. It is locked until this value is dropped.
+#[doc(alias("data directory", "DataDir"))]
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
@@ -175,7 +177,7 @@ impl Folder {
         Self::open_with(path, identity, None)
     }
 
-    /// Like [`open`](Self::open), and refuses a folder that was first opened for a cluster of other nodes.
+    /// Like [`open`](Self::open), but rejects a directory that was first opened with other initial members.
     ///
     /// # Errors
     /// [`FolderError`]. Its variants say what has changed on disk.
@@ -187,11 +189,12 @@ impl Folder {
         Self::open_with(path, identity, Some(founders))
     }
 
-    /// The ids of the nodes that the cluster began with, from the data folder of one of its nodes. Returns `None` if the folder has no list yet,
-    /// as before its first start.
+    /// Reads the ids of the cluster's initial members from a data directory. Returns `None` if it has no list
+    /// yet, as before the first start.
     ///
     /// # Errors
     /// If the list cannot be read.
+    #[doc(alias = "initial members")]
     pub fn founders(path: &Path) -> Result<Option<BTreeSet<NodeId>>, FolderError> {
         members::read(path)
     }
@@ -238,7 +241,7 @@ impl Folder {
         &self.identity
     }
 
-    /// The number that tells this folder from others of the same node.
+    /// The random id that distinguishes this directory from others of the same node.
     pub const fn id(&self) -> FolderId {
         self.id
     }
@@ -351,7 +354,7 @@ fn parse_owner(format: &str) -> Option<Identity> {
     Some(Identity { cluster: field(format, "cluster")?.to_owned(), node: NodeId(node) })
 }
 
-/// Folders of earlier versions have no id, and get one.
+/// Directories of older versions have no id, and get one.
 fn read_id(path: &Path) -> Result<FolderId, FolderError> {
     let file = path.join(ID);
     let Some(text) = read_text(&file).map_err(FolderError::unwritable(&file))? else {

@@ -9,13 +9,13 @@ use quorate_machine::{Machine, NodeId, Tag, Time};
 
 /// Passes messages and commands to a [`Runner`](crate::Runner) from other threads. Cheap to clone.
 ///
-/// If [`Limits::inputs_max`](crate::Limits::inputs_max) inputs wait already, its methods wait, too. So the runner's own thread must not call
-/// them.
+/// Its methods block while [`Limits::inputs_max`](crate::Limits::inputs_max) inputs are queued, so the
+/// runner's own thread must not call them.
 pub struct Inbox<M: Machine>(SyncSender<Given<M>>);
 
-/// The runner has ended. It has not got the input.
+/// The runner has stopped, and did not receive the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the runner has ended")]
+#[error("the runner has stopped")]
 pub struct Ended;
 
 type Visit<M> = Box<dyn FnOnce(&mut M, Time) + Send>;
@@ -30,7 +30,7 @@ pub(crate) enum Given<M: Machine> {
         command: M::Command,
     },
     Visit(Visit<M>),
-    /// The journal has news.
+    /// The journal may have made progress.
     Progress,
     Stop,
 }
@@ -41,7 +41,7 @@ pub(crate) fn inbox<M: Machine>(inputs_max: usize) -> (Inbox<M>, Receiver<Given<
 }
 
 impl<M: Machine> Inbox<M> {
-    /// Passes on a message that has come from another node. You must know that it is from that node.
+    /// Delivers a message from another node. The caller must have authenticated the sender.
     ///
     /// # Errors
     /// [`Ended`].
@@ -49,8 +49,8 @@ impl<M: Machine> Inbox<M> {
         self.give(Given::Message { from, message })
     }
 
-    /// Submits a command. The machine answers it with one event that has this tag, unless the runner ends first. No other command may have the
-    /// same tag.
+    /// Submits a command. The state machine emits one event with this tag, unless the runner stops first.
+    /// Tags must be unique.
     ///
     /// # Errors
     /// [`Ended`].
@@ -58,7 +58,8 @@ impl<M: Machine> Inbox<M> {
         self.give(Given::Command { tag, command })
     }
 
-    /// Calls a method of the machine that needs no outbox, to ask for its state or to submit what has no command. Does not wait for it.
+    /// Schedules a closure on the runner's thread, to inspect the state machine or call a method that needs
+    /// no outbox. Does not wait for it to run.
     ///
     /// # Errors
     /// [`Ended`].
@@ -66,10 +67,11 @@ impl<M: Machine> Inbox<M> {
         self.give(Given::Visit(Box::new(visit)))
     }
 
-    /// Ends the runner after the inputs that it already has. It does not wait for what the machine has begun, so some commands get no answer.
+    /// Stops the runner after the inputs that are already queued. It does not wait for commands in progress,
+    /// so some get no event.
     ///
     /// # Errors
-    /// [`Ended`], if it has ended before.
+    /// [`Ended`], if it has already stopped.
     pub fn stop(&self) -> Result<(), Ended> {
         self.give(Given::Stop)
     }

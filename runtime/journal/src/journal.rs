@@ -19,10 +19,11 @@ use crate::{
 /// How many bytes of records are encoded before a [`Journal::flush`]. The journal's thread encodes the rest of a larger burst.
 const BATCH_BYTES_ENCODED: usize = 1 << 20;
 
-/// A machine's records on disk. A thread writes and syncs them, so only [`open`](Self::open) and [`finish`](Self::finish) wait for the disk.
+/// A write-ahead log (WAL) for a state machine's records. A background thread writes and syncs them with
+/// group commit, so only [`open`](Self::open) and [`finish`](Self::finish) wait for the disk.
 ///
-/// This is for drivers with an event loop of their own; [`Runner`](crate::Runner) has one. Dropping a journal waits until everything that was flushed
-/// is on disk, and then unlocks the folder.
+/// Use it in your own event loop; [`Runner`](crate::Runner) provides one. Dropping a journal waits until
+/// everything that was flushed is on disk, and then unlocks the directory.
 ///
 /// ```
 /// use std::sync::mpsc;
@@ -49,13 +50,13 @@ const BATCH_BYTES_ENCODED: usize = 1 << 20;
 /// for effect in out.drain() {
 ///     match effect {
 ///         Effect::Persist { ticket, record } => journal.persist::<_, Postcard>(ticket, record)?,
-///         Effect::Send { .. } | Effect::Emit(_) => {} // do it at once
+///         Effect::Send { .. } | Effect::Emit(_) => {} // execute these immediately
 ///     }
 /// }
 /// journal.flush();
 /// journal.checkpoint_if_due::<Raft, Postcard>(&raft);
 ///
-/// // The journal tells when there may be progress, which is the next input.
+/// // The journal reports when there may be progress, which is the next input.
 /// let persisted = loop {
 ///     told.recv()?;
 ///     if let Some(ticket) = journal.progress()? {
@@ -65,6 +66,7 @@ const BATCH_BYTES_ENCODED: usize = 1 << 20;
 /// raft.step(now, Input::Persisted(persisted), &mut out);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("WAL", "write-ahead log"))]
 pub struct Journal {
     frames: Writer,
     /// The salt of the journal file.
@@ -101,10 +103,12 @@ impl Journal {
         Self { frames, salt, batch: Batch::EMPTY, thread, sizes, acknowledged: Ticket::NONE, limits }
     }
 
-    /// Takes a record from the machine's outbox, to be written at the next [`flush`](Self::flush).
+    /// Buffers a record from the state machine's outbox until the next [`flush`](Self::flush).
     ///
     /// # Errors
-    /// If the record is too long or cannot be encoded. Then drop the machine, which relies on it.
+    /// If the record is too long or cannot be encoded. The caller must then drop the state machine, which
+    /// relies on the record.
+    #[doc(alias = "append")]
     pub fn persist<R, C>(&mut self, ticket: Option<Ticket>, record: R) -> Result<(), RunError>
     where
         R: Send + 'static,
@@ -137,7 +141,8 @@ impl Journal {
         self.batch.sequence += 1;
     }
 
-    /// Has the thread write all records that were taken, and sync them if one has a ticket.
+    /// Passes all buffered records to the background thread, which writes them, and syncs them if one has a
+    /// ticket.
     pub fn flush(&mut self) {
         if self.batch.bytes.is_empty() {
             return;
@@ -152,10 +157,11 @@ impl Journal {
         self.thread.append(&mut self.batch);
     }
 
-    /// The highest ticket whose record, and all before it, are on disk, if it is new. Pass it to the machine as `Input::Persisted`.
+    /// Returns the highest ticket up to which all records are durable, if it has advanced. Pass it to the
+    /// state machine as `Input::Persisted`.
     ///
     /// # Errors
-    /// If the journal could not be written. Then drop the machine.
+    /// If the WAL could not be written. The caller must then drop the state machine.
     pub fn progress(&mut self) -> Result<Option<Ticket>, RunError> {
         let Progress { ticket, sequence, published, checkpoint_bytes, failure, ended } =
             self.thread.progress();
@@ -175,7 +181,8 @@ impl Journal {
         Ok(news.then_some(ticket))
     }
 
-    /// How many bytes were flushed and are not written yet. If the disk is slow, take no more inputs until it has caught up.
+    /// The number of bytes that were flushed but not yet written. Use it for backpressure: stop taking inputs
+    /// while it is high.
     pub fn queued_bytes(&self) -> usize {
         self.thread.queued_bytes()
     }
@@ -200,7 +207,8 @@ impl Journal {
         self.sizes.checkpoint_bytes
     }
 
-    /// Begins a checkpoint if the journal is long enough, or else a new file if the last one is. Call it with a drained outbox, after [`flush`](Self::flush).
+    /// Begins a checkpoint if the WAL is long enough, or else a new segment if the last one is. Call it with
+    /// a drained outbox, after [`flush`](Self::flush).
     pub fn checkpoint_if_due<M, C>(&mut self, machine: &M)
     where
         M: Durable,
@@ -209,7 +217,7 @@ impl Journal {
     {
         let Sizes { file_bytes, journal_bytes, checkpoint_bytes, pending, .. } = self.sizes;
         let is_due = journal_bytes > self.limits.checkpoint_bytes_min.max(checkpoint_bytes);
-        // Opening a folder writes its files again, one at a time, so it needs room for the longest.
+        // Recovery rewrites the segments one at a time, so it needs free space for the longest.
         let file_is_long = file_bytes > self.limits.checkpoint_bytes_min.max(checkpoint_bytes / 8);
         if pending.is_some() || !(is_due || file_is_long) {
             return;
@@ -234,7 +242,7 @@ impl Journal {
         self.thread.rotate(Rotation { generation, header, checkpoint });
     }
 
-    /// Flushes the last records, and has the thread end when everything is on disk.
+    /// Flushes the last records, and lets the thread exit once everything is on disk.
     pub fn close(&mut self) {
         self.flush();
         self.thread.close();

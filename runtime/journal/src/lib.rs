@@ -1,5 +1,5 @@
 #![forbid(unsafe_code)]
-// The first definition of a link counts: on docs.rs those of `links.md`, in the repository those of the README.
+// The first definition of a link wins: that of `links.md` in rustdoc, that of the README in the repository.
 #![doc = include_str!("links.md")]
 #![doc = include_str!("../README.md")]
 #![allow(clippy::disallowed_types, reason = "a journal writes on threads, so it needs clocks and locks")]
@@ -11,6 +11,8 @@ mod disk;
 mod error;
 mod files;
 mod folder;
+#[doc = include_str!("../docs/data-folder.md")]
+pub mod guide {}
 mod inbox;
 mod journal;
 mod limits;

@@ -1,14 +1,17 @@
-/// What a journal and a runner may use. The defaults suit a few nodes on one machine, with records of up to 1 MiB.
+/// Limits of a journal and a runner. The defaults suit a small cluster with records of up to 1 MiB.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Limits {
-    /// The longest encoded record, in bytes. A longer one ends the node, since the machine relies on the record being written.
+    /// The maximum size of an encoded record, in bytes. A larger one stops the node, since the state machine
+    /// relies on every record being written.
     pub record_bytes_max: u32,
-    /// A checkpoint is written once the journal is longer than this many bytes, and longer than the latest checkpoint.
+    /// A checkpoint is written once the write-ahead log is longer than both this many bytes and the previous
+    /// checkpoint.
     pub checkpoint_bytes_min: u64,
-    /// How many bytes of records may wait for the disk before a [`Runner`](crate::Runner) takes no more inputs.
+    /// The number of bytes queued for the disk above which a [`Runner`](crate::Runner) takes no more inputs.
     pub queue_bytes_max: usize,
-    /// How many inputs may wait for a [`Runner`](crate::Runner) before its [`Inbox`](crate::Inbox) makes other threads wait.
+    /// The capacity of a [`Runner`](crate::Runner)'s [`Inbox`](crate::Inbox). When it is full, other threads
+    /// block.
     pub inputs_max: usize,
 }
 

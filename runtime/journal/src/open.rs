@@ -15,14 +15,14 @@ use crate::{
     files::{self, CURRENT, Create, Marker},
 };
 
-/// What was found when a journal was opened.
+/// Statistics of a recovery from the write-ahead log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Recovery {
     /// How many records were read.
     pub records: u64,
     /// How many of them came from a checkpoint.
     pub checkpoint_records: u64,
-    /// How many bytes of an interrupted write were cut off at the end.
+    /// How many bytes of a torn write were truncated at the end.
     pub torn_bytes: u64,
     /// The length of the journal since its checkpoint, in bytes.
     pub journal_bytes: u64,
@@ -84,7 +84,7 @@ fn open_with(folder: &Folder, create: &Create<'_>) -> Result<Opened, JournalFold
     let Some((tail, complete)) = journals.split_last() else {
         return Err(JournalFolderError::Missing { path: files::journal_path(path, marker.generation) });
     };
-    // Copies need room, which leftover files may take.
+    // The copies need disk space, which leftover files may occupy.
     files::clean(path, marker.generation).map_err(JournalFolderError::io(path))?;
     for journal in complete {
         journal.write_again(path, create)?;
@@ -268,8 +268,9 @@ impl JournalFile {
         Ok((self.write_again(folder, create)?, *scan.header(), *end))
     }
 
-    /// Writes the frames that were read to a new file, and syncs it. They may be in memory only: a killed process may not have synced
-    /// them, and after a failed sync Linux takes them for written, so that syncing the old file would succeed without writing them.
+    /// Writes the frames that were read to a new file, and syncs it. They may be in memory only: a killed
+    /// process may not have synced them, and after a failed sync Linux marks them clean, so syncing the old
+    /// file would succeed without writing them.
     fn write_again(&self, folder: &Path, create: &Create<'_>) -> Result<Box<dyn Disk>, JournalFolderError> {
         let valid = usize::try_from(self.valid_bytes()).unwrap_or(usize::MAX);
         let bytes = self.bytes.get(..valid).unwrap_or(&self.bytes);

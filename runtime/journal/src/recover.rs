@@ -14,8 +14,9 @@ use crate::{
 };
 
 impl Journal {
-    /// Reads and checks the records in the folder, and passes their sum to `recover`, which makes the machine. Blocks, since it reads and syncs files.
-    /// The machine [expects](Durable::expect_checkpoints) that [`checkpoint_if_due`](Self::checkpoint_if_due) is called.
+    /// Reads and verifies the records in the directory, and passes their image to `recover`, which builds the
+    /// state machine. Blocks, since it reads and syncs files. The state machine
+    /// [expects](Durable::expect_checkpoints) calls of [`checkpoint_if_due`](Self::checkpoint_if_due).
     ///
     /// # Errors
     /// [`OpenError`]. Its variants say what has changed on disk.
@@ -45,7 +46,7 @@ impl Journal {
     }
 }
 
-/// Reads a journal without a machine: the sum of its records, from which a machine would be recovered.
+/// Replays a write-ahead log into the image that a state machine would be recovered from.
 ///
 /// Like [`Journal::open`], this rewrites the journal and truncates a torn tail. [`ReadOnlyFolder`](crate::ReadOnlyFolder) changes nothing.
 ///

@@ -2,7 +2,8 @@ use std::{io, time::Duration};
 
 use crate::WriteError;
 
-/// What a journal tells while it works. It does so on any of its threads, which wait meanwhile.
+/// A notification from a journal, for wake-ups, logs and metrics. The callback runs on any of the journal's
+/// threads, and blocks it.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Report<'a> {
@@ -34,9 +35,10 @@ pub enum Report<'a> {
         /// Its length.
         bytes: u64,
     },
-    /// Nothing more is written.
+    /// A write failed, and the journal has stopped.
     Failed(&'a WriteError),
-    /// After a failed write, the end that was not synced could not be cut off. The next start checks and writes it again.
+    /// After a failed write, the unsynced tail could not be truncated. The next start verifies and rewrites
+    /// it.
     NotCut(&'a io::Error),
 }
 

@@ -20,9 +20,11 @@ use crate::{
 /// How many inputs the machine gets before it is woken and its records are written.
 const INPUTS_PER_TURN_MAX: usize = 512;
 
-/// A machine with its journal, for a thread of yours. `C` encodes the machine's records.
+/// A blocking driver for a state machine and its write-ahead log, to run on your own thread. `C` encodes the
+/// records.
 ///
-/// Call [`next_output`](Self::next_output) in a loop, and do what it returns. Other threads pass messages and commands to the [`Inbox`].
+/// Call [`next_output`](Self::next_output) in a loop, and execute what it returns. Other threads pass
+/// messages and commands to the [`Inbox`].
 pub struct Runner<M: Durable, C = Postcard> {
     machine: M,
     out: OutboxOf<M>,
@@ -39,10 +41,10 @@ pub struct Runner<M: Durable, C = Postcard> {
     codec: PhantomData<fn() -> C>,
 }
 
-/// What a machine wants from its surroundings.
+/// An effect that the caller of a [`Runner`] must execute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output<M, E> {
-    /// Send this message to another node. Messages may be lost, repeated and reordered.
+    /// Send this message to another node. Messages may be lost, duplicated and reordered.
     Send {
         /// The other node.
         to: NodeId,
@@ -61,7 +63,7 @@ where
     M: Durable<Message: Send, Command: Send, Record: Send> + 'static,
     C: Codec<<M as Machine>::Record>,
 {
-    /// Recovers the machine from its folder. This reads and syncs files.
+    /// Recovers the state machine from its data directory. This reads and syncs files.
     ///
     /// # Errors
     /// [`OpenError`]. Its variants say what has changed on disk.
@@ -69,7 +71,8 @@ where
         Self::open_with(folder, limits, |image, seed, now| M::recover(config, image, seed, now))
     }
 
-    /// Like [`open`](Self::open), for a machine with another constructor. It gets the image, a random seed and the time.
+    /// Like [`open`](Self::open), with a custom constructor, which gets the image, a random seed and the
+    /// time.
     ///
     /// # Errors
     /// [`OpenError`]. Its variants say what has changed on disk.
@@ -106,12 +109,12 @@ where
         })
     }
 
-    /// What was found in the folder.
+    /// Statistics of the recovery.
     pub const fn recovery(&self) -> Recovery {
         self.recovery
     }
 
-    /// For the other threads.
+    /// Returns a handle through which other threads pass inputs.
     pub fn inbox(&self) -> Inbox<M> {
         self.inbox.clone()
     }
@@ -127,10 +130,11 @@ where
         visit(&mut self.machine, now)
     }
 
-    /// Waits until the machine wants something, and returns it. After [`Inbox::stop`] it returns `None`, and all records are on disk.
+    /// Blocks until the state machine has an output, and returns it. After [`Inbox::stop`] it returns `None`,
+    /// and all records are on disk.
     ///
     /// # Errors
-    /// If a record cannot be written. The machine relies on it, so the runner ends: from now on this returns `None`.
+    /// If a record cannot be written. The runner then stops, and later calls return `None`.
     pub fn next_output(&mut self) -> Result<Option<OutputOf<M>>, RunError> {
         while self.outputs.is_empty() && !self.has_ended {
             if let Err(error) = self.turn() {
@@ -145,7 +149,7 @@ where
     /// Waits for an input, passes all that have arrived to the machine, and its records to the journal.
     fn turn(&mut self) -> Result<(), RunError> {
         self.journal.wait_for_room(self.queue_bytes_max);
-        // Before waiting, since a full inbox does not tell of progress.
+        // Before waiting, since progress is not signalled while the inbox is full.
         let persisted = self.journal.progress()?;
         if let Some(ticket) = persisted {
             self.step(Input::Persisted(ticket))?;
@@ -203,7 +207,7 @@ where
 
     fn end(&mut self) {
         self.has_ended = true;
-        // Without its receiver, the inbox refuses everything.
+        // Without its receiver, the inbox rejects everything.
         self.given = sync_channel(0).1;
     }
 

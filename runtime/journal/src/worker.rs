@@ -1,4 +1,4 @@
-//! The work of the journal's thread: everything that was handed over in the meantime is written at once, and synced once.
+//! The WAL thread, with group commit: all batches that were queued meanwhile share one write and one sync.
 
 use std::{
     io, mem,
@@ -74,7 +74,7 @@ impl Worker {
         if batch.bytes.capacity() <= BUFFER_BYTES_KEPT {
             self.shared.lock().spare = mem::take(&mut batch.bytes);
         }
-        // Reported even if nothing was synced, because somebody may wait for the queue to become shorter.
+        // Reported even if nothing was synced, because the driver may be waiting for the queue to shrink.
         self.shared.progress(|progress| {
             if let Some(ticket) = batch.ticket {
                 progress.ticket = ticket;
@@ -157,8 +157,8 @@ impl Worker {
         }
     }
 
-    /// Cuts off what was not synced. After a failed sync, the system may still serve these bytes from memory, and a restarted node would
-    /// take them for durable.
+    /// Truncates what was not synced. After a failed sync, the system may still serve these bytes from
+    /// memory, and a restarted node would treat them as durable.
     fn give_up(&mut self, error: WriteError) {
         if let Err(error) = self.tail.file.cut(self.synced_length) {
             (self.shared.observe)(Report::NotCut(&error));

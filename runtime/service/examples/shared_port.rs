@@ -113,7 +113,7 @@ async fn serve_client(socket: TcpStream, node: &Node<Counter>) -> io::Result<()>
     Ok(())
 }
 
-/// Clients are not authenticated. For a host name, even `localhost`, `config.listen` stands for all interfaces.
+/// Clients are not authenticated. With a host name, even `localhost`, `config.listen` means all interfaces.
 pub(crate) fn loopback_address(config: &Config) -> Result<SocketAddr, &'static str> {
     let is_loopback = config.listen.ip().is_loopback();
     is_loopback

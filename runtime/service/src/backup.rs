@@ -1,4 +1,4 @@
-//! Copies of the state, for another disk or another cluster.
+//! Backup and restore of an in-memory state.
 
 mod file;
 mod found;
@@ -18,10 +18,11 @@ pub(crate) use self::{
 };
 use crate::{Config, Node, StartError, persistent::is_persistent};
 
-/// The state of a cluster at one moment, from which another cluster can start: [`Node::backup`], [`Node::start_from`].
+/// A point-in-time backup of a cluster's state. [`Node::backup`] takes one, and [`Node::start_from`] restores
+/// it as a new cluster.
 #[derive(Clone, Debug)]
 pub struct Backup {
-    /// The cluster's name, for people.
+    /// The cluster's name, for information only.
     cluster: String,
     last: (u64, u64),
     parts: Vec<Bytes>,
@@ -37,69 +38,69 @@ impl PartialEq for Backup {
 
 impl Eq for Backup {}
 
-/// Why there is no backup, or why no node can start from it.
+/// An error from taking, reading or restoring a backup.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BackupError {
-    /// It cannot be read.
+    /// The backup cannot be read.
     #[error("the backup cannot be read: {0}")]
     Io(#[from] std::io::Error),
-    /// The file is something else, or was made by a later version.
-    #[error("this is no backup of a service, or one of a later version")]
+    /// The file is not a backup, or has a newer format.
+    #[error("this is not a service backup, or it has a newer format")]
     NotABackup,
-    /// The file is damaged or incomplete.
-    #[error("the backup is damaged or incomplete")]
+    /// The file is corrupt or incomplete.
+    #[error("the backup is corrupt or incomplete")]
     Damaged,
-    /// The state cannot be read, because it is of another type.
-    #[error("the backup does not fit the state {state}: {why}")]
+    /// The backup holds a state of another type.
+    #[error("the backup cannot be decoded as {state}: {why}")]
     State {
         /// The type of the state.
         state: &'static str,
-        /// What the state machine says.
+        /// The state machine's error.
         why: Unreadable,
     },
-    /// A part of the backup exceeds the configured limit.
+    /// A chunk of the backup exceeds the configured limit.
     #[error(
-        "the backup has a part of {bytes} bytes: set replica.raft.snapshot_part_bytes_max to at least that"
+        "the backup has a chunk of {bytes} bytes: set replica.raft.snapshot_part_bytes_max to at least that"
     )]
     PartTooLong {
         /// Its length.
         bytes: usize,
     },
-    /// The node has started before, or is to join a cluster, so that it gets its state from there.
+    /// The node has run before, or is configured to join a cluster and would get its state from there.
     #[error(
-        "only a new node of a new cluster can start from a backup, and the data folder {} has a node already: start it without the backup",
+        "only a new node of a new cluster can start from a backup, but the data directory {} already belongs to a node: start it without the backup",
         path.display()
     )]
     NotNew {
-        /// The data folder.
+        /// The data directory.
         path: PathBuf,
     },
-    /// An earlier start from a backup was interrupted, so that the data folder has a part of the state.
-    #[error("the data folder {} has only a part of a backup: start from the backup again", path.display())]
+    /// An earlier restore was interrupted, so the data directory is incomplete.
+    #[error("the data directory {} holds an incomplete restore: start from the backup again", path.display())]
     Interrupted {
-        /// The data folder.
+        /// The data directory.
         path: PathBuf,
     },
-    /// There is nothing to rescue: the folder is empty, or does not exist.
-    #[error("{} is not the data folder of a node", path.display())]
+    /// There is nothing to rescue: the directory is empty or does not exist.
+    #[error("{} is not the data directory of a node", path.display())]
     NoNode {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
     },
-    /// The data folder cannot be used.
+    /// The data directory cannot be used.
     #[error(transparent)]
     Folder(#[from] FolderError),
-    /// The log in the data folder cannot be read.
+    /// The write-ahead log (WAL) cannot be read.
     #[error(transparent)]
     Open(#[from] OpenError<RecoverError>),
-    /// The data folder cannot be written.
+    /// The data directory cannot be written.
     #[error(transparent)]
     Write(#[from] RunError),
     /// The log on the disk cannot be applied.
     #[error(transparent)]
     Broken(#[from] Broken),
-    /// The backup or the data directory is that of the other kind of state machine.
+    /// The backup or the data directory belongs to the other kind of state machine.
     #[error(
         "this belongs to another kind of state machine: use `Backup` with `Node::start_from` for one in memory, and `BackupStream` with \
          `Node::start_persistent_from` for a persistent one"
@@ -117,11 +118,12 @@ pub enum BackupError {
 }
 
 impl Backup {
-    /// Saves what is left if most nodes of a cluster are lost for good, from the data folder of a node that has stopped. `state` is the state before the first
-    /// command. Start a new cluster from the result, under another name, so that the old nodes stay out if one of them comes back.
+    /// Makes a backup from the data directory of a stopped node, for disaster recovery after a majority is
+    /// lost permanently. `state` is the initial state. Restore the result under a new cluster name, so that
+    /// old nodes are rejected if they come back.
     ///
-    /// Do this on all nodes that are left, and choose by [`last`](Self::last). **The backup can lack writes that were acknowledged**, and it can have writes whose
-    /// outcome was never known.
+    /// Run this on all surviving nodes, and choose by [`last`](Self::last). **The backup can lack
+    /// acknowledged writes**, and can include writes whose outcome was unknown.
     ///
     /// The directory is opened read-only, so its disk may be full or read-only. Store the backup elsewhere. A torn or corrupt end of the write-ahead log (WAL) is
     /// left out: that is logged as a warning, and reported by [`dropped_tail`](Self::dropped_tail).
@@ -171,15 +173,15 @@ impl Backup {
         self.last
     }
 
-    /// The name of the cluster that it is from.
+    /// The name of the cluster that the backup was taken from.
     pub fn cluster(&self) -> &str {
         &self.cluster
     }
 
-    /// Replaces a state by that of the backup, to look into it.
+    /// Loads the backup into `state`, for inspection.
     ///
     /// # Errors
-    /// [`BackupError::State`]. The state can then be in between.
+    /// [`BackupError::State`]. `state` may then be partly overwritten.
     pub fn read<S: StateMachine>(&self, state: &mut S) -> Result<(), BackupError> {
         read_state(state, &self.parts)
             .map_err(|why| BackupError::State { state: std::any::type_name::<S>(), why })
@@ -190,7 +192,7 @@ impl<S> Node<S>
 where
     S: StateMachine<Command: Send, Reply: Send> + Send + 'static,
 {
-    /// Copies the state, with all writes that were acknowledged before this call, on any node. The cluster goes on meanwhile.
+    /// Takes an online backup. It includes every write that was acknowledged before this call, on any node.
     ///
     /// ```no_run
     /// # use quorate_service::{Backup, Config, Node, StateMachine, block_on};
@@ -220,17 +222,21 @@ where
         })
     }
 
-    /// Starts a new node of a new cluster with the state of a backup. Start all nodes of its list from the same backup: they reject each other otherwise. Once this has
-    /// returned a node, use [`start`](Self::start) from then on. Until then, after an error or a crash, retry with the same backup and the same node ids.
-    /// [`BackupError::NotNew`] means that the node has run after all, or that the directory holds something else.
+    /// Restores a backup, by starting a new node of a new cluster from it. Start all listed nodes from the
+    /// same backup, or they reject each other.
+    ///
+    /// Once this has returned a node, use [`start`](Self::start) for later starts. Until then, after an error
+    /// or a crash, retry with the same backup and the same node ids. [`BackupError::NotNew`] means that the
+    /// node has already run, or that the directory holds something else.
     ///
     /// Sessions that were open at the time of the backup continue. Later sessions of the original cluster expire.
     ///
-    /// Give the new cluster a new name if you can. With the same name, a node that is left over from an earlier restore of this backup is still rejected, but
-    /// only by the nodes that it has met and by their peers.
+    /// Give the new cluster a new name if you can. With the same name, a node left over from an earlier
+    /// restore of this backup is rejected only by the nodes that it has contacted, and by their peers.
     ///
     /// # Errors
     /// [`StartError::Backup`], and those of [`start`](Self::start).
+    #[doc(alias = "restore")]
     pub fn start_from(backup: &Backup, config: Config, mut state: S) -> Result<Self, StartError> {
         backup.read(&mut state)?;
         backup.found(&config)?;

@@ -2,3 +2,9 @@
 
 #[doc = include_str!("../docs/database.md")]
 pub mod database {}
+
+#[doc = include_str!("../docs/metrics.md")]
+pub mod metrics {}
+
+#[doc = include_str!("../docs/transport.md")]
+pub mod transport {}

@@ -24,11 +24,11 @@ pub struct View {
     pub term: u64,
     /// The leader of this term, if the node knows it.
     pub leader: Option<u64>,
-    /// The members that vote once no change is in progress.
+    /// The voters, as they will be once any membership change is complete.
     pub members: Vec<u64>,
-    /// Whether the members are changing.
+    /// Whether a membership change is in progress.
     pub are_members_changing: bool,
-    /// Why the node has stopped taking part, if it has.
+    /// Why the node has stopped participating in the cluster, if it has.
     pub broken: Option<Broken>,
 }
 
@@ -40,14 +40,14 @@ impl View {
     }
 }
 
-/// Shows a node's view to its callers. While one of them borrows it, it cannot be changed; so a thread of its own waits for that, and not the node, which
-/// would miss its heartbeats.
+/// Publishes a node's view to its callers. The view cannot be updated while a caller borrows it, so a
+/// separate thread does the waiting. Otherwise the node would miss its heartbeats.
 pub(crate) struct Show {
     view: watch::Sender<View>,
     shown: Shown,
 }
 
-/// Hears of each change that callers can see.
+/// Is notified of each change that callers can see.
 struct Shown(Receiver<View>);
 
 /// The view's two readers: one for the node's own handles, which borrow it for a moment only, and one for callers.
@@ -69,7 +69,8 @@ pub(crate) fn show(first: View) -> io::Result<(Show, watch::Receiver<View>, watc
 }
 
 impl Show {
-    /// Changes the view, and gives callers a moment to see it, so that whoever gets an answer of the node finds a view that is as new.
+    /// Updates the view, and waits briefly for it to be published, so that a caller that gets a response
+    /// finds a view that is at least as new.
     pub(crate) fn change(&self, change: impl FnOnce(&mut View)) {
         self.view.send_modify(change);
         let latest = self.view.borrow().clone();

@@ -2,7 +2,7 @@ use std::{io, path::PathBuf};
 
 use tokio_rustls::rustls::{self, CertificateError};
 
-/// Why certificates cannot be used.
+/// An error from loading certificates or keys.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TlsError {
@@ -14,7 +14,7 @@ pub enum TlsError {
         /// The system's error.
         source: io::Error,
     },
-    /// A file does not have what it should.
+    /// A file lacks the expected PEM section.
     #[error("{} has no {what} in PEM format", path.display())]
     Missing {
         /// The file.
@@ -22,15 +22,15 @@ pub enum TlsError {
         /// What was expected.
         what: &'static str,
     },
-    /// The certificate is not signed by the authority.
-    #[error("{} is not signed by an authority in {}", certificate.display(), authority.display())]
+    /// The certificate is not signed by a trusted certificate authority (CA).
+    #[error("{} is not signed by a certificate authority in {}", certificate.display(), authority.display())]
     Foreign {
         /// The file with the certificate.
         certificate: PathBuf,
-        /// The file with the authority's certificate.
+        /// The file with the CA certificates.
         authority: PathBuf,
     },
-    /// Others would not accept the certificate, for example because it has expired or is for another node.
+    /// Peers would reject the certificate, for example because it has expired or is for another node.
     #[error("{}: {reason}", path.display())]
     Unacceptable {
         /// The file.
@@ -38,7 +38,7 @@ pub enum TlsError {
         /// What is wrong.
         reason: CertificateError,
     },
-    /// A certificate or key cannot be used, for example because one does not fit to the other.
+    /// A certificate or key is invalid, or the two do not match.
     #[error("{}: {source}", path.display())]
     Invalid {
         /// The file.
@@ -46,16 +46,16 @@ pub enum TlsError {
         /// What is wrong.
         source: rustls::Error,
     },
-    /// The name cannot be in a certificate.
+    /// The name is not valid in a certificate.
     #[error(
-        "{name:?} cannot be a name in a certificate: its parts must be 1 to 63 letters, digits and hyphens"
+        "{name:?} cannot be a name in a certificate: its labels must be 1 to 63 letters, digits and hyphens"
     )]
     Name {
         /// The name.
         name: String,
     },
-    /// The certificates of all authorities in a file have expired, so nothing that they have signed counts.
-    #[error("{}: the certificate of the authority has expired", path.display())]
+    /// All CA certificates in a file have expired, so nothing that they have signed is trusted.
+    #[error("{}: the CA certificate has expired", path.display())]
     ExpiredAuthority {
         /// The file.
         path: PathBuf,

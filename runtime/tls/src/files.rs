@@ -12,19 +12,20 @@ use tokio_rustls::rustls::{
 
 use crate::{TlsError, life::Life, text};
 
-/// Where certificates and their key are. All files are in PEM format.
+/// The paths of certificates and their key. All files are in PEM format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
-    /// The certificates of the authorities whose signatures count. It may have an old and a new one.
+    /// The certificates of the trusted certificate authorities (CAs). During a rotation, the file has both
+    /// the old and the new one.
     pub authority: PathBuf,
-    /// The own certificate, followed by those between it and the authority, if there are any.
+    /// This side's certificate, followed by any intermediate certificates.
     pub certificate: PathBuf,
-    /// The private key of the own certificate, without a passphrase.
+    /// The certificate's private key, without a passphrase.
     pub key: PathBuf,
 }
 
 impl Files {
-    /// `ca.crt`, `tls.crt` and `tls.key` in a folder, which are the names in a TLS secret of Kubernetes.
+    /// Uses `ca.crt`, `tls.crt` and `tls.key` in a directory, as in a Kubernetes TLS secret.
     pub fn in_folder(folder: impl AsRef<Path>) -> Self {
         let folder = folder.as_ref();
         Self {
@@ -75,7 +76,7 @@ impl Content {
 
     /// Fails if the first certificate, which is the own one, has expired at this time.
     pub(crate) fn check_end(&self, at: UnixTime) -> Result<(), TlsError> {
-        // What else may be wrong with the file is told when it is used.
+        // Other problems with the file are reported when it is used.
         let end = self.lives().ok().and_then(|lives| Some(lives.first()?.end));
         let Some(end) = end.filter(|end| *end < at.as_secs()) else { return Ok(()) };
         let not_after = UnixTime::since_unix_epoch(Duration::from_secs(end));

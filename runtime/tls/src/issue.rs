@@ -1,4 +1,4 @@
-//! An authority for those who have none.
+//! A minimal certificate authority (CA).
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -22,14 +22,14 @@ use crate::{
 /// Certificates are valid from an hour before they are made, since clocks differ.
 const EARLIER: Duration = Duration::from_secs(3600);
 
-/// Why a certificate cannot be made.
+/// An error from issuing a certificate.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum IssueError {
-    /// A name is not one of a host.
+    /// A name is not a valid host name.
     #[error(transparent)]
     Name(#[from] TlsError),
-    /// A key cannot be read or made, or a time cannot be in a certificate.
+    /// A key cannot be parsed or generated, or a time is out of range.
     #[error(transparent)]
     Failed(#[from] rcgen::Error),
     /// The system provides no random numbers.
@@ -37,7 +37,7 @@ pub enum IssueError {
     NoRandomness,
 }
 
-/// A new private key, in PEM format.
+/// Generates a private key, in PEM format.
 ///
 /// # Errors
 /// If the system provides no random numbers.
@@ -45,14 +45,15 @@ pub fn new_key() -> Result<String, IssueError> {
     Ok(KeyPair::generate()?.serialize_pem())
 }
 
-/// An authority that signs certificates. It consists of its private key.
+/// A certificate authority (CA). Its only state is its private key.
+#[doc(alias("CA", "certificate authority"))]
 #[derive(Debug)]
 pub struct Authority {
     key: KeyPair,
 }
 
 impl Authority {
-    /// The authority with this private key, in PEM format.
+    /// Creates the CA from its private key, in PEM format.
     ///
     /// # Errors
     /// If the text is not such a key.
@@ -60,10 +61,10 @@ impl Authority {
         Ok(Self { key: KeyPair::from_pem(key)? })
     }
 
-    /// The certificate by which others know this authority, in PEM format.
+    /// Issues the self-signed CA certificate, in PEM format.
     ///
     /// # Errors
-    /// If the time cannot be in a certificate.
+    /// If the time is out of range for a certificate.
     pub fn certificate(&self, until: SystemTime) -> Result<String, IssueError> {
         let mut params = own_params(&self.key);
         params.serial_number = Some(new_serial()?);
@@ -71,7 +72,7 @@ impl Authority {
         Ok(params.self_signed(&self.key)?.pem())
     }
 
-    /// When a certificate of this authority ends, in PEM format. `None` if it is that of another one.
+    /// Returns when a PEM certificate of this CA expires, or `None` if it is that of another CA.
     pub fn end_of(&self, certificate: &str) -> Option<SystemTime> {
         let certificate = CertificateDer::from_pem_slice(certificate.as_bytes()).ok()?;
         let (_, parsed) = parse_x509_certificate(&certificate).ok()?;
@@ -80,11 +81,12 @@ impl Authority {
         UNIX_EPOCH.checked_add(Duration::from_secs(life.end))
     }
 
-    /// The certificate of a private key for these host names and IP addresses. Both texts are in PEM format. It should not outlive
-    /// [that of the authority](Self::certificate), without which nobody accepts it.
+    /// Issues a certificate for a private key, with these host names and IP addresses. The key and the result
+    /// are in PEM format. It should not outlive [the CA certificate](Self::certificate), without which no
+    /// peer accepts it.
     ///
     /// # Errors
-    /// If the key, a name or the time cannot be in a certificate.
+    /// If the key, a name or the time is not valid in a certificate.
     pub fn sign(&self, key: &str, names: &[String], until: SystemTime) -> Result<String, IssueError> {
         names.iter().try_for_each(|text| name(text).map(drop))?;
         let mut params = CertificateParams::new(names)?;
@@ -99,7 +101,8 @@ impl Authority {
     }
 }
 
-/// What the certificate of an authority says besides its end. All of it follows from the key, so the certificate need not be read to sign others.
+/// The fields of a CA certificate other than its expiry. They all derive from the key, so the certificate
+/// need not be read to sign others.
 fn own_params(key: &KeyPair) -> CertificateParams {
     let mut params = CertificateParams::default();
     let id = params.key_identifier(key).first_chunk().map_or(0, |id| u32::from_be_bytes(*id));
@@ -109,7 +112,7 @@ fn own_params(key: &KeyPair) -> CertificateParams {
     params
 }
 
-/// No two certificates of an authority may have the same number, also if they are for the same key.
+/// Serial numbers must be unique within a CA, even for the same key.
 fn new_serial() -> Result<SerialNumber, IssueError> {
     let mut bytes = [0; 16];
     let filled = provider().secure_random.fill(&mut bytes);

@@ -19,10 +19,11 @@ use crate::{
     renewed::Renewed,
 };
 
-/// TLS with certificates on both sides, for connections between equals. Each side accepts only certificates of the authority, and knows the name in
-/// the other's.
+/// Mutual TLS (mTLS) between peers. Each side accepts only certificates from the cluster's certificate
+/// authority (CA), and can check the name in the other's.
 ///
-/// Changed files are used from the next connection on.
+/// The files are reloaded for each new connection.
+#[doc(alias = "mTLS")]
 #[derive(Debug)]
 pub struct Mutual {
     configs: Renewed<Configs, 3>,
@@ -48,10 +49,10 @@ struct Checks {
 }
 
 impl Mutual {
-    /// Reads the files, and checks that others will accept the certificate under the name `own`.
+    /// Reads the files, and checks that peers will accept the certificate under the name `own`.
     ///
     /// # Errors
-    /// [`TlsError`], for the first thing that is wrong with the files.
+    /// [`TlsError`], for the first problem with the files.
     pub fn open(files: &Files, own: &str) -> Result<Self, TlsError> {
         let own = name(own)?;
         let paths = [files.authority.clone(), files.certificate.clone(), files.key.clone()];
@@ -59,28 +60,29 @@ impl Mutual {
         Ok(Self { configs })
     }
 
-    /// Whether others will still accept the certificate after this time, if its files stay as they are.
+    /// Whether peers will still accept the current certificate after this duration.
     pub fn outlasts(&self, span: Duration) -> bool {
         let then = Duration::from_secs(UnixTime::now().as_secs()).saturating_add(span);
         self.configs.get().own.check(UnixTime::since_unix_epoch(then)).is_ok()
     }
 
-    /// How long others will accept the certificate, if its files stay as they are. That also depends on the authority's own certificate.
+    /// The time until the current certificate or its CA certificate expires.
     pub fn remaining(&self) -> Duration {
         let end = self.configs.get().own.life().map_or(0, |life| life.end);
         Duration::from_secs(end.saturating_sub(UnixTime::now().as_secs()))
     }
 
-    /// Whether the certificate should be renewed: a third of its life is left, or two weeks if that is less.
+    /// Whether the certificate is due for renewal: a third of its lifetime is left, or two weeks if that is
+    /// less.
     pub fn is_ending(&self) -> bool {
         self.configs.get().own.life().is_none_or(|life| life.is_ending(UnixTime::now().as_secs()))
     }
 
-    /// Connects to the one whose certificate has this name.
+    /// Connects to the peer whose certificate has the name `to`.
     ///
     /// # Errors
-    /// If the other side shows no such certificate, or the connection breaks. If the other side refuses the certificate of this one, only the first
-    /// read fails.
+    /// If the peer presents no such certificate, or the connection breaks. If the peer rejects this side's
+    /// certificate, the error appears on the first read instead.
     pub async fn connect(&self, to: &str, stream: TcpStream) -> io::Result<Stream> {
         let to = name(to).map_err(io::Error::other)?;
         let config = Arc::clone(&self.configs.get().client);
@@ -88,10 +90,10 @@ impl Mutual {
         Ok(Stream::Secured(Box::new(stream.into())))
     }
 
-    /// Accepts a connection. [`Stream::shows`] tells from whom.
+    /// Accepts a connection. Use [`Stream::shows`] to check the peer's name.
     ///
     /// # Errors
-    /// If the other side shows no certificate of the authority, or the connection breaks.
+    /// If the peer presents no certificate from the CA, or the connection breaks.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<Stream> {
         let config = Arc::clone(&self.configs.get().server);
         let stream = TlsAcceptor::from(config).accept(stream).await.map_err(explain)?;
@@ -144,7 +146,7 @@ impl Own {
         Ok(Checks { servers, clients })
     }
 
-    /// From the beginning of the certificate until others refuse it. `None` if they refuse it at all times.
+    /// The period in which peers accept the certificate. `None` if they never do.
     fn life(&self) -> Option<Life> {
         let (own, authorities) = (self.certificate.lives().ok()?, self.authority.lives().ok()?);
         let mut ends: Vec<u64> = own.iter().chain(&authorities).map(|life| life.end).collect();
@@ -154,7 +156,7 @@ impl Own {
         Some(Life { begin: own.first()?.begin, end: ends.into_iter().find(is_accepted)? })
     }
 
-    /// Why the other side would refuse the certificate.
+    /// Why a peer would reject the certificate.
     fn refused(&self, source: Error) -> TlsError {
         let Error::InvalidCertificate(reason) = source else { return self.certificate.invalid(source) };
         let path = self.certificate.path.clone();

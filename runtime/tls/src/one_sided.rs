@@ -1,4 +1,4 @@
-//! TLS where only the server shows a certificate.
+//! TLS where only the server presents a certificate.
 
 use std::{io, path::Path, sync::Arc};
 
@@ -34,17 +34,17 @@ pub(crate) fn name(text: &str) -> Result<ServerName<'static>, TlsError> {
     ServerName::try_from(text.to_owned()).map_err(|_| TlsError::Name { name: text.to_owned() })
 }
 
-/// Says what the most frequent errors of TLS mean. Use it for the first read of a connection: only that fails if the other side refuses the
-/// certificate of this one.
+/// Adds a plain explanation to the most common TLS errors. Use it on a connection's first read, which is
+/// where a rejected client certificate is reported.
 pub fn explain(error: io::Error) -> io::Error {
     let source = error.get_ref().and_then(|source| source.downcast_ref());
     let plain = match source {
         Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => "the other side does not use TLS",
         Some(Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature)) => {
-            "no trusted authority has signed the other side's certificate"
+            "no trusted certificate authority has signed the other side's certificate"
         }
         Some(Error::AlertReceived(alert)) => {
-            let plain = format!("the other side refuses this connection ({alert:?}), and its log says why");
+            let plain = format!("the other side rejected this connection ({alert:?}), and its log says why");
             return io::Error::new(io::ErrorKind::InvalidData, plain);
         }
         _ => return error,
@@ -52,20 +52,20 @@ pub fn explain(error: io::Error) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, plain)
 }
 
-/// The server's side. Clients show no certificate, so they have to prove otherwise who they are.
+/// A TLS server without client certificates. Clients must authenticate in another way.
 ///
-/// Changed files are used from the next connection on.
+/// The files are reloaded for each new connection.
 #[derive(Debug)]
 pub struct Server {
     config: Renewed<ServerConfig, 2>,
 }
 
 impl Server {
-    /// Reads the certificate and the key. The authority is not needed. A certificate that has expired is served, because some clients do not check it, but it does
-    /// not replace another one.
+    /// Reads the certificate and the key; the CA file is not needed. An expired certificate is served at
+    /// startup, because some clients do not check it, but never replaces another on reload.
     ///
     /// # Errors
-    /// [`TlsError`], for the first thing that is wrong with the files.
+    /// [`TlsError`], for the first problem with the files.
     pub fn open(files: &Files) -> Result<Self, TlsError> {
         let paths = [files.certificate.clone(), files.key.clone()];
         Ok(Self { config: Renewed::new(paths, Box::new(Self::read))? })
@@ -96,19 +96,19 @@ impl Server {
     }
 }
 
-/// The host in an address such as `node-a:7001` or `[::1]:7001`, which is the name in its certificate.
+/// Returns the host part of an address such as `node-a:7001` or `[::1]:7001`, to match against a certificate.
 pub fn host(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
 }
 
-/// The client's side.
+/// A TLS client without a certificate of its own.
 #[derive(Clone, Debug)]
 pub struct Client {
     config: Arc<ClientConfig>,
 }
 
 impl Client {
-    /// Trusts servers whose certificates one of these authorities has signed.
+    /// Trusts the certificate authorities in this PEM file.
     ///
     /// # Errors
     /// [`TlsError`], if the file has no usable certificate.
@@ -125,7 +125,7 @@ impl Client {
     /// Connects to the server whose certificate has this host name or IP address.
     ///
     /// # Errors
-    /// If the other side shows no such certificate, or the connection breaks.
+    /// If the server presents no such certificate, or the connection breaks.
     pub async fn connect(&self, to: &str, stream: TcpStream) -> io::Result<Stream> {
         let to = name(to).map_err(io::Error::other)?;
         let stream =

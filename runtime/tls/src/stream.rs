@@ -15,17 +15,17 @@ use tokio_rustls::{
 
 use crate::one_sided::name;
 
-/// A connection with or without TLS. Call `flush` after writing: without it, TLS may keep the end back.
+/// A connection with or without TLS. Call `flush` after writing, since TLS buffers data.
 #[derive(Debug)]
 pub enum Stream {
-    /// Bytes as they are.
+    /// Unencrypted.
     Plain(TcpStream),
     /// Encrypted.
     Secured(Box<TlsStream<TcpStream>>),
 }
 
 impl Stream {
-    /// Whether the other side has shown a certificate with this name.
+    /// Whether the peer presented a certificate with this name.
     pub fn shows(&self, wanted: &str) -> bool {
         let Self::Secured(stream) = self else { return false };
         let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
@@ -33,7 +33,7 @@ impl Stream {
         ParsedCertificate::try_from(shown).is_ok_and(|shown| verify_server_name(&shown, &wanted).is_ok())
     }
 
-    /// The socket below.
+    /// The underlying socket.
     pub fn socket(&self) -> &TcpStream {
         match self {
             Self::Plain(stream) => stream,

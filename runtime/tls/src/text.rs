@@ -1,14 +1,14 @@
-//! Decodes the files that people edit: certificates, keys and passwords. The store and the `quorate` command share this, so that they agree on a
-//! password. It is no part of the stable API.
+//! Decodes hand-edited files: certificates, keys and passwords. The store and the `quorate` command share
+//! this, so that they agree on a password. It is not part of the stable API.
 
 use std::{borrow::Cow, fmt};
 
 /// The byte order mark (BOM) in UTF-8.
 pub const BOM: &[u8] = "\u{feff}".as_bytes();
 
-/// A file begins like UTF-16, and is not.
+/// A file begins like UTF-16, but is not valid UTF-16.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this begins like UTF-16, and is not")]
+#[error("the file begins like UTF-16, but is not valid UTF-16")]
 pub struct NotUtf16;
 
 /// Whether a text that begins like this is UTF-16: it has a BOM, or begins with two ASCII characters of 16 bits.
@@ -73,7 +73,7 @@ impl Passwords {
         let mut warn = |what: &str| self.warnings.push(format!("line {number} {what}"));
         let text = String::from_utf8_lossy(line);
         let is_invisible = |sign: char| sign.is_whitespace() || sign.is_control() || sign == '\u{feff}';
-        // UTF-16 that was appended to UTF-8 leaves a NUL beside each character.
+        // UTF-16 that was appended to UTF-8 leaves a NUL next to each character.
         let visible = text.trim_matches(is_invisible).replace('\0', "");
         if visible.is_empty() {
             return warn("is blank, and is skipped");

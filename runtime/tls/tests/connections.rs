@@ -73,7 +73,7 @@ async fn certificates_of_another_authority_are_refused_on_both_sides() {
     let (called, accepted) = tokio::join!(trusting.connect(ONE, called), one.accept(accepted));
     accepted.unwrap_err();
     let refused = explain(called.unwrap().read_u8().await.unwrap_err()).to_string();
-    assert!(refused.contains("refuses this connection (UnknownCA), and its log says why"), "{refused}");
+    assert!(refused.contains("rejected this connection (UnknownCA), and its log says why"), "{refused}");
 }
 
 #[tokio::test]

@@ -31,7 +31,7 @@ fn an_authority_ends_with_its_certificate() {
 
     fs::write(&files.authority, &old).unwrap();
     for error in [refused(&files, "one.internal"), Client::open(&files.authority).unwrap_err().to_string()] {
-        assert!(error.ends_with("ca.crt: the certificate of the authority has expired"), "{error}");
+        assert!(error.ends_with("ca.crt: the CA certificate has expired"), "{error}");
     }
 }
 
@@ -86,7 +86,8 @@ fn each_mistake_in_the_files_has_an_error_that_names_the_file() {
 
     let foreign = Files { authority: issue(&other, "one.internal", &second).authority, ..files.clone() };
     let error = refused(&foreign, "one.internal");
-    let expected = format!("first{}tls.crt is not signed by an authority in", std::path::MAIN_SEPARATOR);
+    let expected =
+        format!("first{}tls.crt is not signed by a certificate authority in", std::path::MAIN_SEPARATOR);
     assert!(error.contains(&expected), "{error}");
 
     let mixed = Files { key: second.join("tls.key"), ..files.clone() };

@@ -1,5 +1,6 @@
-//! Starts a node on the copy of a data folder, without the others, after the majority of their cluster was lost for good. Released versions told operators to
-//! delete the file `MEMBERS` in the copy, and to list only this node. [`rescue`](crate::rescue) makes a dump without all of that.
+//! Bootstraps a single-node cluster from a copy of a data directory, after a majority was lost permanently.
+//! The operator deletes the file `MEMBERS` in the copy, and lists only this node. [`rescue`](crate::rescue)
+//! is the simpler way.
 
 use std::{io, sync::Arc};
 
@@ -15,8 +16,8 @@ use crate::{
     rescue::{RescueError, last, state},
 };
 
-/// If the node is to go on alone, makes its data the beginning of a new cluster. The log is replaced by a snapshot, because it can have members without which
-/// nobody could lead.
+/// If the node is to continue alone, makes its data the initial state of a new cluster. The log is replaced
+/// by a snapshot, because its membership could prevent the election of a leader.
 pub(crate) fn begin_if_left(config: &NodeConfig) -> Result<(), RescueError> {
     let own = config.identity.node;
     // If the folder cannot be read, the host says why when it opens it.
@@ -24,13 +25,14 @@ pub(crate) fn begin_if_left(config: &NodeConfig) -> Result<(), RescueError> {
         return Ok(());
     }
     tracing::warn!(
-        "the data folder has no list of members, so this node begins a new cluster with its data, without the others; \
-         `quorate rescue` saves the data of such a folder without a node"
+        "the data directory has no list of members, so this node bootstraps a new cluster with its data, without the others; \
+         `quorate rescue` can dump such a directory without starting a node"
     );
     begin(config, own)
 }
 
-/// The list of founders comes last, when the node starts. After a crash, all of this is done again.
+/// The list of initial members is written last, when the node starts. After a crash, all of this is done
+/// again.
 fn begin(config: &NodeConfig, own: NodeId) -> Result<(), RescueError> {
     let folder = Arc::new(Folder::open(&config.data, config.identity.clone())?);
     let (raft, mut disk) = (&config.core.raft, Image::default());
@@ -41,7 +43,7 @@ fn begin(config: &NodeConfig, own: NodeId) -> Result<(), RescueError> {
     let (_, mut journal, _) =
         Journal::open::<Raft, Postcard>(Arc::clone(&folder), Limits::default(), recover, |_| {})?;
     let (last, parts) = (last(&disk), state(&disk, raft.snapshot_part_bytes_max)?);
-    // First, so that no member of the old cluster takes this node for the original.
+    // First, so that no member of the old cluster mistakes this node for the original.
     let unwritable = |source: io::Error| FolderError::Unwritable { path: config.data.clone(), source };
     begin_apart(&folder, &[own].into(), parts.iter().map(|part| &part[..])).map_err(unwritable)?;
     if last.index > Index::ZERO {

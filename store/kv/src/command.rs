@@ -40,10 +40,11 @@ pub enum Request {
 
 /// Parses a command. `arguments` begin with its name.
 ///
-/// GETEX with options gives the operation that changes the expiry. Its reply is the value from before that.
+/// For GETEX with options, this returns only the operation that changes the expiry. The command's reply is
+/// the value before that operation.
 ///
 /// # Errors
-/// The [error line](CommandError) of Redis.
+/// The same [error](CommandError) that Redis would return.
 pub fn parse(arguments: &[Bytes]) -> Result<Request, CommandError> {
     let Some((name, rest)) = arguments.split_first() else { return Err(CommandError::Syntax) };
     let Some(spec) = find(name) else { return Err(error::unknown_command(name, rest)) };
@@ -58,7 +59,7 @@ pub(crate) fn returns_value(arguments: &[Bytes]) -> bool {
     matches!(arguments, [name, _key, _option, ..] if name.eq_ignore_ascii_case(b"GETEX"))
 }
 
-/// Finds a command by its name, in any case.
+/// Finds a command by its name, ignoring case.
 pub fn find(name: &[u8]) -> Option<&'static Spec> {
     TABLE.iter().find(|spec| spec.name.as_bytes().eq_ignore_ascii_case(name))
 }

@@ -1,9 +1,9 @@
-//! Dumps the store to a file, and restores it, over a client connection.
+//! Backup and restore: dumps the store to a file, and loads it back, over a client connection.
 //!
-//! A dump is one linearizable read of the whole store, so it holds the store of one moment. The node keeps it in memory
-//! while it is sent, as it does for a snapshot. The file is a sequence of [frames](quorate_wire::frame), each with a
-//! checksum: a header with the format, the parts, and an end with their number. Without the end the file is
-//! incomplete. Restoring uses ordinary commands, and needs an empty store.
+//! A dump is one linearizable read of the whole store. The node keeps it in memory while it is sent, as it
+//! does for a snapshot. The file is a sequence of checksummed [frames](quorate_wire::frame): a header with
+//! the format, the chunks, and a trailer with their number. A file without the trailer is incomplete. A
+//! restore uses ordinary commands, and needs an empty store.
 
 mod input;
 pub(crate) mod output;
@@ -47,7 +47,7 @@ pub struct Summary {
     pub bytes: u64,
 }
 
-/// A node that may need more than its address.
+/// A node's address, with the credentials to connect to it.
 #[derive(Clone, Debug)]
 pub struct Server {
     /// Its address for clients, such as `192.0.2.7:7001` or `node-a:7001`.
@@ -64,11 +64,11 @@ impl From<SocketAddr> for Server {
     }
 }
 
-/// Why a dump or restore failed.
+/// An error from a dump or restore.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum DumpError {
-    /// The node cannot be reached, or the connection broke. The store may have a part of the dump.
+    /// The node cannot be reached, or the connection broke. A restore may be partly applied.
     #[error("the connection to {address} failed: {source}")]
     Connection {
         /// The node.
@@ -76,7 +76,7 @@ pub enum DumpError {
         /// The reason.
         source: RespError,
     },
-    /// The same for a node that is known by name.
+    /// Like [`Connection`](Self::Connection), for a node with a host name.
     #[error("the connection to {server} failed: {source}")]
     NamedConnection {
         /// The node.
@@ -84,14 +84,14 @@ pub enum DumpError {
         /// The reason.
         source: RespError,
     },
-    /// The node replied with an error. The store may have a part of the dump.
+    /// The node replied with an error. A restore may be partly applied.
     #[error("the node answered: {line}")]
     Refused {
         /// The error line.
         line: String,
     },
-    /// The reply is not from a node of quorate.
-    #[error("the node's answer is not one to this question")]
+    /// The reply is not from a quorate node.
+    #[error("the node sent an unexpected reply")]
     Answer,
     /// The file cannot be read or written.
     #[error("{}: {source}", path.display())]
@@ -101,22 +101,22 @@ pub enum DumpError {
         /// The reason.
         source: io::Error,
     },
-    /// The file is damaged. Nothing was restored.
-    #[error("{} is damaged: {source}", path.display())]
+    /// The file is corrupt. Nothing was restored.
+    #[error("{} is corrupt: {source}", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
-        /// The damage.
+        /// The kind of corruption.
         source: FrameError,
     },
     /// The file is not a dump, or incomplete. Nothing was restored.
-    #[error("{} is not a whole dump of quorate", path.display())]
+    #[error("{} is not a complete quorate dump", path.display())]
     NotADump {
         /// The file.
         path: PathBuf,
     },
     /// The file has another well-known format. Nothing was restored.
-    #[error("{} is {format}, and not a dump of quorate", path.display())]
+    #[error("{} is {format}, not a quorate dump", path.display())]
     OtherFormat {
         /// The file.
         path: PathBuf,
@@ -127,18 +127,20 @@ pub enum DumpError {
     #[error(transparent)]
     Image(#[from] ImageError),
     /// The store is not empty, so the dump would mix with its keys. Nothing was restored.
-    #[error("the store holds {keys} keys; a dump is restored into an empty store only")]
+    #[error("the store holds {keys} keys; a dump can only be restored into an empty store")]
     NotEmpty {
         /// The number of its keys.
         keys: i64,
     },
 }
 
-/// Writes the store of this node's cluster to a file. An existing file is replaced when the dump is complete, and stays
-/// unchanged if it fails. A new file is readable by its owner only. A device or a pipe gets the dump, and stays what it is.
+/// Backs up the cluster's store to a file. An existing file is replaced once the dump is complete, and is
+/// unchanged on failure. A new file is readable by its owner only. A device or pipe is written to, not
+/// replaced.
 ///
 /// # Errors
 /// [`DumpError`]
+#[doc(alias = "backup")]
 pub async fn dump(address: SocketAddr, file: &Path) -> Result<Summary, DumpError> {
     dump_boxed(address.into(), file).await
 }
@@ -146,12 +148,12 @@ pub async fn dump(address: SocketAddr, file: &Path) -> Result<Summary, DumpError
 /// Loads a file into an empty store. Checks the whole file before it writes anything.
 ///
 /// # Errors
-/// [`DumpError`]; its variants tell whether the store has changed.
+/// [`DumpError`]. Its variants say whether the store has changed.
 pub async fn restore(address: SocketAddr, file: &Path) -> Result<Summary, DumpError> {
     restore_boxed(address.into(), file).await
 }
 
-/// Like [`dump`], from any node.
+/// Like [`dump`], with a host name, TLS or a password.
 ///
 /// # Errors
 /// [`DumpError`]
@@ -159,10 +161,10 @@ pub async fn dump_from(server: Server, file: &Path) -> Result<Summary, DumpError
     dump_boxed(server, file).await
 }
 
-/// Like [`restore`], to any node.
+/// Like [`restore`], with a host name, TLS or a password.
 ///
 /// # Errors
-/// [`DumpError`]; its variants tell whether the store has changed.
+/// [`DumpError`]. Its variants say whether the store has changed.
 pub async fn restore_to(server: Server, file: &Path) -> Result<Summary, DumpError> {
     restore_boxed(server, file).await
 }

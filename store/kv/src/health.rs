@@ -1,4 +1,4 @@
-//! Tells whether a node can serve clients, and why not.
+//! Reports whether a node can serve clients, and if not, why.
 
 use std::time::Duration;
 

@@ -1,11 +1,8 @@
 #![forbid(unsafe_code)]
-// The first definition of a link counts: these replace the relative ones of the README, which only work in the repository.
-//! [up to some tenths of a second]: https://github.com/quorate-rs/quorate/blob/main/store/kv/docs/limits.md#long-steps
-//! [Transactions]: https://github.com/quorate-rs/quorate/blob/main/store/kv/docs/commands.md#transactions
-//! [Commands]: https://github.com/quorate-rs/quorate/blob/main/store/kv/docs/commands.md
-//! [Guarantees]: https://github.com/quorate-rs/quorate/blob/main/store/kv/docs/guarantees.md
-//! [Limits]: https://github.com/quorate-rs/quorate/blob/main/store/kv/docs/limits.md
-//! [How it works]: https://github.com/quorate-rs/quorate/blob/main/store/kv/docs/how-it-works.md
+// The first definition of a link wins: these in rustdoc, those of the README in the repository.
+//! [commands]: guide::commands
+//! [limits]: guide::limits
+//! [design and guarantees]: guide::design
 //!
 #![doc = include_str!("../README.md")]
 
@@ -14,6 +11,7 @@ pub mod command;
 pub mod core;
 pub mod dump;
 mod glob;
+pub mod guide;
 mod health;
 pub mod node;
 mod number;

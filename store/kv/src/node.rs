@@ -1,4 +1,4 @@
-//! A complete node: data folder, peers, store, clients and metrics.
+//! A complete node: data directory, peers, store, clients and metrics.
 
 use std::{collections::BTreeMap, io, net::SocketAddr, path::PathBuf, pin::Pin};
 
@@ -28,13 +28,13 @@ use crate::{
 /// The configuration of a node.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
-    /// The name of the cluster and the number of the node.
+    /// The cluster name and node id.
     pub identity: Identity,
-    /// The data folder; created if missing.
+    /// The data directory; created if missing.
     pub data: PathBuf,
     /// Address for clients, on loopback unless [`Network`] protects it. With port 0 the system chooses a port.
     pub client: SocketAddr,
-    /// The addresses of all nodes for each other, including this one, on loopback. Empty if [`Network`] has them.
+    /// The peer addresses of all nodes, including this one, on loopback. Empty if [`Network`] has them.
     pub peers: BTreeMap<NodeId, SocketAddr>,
     /// Address for metrics and health checks, on loopback unless [`Network::public_metrics`] is set.
     pub metrics: Option<SocketAddr>,
@@ -52,7 +52,7 @@ impl NodeConfig {
     /// The default settings for a node.
     ///
     /// # Errors
-    /// The peers are not a valid set of voters.
+    /// If the peers are not a valid set of voters.
     pub fn new(
         identity: Identity,
         data: PathBuf,
@@ -73,10 +73,10 @@ impl NodeConfig {
         })
     }
 
-    /// The same for nodes whose addresses are in a [`Network`].
+    /// Like [`new`](Self::new), for nodes whose addresses are in a [`Network`].
     ///
     /// # Errors
-    /// The nodes are not a valid set of voters.
+    /// If the nodes are not a valid set of voters.
     pub fn for_nodes(
         identity: Identity,
         data: PathBuf,
@@ -87,11 +87,11 @@ impl NodeConfig {
         Ok(Self { peers: BTreeMap::new(), ..Self::new(identity, data, client, peers)? })
     }
 
-    /// The same for a node that joins a running cluster. It takes part once a member has added it. The nodes are this one and at least one
-    /// member.
+    /// Configures the node to join a running cluster. It participates once a member has added it. The listed
+    /// nodes must be this one and at least one member.
     ///
     /// # Errors
-    /// There is no other node.
+    /// If no other node is listed.
     pub fn joining(mut self) -> Result<Self, QuorumError> {
         let (own, voters) = (self.identity.node, &self.core.raft.voters);
         self.core.raft.voters = Voters::majority(voters.ids().iter().copied().filter(|id| *id != own))?;
@@ -101,7 +101,7 @@ impl NodeConfig {
     /// Checks that a command fits into a log entry, the entry into a record, and the record into a frame.
     ///
     /// # Errors
-    /// The first rule that the settings break.
+    /// The first violated constraint.
     pub fn validate(&self) -> Result<(), StartError> {
         self.clients.validate(&self.core)?;
         let needed = self.core.raft.batch_bytes_max as u64;
@@ -116,17 +116,17 @@ impl NodeConfig {
     }
 }
 
-/// How a node is reached beyond loopback. By default, it is not.
+/// Settings for remote access. By default, a node is reachable on loopback only.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Network {
-    /// The addresses of the other nodes, and the certificates that nodes show each other.
+    /// The addresses of the other nodes, and the certificates for mutual TLS (mTLS).
     pub nodes: quorate_host::Network,
-    /// Where this node listens for the others. Without it, that is its own address in [`NodeConfig::peers`].
+    /// The address to bind for peers. The default is this node's address in [`NodeConfig::peers`].
     pub listen: Option<SocketAddr>,
-    /// The certificate that clients see. Without it, they must not use TLS.
+    /// The server certificate for clients. With it they must use TLS, and without it they cannot.
     pub client_certificate: Option<CertificateFiles>,
-    /// What clients must know.
+    /// The password that clients must send.
     pub client_password: Option<Password>,
     /// Whether [`NodeConfig::metrics`] may be beyond loopback. Its pages have neither TLS nor a password, and show no keys or values.
     pub public_metrics: bool,
@@ -147,7 +147,7 @@ impl Network {
     }
 }
 
-/// Why a node does not start. It has sent nothing.
+/// An error from starting a node. The node has sent nothing to its peers.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum StartError {
@@ -155,7 +155,7 @@ pub enum StartError {
     #[error(transparent)]
     Limits(#[from] LimitsError),
     /// A message or entry of Raft does not fit into a record or frame.
-    #[error("{field} is {limit} bytes, Raft's batches take {needed}")]
+    #[error("{field} is {limit} bytes, but Raft's batches need {needed}")]
     BatchTooLarge {
         /// The name of the limit.
         field: &'static str,
@@ -165,18 +165,18 @@ pub enum StartError {
         needed: u64,
     },
     /// The peers have no address for this node.
-    #[error("the peers have no entry for node {node} itself, where it would listen for them")]
+    #[error("the peers have no entry for node {node} itself")]
     NoOwnAddress {
         /// This node.
         node: u64,
     },
-    /// Clients could connect from other machines, and have only one of the two protections for that.
-    #[error("clients can reach {address} from other machines, so they need both a password and TLS")]
+    /// Clients could connect from other hosts, but only one of TLS and a password is configured.
+    #[error("clients can reach {address} from other hosts, so they need both a password and TLS")]
     HalfProtected {
         /// The address for clients.
         address: SocketAddr,
     },
-    /// The members in the data folder are not a valid set of voters.
+    /// The members in the data directory are not a valid set of voters.
     #[error(transparent)]
     Members(#[from] QuorumError),
     /// The certificate for clients cannot be used.
@@ -185,31 +185,31 @@ pub enum StartError {
     /// An address is invalid.
     #[error(transparent)]
     Address(#[from] AddressError),
-    /// The data folder cannot be opened or recovered.
+    /// The data directory cannot be opened or recovered.
     #[error(transparent)]
     Open(#[from] OpenError<core::RecoverError>),
-    /// The node is to go on [without the others](crate::rescue), and its data cannot be used.
+    /// The node is to continue [without the others](crate::rescue), and its data cannot be used.
     #[error(transparent)]
     Rescue(#[from] RescueError),
     /// A listening socket failed.
     #[error("a listening socket cannot be used: {0}")]
     Listen(#[source] io::Error),
-    /// The node ended right after its start.
+    /// The node failed right after its start.
     #[error(transparent)]
     Ended(#[from] EndError),
 }
 
-/// Why a node ended. Everything that it has acknowledged is on disk.
+/// The reason why a node stopped. Everything that it has acknowledged is on disk.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum EndError {
-    /// The host has ended, for example because the disk is full.
+    /// The host has failed, for example because the disk is full.
     #[error(transparent)]
     Run(#[from] RunError),
-    /// Something else has stopped the host. It has first finished all commands.
+    /// Other code stopped the host, which first finished all commands.
     #[error("the node was stopped")]
     Stopped,
-    /// A part of the node panicked.
+    /// One of the node's tasks panicked.
     #[error("a task of the node panicked: {0}")]
     Panic(#[from] JoinError),
     /// The node cannot read a snapshot.
@@ -232,10 +232,10 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts a node on the current runtime. Blocks while the data folder is read.
+    /// Starts a node on the current runtime. Blocks while it recovers from the data directory.
     ///
     /// # Errors
-    /// [`StartError`]. Addresses are checked before the data folder is opened.
+    /// [`StartError`]. Addresses are checked before the data directory is opened.
     pub async fn start(config: NodeConfig) -> Result<Self, StartError> {
         start_boxed(config, Network::default()).await
     }
@@ -243,7 +243,7 @@ impl Node {
     /// Starts a node that can be reached beyond loopback.
     ///
     /// # Errors
-    /// [`StartError`]. Addresses and certificates are checked before the data folder is opened.
+    /// [`StartError`]. Addresses and certificates are checked before the data directory is opened.
     pub async fn start_on(network: Network, config: NodeConfig) -> Result<Self, StartError> {
         start_boxed(config, network).await
     }
@@ -342,17 +342,17 @@ impl Node {
         self.metrics
     }
 
-    /// The node's role, term and leader, with all changes.
+    /// Subscribes to changes of the node's role, term and leader.
     pub fn role(&self) -> watch::Receiver<RoleView> {
         self.role.clone()
     }
 
-    /// A handle of the host, to inspect the machine or submit commands directly.
+    /// A handle to the host, to inspect the state machine or submit commands directly.
     pub fn handle(&self) -> Handle<Desk> {
         self.handle.clone()
     }
 
-    /// Waits until the node ends by itself, and returns the reason.
+    /// Waits until the node fails or is stopped, and returns the reason.
     pub async fn ended(&mut self) -> EndError {
         tokio::select! {
             ended = &mut self.host => match ended {
@@ -364,10 +364,11 @@ impl Node {
         }
     }
 
-    /// Stops the node: lets another member lead if this one does, accepts no new clients, answers all pending commands, and syncs.
+    /// Shuts the node down gracefully: transfers leadership if it is the leader, accepts no new clients,
+    /// answers all pending commands, and syncs.
     ///
     /// # Errors
-    /// The node has already ended by itself, or did so before it was stopped.
+    /// If the node had already failed, or failed during the shutdown.
     pub async fn stop(self) -> Result<(), EndError> {
         let (outcome, left) = oneshot::channel();
         if self.handle.enter(|desk, _| desk.assign(Task::HandOver, outcome)).await.is_ok() {
@@ -409,9 +410,9 @@ fn role_metrics(view: &RoleView) -> String {
     let leads = u64::from(view.role == quorate_raft::Role::Leader);
     let leader = view.leader.map_or(0, |id| id.0);
     Sample::page([
-        Sample::new("quorate_leads", "gauge", "Whether this node leads.", leads),
-        Sample::new("quorate_leader", "gauge", "The node that leads, 0 if unknown.", leader),
-        Sample::new("quorate_term", "counter", "The term of the replicated log.", view.term.0),
+        Sample::new("quorate_leads", "gauge", "1 if this node is the leader.", leads),
+        Sample::new("quorate_leader", "gauge", "The leader's id, 0 if unknown.", leader),
+        Sample::new("quorate_term", "counter", "The current Raft term.", view.term.0),
     ])
 }
 
@@ -420,7 +421,7 @@ fn store_metrics(gauges: Gauges) -> String {
     Sample::page([
         Sample::new("quorate_keys", "gauge", "Keys in the store.", keys),
         Sample::new("quorate_keys_expiring", "gauge", "Keys that will expire.", keys_with_end),
-        Sample::new("quorate_memory_bytes", "gauge", "Memory of keys and values, as limited.", bytes),
+        Sample::new("quorate_memory_bytes", "gauge", "Memory counted against the limit.", bytes),
         Sample::new(
             "quorate_disk_full",
             "gauge",

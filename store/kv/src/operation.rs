@@ -7,7 +7,7 @@ use thiserror::Error;
 /// The order of the variants and of their fields is the format of the log, so new ones must come last.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Operation {
-    /// SET and its relatives.
+    /// SET and its variants.
     Set(Set),
     /// Removes keys, and returns how many existed.
     Del {
@@ -33,7 +33,7 @@ pub enum Operation {
         /// The key.
         key: Bytes,
     },
-    /// Sets several keys at once.
+    /// Sets several keys atomically.
     SetAll {
         /// Keys and values. If a key occurs twice, its last value counts.
         pairs: Vec<(Bytes, Bytes)>,
@@ -44,7 +44,7 @@ pub enum Operation {
     Expire {
         /// The key.
         key: Bytes,
-        /// When the key expires. If this is in the past, the key is removed at once.
+        /// When the key expires. If this is in the past, the key is removed immediately.
         end: End,
         /// The conditions.
         when: ExpireWhen,
@@ -56,7 +56,7 @@ pub enum Operation {
     },
     /// Removes all keys.
     FlushAll,
-    /// Only reports the time of its batch, so that keys expire while nobody writes.
+    /// Only advances the log's time, so that keys expire while there are no writes.
     Tick,
 }
 
@@ -138,16 +138,16 @@ pub enum Change {
     Earlier,
 }
 
-/// The content of a log entry: operations that are applied in order, with nothing between them.
+/// The content of a log entry: operations that are applied atomically, in order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Batch {
-    /// A random number for one run of a node, which proposed the batch.
+    /// A random id for the run of the node that proposed the batch.
     pub origin: u64,
-    /// The number of the batch in that run.
+    /// The sequence number of the batch in that run.
     pub sequence: u64,
     /// The proposer's wall clock in milliseconds since the Unix epoch.
     pub at_ms: u64,
-    /// The memory limit of the proposer. It is a part of the batch, so that all nodes decide alike.
+    /// The proposer's memory limit. It is part of the batch, so that all nodes make the same decision.
     pub memory_bytes_max: u64,
     /// The operations.
     pub operations: Vec<Operation>,
@@ -162,7 +162,7 @@ pub struct DecodeError {
 }
 
 impl Batch {
-    /// The most bytes that the encoding adds to the operations: four varints and a length.
+    /// An upper bound on the bytes that the encoding adds to the operations: four varints and a length.
     pub const OVERHEAD_BYTES: usize = 50;
 
     /// The encoded batch, as it is stored in the log.
@@ -184,8 +184,8 @@ impl Batch {
 }
 
 impl Operation {
-    /// Reads a value and changes nothing: `SET key "" NX GET PXAT 0`. A key that exists stays, and another one would have expired at once,
-    /// so it is not created. All versions can apply it.
+    /// Reads a value and changes nothing: `SET key "" NX GET PXAT 0`. An existing key stays, and a new one
+    /// would already have expired, so it is not created. All versions can apply it.
     pub(crate) const fn get(key: Bytes) -> Self {
         Self::Set(Set {
             key,
@@ -196,7 +196,7 @@ impl Operation {
         })
     }
 
-    /// Makes a time that a client has named one of the log, which is ahead of the wall clock by `ahead_ms`.
+    /// Converts a client's absolute time to log time, which is ahead of the wall clock by `ahead_ms`.
     pub(crate) const fn follow_clock(&mut self, ahead_ms: u64) {
         if let Self::Expire { end: End::AtMs(at), .. }
         | Self::Set(Set { expiry: Expiry::Ends(End::AtMs(at)), .. }) = self

@@ -45,8 +45,9 @@ pub enum Query {
     Scan(Scan),
     /// The number of keys.
     DbSize,
-    /// The whole store, in the parts of a snapshot. [`Core`](crate::core::Core) writes them in many short steps if this is the
-    /// only query of its command. Together with other queries it takes one long step, because all use the same state.
+    /// The whole store, as the chunks of a snapshot. [`Core`](crate::core::Core) writes them in many short
+    /// steps if this is the only query of its command. Together with other queries it takes one long step,
+    /// because all use the same state.
     Dump,
 }
 

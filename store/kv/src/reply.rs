@@ -35,7 +35,7 @@ impl Reply {
         Self::Bulk(text.into())
     }
 
-    /// A count. It would saturate at the largest integer.
+    /// A count, which saturates at the largest integer.
     pub fn count(count: impl TryInto<i64>) -> Self {
         Self::Integer(count.try_into().unwrap_or(i64::MAX))
     }
@@ -53,8 +53,7 @@ impl Reply {
 
 /// The error lines that several commands need. All but the first are those of Redis.
 pub(crate) mod lines {
-    pub(crate) const DISK_FULL: &str =
-        "OOM the disk of this node is full: it takes no new keys and no longer values";
+    pub(crate) const DISK_FULL: &str = "OOM the disk of this node is full: writes that add data are rejected";
     pub(crate) const NOT_AN_INTEGER: &str = "ERR value is not an integer or out of range";
     pub(crate) const OVERFLOW: &str = "ERR increment or decrement would overflow";
     pub(crate) const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemory'.";

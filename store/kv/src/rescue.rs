@@ -1,4 +1,4 @@
-//! Saves what one node has left if the majority of its cluster is lost for good.
+//! Disaster recovery: dumps one node's data after a majority of its cluster is lost permanently.
 
 use std::path::{Path, PathBuf};
 
@@ -15,10 +15,10 @@ use crate::{
     dump::{DumpError, Summary, output, write_parts},
 };
 
-/// The parts of a dump, in bytes.
+/// The chunk size of a dump, in bytes.
 const PART_BYTES_MAX: usize = 1 << 20;
 
-/// What a data folder had.
+/// What was recovered from a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rescued {
     /// The keys in the dump.
@@ -28,7 +28,7 @@ pub struct Rescued {
     /// Of two nodes with the same term, the one with more [`entries`](Self::entries) has the whole log of the other. If the terms differ, the higher one is
     /// the better guess, but the other node can have acknowledged writes that it lacks (figure 8 of the Raft paper). Keep the dumps of both.
     pub term: u64,
-    /// How many entries the log has had.
+    /// The index of the last entry in the node's log.
     pub entries: u64,
 }
 
@@ -42,15 +42,15 @@ pub struct Report {
     pub dropped_tail: Option<DroppedTail>,
 }
 
-/// Why nothing can be rescued. The data folder is as before.
+/// An error from a rescue. The data directory is unchanged.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum RescueError {
-    /// The data folder cannot be used, for example because its node runs.
+    /// The data directory cannot be used, for example because its node is running.
     #[error(transparent)]
     Folder(#[from] FolderError),
     /// The folder is empty, or does not exist.
-    #[error("this is not the data folder of a node")]
+    #[error("this is not the data directory of a node")]
     NoNode,
     /// The log cannot be read.
     #[error(transparent)]
@@ -61,7 +61,8 @@ pub enum RescueError {
     /// The dump cannot be written.
     #[error(transparent)]
     Dump(#[from] DumpError),
-    /// The data folder cannot be written. Only a [node](crate::Node) that is started on a copy does that.
+    /// The data directory cannot be written. Only a [node](crate::Node) that is started on a copy writes to
+    /// it.
     #[error(transparent)]
     Write(#[from] RunError),
     /// The file for the dump is in the data directory, or is another name for one of its files.
@@ -84,8 +85,8 @@ pub fn rescue(data: &Path, file: &Path) -> Result<Rescued, RescueError> {
     Ok(rescued)
 }
 
-/// Writes the store of a node that has stopped to a dump, from its data directory alone. It includes all of the node's log. So it can lack writes that were
-/// acknowledged, if only other nodes had them, and it can have some whose outcome was never known.
+/// Dumps the store of a stopped node from its data directory, including its whole log. The dump can lack
+/// acknowledged writes that only other nodes had, and can include writes whose outcome was unknown.
 ///
 /// The directory is opened read-only, so its disk may be full or read-only. `file` must be outside of it.
 ///

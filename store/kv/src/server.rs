@@ -65,7 +65,7 @@ const STOPPED: &str = "ERR this node is stopping; the command had no effect";
 
 /// How long the TLS handshake of a client may take.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
-/// After this time without a word from a client, its system is asked whether it still exists. As in Redis.
+/// The TCP keepalive time, as in Redis.
 const SILENCE_MAX: Duration = Duration::from_secs(300);
 
 /// Where clients connect, and what they need for it.
@@ -120,7 +120,7 @@ impl Counters {
         Sample::page([
             Sample::new("quorate_clients", "gauge", "Clients connected.", connected),
             total("quorate_clients_accepted_total", "Clients that ever connected.", accepted),
-            total("quorate_clients_rejected_total", "Clients turned away, there being too many.", rejected),
+            total("quorate_clients_rejected_total", "Clients rejected at the connection limit.", rejected),
             total("quorate_client_commands_total", "Commands received.", commands),
         ])
     }
@@ -159,7 +159,7 @@ impl Server {
         Ok(Self { listener, shared: Arc::new(shared), drain_max })
     }
 
-    /// The server's metrics, which can be read while it runs, in the format of Prometheus.
+    /// The server's metrics in the Prometheus format. They can be read while it runs.
     pub(crate) fn metrics(&self) -> impl Fn() -> String + Send + Sync + use<> {
         let shared = Arc::clone(&self.shared);
         move || shared.counters.prometheus()
@@ -170,20 +170,20 @@ impl Server {
         self.shared.address
     }
 
-    /// Serves clients until `stop` becomes true. Then each connection finishes its pending commands and closes. The server does not wait for ever
-    /// for a client that does not read its replies.
+    /// Serves clients until `stop` becomes true. Then each connection finishes its pending commands and
+    /// closes. A client that does not read its replies is disconnected after a timeout.
     pub async fn run(self, stop: watch::Receiver<bool>) {
         let mut stopped = stop.clone();
         let mut connections = JoinSet::new();
         loop {
             tokio::select! {
-                // Ended connections make room before the next client is counted.
+                // Reap closed connections before the next client is counted.
                 biased;
                 () = until_true(&mut stopped) => break,
                 Some(_) = connections.join_next() => {}
                 accepted = self.listener.accept() => match accepted {
                     Ok((stream, _)) => self.welcome(stream, &mut connections, &stop).await,
-                    // No file descriptors are left. Wait for one instead of retrying at once.
+                    // No file descriptors are left, so an immediate retry would spin.
                     Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
                 },
             }
@@ -193,7 +193,7 @@ impl Server {
         if timeout(self.drain_max, all_served).await.is_err() {
             tracing::warn!(
                 clients = connections.len(),
-                "stopping without clients that do not read their replies"
+                "disconnecting clients that do not read their replies"
             );
             connections.shutdown().await;
         }

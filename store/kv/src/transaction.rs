@@ -3,18 +3,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::{operation::Operation, query::Query};
 
-/// Operations and queries that are carried out together, with nothing between them, if certain keys have not changed.
+/// An optimistic transaction: operations and queries that are executed atomically if the watched keys have
+/// not changed.
 ///
-/// Nodes of the first release cannot read this in the log: see [`Core::transact`](crate::core::Core::transact).
+/// Nodes that predate transactions cannot read it in the log: see
+/// [`Core::transact`](crate::core::Core::transact).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Transaction {
-    /// Keys, with the versions that they must still have. Otherwise nothing is done.
+    /// The watched keys, with the versions that they must still have. Otherwise nothing is done.
     pub unchanged: Vec<(Bytes, Version)>,
     /// What is done, in order.
     pub steps: Vec<Step>,
 }
 
-/// A part of a [`Transaction`].
+/// A step of a [`Transaction`].
 ///
 /// The order of the variants is the format of the log, so new ones must come last. The same is true of [`Query`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -22,11 +24,12 @@ pub struct Transaction {
 pub enum Step {
     /// Changes the store.
     Write(Operation),
-    /// Sees what the steps before it have written. How much time a key has left is told by the log's time.
+    /// A read that sees the writes of earlier steps. TTLs are relative to the log's time.
     Read(Query),
 }
 
-/// Which change of a key was the last, from [`Store::version`](crate::Store::version). As long as it stays the same, the key has not changed.
+/// The version of a key, from [`Store::version`](crate::Store::version). As long as it stays the same, the
+/// key has not changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Version {
     pub(crate) exists: bool,

@@ -490,23 +490,21 @@ pub(crate) async fn members_are_shown_and_changed_by_a_hidden_command() {
     let mut client = connect(&node).await;
     expect(&mut client, b"QUORATE MEMBERS REMOVE 1\r\n", b"-NOAUTH Authentication required.\r\n").await;
     expect(&mut client, b"AUTH secret\r\nCOMMAND INFO quorate\r\n", b"+OK\r\n*1\r\n$-1\r\n").await;
-    let usage = b"-ERR write QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, or \
+    let usage =
+        b"-ERR usage: QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, or \
         QUORATE MEMBERS REPLACE id new-id address\r\n";
     for wrong in ["QUORATE", "QUORATE MEMBERS ADD 2", "quorate members list", "QUORATE NODES"] {
         expect(&mut client, format!("{wrong}\r\n").as_bytes(), usage).await;
     }
     for (wrong, why) in [
-        ("ADD two 127.0.0.1:1", "the id of a node is a number"),
+        ("ADD two 127.0.0.1:1", "a node id must be a number"),
         ("ADD 2 somewhere", "write the address of a node as host:port"),
         (
             "ADD 2 192.0.2.1:1",
             "192.0.2.1:1 is not a loopback address: traffic is neither authenticated nor encrypted, so anyone who can reach the port could read and change all data",
         ),
-        ("REMOVE 2", "node 2 is no member; the members are 1"),
-        (
-            "REPLACE 1 1 127.0.0.1:1",
-            "the new node needs another id: the old one has votes that the new one does not know",
-        ),
+        ("REMOVE 2", "node 2 is not a member; the members are 1"),
+        ("REPLACE 1 1 127.0.0.1:1", "the new node needs another id: it cannot know the votes of the old one"),
         (
             "REMOVE 1",
             "a cluster has 1 to 64 voters, old and new ones together, with addresses of at most 255 bytes",

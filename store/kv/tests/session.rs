@@ -89,7 +89,7 @@ async fn mistakes_get_an_error_and_change_nothing() {
     let (node, _folder) = start(|_| {}).await;
     let mut client = connect(&node).await;
     for (sent, heard) in [
-        ("QUORATE.SEEN 1f", "-ERR this is no token that QUORATE.SEEN has returned\r\n"),
+        ("QUORATE.SEEN 1f", "-ERR invalid session token; use one that QUORATE.SEEN has returned\r\n"),
         ("QUORATE.SEEN s1f s20", "-ERR wrong number of arguments for 'quorate.seen' command\r\n"),
         ("READONLY now", "-ERR wrong number of arguments for 'readonly' command\r\n"),
         ("MULTI", "+OK\r\n"),

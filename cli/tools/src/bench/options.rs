@@ -11,7 +11,7 @@ const EXAMPLES: &str = "\
 Examples:
   quorate bench                                      64 clients write for ten seconds
   quorate bench --write-percent 0 --clients 8        eight clients read
-  quorate bench --write-percent 0 --readonly         the same without asking the leader
+  quorate bench --write-percent 0 --readonly         local reads, without a quorum round trip
   quorate bench --client 7001 --client 7002 --client 7003 --seconds 30
                                                      kill -9 a node: the longest gap is the outage
 
@@ -22,7 +22,7 @@ a reply is late, it continues with the next node. Only successful requests count
 #[derive(Clone, Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Options {
-    /// Address of a node for clients; the load is spread over all of them
+    /// Client address of a node; if repeated, the load is spread over all of them
     #[arg(long = "client", value_name = "ADDRESS", value_parser = units::reachable, default_values = DEFAULT_CLIENTS)]
     pub clients: Vec<String>,
     /// Number of clients
@@ -36,7 +36,7 @@ pub struct Options {
     /// Duration in seconds
     #[arg(long, value_name = "COUNT", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub seconds: u64,
-    /// Length of the values
+    /// Value size
     #[arg(long, value_name = "BYTES", default_value = "256", value_parser = units::bytes)]
     pub value_bytes: u64,
     /// Percentage of writes (SET); the other requests are reads (GET)
@@ -45,14 +45,14 @@ pub struct Options {
     /// Number of keys, from which requests choose at random
     #[arg(long, value_name = "COUNT", default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
     pub keys: u64,
-    /// Number of requests that a client sends at once
+    /// Number of requests that a client pipelines
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     pub pipeline: u64,
-    /// Send READONLY first, so that each node answers reads from its own state
+    /// Send READONLY first, so that each node serves reads locally
     #[arg(long)]
     pub readonly: bool,
-    /// Timeout of a reply; after it, the client drops the connection
-    #[arg(long, value_name = "SPAN", default_value = "5s", value_parser = units::span)]
+    /// Timeout for a reply, after which the client reconnects
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = units::span)]
     pub timeout: Duration,
     /// Print JSON
     #[arg(long)]

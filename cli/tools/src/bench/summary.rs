@@ -57,7 +57,7 @@ impl fmt::Display for Summary {
         let micros = |micros: u128| span(Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)));
         write!(f, "{clients} clients")?;
         if *pipeline > 1 {
-            write!(f, " with {pipeline} requests at once")?;
+            write!(f, " with {pipeline} pipelined requests")?;
         }
         writeln!(f, ", {write_percent} % writes, values of {value_bytes} bytes, {seconds:.1} s")?;
         #[expect(

@@ -1,4 +1,4 @@
-//! What other checkers take for correct by convention, and this one does not.
+//! Reads that other checkers accept by convention, and this one does not.
 
 use quorate_consistency::format::{Entry, Value};
 

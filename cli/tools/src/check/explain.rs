@@ -27,7 +27,7 @@ pub(super) struct Outputs {
     /// Draw the violation of one history as an HTML page
     #[arg(long, value_name = "OUT")]
     html: Option<PathBuf>,
-    /// Write the part of one history that is enough to see the violation, in the same format
+    /// Write a minimal sub-history that still shows the violation, in the same format
     #[arg(long, value_name = "OUT")]
     minimize: Option<PathBuf>,
 }
@@ -68,7 +68,7 @@ impl Outputs {
                 .hint("use a --model such as register or kv with it, or list-append, or rw-register without --level"));
         }
         if self.minimize.is_some() && !is_of_object {
-            return Err(Problem::new("--minimize is for objects that are judged for linearizability")
+            return Err(Problem::new("--minimize is for objects that are checked for linearizability")
                 .hint("use a --model such as register or kv with it"));
         }
         if is_wanted && files.len() != 1 {

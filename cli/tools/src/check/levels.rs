@@ -66,7 +66,7 @@ where
             Ok(Found { level, holds: Some(report.order.is_some()), why })
         }
         Some(Judge::Solver(isolation)) if isolation.is_real_time() && !history.has_real_time() => {
-            Err(Problem::new(format!("who ended before whom is not known, as {level} asks"))
+            Err(Problem::new(format!("{level} needs a real-time order, which this history lacks"))
                 .hint("without real time, the strongest level of registers is serializable"))
         }
         Some(Judge::Solver(isolation)) => {
@@ -82,7 +82,7 @@ where
         }
         None => {
             let names: Vec<_> = LEVELS.iter().map(|(model, _)| model.name()).collect();
-            Err(Problem::new(format!("registers are not judged for {level}"))
+            Err(Problem::new(format!("registers cannot be checked for {level}"))
                 .hint(format!("the levels of registers are {}", names.join(", "))))
         }
     }

@@ -55,7 +55,8 @@ pub enum Model {
 /// Models of histories with versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Versioned {
-    /// The same four guarantees by versions: each write returns its version, each read all versions that it includes
+    /// The four session guarantees, by version: each write returns its version, and each read all versions
+    /// that it includes
     VersionedSessions,
 }
 

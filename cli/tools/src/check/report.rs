@@ -135,7 +135,7 @@ impl Report {
         let of = key.as_ref().map(|key| format!(" of key {key}")).unwrap_or_default();
         let mut lines = vec![
             format!("no order{of} explains line {line}: process {process} returns from `{operation}`"),
-            format!("(invoked in line {invoked_line}). What returned before can leave the object so:"),
+            format!("(invoked in line {invoked_line}). Possible states after the earlier returns:"),
         ];
         for (at, Held { state, waiting }) in configurations.iter().enumerate() {
             let waiting: Vec<_> =
@@ -143,7 +143,7 @@ impl Report {
             let open = if waiting.is_empty() {
                 "nothing else is open".to_owned()
             } else {
-                format!("still to come: {}", waiting.join(", "))
+                format!("still open: {}", waiting.join(", "))
             };
             lines.push(format!("  {state}; {open}"));
             let reasons = self.explained.iter().flat_map(|explained| explained.reasons(at));

@@ -35,7 +35,7 @@ pub enum TxnModel {
     ListAppend,
     /// transactions: txn [[:w K V] [:r K V]], each value written once
     RwRegister,
-    /// transactions: transfer {:from A :to B :amount N}, read {A BALANCE}; the total stays
+    /// transactions: transfer {:from A :to B :amount N}, read {A BALANCE}; the total is constant
     Bank,
     /// transactions: write [[:w K V]], each key once, read [[:r K V]] of whole groups
     LongFork,

@@ -21,7 +21,7 @@ pub(super) fn judge(file: &Path, entries: &[Entry]) -> Result<WeakReport, Proble
                 format!("{name}: line {}: installs the same version as line {}", line(second), line(first))
             }
             NeverInstalled { read } => {
-                format!("{name}: line {}: covers a version that nobody installs", line(read))
+                format!("{name}: line {}: covers a version that no write installs", line(read))
             }
             other => format!("{name}: {other}"),
         })
@@ -30,7 +30,7 @@ pub(super) fn judge(file: &Path, entries: &[Entry]) -> Result<WeakReport, Proble
         let told = violations.iter().map(|found| {
             let (read, write, because) = (line(found.read), line(found.write), line(found.because));
             let guarantee = found.guarantee.name();
-            format!("not {guarantee}: line {read} does not cover line {write}, although line {because} asks for it")
+            format!("not {guarantee}: line {read} does not cover line {write}, although line {because} requires it")
         });
         told.collect::<Vec<_>>().join("\n  ")
     });

@@ -74,7 +74,9 @@ impl Watch {
         let long = self.long.get_or_init(|| {
             let interrupt = Interrupt::watch().ok();
             if interrupt.is_some() {
-                terminal::remark("a long search: Ctrl-C ends it with what is known");
+                terminal::remark(
+                    "this search is taking a while: Ctrl-C stops it and prints the results so far",
+                );
             }
             Long {
                 bar: terminal::bar(steps, "{elapsed} [{bar:40}] {human_pos} of {human_len} steps"),

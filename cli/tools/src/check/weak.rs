@@ -143,7 +143,7 @@ impl Registered<'_> {
         }
     }
 
-    /// How stale the reads are, if the writes allow to tell.
+    /// How stale the reads are, if that can be determined from the writes.
     fn staleness(&self) -> Option<String> {
         let found = measure_staleness(&self.spec, &self.assembled.history, self.steps).ok()?;
         Some(self.lines(&found.to_string()))

@@ -17,21 +17,22 @@ use crate::problem::Problem;
 /// The algorithms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Algorithm {
-    /// Tokens on a circle: nodes come, go and have weights
+    /// Consistent hashing with virtual nodes; supports weights and any change of nodes
     Ring,
-    /// The highest score of key and node: exact weights, few nodes
+    /// Rendezvous hashing (highest random weight): exact weights, best for few nodes
     Hrw,
-    /// Numbered shards, with the newest algorithm; nodes come and go at the end of the list
+    /// Jump-back hashing: numbered shards, added and removed only at the end of the list
     JumpBack,
-    /// Numbered shards, as in Lamping and Veach; nodes come and go at the end of the list
+    /// Jump consistent hashing (Lamping and Veach): numbered shards, added and removed only at the end of the
+    /// list
     Jump,
-    /// Numbered shards, any of which can be removed
+    /// Anchor hashing: numbered shards, any of which can be removed
     Anchor,
-    /// A lookup table of a fixed size: very even shares, but slightly more keys move
+    /// Maglev hashing: a fixed-size lookup table with very even shares, but slightly more keys move
     Maglev,
-    /// Fixed partitions that an operator moves: very even shares, for storage
+    /// Hash slots: fixed partitions that an operator moves, with very even shares; for storage
     Slots,
-    /// The remainder of a division: almost all keys move
+    /// Hash modulo the number of nodes: almost all keys move
     ModN,
     /// The ring of last.fm's libketama; this and the following have their own tokens and hashes
     Libketama,
@@ -90,19 +91,19 @@ const ENVOY_SIZE: u32 = 1024;
 /// The settings of the algorithms.
 #[derive(Clone, Debug, Args)]
 pub(super) struct Settings {
-    /// Number of tokens on a ring per unit of weight
+    /// Number of virtual nodes (tokens) on a ring per unit of weight
     #[arg(long, value_name = "N", default_value = "160")]
     tokens: NonZeroU32,
-    /// Size of the table of maglev, a prime number
+    /// Size of the Maglev table, a prime number
     #[arg(long, value_name = "N", default_value_t = 65_537)]
     size: u32,
     /// Number of slots
     #[arg(long, value_name = "N", default_value_t = 4_096)]
     slots: u32,
-    /// Seed of the hashes; programs that must agree need the same
+    /// Hash seed; programs that must agree on the placement need the same one
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     seed: u64,
-    /// For slots: the number of copies, and the level of failure domains that separates them.
+    /// For slots: the replication factor, and the level of failure domains that separates the replicas.
     #[arg(skip)]
     copies: Option<(u32, Option<u32>)>,
 }

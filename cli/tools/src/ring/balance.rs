@@ -97,7 +97,7 @@ impl Answer<'_> {
         let mut lines = vec![self.title()];
         lines.extend(aligned(columns, &rows));
         lines.push(format!(
-            "the largest share is {most:.3} of what is fair, the smallest {least:.3}; they deviate by {}",
+            "the largest share is {most:.3} times the fair share, the smallest {least:.3}; the standard deviation is {}",
             percent(deviation)
         ));
         lines

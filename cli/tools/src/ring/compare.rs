@@ -18,7 +18,7 @@ use crate::{
     terminal::{self, count},
 };
 
-/// Compare all algorithms on one change of the nodes: moved keys, balance, bytes and nanoseconds
+/// Compare all algorithms on one membership change: moved keys, balance, memory and lookup time
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
@@ -26,7 +26,7 @@ pub(super) struct Options {
     /// Number of nodes, if no lists are given
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(2..=100_000))]
     nodes: u32,
-    /// Change of the nodes, if no lists are given
+    /// Membership change, if no lists are given
     #[arg(long, value_enum, default_value_t = Change::Add)]
     change: Change,
     /// Number of keys to place
@@ -213,12 +213,12 @@ impl Answer {
         let chance = (number(*nodes_after as u64) / f64::from(*keys)).sqrt();
         lines.extend([
             String::new(),
-            "most, least: the largest and the smallest share as multiples of the fair one; bytes: the lookup table; ns: a lookup"
+            "most, least: the largest and the smallest share as multiples of the fair one; bytes: the lookup table; ns: one lookup,"
                 .to_owned(),
-            "from the bytes of a key. Shares of ring, maglev and slots are exact, others are those of the keys, which deviate".to_owned(),
+            "including the hash of the key. Shares of ring, maglev and slots are exact; the others are sampled, and deviate".to_owned(),
             format!("by {} by chance alone.", percent(chance)),
             String::new(),
-            format!("rings of the {nodes_before} nodes by their virtual nodes: shares deviate by one over the root of these"),
+            format!("rings of the {nodes_before} nodes by number of virtual nodes (tokens): the deviation falls with its square root"),
             String::new(),
         ]);
         let head = ["tokens", "deviation", "1/√tokens", "most", "rings"].map(str::to_owned);

@@ -1,18 +1,18 @@
-//! The options for copies of a key.
+//! The options for the replicas of a key.
 
 use clap::Args;
 use quorate_hashring::Rule;
 
-/// The number of copies, and rules for their failure domains.
+/// The replication factor, and rules for failure domains.
 #[derive(Debug, Args)]
 pub(super) struct Copies {
-    /// Number of copies of each key, on different nodes
+    /// Replication factor: the number of replicas of each key, on different nodes
     #[arg(long = "copies", value_name = "N", default_value_t = 1)]
     pub(super) count: u16,
-    /// Spread copies evenly over the failure domains of this level; 0 is the widest
+    /// Spread replicas evenly over the failure domains of this level; 0 is the widest
     #[arg(long, value_name = "LEVEL")]
     even: Vec<usize>,
-    /// Never place two copies in the same failure domain of this level; 0 is the widest
+    /// Never place two replicas in the same failure domain of this level; 0 is the widest
     #[arg(long, value_name = "LEVEL")]
     strict: Vec<usize>,
 }
@@ -23,7 +23,7 @@ impl Copies {
         self.strict.iter().fold(rule, |rule, &level| rule.strict(level))
     }
 
-    /// The widest level at which each domain has at most one copy.
+    /// The widest level at which each domain has at most one replica.
     pub(super) fn apart(&self) -> Option<u32> {
         self.strict.iter().min().and_then(|&level| u32::try_from(level).ok())
     }

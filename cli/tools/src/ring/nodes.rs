@@ -42,7 +42,7 @@ impl List {
         if let Some(first) = self.lines.insert(node.name().to_owned(), line) {
             return Err(Mistake {
                 line,
-                what: format!("the node {:?} is in line {first} already", node.name()),
+                what: format!("the node {:?} is already in line {first}", node.name()),
             });
         }
         self.nodes.push(node);
@@ -83,7 +83,7 @@ fn from_text(text: &str) -> Result<Vec<Node>, Mistake> {
             let (key, value) = word.split_once('=').unwrap_or((word, ""));
             let wrong = |what| Mistake { line: at, what };
             if said.contains(&key) {
-                return Err(wrong(format!("{key} is said twice")));
+                return Err(wrong(format!("{key} is given twice")));
             }
             said.push(key);
             node = match key {
@@ -97,7 +97,7 @@ fn from_text(text: &str) -> Result<Vec<Node>, Mistake> {
                     node.weighing(weight(number).map_err(wrong)?)
                 }
                 "in" if value.split('/').any(str::is_empty) => {
-                    return Err(wrong(format!("a domain has a name, and {value:?} has one without")));
+                    return Err(wrong(format!("{value:?} has an empty failure domain")));
                 }
                 "in" => node.within(value.split('/')),
                 _ => return Err(wrong(format!("{word:?} is neither weight=… nor in=…"))),
@@ -188,12 +188,12 @@ mod tests {
 
     #[test]
     fn mistakes_have_their_line() {
-        assert_eq!(from_text("a\nb\na"), mistake(3, "the node \"a\" is in line 1 already"));
+        assert_eq!(from_text("a\nb\na"), mistake(3, "the node \"a\" is already in line 1"));
         assert_eq!(from_text("a weight=0"), mistake(1, &weight(0).unwrap_err()));
         assert_eq!(from_text("a weight=4294967296"), mistake(1, &weight(1 << 32).unwrap_err()));
         assert_eq!(from_text("a weight=x"), mistake(1, "\"x\" is not a weight"));
-        assert_eq!(from_text("a weight=1 weight=2"), mistake(1, "weight is said twice"));
-        assert_eq!(from_text("a in=x//y"), mistake(1, "a domain has a name, and \"x//y\" has one without"));
+        assert_eq!(from_text("a weight=1 weight=2"), mistake(1, "weight is given twice"));
+        assert_eq!(from_text("a in=x//y"), mistake(1, "\"x//y\" has an empty failure domain"));
         assert_eq!(from_text("\na zone=x"), mistake(2, "\"zone=x\" is neither weight=… nor in=…"));
     }
 

@@ -27,7 +27,7 @@ fn write(title: &str, shares: &[Share], svg: &mut String) -> fmt::Result {
     writeln!(
         svg,
         "<text class=\"title\" x=\"12\" y=\"24\">{}</text>\n\
-         <text class=\"note\" x=\"12\" y=\"46\">the mark is what is fair by weight; orange is more than that</text>",
+         <text class=\"note\" x=\"12\" y=\"46\">the mark is the fair share by weight; orange bars exceed it</text>",
         Escaped(title)
     )?;
     for (row, share) in shares.iter().enumerate() {

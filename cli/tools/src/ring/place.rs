@@ -13,17 +13,17 @@ use serde::Serialize;
 use super::{algorithm::Table, copies::Copies, nodes};
 use crate::{problem::Problem, terminal, text};
 
-/// Print the node of each key, or the nodes of its copies
+/// Print the node of each key, or the nodes of its replicas
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
     table: Table,
     #[command(flatten)]
     copies: Copies,
-    /// Name of a node that is down; its copies are on other nodes until it returns
+    /// Name of a node that is down; other nodes stand in for it
     #[arg(long, value_name = "NODE")]
     down: Vec<String>,
-    /// Keep the position of each copy while other nodes are down, as erasure codes need it
+    /// Keep each replica's position while other nodes are down, as erasure coding requires
     #[arg(long)]
     positional: bool,
     /// Print one JSON object per key
@@ -40,7 +40,7 @@ pub(super) struct Options {
 #[derive(Serialize)]
 struct Line<'a> {
     key: &'a str,
-    /// `null` is a copy without a node.
+    /// `null` is a replica without a node.
     nodes: Vec<Option<&'a str>>,
     shortfall: u16,
 }
@@ -65,7 +65,9 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
             let key = key?;
             if !has_warned && (key.is_empty() || key.trim() != key) {
                 has_warned = true;
-                terminal::remark(format_args!("warning: line {line} is the key {key:?}: white space counts"));
+                terminal::remark(format_args!(
+                    "warning: line {line} is the key {key:?}: white space is part of a key"
+                ));
             }
             place(&key)?;
         }
@@ -75,7 +77,9 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
         return Ok(ExitCode::SUCCESS);
     }
     let keys = terminal::count(missing);
-    terminal::remark(format_args!("copies are missing of {keys} of the keys: the rule leaves too few nodes"));
+    terminal::remark(format_args!(
+        "replicas are missing for {keys} of the keys: the placement rule leaves too few nodes"
+    ));
     Ok(ExitCode::FAILURE)
 }
 
@@ -97,7 +101,7 @@ impl Options {
         Ok(spread)
     }
 
-    /// Prints the nodes of a key, and returns the number of missing copies.
+    /// Prints the nodes of a key, and returns the number of missing replicas.
     fn say<P: Place>(&self, spread: &Spread<P>, key: &str) -> Result<u16, Problem> {
         let replicas = spread.replicas(key.as_bytes());
         let name = |place: &Option<NodeIx>| Some(spread.node((*place)?)?.name());

@@ -21,14 +21,15 @@ use crate::{
     terminal::{self, count},
 };
 
-/// Plan the change from one list of nodes to another: how much moves, from where to where, and in how many waves
+/// Plan the rebalancing from one list of nodes to another: how much moves, between which nodes, and in how
+/// many waves
 #[derive(Debug, Args)]
 pub(super) struct Options {
     #[command(flatten)]
     table: Table,
     #[command(flatten)]
     copies: Copies,
-    /// Number of copies that may be read from a node, and written to a node, at the same time
+    /// Maximum number of concurrent transfers from a node, and to a node
     #[arg(long, value_name = "N", default_value_t = 1)]
     per_node: u32,
     /// List all moves by wave
@@ -53,7 +54,7 @@ struct Answer {
     algorithm: &'static str,
     /// The number of placed keys; `null` if the parts are exact.
     keys: Option<u32>,
-    /// Parts of all copies: those that are created, and the least possible part if each node has its exact share.
+    /// Fractions of all replicas: those that are created, and the minimum if each node has its exact share.
     moved: f64,
     minimum: f64,
     nodes: BTreeMap<String, Flow>,
@@ -61,14 +62,14 @@ struct Answer {
     waves: Vec<Vec<Step>>,
 }
 
-/// What a node receives and gives away, as parts of all copies.
+/// What a node receives and gives away, as fractions of all replicas.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 struct Flow {
     gets: f64,
     gives: f64,
 }
 
-/// A copy that is created or dropped.
+/// A replica that is created or dropped.
 #[derive(Serialize)]
 struct Step {
     action: &'static str,
@@ -84,7 +85,7 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
         (Built::Ring(old), Built::Ring(new)) => options.regions(old, new)?,
         (Built::Slots(old), Built::Slots(new)) => options.regions(old, new)?,
         _ if options.copies.count > 1 => {
-            return Err(Problem::new("only rings and slots have a plan for several copies")
+            return Err(Problem::new("only rings and slots have a plan for several replicas")
                 .hint("try --by ring or --by slots"));
         }
         _ => options.sampled(&*old, &*new, measure::minimum(&before, &after)),
@@ -174,7 +175,7 @@ impl Options {
     }
 }
 
-/// What each node receives and gives away. All created copies together are `moved` of the whole.
+/// What each node receives and gives away. All created replicas together are `moved` of the whole.
 fn flows<R: Region>(steps: impl Iterator<Item = Move<R>>, moved: f64) -> BTreeMap<String, Flow> {
     let mut nodes: BTreeMap<String, Flow> = BTreeMap::new();
     let mut made = 0.0;
@@ -204,11 +205,11 @@ impl Answer {
     fn lines(&self, options: &Options) -> Vec<String> {
         let Self { algorithm, moved, minimum, .. } = self;
         let of = match self.keys {
-            None => "of all copies".to_owned(),
+            None => "of all replicas".to_owned(),
             Some(keys) => format!("of {} keys", count(u64::from(keys))),
         };
         let mut lines = vec![format!(
-            "{algorithm}: {} {of} move; {} have to, if each node has its share",
+            "{algorithm}: {} {of} move; the minimum for a perfect balance is {}",
             percent(*moved),
             percent(*minimum)
         )];
@@ -216,7 +217,7 @@ impl Answer {
             return lines;
         }
         lines.push(String::new());
-        let head = ["node", "gets", "gives"].map(str::to_owned);
+        let head = ["node", "gains", "loses"].map(str::to_owned);
         let row = |(name, flow): (&String, &Flow)| [name.clone(), percent(flow.gets), percent(flow.gives)];
         let rows: Vec<_> = [head].into_iter().chain(self.nodes.iter().map(row)).collect();
         lines.extend(aligned([Align::Left, Align::Right, Align::Right], &rows));
@@ -227,7 +228,7 @@ impl Answer {
         }
         let per_node = options.per_node;
         lines.push(format!(
-            "{} in {}, with {per_node} at a time to and from each node; a copy is dropped when the next is made",
+            "{} in {}, with {per_node} at a time to and from each node; an old replica is dropped once its replacement exists",
             counted(self.moves.into(), "move"),
             counted(self.waves.len() as u64, "wave")
         ));

@@ -29,7 +29,7 @@ impl Header {
         };
         let Some(separator) = separator else {
             return if known(line.trim()).is_some_and(|column| matches!(column, "name" | "weight")) {
-                Err("this looks like a header: remove it, or add weight=1 if a node is called so".to_owned())
+                Err("this looks like a header: remove it, or add weight=1 if a node has that name".to_owned())
             } else {
                 Ok(None)
             };
@@ -38,8 +38,9 @@ impl Header {
         if !cells().any(|cell| known(cell) == Some("name")) {
             return Ok(None);
         }
-        let column =
-            |cell| known(cell).ok_or_else(|| format!("{cell:?} is none of the columns name, weight and in"));
+        let column = |cell| {
+            known(cell).ok_or_else(|| format!("{cell:?} is not one of the columns name, weight and in"))
+        };
         Ok(Some(Self { separator, columns: cells().map(column).collect::<Result<_, _>>()? }))
     }
 
@@ -55,7 +56,7 @@ impl Header {
         let named = |column| self.columns.iter().zip(&cells).filter(move |(name, _)| **name == column);
         let name = named("name").map(|(_, cell)| *cell).next().unwrap_or_default();
         if name.is_empty() || name.contains(char::is_whitespace) {
-            return Err(format!("{name:?} is no name of a node"));
+            return Err(format!("{name:?} is not a valid node name"));
         }
         let more =
             self.columns.iter().zip(&cells).filter(|(column, cell)| **column != "name" && !cell.is_empty());

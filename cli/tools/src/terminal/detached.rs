@@ -1,4 +1,5 @@
-//! Lines that a thread writes, so that a pipe that nobody reads, or a terminal that is stopped by Ctrl-S, holds up only that thread.
+//! Output through a separate thread, so that a full pipe, or a terminal stopped by Ctrl-S, blocks only that
+//! thread.
 
 use std::{
     io::{self, Write},
@@ -39,7 +40,7 @@ impl Detached {
         self.changed.notify_all();
     }
 
-    /// Writes lines for ever. `tell` reports how many were dropped.
+    /// Writes lines forever. `tell` reports how many were dropped.
     pub(super) fn write_to(&self, mut stream: impl Write, tell: impl Fn(usize)) {
         let mut taken = Vec::new();
         loop {

@@ -14,20 +14,20 @@ const FOUND_MAX: usize = 8;
 /// The longest name of a host, in bytes.
 const NAME_BYTES_MAX: usize = 253;
 
-/// Where a node can be reached: `192.0.2.7:7101`, `[2001:db8::7]:7101` or `node-a.example.org:7101`.
+/// A node's network address: `192.0.2.7:7101`, `[2001:db8::7]:7101` or `node-a.example.org:7101`.
 ///
-/// A name is looked up for each new connection, so the node may move to another address.
+/// A host name is resolved for each new connection, so the node may move to another IP address.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Address(String);
 
 impl Address {
-    /// The address, unless it has a name.
+    /// The socket address, or `None` for a host name.
     pub fn to_socket(&self) -> Option<SocketAddr> {
         self.0.parse().ok()
     }
 
-    /// Where the node itself has to listen: here, or at this port of all its addresses if it has a name. A name may stand for several
-    /// addresses, or for one that only the others know. These are IPv6 and IPv4 addresses, if the system has both.
+    /// The address that the node itself should bind. For a host name, which may resolve to several addresses
+    /// or to a forwarded one, that is this port on all interfaces, with both IPv6 and IPv4 if available.
     pub fn to_listen(&self) -> SocketAddr {
         let port = || self.0.rsplit_once(':')?.1.parse().ok();
         self.to_socket().unwrap_or_else(|| (everywhere(), port().unwrap_or(0)).into())

@@ -1,7 +1,8 @@
-//! The members that peers know, as hosts tell each other.
+//! The member lists that hosts exchange.
 //!
-//! A node that was down while a new member joined does not know it. If that one leads now, the node could never learn of it from the log, because it would
-//! refuse the leader's connections. So each peer also tells it which members there are, and it talks to those, too.
+//! A node that was down while a new member joined does not know it. If that member is now the leader, the
+//! node could never learn of it from the log, because it would reject the leader's connections. So each peer
+//! also advertises the members, and the node connects to those too.
 
 use std::{
     collections::BTreeMap,
@@ -14,7 +15,8 @@ use crate::Address;
 
 pub(crate) type Members = BTreeMap<NodeId, Address>;
 
-/// The members that this host tells its peers about, and those that they have told it about. Only used if the machine keeps the list of members.
+/// The members that this host advertises, and those that its peers have advertised. Only used if the state
+/// machine manages the membership.
 #[derive(Debug, Default)]
 pub(crate) struct Directory {
     own: Mutex<Members>,
@@ -36,7 +38,7 @@ impl Directory {
         *self.own.lock().unwrap_or_else(PoisonError::into_inner) = members;
     }
 
-    /// Takes what a peer has said.
+    /// Records a peer's list.
     pub(crate) fn hear(&self, peer: NodeId, members: Members) {
         let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
         if heard.from.get(&peer) != Some(&members) {

@@ -50,14 +50,14 @@ impl Guests {
         }
     }
 
-    /// Refuses this peer from now on. Its connection ends, because the sender that it watches is dropped.
+    /// Rejects this peer from now on. Its connection closes, because the sender that it watches is dropped.
     pub(crate) fn expel(&self, peer: NodeId) {
         let mut guests = self.lock();
         guests.expelled.insert(peer);
         guests.invited.remove(&peer);
     }
 
-    /// Refuses all others, until they are invited or introduced again.
+    /// Rejects all others, until they are invited or introduced again.
     pub(crate) fn retain(&self, stays: impl Fn(NodeId) -> bool) {
         self.lock().invited.retain(|peer, _| stays(*peer));
     }

@@ -8,7 +8,7 @@ use socket2::SockRef;
 /// The most connections that wait to be accepted. The system may have a lower limit, as Linux has in `/proc/sys/net/core/somaxconn`.
 const QUEUE_MAX: i32 = 65_535;
 
-/// Why an address cannot be used.
+/// An error from parsing or binding an address.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum AddressError {
@@ -31,7 +31,7 @@ pub enum AddressError {
     },
     /// The text is not an address.
     #[error(
-        "{text:?} is not an address: write HOST:PORT, where an IPv6 address has brackets, as in [::1]:7101"
+        "{text:?} is not an address: write HOST:PORT, with brackets around an IPv6 address, as in [::1]:7101"
     )]
     Text {
         /// The text.
@@ -56,16 +56,18 @@ impl Listener {
         Self::bind_any(address)
     }
 
-    /// Binds any address. Whatever accepts connections there must encrypt them and know who connects: a [`Host`](crate::Host) needs
-    /// [`Network::with_certificates`](crate::Network::with_certificates), and [`serve_metrics`](crate::serve_metrics) takes no such listener.
-    /// Only [`serve_public_metrics_and_health`](crate::serve_public_metrics_and_health) does without.
+    /// Binds any address. The code that accepts connections must encrypt and authenticate them: a
+    /// [`Host`](crate::Host) needs [`Network::with_certificates`](crate::Network::with_certificates), and
+    /// [`serve_metrics`](crate::serve_metrics) rejects such a listener. The exception is
+    /// [`serve_public_metrics_and_health`](crate::serve_public_metrics_and_health).
     ///
     /// # Errors
     /// [`AddressError::Bind`]
     pub fn bind_any(address: SocketAddr) -> Result<Self, AddressError> {
         let failed = |source| AddressError::Bind { address, source };
         let socket = TcpListener::bind(address).map_err(failed)?;
-        // The standard library asks for 128. Beyond that, clients that come at once wait for seconds, until their systems try again.
+        // The standard library's backlog is 128. Beyond that, a burst of clients waits seconds for
+        // retransmissions.
         SockRef::from(&socket).listen(QUEUE_MAX).map_err(failed)?;
         let address = socket.local_addr().map_err(failed)?;
         Ok(Self { socket, address })
@@ -79,10 +81,10 @@ impl Listener {
     /// Registers the socket with the current tokio runtime.
     ///
     /// # Errors
-    /// If the runtime does not accept the socket.
+    /// If the socket cannot be registered.
     ///
     /// # Panics
-    /// Outside a tokio runtime with network.
+    /// Outside a tokio runtime with I/O enabled.
     pub fn into_tokio(self) -> io::Result<tokio::net::TcpListener> {
         self.socket.set_nonblocking(true)?;
         tokio::net::TcpListener::from_std(self.socket)

@@ -1,4 +1,4 @@
-//! What hosts tell each other besides the machine's messages.
+//! What hosts exchange in addition to the state machine's messages.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
@@ -15,8 +15,8 @@ use crate::{
     wall_clock::WallClock,
 };
 
-/// The first bytes of a notice. Hosts of earlier versions take a notice for a message and drop it, because no codec of theirs can decode it:
-/// for postcard, this is a number with too many bytes.
+/// The first bytes of a notice. Older versions treat a notice as a message and drop it, because none of their
+/// codecs can decode it: for postcard, this is an overlong number.
 const PREFIX: [u8; 24] =
     *b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xffhost";
 
@@ -57,9 +57,9 @@ impl Facts {
 /// The first frame after the handshake, and one frame in each second after that.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Notice {
-    /// The id of the sender's data folder.
+    /// The id of the sender's data directory.
     pub(crate) folder: FolderId,
-    /// The id of the receiver's data folder, if the sender has met the receiver before.
+    /// The id of the receiver's data directory, if the sender knows it.
     pub(crate) known: Option<FolderId>,
     /// What the sender's wall clock shows, since the Unix epoch.
     pub(crate) clock: Duration,

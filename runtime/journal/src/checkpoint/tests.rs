@@ -1,4 +1,4 @@
-//! Crashes at every step of a checkpoint, and files that are damaged or lost.
+//! Crashes at every step of a checkpoint, and files that are corrupt or lost.
 
 use std::{
     convert::Infallible,

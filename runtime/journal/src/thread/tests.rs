@@ -16,7 +16,7 @@ use quorate_machine::{NodeId, Ticket};
 use super::{Batch, JournalThread, Progress, Tail};
 use crate::{Folder, Identity, Report, disk::Disk};
 
-/// Only a mistake takes this long. The test then fails instead of waiting for ever.
+/// Only a bug takes this long. The test then fails instead of hanging.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Also returns how many times the disk was synced.

@@ -1,11 +1,11 @@
-//! The replicated state: who has which seat.
+//! The replicated state: the seat bookings.
 
 use std::collections::BTreeMap;
 
 use quorate_service::{SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
 use serde::{Deserialize, Serialize};
 
-/// The seats have the numbers from 1 to this one.
+/// Seats are numbered from 1 to this.
 const SEATS: u32 = 500;
 
 #[derive(Default)]
@@ -24,9 +24,9 @@ pub(crate) enum Command {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Reply {
     Done,
-    /// Somebody else has the seat.
+    /// The seat is already booked.
     Taken,
-    /// Nobody has the seat.
+    /// The seat is free.
     NotBooked,
     NoSuchSeat,
 }

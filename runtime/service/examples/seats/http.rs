@@ -1,4 +1,4 @@
-//! Requests and answers.
+//! The HTTP routes.
 
 use axum::{
     Json, Router,
@@ -14,9 +14,9 @@ use serde_json::json;
 
 use super::hall::{Command, Hall, Reply};
 
-/// How many sessions can be open. If there are more, the one that was not used for longest ends.
+/// The maximum number of open sessions. Beyond it, the least recently used one is evicted.
 const SESSIONS_MAX: u64 = 10_000;
-/// The header with the token of what a client has seen.
+/// The header with the client's read-your-writes token.
 const SEEN: &str = "seen";
 
 type Hallway = State<Node<Sessions<Hall>>>;
@@ -32,7 +32,7 @@ pub(crate) fn router(node: Node<Sessions<Hall>>) -> Router {
         .with_state(node)
 }
 
-/// Each answer has a token of what the client has seen so far, here and on other nodes.
+/// Adds the updated read-your-writes token to each response.
 async fn tell_seen(State(node): Hallway, request: Request, next: Next) -> Response {
     let before = seen(request.headers()).unwrap_or_default();
     let mut response = next.run(request).await;
@@ -46,7 +46,7 @@ fn seen(headers: &HeaderMap) -> Option<Seen> {
     headers.get(SEEN)?.to_str().ok()?.parse().ok()
 }
 
-/// Reads from this node's own state, if the client sends its token. Otherwise it may have heard of changes by others, and wants to see them.
+/// Reads locally if the client sends its token, and linearizably otherwise.
 async fn read<R: Send + 'static>(
     node: &Node<Sessions<Hall>>,
     headers: &HeaderMap,
@@ -68,7 +68,7 @@ async fn seat(State(node): Hallway, Path(seat): Path<u32>, headers: HeaderMap) -
     let name = read(&node, &headers, move |hall| hall.booked.get(&seat).cloned()).await?;
     Ok(match name {
         Some(name) => Json(json!({ "name": name })).into_response(),
-        None => reason(StatusCode::NOT_FOUND, "nobody has this seat"),
+        None => reason(StatusCode::NOT_FOUND, "this seat is not booked"),
     })
 }
 
@@ -90,7 +90,7 @@ async fn free(node: Hallway, Path(seat): Path<u32>, headers: HeaderMap) -> Resul
     write(node, &headers, Command::Free { seat }).await
 }
 
-/// Applies a command. If the client repeats a request with the same `Request` header, to any node, it acts once.
+/// Applies a command. Retries with the same `Request` header, on any node, take effect once.
 async fn write(State(node): Hallway, headers: &HeaderMap, command: Command) -> Result<Response, Refused> {
     let reply = match headers.get("Request") {
         None => node.write_plain(command).await?,
@@ -100,7 +100,7 @@ async fn write(State(node): Hallway, headers: &HeaderMap, command: Command) -> R
             else {
                 return Ok(reason(
                     StatusCode::BAD_REQUEST,
-                    "the header Request must be SESSION-NUMBER, from 1 on",
+                    "the header Request must be SESSION-NUMBER, with numbers starting at 1",
                 ));
             };
             Session { node, id, number, attempts_max: 10 }.retry(command).await?
@@ -108,8 +108,8 @@ async fn write(State(node): Hallway, headers: &HeaderMap, command: Command) -> R
     };
     Ok(match reply {
         Reply::Done => StatusCode::NO_CONTENT.into_response(),
-        Reply::Taken => reason(StatusCode::CONFLICT, "somebody has this seat"),
-        Reply::NotBooked => reason(StatusCode::NOT_FOUND, "nobody has this seat"),
+        Reply::Taken => reason(StatusCode::CONFLICT, "this seat is already booked"),
+        Reply::NotBooked => reason(StatusCode::NOT_FOUND, "this seat is not booked"),
         Reply::NoSuchSeat => reason(StatusCode::NOT_FOUND, "there is no such seat"),
     })
 }
@@ -138,7 +138,7 @@ async fn metrics(State(node): Hallway) -> Result<String, Refused> {
     Ok(node.metrics().await?)
 }
 
-/// A request that the cluster has not carried out, or maybe has.
+/// A request that failed, or whose outcome is unknown.
 struct Refused(Error);
 
 impl From<Error> for Refused {

@@ -1,4 +1,4 @@
-//! The seats of an event over HTTP, on three nodes. Each seat can be booked once, whichever node is asked.
+//! A seat booking service over HTTP, on three nodes. Each seat can be booked once, through any node.
 //!
 //! ```sh
 //! cargo run -p quorate-service --example seats 1    # in two more terminals: 2 and 3
@@ -19,7 +19,7 @@ use tokio::{net::TcpListener, signal};
 
 use hall::Hall;
 
-/// Where a node keeps its data, where it serves HTTP, and the addresses of all nodes for each other.
+/// A node's data directory and HTTP address, and the peer addresses of all nodes.
 struct Place {
     data: String,
     http: String,
@@ -47,7 +47,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     run(&env::args().skip(1).collect::<Vec<_>>()).await
 }
 
-/// Serves until the process gets SIGTERM (Ctrl-C on Windows), or the node ends by itself.
+/// Serves until the process gets SIGTERM (Ctrl-C on Windows), or the node fails.
 pub(crate) async fn run(args: &[String]) -> Result<(), Box<dyn Error>> {
     let (id, place) = place(args)?;
     let config = Config::new("seats", id, place.data, (1..).zip(place.nodes.iter().map(String::as_str)))?;
@@ -68,7 +68,7 @@ pub(crate) async fn run(args: &[String]) -> Result<(), Box<dyn Error>> {
         };
         let _ = end.send(why);
     };
-    // Requests that have begun are answered before this returns.
+    // Requests in progress are finished before this returns.
     axum::serve(listener, http::router(node.clone())).with_graceful_shutdown(until_end).await?;
     node.stop().await?;
     let why = ended.await?;

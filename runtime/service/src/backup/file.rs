@@ -1,4 +1,4 @@
-//! The file of a backup: [`MAGIC`], a frame that describes it, and a frame for each part of the state.
+//! The backup file: [`MAGIC`], a header frame, and a frame for each chunk of the state.
 
 use std::io::{self, Read, Write};
 
@@ -8,17 +8,17 @@ use quorate_wire::{Codec as _, Postcard, frame};
 use super::{Backup, BackupError};
 use crate::persistent::BACKUP_MAGIC;
 
-/// Later versions that this one cannot read begin with another number.
+/// An incompatible format gets another number.
 pub(crate) const MAGIC: &[u8] = b"quorate backup 1\n";
 
-/// The cluster's name, the term and index of the last entry, and how many parts follow.
+/// The cluster's name, the term and index of the last entry, and the number of chunks.
 type Head = (String, (u64, u64), u64);
 
 impl Backup {
-    /// Writes the backup to a file, a socket or anything else.
+    /// Writes the backup to a file, a socket or any other writer.
     ///
     /// # Errors
-    /// That of the writer. What it has got is then incomplete, and [`read_from`](Self::read_from) says so.
+    /// The writer's error. The output is then incomplete, and [`read_from`](Self::read_from) rejects it.
     pub fn write_to(&self, mut to: impl Write) -> io::Result<()> {
         let head: Head = (self.cluster.clone(), self.last, self.parts.len() as u64);
         let mut bytes = MAGIC.to_vec();
@@ -40,7 +40,7 @@ impl Backup {
     /// Reads a backup to its end.
     ///
     /// # Errors
-    /// If it cannot be read, is damaged, or is something else.
+    /// If the input cannot be read, is corrupt, or is not a backup.
     pub fn read_from(mut from: impl Read) -> Result<Self, BackupError> {
         let mut magic = Vec::new();
         from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic)?;

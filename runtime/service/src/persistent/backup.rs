@@ -26,16 +26,18 @@ pub(crate) const MAGIC: &[u8] = b"quorate stream 1\n";
 const CHUNK_BYTES: usize = 256 << 10;
 const FRAME_BYTES_MAX: u32 = 1 << 20;
 
-/// The cluster's name and the applied index, for people, and a random number that tells this backup from others.
+/// The cluster's name and the applied index, for information, and a random id for this backup.
 type Head = (String, u64, u64);
 
-/// A snapshot of a persistent state machine that is still to be written as a backup. It is never whole in memory.
+/// A snapshot of a persistent state machine that can be streamed to a backup file without being loaded into
+/// memory.
 ///
 /// [`Node::stream_backup`](crate::Node::stream_backup) takes it, and [`Node::start_persistent_from`](crate::Node::start_persistent_from) restores it.
 pub struct BackupStream<S: PersistentStateMachine>(Export<S>);
 
 impl<S: PersistentStateMachine> BackupStream<S> {
-    /// Takes a snapshot of the database of a node that has stopped, to save what is left if most nodes are lost permanently.
+    /// Takes a snapshot of a stopped node's database, for disaster recovery after a majority is lost
+    /// permanently.
     ///
     /// Do this with the database that has the highest [`applied_index`](Self::applied_index). **It lacks acknowledged writes that its node had not
     /// applied yet.**
@@ -51,8 +53,9 @@ impl<S: PersistentStateMachine> BackupStream<S> {
         self.0.last.index.0
     }
 
-    /// Writes the backup to a file, a socket or anything else. This blocks, so call it outside of an async runtime's threads, and sync a file
-    /// afterwards. Each row is decoded again, so that one which could not be restored is an error now.
+    /// Writes the backup to a file, a socket or any other writer. This blocks, so do not call it on an async
+    /// runtime's threads. Sync a file afterwards. Each row is decoded again as a check, so a row that could
+    /// not be restored fails the backup.
     ///
     /// # Errors
     /// [`BackupError::Output`] or [`BackupError::Database`]. What was written is then incomplete, and a restore rejects it.
@@ -91,7 +94,7 @@ impl<S: PersistentStateMachine> fmt::Debug for BackupStream<S> {
 pub(super) struct BackupReader<R> {
     from: R,
     buffer: BytesMut,
-    /// The random number in the head. Frames are numbered from it, so that none can be missing, repeated or of another backup.
+    /// The backup's random id. Frames are numbered from it, to detect missing, duplicate and foreign ones.
     pub(super) id: u64,
 }
 

@@ -1,4 +1,5 @@
-//! The backlog of a snapshot stream, in files without names: the system frees them when they are sent, or when the stream or the process ends.
+//! The backlog of a snapshot stream, in anonymous files. The system frees them once they are sent, the stream
+//! ends, or the process exits.
 
 use std::{
     collections::VecDeque,

@@ -1,4 +1,4 @@
-//! Commands that compare values before they write: DELEX and SET with IFEQ, and the [scripts](super::scripts) that keep locks.
+//! Compare-and-set commands: DELEX and SET with IFEQ, and the lock [scripts](super::scripts).
 //!
 //! No operation of the log compares values. So the server reads the keys, and what the command [decides](Conditional::decide) becomes a
 //! [`Transaction`](crate::Transaction) that depends on their versions.
@@ -54,7 +54,7 @@ impl Held {
 }
 
 impl Conditional {
-    /// The command with these words, which [`parse`](super::parse) has refused with [`CommandError::Conditional`].
+    /// Parses a command that [`parse`](super::parse) has rejected with [`CommandError::Conditional`].
     pub(crate) fn parse(words: &[Bytes]) -> Result<Self, CommandError> {
         let (name, rest) = words.split_first().ok_or(CommandError::Syntax)?;
         match name.to_ascii_uppercase().as_slice() {

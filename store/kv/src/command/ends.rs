@@ -67,7 +67,7 @@ impl<'a> Ends<'a> {
     }
 }
 
-/// When a key expires. It cannot be at once.
+/// When a key expires. The time must be positive.
 pub(super) fn positive_end(
     command: &'static str,
     time: &[u8],

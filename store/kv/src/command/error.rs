@@ -3,7 +3,7 @@ use core::fmt::Write as _;
 use bytes::Bytes;
 use thiserror::Error;
 
-/// Why a command was not executed. It had no effect. `Display` writes the error line of Redis.
+/// Why a command was rejected. It had no effect. `Display` writes the Redis error line.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum CommandError {
@@ -56,7 +56,7 @@ pub enum CommandError {
         /// The option.
         option: String,
     },
-    /// Not a cursor of SCAN.
+    /// An invalid SCAN cursor.
     #[error("ERR invalid cursor")]
     InvalidCursor,
     /// Only database 0 exists.
@@ -98,8 +98,8 @@ pub enum CommandError {
          Are you sure your configuration is correct?"
     )]
     NoPassword,
-    /// Not a token of QUORATE.SEEN.
-    #[error("ERR this is no token that QUORATE.SEEN has returned")]
+    /// An invalid session token for QUORATE.SEEN.
+    #[error("ERR invalid session token; use one that QUORATE.SEEN has returned")]
     Token,
     /// The pattern is too long. The time to match grows with its length, and all other commands wait.
     #[error("ERR a pattern has at most {max} bytes")]
@@ -107,7 +107,7 @@ pub enum CommandError {
         /// The longest pattern.
         max: usize,
     },
-    /// The command compares values before it writes. That takes several steps, which only a server can carry out.
+    /// The command is a compare-and-set. That takes several steps, which only a server can execute.
     #[error("ERR a command that compares values cannot be part of a transaction")]
     Conditional,
     /// The store runs no scripts.

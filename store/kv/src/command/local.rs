@@ -11,11 +11,11 @@ type Parsed = Result<Request, CommandError>;
 /// A command that a connection answers itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Local {
-    /// This reply, for every connection.
+    /// A fixed reply.
     Answer(Reply),
     /// The wall clock.
     Time,
-    /// The state of this node: the named sections, or the usual ones.
+    /// Information about this node: the named sections, or the default ones.
     Info(Vec<Bytes>),
     /// The settings whose names match one of these patterns.
     ConfigGet(Vec<Bytes>),
@@ -25,7 +25,7 @@ pub enum Local {
     SetName(Bytes),
     /// Returns the name of the connection.
     GetName,
-    /// Returns the number of the connection.
+    /// Returns the id of the connection.
     Id,
     /// Resets the connection.
     Reset,

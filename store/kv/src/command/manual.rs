@@ -1,4 +1,5 @@
-//! The script with which the manual of Redis releases a lock. People paste it into their programs, so its layout and its hash vary.
+//! The lock release script from the Redis manual. Users paste it into their programs, so its layout and hash
+//! vary.
 
 /// The script, with a space between its tokens and the names of commands in lower case.
 const RELEASE: &str = "if redis . call ( 'get' , KEYS [ 1 ] ) == ARGV [ 1 ] then return redis . call ( 'del' , KEYS [ 1 ] ) else return 0 end";
@@ -30,7 +31,7 @@ fn skip_gap(mut script: &[u8]) -> &[u8] {
     loop {
         script = match script.trim_ascii_start() {
             [b';', rest @ ..] => rest,
-            // `--[` may begin a block comment, after which the line goes on.
+            // `--[` may begin a block comment, after which the line continues.
             [b'-', b'-', rest @ ..] if !rest.starts_with(b"[") => {
                 rest.splitn(2, |byte| matches!(byte, b'\n' | b'\r')).nth(1).unwrap_or_default()
             }

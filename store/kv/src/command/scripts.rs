@@ -1,4 +1,4 @@
-//! The scripts with which client libraries keep locks. The store runs no scripts, but does what these mean.
+//! The lock scripts of client libraries. The store has no Lua interpreter, but emulates these.
 
 use core::fmt::Write as _;
 

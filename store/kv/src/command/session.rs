@@ -1,4 +1,4 @@
-//! Commands about where a client reads, and what it has seen. Only a connection can carry them out: see `server/session.rs`.
+//! Commands for local reads and session tokens. Only a connection can execute them: see `server/session.rs`.
 
 use bytes::Bytes;
 use quorate_replica::Seen;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::{CommandError, Request, conditional, keys, local, scripts, session, strings};
 
-/// The entry of a command.
+/// A command's entry in the table.
 #[derive(Clone, Copy, Debug)]
 pub struct Spec {
     /// Its name, in lower case.
@@ -15,7 +15,7 @@ pub struct Spec {
     pub flags: &'static [Flag],
     /// The positions of the keys.
     pub keys: KeyPositions,
-    /// The group in the manual of Redis.
+    /// Its group in the Redis manual.
     pub group: &'static str,
     /// The version of Redis that introduced it, or that of quorate for its own commands.
     pub since: &'static str,
@@ -41,7 +41,7 @@ pub enum Flag {
     Write,
     /// It does not change the store.
     ReadOnly,
-    /// It is refused when the memory is full.
+    /// It is rejected when the memory limit is reached.
     DenyOom,
     /// Its time does not depend on the size of the store.
     Fast,
@@ -119,39 +119,39 @@ macro_rules! specs {
 pub const TABLE: &[Spec] = specs! {
     // name => parser, number of words, positions of keys, flags, group, since, summary
     "get" => strings::get, Exactly(2), FIRST, [ReadOnly, Fast], "string", "1.0.0",
-        "Get the value of a key";
+        "Read a key";
     "set" => strings::set, AtLeast(3), FIRST, [Write, DenyOom], "string", "1.0.0",
-        "Set the string value of a key";
+        "Write a key, optionally with a condition or a TTL";
     "incr" => strings::incr, Exactly(2), FIRST, [Write, DenyOom, Fast], "string", "1.0.0",
-        "Increment the integer value of a key by one";
+        "Add 1 to a counter";
     "mget" => strings::mget, AtLeast(2), ALL, [ReadOnly, Fast], "string", "1.0.0",
-        "Get the values of all the given keys";
+        "Read several keys from one state";
     "mset" => strings::mset, AtLeast(3), PAIRS, [Write, DenyOom], "string", "1.0.1",
-        "Set multiple keys to multiple values";
+        "Write several keys atomically";
     "msetnx" => strings::msetnx, AtLeast(3), PAIRS, [Write, DenyOom], "string", "1.0.1",
-        "Set multiple keys to multiple values, only if none of the keys exist";
+        "Write several keys atomically, unless one of them exists";
     "decr" => strings::decr, Exactly(2), FIRST, [Write, DenyOom, Fast], "string", "1.0.0",
-        "Decrement the integer value of a key by one";
+        "Subtract 1 from a counter";
     "incrby" => strings::incrby, Exactly(3), FIRST, [Write, DenyOom, Fast], "string", "1.0.0",
-        "Increment the integer value of a key by the given amount";
+        "Add a number to a counter";
     "decrby" => strings::decrby, Exactly(3), FIRST, [Write, DenyOom, Fast], "string", "1.0.0",
-        "Decrement the integer value of a key by the given number";
+        "Subtract a number from a counter";
     "append" => strings::append, Exactly(3), FIRST, [Write, DenyOom, Fast], "string", "2.0.0",
-        "Append a value to a key";
+        "Extend a value at its end";
     "strlen" => strings::strlen, Exactly(2), FIRST, [ReadOnly, Fast], "string", "2.2.0",
-        "Get the length of the value stored in a key";
+        "Return a value's length in bytes";
     "setnx" => strings::setnx, Exactly(3), FIRST, [Write, DenyOom, Fast], "string", "1.0.0",
-        "Set the value of a key, only if the key does not exist";
+        "Write a key unless it exists";
     "setex" => strings::setex, Exactly(4), FIRST, [Write, DenyOom], "string", "2.0.0",
-        "Set the value and expiration of a key";
+        "Write a key with a TTL in seconds";
     "psetex" => strings::psetex, Exactly(4), FIRST, [Write, DenyOom], "string", "2.6.0",
-        "Set the value and expiration in milliseconds of a key";
+        "Write a key with a TTL in milliseconds";
     "getset" => strings::getset, Exactly(3), FIRST, [Write, DenyOom, Fast], "string", "1.0.0",
-        "Set the string value of a key and return its old value";
+        "Write a key, and return the previous value";
     "getdel" => strings::getdel, Exactly(2), FIRST, [Write, Fast], "string", "6.2.0",
-        "Get the value of a key and delete the key";
+        "Read and delete a key";
     "getex" => strings::getex, AtLeast(2), FIRST, [Write, Fast], "string", "6.2.0",
-        "Get the value of a key and change when it expires";
+        "Read a key, and change its TTL";
     "del" => keys::del, AtLeast(2), ALL, [Write], "generic", "1.0.0",
         "Delete keys";
     "delex" => conditional::delex, AtLeast(2), FIRST, [Write, Fast], "string", "8.4.0",
@@ -161,43 +161,43 @@ pub const TABLE: &[Spec] = specs! {
     "exists" => keys::exists, AtLeast(2), ALL, [ReadOnly, Fast], "generic", "1.0.0",
         "Count how many of the given keys exist";
     "type" => keys::type_of, Exactly(2), FIRST, [ReadOnly, Fast], "generic", "1.0.0",
-        "Determine the type stored at a key";
+        "Return string if a key exists, and none otherwise";
     "keys" => keys::keys, Exactly(2), NONE, [ReadOnly], "generic", "1.0.0",
-        "Find all keys matching the given pattern";
+        "List the keys that match a glob pattern";
     "scan" => keys::scan, AtLeast(2), NONE, [ReadOnly], "generic", "2.8.0",
-        "Incrementally iterate the keys";
+        "List the next keys from a cursor";
     "expire" => keys::expire, AtLeast(3), FIRST, [Write, Fast], "generic", "1.0.0",
-        "Set a key's time to live in seconds";
+        "Give a key a TTL in seconds";
     "pexpire" => keys::pexpire, AtLeast(3), FIRST, [Write, Fast], "generic", "2.6.0",
-        "Set a key's time to live in milliseconds";
+        "Give a key a TTL in milliseconds";
     "expireat" => keys::expireat, AtLeast(3), FIRST, [Write, Fast], "generic", "1.2.0",
-        "Set the expiration of a key as a UNIX timestamp";
+        "Make a key expire at a Unix time in seconds";
     "pexpireat" => keys::pexpireat, AtLeast(3), FIRST, [Write, Fast], "generic", "2.6.0",
-        "Set the expiration of a key as a UNIX timestamp in milliseconds";
+        "Make a key expire at a Unix time in milliseconds";
     "ttl" => keys::ttl, Exactly(2), FIRST, [ReadOnly, Fast], "generic", "1.0.0",
-        "Get the time to live of a key in seconds";
+        "Return a key's remaining TTL in seconds";
     "pttl" => keys::pttl, Exactly(2), FIRST, [ReadOnly, Fast], "generic", "2.6.0",
-        "Get the time to live of a key in milliseconds";
+        "Return a key's remaining TTL in milliseconds";
     "expiretime" => keys::expiretime, Exactly(2), FIRST, [ReadOnly, Fast], "generic", "7.0.0",
-        "Get the expiration of a key as a UNIX timestamp";
+        "Return the Unix time in seconds at which a key expires";
     "pexpiretime" => keys::pexpiretime, Exactly(2), FIRST, [ReadOnly, Fast], "generic", "7.0.0",
-        "Get the expiration of a key as a UNIX timestamp in milliseconds";
+        "Return the Unix time in milliseconds at which a key expires";
     "persist" => keys::persist, Exactly(2), FIRST, [Write, Fast], "generic", "2.2.0",
-        "Remove the expiration from a key";
+        "Remove a key's TTL";
     "multi" => local::multi, Exactly(1), NONE, [Fast], "transactions", "1.2.0",
         "Begin a transaction";
     "exec" => local::exec, Exactly(1), NONE, [Fast], "transactions", "1.2.0",
-        "Carry out all commands of a transaction";
+        "Execute all commands of a transaction";
     "discard" => local::discard, Exactly(1), NONE, [Fast], "transactions", "2.0.0",
-        "Forget the commands of a transaction";
+        "Abandon a transaction";
     "watch" => local::watch, AtLeast(2), ALL, [Fast], "transactions", "2.2.0",
-        "Carry out the next transaction only if these keys have not changed";
+        "Execute the next transaction only if these keys have not changed";
     "unwatch" => local::watch, Exactly(1), NONE, [Fast], "transactions", "2.2.0",
         "Forget all watched keys";
     "eval" => scripts::eval, AtLeast(3), NONE, [Write], "scripting", "2.6.0",
-        "Take, renew or release a lock with the script of a known client library";
+        "Acquire, renew or release a lock with the script of a known client library";
     "evalsha" => scripts::eval, AtLeast(3), NONE, [Write], "scripting", "2.6.0",
-        "Take, renew or release a lock with the SHA-1 of a known client library's script";
+        "Acquire, renew or release a lock with the SHA-1 of a known client library's script";
     "script" => scripts::script, AtLeast(2), NONE, [], "scripting", "2.6.0",
         "Return the SHA-1 of a known client library's script";
     "dbsize" => keys::dbsize, Exactly(1), NONE, [ReadOnly, Fast], "server", "1.0.0",
@@ -207,23 +207,23 @@ pub const TABLE: &[Spec] = specs! {
     "flushdb" => keys::flushall, AtLeast(1), NONE, [Write], "server", "1.0.0",
         "Remove all keys";
     "time" => local::time, Exactly(1), NONE, [Fast], "server", "2.6.0",
-        "Return the current server time";
+        "Return this node's wall clock";
     "info" => local::info, AtLeast(1), NONE, [], "server", "1.0.0",
-        "Get information and statistics about the node";
+        "Return this node's status and counters";
     "config" => local::config, AtLeast(2), NONE, [Admin], "server", "2.0.0",
         "Get configuration parameters";
     "command" => local::command, AtLeast(1), NONE, [], "server", "2.8.13",
         "Get details about the commands";
     "ping" => local::ping, AtLeast(1), NONE, [Fast], "connection", "1.0.0",
-        "Ping the server";
+        "Check that the node responds";
     "echo" => local::echo, Exactly(2), NONE, [Fast], "connection", "1.0.0",
-        "Echo the given string";
+        "Return the argument";
     "select" => local::select, Exactly(2), NONE, [Fast], "connection", "1.0.0",
         "Select database 0, the only one";
     "auth" => local::auth, AtLeast(2), NONE, [Fast], "connection", "1.0.0",
-        "Authenticate to the server";
+        "Send the password";
     "hello" => local::hello, AtLeast(1), NONE, [Fast], "connection", "6.0.0",
-        "Agree on a protocol version";
+        "Negotiate the protocol version";
     "client" => local::client, AtLeast(2), NONE, [], "connection", "2.4.0",
         "Name or identify the connection";
     "reset" => local::reset, Exactly(1), NONE, [Fast], "connection", "6.2.0",
@@ -231,13 +231,13 @@ pub const TABLE: &[Spec] = specs! {
     "quit" => local::quit, AtLeast(1), NONE, [Fast], "connection", "1.0.0",
         "Close the connection";
     "role" => session::role, Exactly(1), NONE, [Fast], "server", "2.8.12",
-        "Return whether this node leads, and what it knows of the others";
+        "Return this node's role and its replication state";
     "readonly" => session::mode, Exactly(1), NONE, [Fast], "cluster", "3.0.0",
-        "Read from this node's own state, which can be older than the others'";
+        "Serve reads locally, possibly stale";
     "readwrite" => session::mode, Exactly(1), NONE, [Fast], "cluster", "3.0.0",
-        "Include all acknowledged writes in reads again";
+        "Make reads linearizable again";
     "quorate.seen" => session::seen, AtLeast(1), NONE, [Fast], "cluster", "0.1.0",
-        "Return a token of what this connection has seen, or include that of another one";
+        "Return this connection's read-your-writes token, or merge another one into it";
     "quorate.dump" => keys::dump_all, Exactly(1), NONE, [ReadOnly, Admin], "server", "0.1.0",
-        "Return the whole store as of one moment, in parts";
+        "Return a consistent snapshot of the store, in chunks";
 };

@@ -1,4 +1,4 @@
-//! Reads without the other nodes. These are methods, because the released enum `Command` cannot grow.
+//! Local reads. These are methods, because the released enum `Command` cannot grow.
 
 use quorate_machine::{OutboxOf, Tag, Time};
 use quorate_replica::{Query as _, Seen};
@@ -7,18 +7,18 @@ use super::{Command, Core, Event, state::Questions};
 use crate::{query::Query, reply::Reply};
 
 impl Core {
-    /// What every client of this node has seen at most. The replies that it has got came from this state or from earlier ones.
+    /// Returns a read-your-writes token that covers every reply that this node has given.
     pub fn seen(&self) -> Seen {
         self.replica.seen()
     }
 
-    /// What this node's state has. Times are those of the wall clock that the latest command had.
+    /// Answers a query from this node's state. Times are relative to the wall clock of the latest command.
     pub(crate) fn look(&self, query: &Query) -> Reply {
         self.store().answer_ahead(query, 0, self.expiry.ahead_ms_then())
     }
 
-    /// Answers queries like [`Command::Read`], but from this node's own state and without asking the others, if that includes what the client has
-    /// `seen`. The answer can be older than what other clients have written. A dump always includes their writes.
+    /// Answers queries like [`Command::Read`], but locally if this node's state includes everything in the
+    /// token `seen`. The reply may miss recent writes of other clients. A dump is always linearizable.
     pub fn read_at_least(
         &mut self,
         now: Time,
@@ -29,7 +29,7 @@ impl Core {
         out: &mut OutboxOf<Self>,
     ) {
         let now = self.clock.advance(now);
-        // A broken node will never hear of later writes.
+        // A broken node will never receive later writes.
         let is_possible = !self.replica.is_broken() && !queries.contains(&Query::Dump);
         match self.replica.state_with(seen).filter(|_| is_possible) {
             Some(store) => {

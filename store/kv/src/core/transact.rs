@@ -9,11 +9,12 @@ use crate::{
 };
 
 impl Core {
-    /// Carries out a transaction. Like a command, this ends in one event with its tag. [`Event::Answered`] has one reply:
-    /// [`Reply::Array`] with a reply to each step, or [`Reply::Nil`] if a key has changed that must not.
+    /// Executes a transaction. Like a command, this ends in one event with its tag. [`Event::Answered`] has
+    /// one reply: [`Reply::Array`] with a reply to each step, or [`Reply::Nil`] if a watched key has changed.
     ///
-    /// Members of an earlier version cannot read transactions: they would go on without them, and have another state from then on. So all members have to be of
-    /// this version, unless [`Store::counts_changes`](crate::Store::counts_changes) shows that the log has a transaction already.
+    /// Members that predate transactions skip them in the log, so their state would diverge. The caller must
+    /// ensure that all members support them, unless [`Store::counts_changes`](crate::Store::counts_changes)
+    /// shows that the log already has one.
     pub fn transact(
         &mut self,
         now: Time,

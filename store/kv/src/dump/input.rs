@@ -1,4 +1,4 @@
-//! Where a dump is read from, and what a file is if it is none.
+//! Reads a dump's input, and identifies files that are not dumps.
 
 use std::{
     fs,
@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-/// Formats that people take for a dump: where their signature is, the signature, and their description.
+/// Formats that users mistake for a dump: the signature's offset, the signature, and a description.
 const FORMATS: [(usize, &[u8], &str); 10] = [
     (0, b"\x1f\x8b", "compressed with gzip"),
     (0, b"\x28\xb5\x2f\xfd", "compressed with zstd"),

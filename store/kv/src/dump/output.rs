@@ -15,10 +15,10 @@ use crate::platform;
 /// Ends a cycle of symbolic links. Linux follows no more than these.
 const LINKS_MAX: usize = 41;
 
-/// Replaces a regular file at once when everything is written, also behind a link. Anything else, such as a device, a pipe or the output of this process
-/// (`/dev/stdout`), stays and gets the bytes.
+/// Replaces a regular file atomically, even behind a link. Anything else, such as a device, a pipe or
+/// `/dev/stdout`, is written to in place.
 ///
-/// A dump has everybody's data, so a new file is for its owner only. A file that is replaced keeps its permissions.
+/// A dump has all data, so a new file is for its owner only. A file that is replaced keeps its permissions.
 pub(super) fn put(file: &Path, bytes: &[u8]) -> io::Result<()> {
     if links(file).any(|name| name == Path::new("/dev/stdout")) {
         // A socket, or the pipe of another user, cannot be opened again.

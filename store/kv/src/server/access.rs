@@ -1,4 +1,4 @@
-//! What a client may do before it has shown the password.
+//! What a client may do before it has authenticated.
 
 use bytes::Bytes;
 
@@ -13,10 +13,10 @@ const PASSWORD_FIRST: &str = "NOAUTH Authentication required.";
 const PASSWORD_BEFORE_HELLO: &str = "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO \
     AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time";
 
-/// Whether one client has shown the password.
+/// Whether one client has authenticated.
 #[derive(Debug)]
 pub(super) struct Access {
-    /// Without one, everybody may do everything.
+    /// Without one, every client may run every command.
     password: Option<Password>,
     granted: bool,
 }
@@ -40,7 +40,7 @@ impl Access {
         match (spec.name, words.get(1..).unwrap_or_default()) {
             ("auth", [given]) => Some(answer(&mut self.granted, password, DEFAULT_USER, given)),
             ("auth", [user, given]) => Some(answer(&mut self.granted, password, user, given)),
-            // Wrong arguments have errors of their own, for which nobody needs the password.
+            // Wrong arguments have their own errors, which need no authentication.
             ("auth" | "quit", _) => None,
             ("hello", _) if command::parse(words).is_err() => None,
             ("hello", rest) => {

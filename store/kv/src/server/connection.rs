@@ -38,12 +38,12 @@ use crate::{
     wall,
 };
 
-/// The error line when a command finds no [room](super::room), after which the connection closes.
+/// The error line when the [memory budget](super::room) is exhausted, after which the connection closes.
 const NO_ROOM: &str =
     "ERR the commands of all clients take too much memory; these had no effect, send them again later";
 /// The most bytes that are read from or written to a socket at once.
 const BUFFER_BYTES: usize = 16 << 10;
-/// How long a refused client may go on sending.
+/// How long a rejected client may keep sending.
 const FAREWELL_MAX: Duration = Duration::from_secs(5);
 
 pub(super) struct Connection {
@@ -98,7 +98,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns the error line if the client has to be refused.
+    /// Returns the error line if the client must be rejected.
     async fn serve_requests(&mut self, stop: &mut watch::Receiver<bool>) -> io::Result<Option<Reply>> {
         while !self.closing {
             let (pipeline, error) = self.input.decode(&self.shared);
@@ -169,7 +169,7 @@ impl Connection {
         Ok(())
     }
 
-    /// What the machine can do on a full disk is done without the rest.
+    /// On a full disk, the operations that are still allowed run without the others.
     async fn ask(&mut self, group: Group) -> io::Result<()> {
         let parts = group.divide();
         let mut replies = self.replies(group).await;
@@ -361,8 +361,8 @@ impl Input {
     }
 }
 
-/// Ignores what a refused client still sends, until it leaves. If the socket were closed before that, the system would reset the
-/// connection, and the client would not get the reason.
+/// Discards what a rejected client still sends, until it leaves. If the socket were closed before that, the
+/// system would reset the connection, and the client would not get the error.
 async fn see_off(mut socket: ReadHalf<Stream>, stop: &mut watch::Receiver<bool>) {
     let mut ignored = vec![0; BUFFER_BYTES];
     let leaves = async { while socket.read(&mut ignored).await.is_ok_and(|read| read > 0) {} };

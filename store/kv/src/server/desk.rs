@@ -34,7 +34,7 @@ pub struct Desk {
     tasks: Vec<(Tag, Task)>,
     role: watch::Sender<RoleView>,
     gauges: watch::Sender<Gauges>,
-    /// The entry of the log with the members that were told last, and whether they were settled.
+    /// The log index of the last membership that was reported, and whether it was settled.
     told: Option<(Index, bool)>,
     roster: Roster,
     disk: Option<Disk>,
@@ -64,7 +64,7 @@ pub(crate) struct Gauges {
     pub(crate) is_disk_full: bool,
 }
 
-/// What is no [`Command`].
+/// A request that is not a [`Command`].
 #[derive(Debug)]
 pub(crate) enum Task {
     Change(Change),
@@ -78,9 +78,9 @@ pub(crate) enum Task {
 }
 
 impl Desk {
-    /// A desk without waiting tasks, and a receiver for the node's role.
+    /// Creates a desk with no pending requests, and a receiver for the node's role.
     pub fn new() -> (Self, watch::Receiver<RoleView>) {
-        // It has no address to tell the others, nor other addresses than those of the log.
+        // It has no address to announce, and knows only the addresses in the log.
         Self::with_roster(Roster::new(NodeId(0), BTreeMap::new(), Duration::from_secs(10)), None)
     }
 
@@ -123,7 +123,7 @@ impl Desk {
         commands.submit(tag, command);
     }
 
-    /// The same for what is no command.
+    /// The same for a request that is not a command.
     pub(crate) fn assign(&mut self, task: Task, outcome: oneshot::Sender<Outcome>) {
         let tag = self.next_tag();
         self.waiting.insert(tag, outcome);
@@ -171,7 +171,7 @@ impl Desk {
             if members.voters().contains(own) && !ids.contains(&own) {
                 tracing::warn!(
                     node = own.0,
-                    "this node is being removed from the cluster: when that is complete, stop it and delete its data folder"
+                    "this node is being removed from the cluster: when that is complete, stop it and delete its data directory"
                 );
             }
         }

@@ -1,4 +1,5 @@
-//! Keeps room on the disk, so that a node whose disk is full of its own files still reads and deletes, and can be started.
+//! Reserves disk space, so that a node whose disk is full of its own files can still read, delete and
+//! restart.
 
 use std::{
     fs, io,
@@ -16,7 +17,8 @@ use crate::{
 
 /// The shortest pause between two looks at the disk.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// For how long a measured room counts if there seems to be less. While the system deletes a file, its room is neither in the folder nor free.
+/// How long a measured capacity is trusted if it seems to have shrunk. While the system deletes a file, its
+/// space is neither in the directory nor free.
 const ROOM_COUNTS: Duration = Duration::from_secs(5);
 
 /// The disk with a node's data folder.
@@ -30,7 +32,7 @@ pub(crate) struct Disk {
     looked: Option<Time>,
     /// What the folder has and could still get, and when that was.
     room: Option<(Time, u64)>,
-    /// What it has room for.
+    /// Which writes the space allows.
     left: Room,
 }
 
@@ -58,13 +60,13 @@ impl Disk {
         }
     }
 
-    /// Has the machine refuse writes that make the store larger while it is as large as the disk allows, or too little is free for the next checkpoint. Call it in
-    /// each turn.
+    /// Makes the core reject writes that grow the store while it is as large as the disk allows, or too
+    /// little is free for the next checkpoint. Call it in each turn.
     pub(crate) fn watch(&mut self, now: Time, core: &mut Core) {
         if self.looked.is_some_and(|at| now.since(at) < LOOK_EVERY) && self.left == Room::Enough {
             return;
         }
-        // If the system does not tell, the node ends when the disk is full.
+        // If the system reports no size, the node stops when the disk is full.
         let Ok(space) = Space::of(&self.folder) else { return };
         let room = self.room(now, space);
         if self.looked.replace(now).is_none() && room < self.log_bytes_max {
@@ -87,9 +89,9 @@ impl Disk {
         if (left == Room::Enough) != (self.left == Room::Enough) {
             let Space { free, used } = space;
             let change = if left == Room::Enough {
-                "the disk has room again"
+                "the disk has free space again"
             } else {
-                "the disk is full: the store takes no new keys and no longer values"
+                "the disk is full: writes that add data are rejected"
             };
             tracing::warn!(free, used, store_bytes, folder = %self.folder.display(), "{change}");
         }

@@ -3,13 +3,14 @@ use thiserror::Error;
 /// The limits for clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The most clients at once. Further ones get an error and are closed.
+    /// The maximum number of clients. Further ones get an error and are disconnected.
     pub connections_max: usize,
-    /// The longest command: the bytes of its words, plus 8 for each word. It must fit into a log entry.
+    /// The maximum size of a command: the bytes of its words, plus 8 for each word. It must fit into a log
+    /// entry.
     pub command_bytes_max: usize,
-    /// The most commands of one connection that are executed together.
+    /// The maximum number of pipelined commands that are executed together.
     pub pipeline_commands_max: usize,
-    /// The most bytes of such commands, in addition to the first command.
+    /// The maximum size of those commands, in addition to the first.
     pub pipeline_bytes_max: usize,
 }
 
@@ -24,20 +25,20 @@ impl Default for Limits {
     }
 }
 
-/// Why limits are invalid.
+/// Invalid limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum LimitsError {
-    /// A limit is zero, so that nothing could happen.
+    /// A limit that must be positive is zero.
     #[error("{field} is zero")]
     Zero {
         /// The name of the limit.
         field: &'static str,
     },
     /// A command does not fit into a log entry.
-    #[error("commands of {command_bytes_max} bytes do not fit into log entries with room for {room}")]
+    #[error("commands of {command_bytes_max} bytes do not fit into log entries that hold {room}")]
     CommandTooLarge {
-        /// The longest command.
+        /// The maximum size of a command.
         command_bytes_max: usize,
         /// The space in an entry.
         room: usize,
@@ -45,10 +46,10 @@ pub enum LimitsError {
 }
 
 impl Limits {
-    /// Checks that the limits fit together and into the log.
+    /// Checks that the limits are consistent, and that a command fits into a log entry.
     ///
     /// # Errors
-    /// The first rule that the limits break.
+    /// The first violated constraint.
     pub fn validate(&self, core: &crate::core::Config) -> Result<(), LimitsError> {
         let counts = [
             ("connections_max", self.connections_max),

@@ -13,10 +13,10 @@ use tokio::sync::oneshot;
 use super::{STOPPED, Shared, desk::Task};
 use crate::{core::Core, number, reply::Reply};
 
-const USAGE: &str = "ERR write QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, or QUORATE MEMBERS \
+const USAGE: &str = "ERR usage: QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, or QUORATE MEMBERS \
     REPLACE id new-id address";
 
-/// What this node was told at its start about all nodes.
+/// The node addresses that this node was configured with.
 #[derive(Debug)]
 pub(crate) struct Known {
     pub(crate) network: quorate_host::Network,
@@ -51,7 +51,7 @@ pub(super) fn parse(words: &[Bytes]) -> Result<Request, Reply> {
 }
 
 fn node(text: &[u8]) -> Result<NodeId, Reply> {
-    number::unsigned(text).map(NodeId).ok_or(Reply::error("ERR the id of a node is a number"))
+    number::unsigned(text).map(NodeId).ok_or(Reply::error("ERR a node id must be a number"))
 }
 
 fn address(text: &[u8]) -> Result<Address, Reply> {
@@ -86,13 +86,11 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
     if let Some(stranger) = remove.filter(|id| !ids.contains(id) && !is_done) {
         let ids: Vec<_> = ids.iter().map(|id| id.0.to_string()).collect();
         return Reply::Error(
-            format!("ERR node {} is no member; the members are {}", stranger.0, ids.join(", ")).into(),
+            format!("ERR node {} is not a member; the members are {}", stranger.0, ids.join(", ")).into(),
         );
     }
     if added.is_some() && added == remove {
-        return Reply::error(
-            "ERR the new node needs another id: the old one has votes that the new one does not know",
-        );
+        return Reply::error("ERR the new node needs another id: it cannot know the votes of the old one");
     }
     let add = add.map(|(id, address)| (id, address.to_string().into()));
     let change = Change { add: add.into_iter().collect(), remove: remove.into_iter().collect() };
@@ -104,7 +102,7 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
     match answered.await {
         Ok(Ok(_)) => Reply::OK,
         Ok(Err(failure)) => Reply::Error(failure.to_string().into()),
-        Err(_) => Reply::error("UNKNOWN the node has ended; the change may or may not have begun"),
+        Err(_) => Reply::error("UNKNOWN the node has stopped; the change may or may not have begun"),
     }
 }
 
@@ -141,7 +139,7 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
     text
 }
 
-/// Where other nodes reach a node. Founding members may have told no address to the log.
+/// A node's peer address. Initial members may not have announced theirs in the log.
 pub(super) fn address_of(id: NodeId, members: &Members, known: &BTreeMap<NodeId, Address>) -> String {
     let told = members.addresses().get(&id).filter(|address| !address.is_empty());
     let listed = || known.get(&id).map(ToString::to_string).unwrap_or_default();

@@ -12,9 +12,10 @@ use quorate_tls::text::{Passwords, without_bom};
 use siphasher::sip128::{Hasher128 as _, SipHasher24};
 use thiserror::Error;
 
-/// What the store's clients have to know: one password, or any of those in a file.
+/// The password that clients must send: a fixed one, or any of those in a file.
 ///
-/// Only keyed hashes are kept. So passwords cannot be shown, and the time to compare one does not depend on how much of it is right.
+/// Only keyed hashes are kept, so passwords cannot be printed, and the time of a comparison does not depend
+/// on how much of a guess is right.
 #[derive(Clone)]
 pub struct Password {
     hasher: SipHasher24,
@@ -30,7 +31,7 @@ struct Latest {
     seen: Option<u128>,
 }
 
-/// Why a file has no password.
+/// An error from reading a password file.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PasswordError {
@@ -48,8 +49,8 @@ pub enum PasswordError {
         /// The file.
         path: PathBuf,
     },
-    /// The file begins like UTF-16, and is not.
-    #[error("{} begins like UTF-16, and is not: save it as UTF-8", path.display())]
+    /// The file begins like UTF-16, but is not valid UTF-16.
+    #[error("{} begins like UTF-16, but is not valid UTF-16: save it as UTF-8", path.display())]
     Encoding {
         /// The file.
         path: PathBuf,
@@ -65,11 +66,12 @@ impl Password {
         Self { hasher, latest: Arc::new(Mutex::new(latest)), file: None }
     }
 
-    /// Reads a file with a password in each line, all of which are valid. So clients can change from one to the next while both are there.
+    /// Reads a file with one password per line. All are valid, so a password can be rotated without downtime.
     ///
     /// The file is UTF-8 or UTF-16, with or without a byte order mark. Blank lines, and those that are `#` alone or begin with `# `, are skipped with a warning.
     ///
-    /// A changed file counts from the next client on that shows a password. If it has none, or is gone, the former ones stay valid.
+    /// The file is reloaded whenever a client authenticates. If it is missing or has no password, the
+    /// previous ones stay valid.
     ///
     /// # Errors
     /// [`PasswordError`]
@@ -100,7 +102,7 @@ impl Password {
         match latest.take(path, &text, self.hasher) {
             Ok(()) => {
                 let passwords = latest.valid.len();
-                tracing::info!(file = %path.display(), passwords, "the file with the password of clients has changed");
+                tracing::info!(file = %path.display(), passwords, "the client password file has changed");
             }
             Err(error) => tracing::warn!("{error}; the former passwords stay valid"),
         }

@@ -38,7 +38,7 @@ pub(super) enum Work {
     Answer(Reply),
     /// The connection replies.
     Local(Local),
-    /// The connection reads elsewhere, or tells what it has seen.
+    /// Changes the connection's read mode, or handles its session token.
     Session(session::Step),
     /// Shows or changes the members.
     Members(members::Request),
@@ -58,9 +58,9 @@ pub(super) enum Work {
     Transaction(Vec<Request>),
 }
 
-/// Neighbouring commands for the machine. A group waits for the one before it, because a read must include earlier writes and no later
-/// ones. A client that sends reads and writes in turns would wait for the disk at each write, so the values that are read between writes
-/// are read by the log entry of these writes.
+/// Consecutive commands for the core. A group waits for the one before it, because a read must include
+/// earlier writes and no later ones. A client that alternates reads and writes would wait for the disk at
+/// each write, so reads between writes go into the log entry of those writes.
 #[derive(Debug)]
 pub(super) enum Group {
     Reads(Vec<Query>),
@@ -220,7 +220,8 @@ impl Group {
         }
     }
 
-    /// The writes apart from those that store values, in order, if there are both. On a full disk the machine refuses them together.
+    /// Splits the writes that store values from the others, in order, if there are both. On a full disk, the
+    /// core would reject them together.
     pub(super) fn divide(&self) -> Vec<Self> {
         let Self::Writes(operations) = self else { return Vec::new() };
         let has = |writes_value| operations.iter().any(|write| write.writes_value() == writes_value);

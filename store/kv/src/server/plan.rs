@@ -11,7 +11,7 @@ use crate::{
     transaction::{Step, Transaction, Version},
 };
 
-/// There is no room for the commands in one log entry.
+/// The commands do not fit into one log entry.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct TooLong;
 

@@ -1,4 +1,4 @@
-//! READONLY, READWRITE, QUORATE.SEEN and ROLE: where one client reads, what it has seen, and which node leads.
+//! READONLY, READWRITE, QUORATE.SEEN and ROLE: a client's read mode and session token, and the node's role.
 
 use bytes::Bytes;
 use quorate_replica::Seen;

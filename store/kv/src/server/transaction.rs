@@ -28,7 +28,7 @@ struct Open {
     requests: Vec<Request>,
     /// The length of these requests as they were sent.
     bytes: usize,
-    /// A command was refused, so EXEC must not run the others.
+    /// A command was rejected, so EXEC must not run the others.
     refused: bool,
 }
 
@@ -137,7 +137,8 @@ impl Open {
         queued()
     }
 
-    /// As in Redis, unknown commands refuse the transaction, and wrong arguments are an error among the replies of EXEC.
+    /// As in Redis, an unknown command aborts the transaction, and wrong arguments are an error among the
+    /// replies of EXEC.
     fn on_error(&mut self, error: &CommandError) -> Reply {
         let line = error.to_string();
         let unknown = matches!(

@@ -127,8 +127,8 @@ impl Shared {
             .find_map(|reply| if let Reply::Array(steps) = reply { Some(steps) } else { None }))
     }
 
-    /// Nodes of the first release cannot read transactions in the log, and would have another state from then on. There are no such nodes if the log has a
-    /// transaction, or if a later release has bootstrapped the cluster.
+    /// Nodes that predate transactions skip them in the log, so their state would diverge. There are no such
+    /// nodes if the log has a transaction, or if a later release has bootstrapped the cluster.
     async fn check_members(&self) -> Result<(), Line> {
         let members = |core: &Core, _: &Desk| {
             if core.store().counts_changes() {

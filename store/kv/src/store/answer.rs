@@ -11,7 +11,7 @@ use crate::{
 const STRING: &str = "string";
 
 impl Store {
-    /// Answers a query. `now_ms` is the wall clock of the caller. It only decides how much of a key's time is left, and not
+    /// Answers a query. `now_ms` is the caller's wall clock. It affects only a key's remaining TTL, not
     /// whether the key exists.
     pub fn answer(&self, query: &Query, now_ms: u64) -> Reply {
         self.answer_ahead(query, now_ms, 0)

@@ -22,8 +22,8 @@ impl Store {
         batch.operations.into_iter().map(|operation| self.apply_one(operation, memory_bytes_max)).collect()
     }
 
-    /// Applies a committed transaction, and returns the reply to each of its steps. `None` if a key has changed that must not: then nothing
-    /// is done.
+    /// Applies a committed transaction, and returns the reply to each of its steps. Returns `None`, and
+    /// executes no step, if a watched key has changed.
     pub fn transact(
         &mut self,
         at_ms: u64,
@@ -191,7 +191,7 @@ impl Store {
     fn put(&mut self, slot: Slot, item: Item, memory_bytes_max: u64) -> Result<(), Refused> {
         let before = self.items.get(&slot).map(|before| cost(&slot, before));
         if before.is_none() && !self.is_live(&item) {
-            return Ok(()); // nothing changes, so it needs no room
+            return Ok(()); // nothing changes, so it needs no memory
         }
         self.check_room(cost(&slot, &item).saturating_sub(before.unwrap_or(0)), memory_bytes_max)?;
         self.place(slot, item);

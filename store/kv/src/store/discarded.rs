@@ -11,7 +11,8 @@ pub(super) fn merge_freed_blocks() {
     drop(hint::black_box(Vec::<u8>::with_capacity(MERGING_BLOCK_BYTES)));
 }
 
-/// Memory that the store no longer uses, but has not freed yet. To free a million keys at once would take long.
+/// Memory that the store no longer uses, but has not freed yet. Freeing a million keys in one step would
+/// block the node.
 #[derive(Clone, Default)]
 pub(super) struct Discarded {
     items: Vec<BTreeMap<Slot, Item>>,
@@ -60,7 +61,7 @@ impl Store {
         !self.discarded.is_empty()
     }
 
-    /// Frees at most `keys_max` keys of an emptied store, because to free all at once would take long.
+    /// Frees at most `keys_max` discarded keys. Freeing them all in one step would block the node.
     pub fn give_back(&mut self, keys_max: usize) {
         if self.has_discarded() {
             self.discarded.free(keys_max);

@@ -23,16 +23,16 @@ pub(super) struct Imaging {
 }
 
 impl Store {
-    /// Starts to write the current store, in parts of at most `part_bytes_max`. Later changes are not included. Cancels an
-    /// image that is not complete.
+    /// Begins an incremental snapshot of the current store, in chunks of at most `part_bytes_max`. Later
+    /// changes are not included. Cancels a snapshot in progress.
     pub fn begin_image(&mut self, part_bytes_max: usize) {
         let imaging = Imaging::of(self, part_bytes_max);
         let given_up = self.imaging.replace(imaging).and_then(Imaging::into_emptied);
         self.discarded.add_items(given_up.unwrap_or_default());
     }
 
-    /// Writes about `bytes_max` more of the image from [`begin_image`](Self::begin_image). Returns the parts when all is
-    /// written, and `None` before that or if no image was started.
+    /// Writes about `bytes_max` more of the snapshot from [`begin_image`](Self::begin_image). Returns the
+    /// chunks when it is complete, and `None` before that or if none was begun.
     pub fn continue_image(&mut self, bytes_max: usize) -> Option<Vec<Bytes>> {
         let Self { items, imaging, .. } = self;
         if !imaging.as_mut()?.write(items, bytes_max) {
@@ -43,7 +43,8 @@ impl Store {
         Some(parts.finish())
     }
 
-    /// Encodes the store in parts of at most `part_bytes_max`. An item may extend over several parts.
+    /// Encodes the store as a snapshot, in chunks of at most `part_bytes_max`. An item may span several
+    /// chunks.
     pub fn parts(&self, part_bytes_max: usize) -> Vec<Bytes> {
         let mut imaging = Imaging::of(self, part_bytes_max);
         imaging.write(&self.items, usize::MAX);

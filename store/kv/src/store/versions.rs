@@ -1,4 +1,4 @@
-//! Which change of a key was the last, for transactions that depend on it.
+//! Key versions, for optimistic transactions.
 //!
 //! The store numbers its batches from the first [`Transaction`](crate::Transaction) on. Before that, its snapshots have to be readable for nodes of an earlier
 //! version, and those know no such numbers.
@@ -15,8 +15,9 @@ pub(super) const GROUPS: usize = 1_024;
 pub(super) struct Versions {
     /// The number of the current batch; 0 as long as they are not counted.
     pub(super) batch: u64,
-    /// The last batch that removed a key of each group. A transaction so notices that a missing key has existed in the meantime, without a record of every
-    /// removed key. Rarely, it takes the removal of another key for this.
+    /// The last batch that removed a key of each group. A transaction uses it to detect that a missing key
+    /// has existed in the meantime, without a record of every removed key. Rarely, the removal of another key
+    /// causes a false conflict.
     pub(super) removed: Vec<u64>,
 }
 
@@ -57,7 +58,8 @@ fn group(slot: &Slot) -> usize {
 }
 
 impl Store {
-    /// Which change of this key was the last. Only useful if [changes are counted](Self::counts_changes).
+    /// The version of a key, which changes with each write to it. Only useful if [changes are
+    /// counted](Self::counts_changes).
     pub fn version(&self, key: &Bytes) -> Version {
         let slot = Slot::of(key);
         if let Some(item) = self.get(&slot) {

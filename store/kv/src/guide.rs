@@ -1,0 +1,10 @@
+//! Guides to topics that span several types.
+
+#[doc = include_str!("../docs/commands.md")]
+pub mod commands {}
+
+#[doc = include_str!("../docs/how-it-works.md")]
+pub mod design {}
+
+#[doc = include_str!("../docs/limits.md")]
+pub mod limits {}
