@@ -1,10 +1,11 @@
-//! A list that three processes share. Run each in a terminal of its own:
+//! Multi-leader replication: a list that three processes share. Run each in its own terminal:
 //!
 //! ```text
 //! cargo run --example list -- 1    # and 2, and 3
 //! ```
 //!
-//! Type an item to add it, or press Enter to read the list. Each process works alone, too: stop the others, add items, and start them again.
+//! Type an item to add it, or press Enter to read the list. Each process also works offline: stop the others,
+//! add items, and restart them.
 #![allow(clippy::print_stdout, reason = "it answers on the terminal")]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "this is a driver, not a machine")]
 
@@ -60,7 +61,7 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
         let (key, copies) = (Bytes::from_static(b"list"), Copies::One);
         let command = match line.trim() {
             "" => Command::Get { key, copies, seen: seen.clone() },
-            // An item replaces no other one, so each is a value of its own.
+            // An item replaces no other, so each is a separate value.
             item => Command::Put { key, value: Some(item.to_owned().into()), copies, seen: Seen::default() },
         };
         if handle.submit(Tag(1), command).await.is_err() {
@@ -74,7 +75,7 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
                 }
                 Some(Event::Stored { .. }) => println!("added"),
                 Some(Event::Refused { refusal, .. }) => println!("{refusal}"),
-                // This is no outcome: the process was here before, and its folder is gone.
+                // This is not a command's outcome: the process has run before, and has lost its directory.
                 Some(Event::DiskLost) => continue,
                 outcome => println!("{outcome:?}"),
             }
@@ -85,7 +86,8 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
     Ok(running.await??)
 }
 
-/// Another number at each start. With the same one, a process that has lost its folder would give its writes the names of the lost ones.
+/// A new seed at each start. With the same one, a process that has lost its directory would reuse the dots
+/// (write ids) of its lost writes.
 fn seed() -> Result<u64, Box<dyn Error>> {
     Ok(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?.as_micros().try_into()?)
 }

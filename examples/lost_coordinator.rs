@@ -1,5 +1,5 @@
-//! Transfers whose coordinator runs on one computer, or on the leader of three. The computer is lost 0 to 19 ms after the transfer has
-//! begun, and never returns. Time, messages and disks are simulated.
+//! Two-phase commit (2PC) with a coordinator on one host, or replicated on the leader of three. The host
+//! fails permanently 0 to 19 ms after a transfer begins. Time, messages and disks are simulated.
 //!
 //! ```text
 //! $ cargo run --example lost_coordinator
@@ -18,20 +18,20 @@ use quorate_quorum::Voters;
 use quorate_replica::on_leader::{self, Group, OnLeader, Outside};
 use quorate_txn::commit::{self, Command, Commit, Config, Event, Outcome, Vote};
 
-/// The coordinator's own id, on whichever computer it runs.
+/// The coordinator's own id, on whichever host it runs.
 const COORDINATOR: NodeId = NodeId(10);
 const BANKS: [NodeId; 2] = [NodeId(21), NodeId(22)];
 
 /// How the transfer ends for the banks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Ending {
-    /// Both have done their share.
+    /// Both have committed.
     Done,
     /// Neither has.
     NotDone,
     /// A bank still waits for the coordinator after a minute, and its account stays locked.
     Blocked,
-    /// One bank has done its share, and the other has not.
+    /// One bank has committed, and the other has not.
     Split,
 }
 
@@ -45,7 +45,7 @@ fn main() {
     }
 }
 
-/// Begins a transfer on so many computers, and loses the leader this long afterwards.
+/// Begins a transfer with this many coordinator hosts, and fails the leader after this delay.
 fn transfer(computers: u64, lost_after: Duration) -> Ending {
     let mut world = World::new(computers);
     let mut lost_at = None;
@@ -75,7 +75,7 @@ enum Node {
 struct World {
     now: Time,
     nodes: BTreeMap<NodeId, Node>,
-    /// What will happen, by its time and number.
+    /// Scheduled inputs, by time and sequence number.
     inputs: BTreeMap<(Time, u64), (NodeId, Shared)>,
     number: u64,
     outcomes: BTreeMap<NodeId, Outcome>,
@@ -167,7 +167,7 @@ impl World {
         events
     }
 
-    /// The banks agree to everything, and note how it ends.
+    /// The banks always vote yes, and record the outcome.
     fn on_event(&mut self, bank: NodeId, event: &Event) {
         match *event {
             Event::Prepare { txn, .. } => self.submit(bank, Command::Vote { txn, vote: Vote::Yes }),

@@ -1,4 +1,4 @@
-//! Tests the examples of pages that need more than one published package has.
+//! Tests the examples of pages that need more dependencies than any one published package has.
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]

@@ -1,11 +1,11 @@
-//! Three processes agree on one setting. Run each in a terminal of its own:
+//! Three processes agree on one setting with a Paxos register. Run each in its own terminal:
 //!
 //! ```text
 //! cargo run --example setting -- 1    # and 2, and 3
 //! ```
 //!
-//! Type a value to set it, `-` to delete it, or press Enter to read it. Two of the three processes are enough. A value is set only if
-//! nobody has changed the setting since this process has last seen it.
+//! Type a value to set it, `-` to delete it, or press Enter to read it. Two of the three processes are a
+//! quorum. Each write is a compare-and-set against the version that this process last saw.
 #![allow(clippy::print_stdout, reason = "it answers on the terminal")]
 
 use std::{env, error::Error, io::stdin, net::SocketAddr, thread};
@@ -91,13 +91,13 @@ fn answer(outcome: Event, seen: u64) -> u64 {
         }
         Event::Stale { version, value, .. } => {
             println!(
-                "Not set: meanwhile it is {} (version {version}). Try again to replace that.",
+                "Not set: it has changed to {} (version {version}). Try again to replace that.",
                 shown(value)
             );
             version
         }
         Event::Unknown { .. } => {
-            println!("Nobody knows whether it was set, since too few processes answered. Read it.");
+            println!("The outcome is unknown, since too few processes responded. Read the setting.");
             seen
         }
         Event::Refused { refusal, .. } => {
@@ -107,7 +107,7 @@ fn answer(outcome: Event, seen: u64) -> u64 {
     }
 }
 
-/// The lines that are typed. Reading them blocks, so it has a thread of its own.
+/// The lines of standard input. Reading blocks, so it has its own thread.
 #[expect(clippy::disallowed_methods, reason = "this is a driver, not a machine")]
 fn lines() -> mpsc::UnboundedReceiver<String> {
     let (sender, lines) = mpsc::unbounded_channel();

@@ -48,7 +48,8 @@ enum Command {
     Draw(DrawOptions),
 }
 
-/// Draw a log as a space-time diagram: hosts are lines, events are dots from top to bottom, messages are arrows
+/// Draw a log as a space-time diagram: hosts are lines, events are dots from top to bottom, messages are
+/// arrows
 #[derive(Debug, Args)]
 struct DrawOptions {
     /// Which execution to draw if the log holds several; the first is 1

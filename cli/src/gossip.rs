@@ -38,7 +38,8 @@ pub(crate) struct Options {
     /// Address to listen on [default: any free port on loopback]
     #[arg(long, value_name = "ADDRESS", value_parser = units::address, default_value = "0", hide_default_value = true)]
     listen: SocketAddr,
-    /// Address at which the other members reach this one, if it differs from --listen: behind NAT, or when listening on 0.0.0.0
+    /// Address at which the other members reach this one, if it differs from --listen: behind NAT, or when
+    /// listening on 0.0.0.0
     #[arg(long, value_name = "ADDRESS", value_parser = units::address)]
     advertise: Option<SocketAddr>,
     /// Address of a member to join; one live member is enough, but you can name several
@@ -47,7 +48,8 @@ pub(crate) struct Options {
     /// File with the group's secret, a long random text
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// File with another secret that is accepted but not used for sending, to rotate the secret without downtime
+    /// File with another secret that is accepted but not used for sending, to rotate the secret without
+    /// downtime
     #[arg(long, value_name = "FILE", requires = "secret_file")]
     accept_secret_file: Option<PathBuf>,
     /// Probe interval, the same on all members. A failure is detected after about 5 intervals

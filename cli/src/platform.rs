@@ -1,4 +1,5 @@
-//! What differs between operating systems: signals, child processes, permissions, the shell. Both files define the same names.
+//! What differs between operating systems: signals, child processes, permissions, the shell. Both files
+//! define the same names.
 
 #[cfg(unix)]
 mod unix;

@@ -27,7 +27,7 @@ pub(crate) const ROLE: &str = "role";
 /// The distance between a node's ports for clients, peers and metrics.
 const PORTS_STEP: u16 = 100;
 
-/// The folders and ports of a cluster on this machine.
+/// The directories and ports of a cluster on this machine.
 #[derive(Clone, Debug)]
 pub(crate) struct Layout {
     pub(crate) nodes: u16,
@@ -103,7 +103,8 @@ impl Layout {
 impl Layout {
     /// A layout whose ports are all free now.
     pub(crate) fn on_free_ports(nodes: u16, data: &Path) -> Result<Self, Problem> {
-        // Below the range from which systems choose free ports. Processes start elsewhere, so that several demos can run.
+        // Below the range from which systems choose free ports. Processes start elsewhere, so that several
+        // demos can run.
         let first = 10_000 + u16::try_from(std::process::id() % 1_500).unwrap_or(0) * 10;
         let mut layouts = (0..100).map(|nth| Self { nodes, port: first + nth * 30, data: data.to_owned() });
         layouts
@@ -154,7 +155,8 @@ impl NodeProcess {
         let mut command = tokio::process::Command::new(std::env::current_exe().map_err(failed)?);
         command.args(layout.arguments(id)).arg("--until-stdin-closes").kill_on_drop(true);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        // A terminal sends Ctrl-C to a whole group. This process stops the nodes itself, and a second request would end them at once.
+        // A terminal sends Ctrl-C to a whole group. This process stops the nodes itself, and a second request
+        // would end them at once.
         platform::use_own_process_group(&mut command);
         let mut child = command.spawn().map_err(failed)?;
         let (pid, stdin, kill) = (child.id().unwrap_or(0), child.stdin.take(), Arc::new(Notify::new()));
@@ -246,7 +248,7 @@ pub(crate) fn ending(status: ExitStatus) -> String {
     }
 }
 
-/// The numbers of the nodes that already have a folder.
+/// The numbers of the nodes that already have a directory.
 pub(crate) fn nodes_in(data: &Path) -> Vec<u16> {
     let Ok(entries) = std::fs::read_dir(data) else { return Vec::new() };
     let number = |name: &str| name.strip_prefix('n')?.parse::<u16>().ok();

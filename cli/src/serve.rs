@@ -96,8 +96,8 @@ fn role_line(id: u64, view: RoleView) -> String {
     format!("{ROLE} node={id} role={role} term={} leader={leader}", view.term.0)
 }
 
-/// The allocator returns free pages to the system a second after they became free, but only when it frees another page. An idle node frees none, so
-/// this does: a large block has a page of its own.
+/// The allocator returns free pages to the system a second after they became free, but only when it frees
+/// another page. An idle node frees none, so this does: a large block has a page of its own.
 async fn release_free_memory() {
     loop {
         tokio::time::sleep(Duration::from_millis(500)).await;
@@ -105,8 +105,8 @@ async fn release_free_memory() {
     }
 }
 
-/// Resolves at the end of standard input. Uses a thread, because a read of standard input cannot be cancelled and the
-/// runtime would wait for it.
+/// Resolves at the end of standard input. Uses a thread, because a read of standard input cannot be cancelled
+/// and the runtime would wait for it.
 fn stdin_closes() -> oneshot::Receiver<()> {
     let (closed, told) = oneshot::channel();
     thread::spawn(move || {

@@ -4,7 +4,8 @@ use std::future::pending;
 
 use crate::{platform, problem::Problem};
 
-/// Ctrl-C, SIGTERM, and SIGHUP, which a closing terminal sends. On Windows: Ctrl-C, Ctrl-Break, and the closing of the console.
+/// Ctrl-C, SIGTERM, and SIGHUP, which a closing terminal sends. On Windows: Ctrl-C, Ctrl-Break, and the
+/// closing of the console.
 pub(crate) struct Signals {
     terminate: platform::Terminate,
     interrupt: platform::CtrlC,
@@ -37,7 +38,8 @@ impl Signals {
         }
     }
 
-    /// Waits until a stopping process is asked again. SIGHUP does not count: the shell and the terminal both send it.
+    /// Waits until a stopping process is asked again. SIGHUP does not count: the shell and the terminal both
+    /// send it.
     pub(crate) async fn again(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}

@@ -64,8 +64,8 @@ pub(crate) struct Options {
     /// Draw the run that failed, or the first one, as an HTML page
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Export that run: the clients' history as .edn for Jepsen's checkers or as .json for porcupine, or all events with
-    /// vector clocks as .log for `ShiViz`
+    /// Export that run: the clients' history as .edn for Jepsen's checkers or as .json for porcupine, or all
+    /// events with vector clocks as .log for `ShiViz`
     #[arg(long, value_name = "FILE")]
     export: Option<PathBuf>,
     /// Instead, exhaustively explore every order of events within this scope (model checking)

@@ -1,4 +1,4 @@
-//! Histories as other programs write them, judged by `quorate check`.
+//! Histories as other programs write them, checked by `quorate check`.
 
 use std::fs;
 
@@ -13,7 +13,7 @@ impl Folder {
         Self(TempDir::new().unwrap())
     }
 
-    /// Checks a file with this text. Returns the verdict, the exit code, and what is told on standard error.
+    /// Checks a file with this text. Returns the verdict, the exit code, and standard error.
     fn check(&self, name: &str, text: impl AsRef<[u8]>, arguments: &[&str]) -> (String, Option<i32>, String) {
         let path = self.0.path().join(name);
         fs::write(&path, text).unwrap();

@@ -33,7 +33,7 @@ fn certificates_do_not_outlive_their_authority() {
     let old = authority.certificate(now + 60 * DAY).unwrap();
     fs::write(file("ca.crt"), &old).unwrap();
     let (done, said) = certify("30");
-    assert!(done && !said.contains("is new") && read("ca.crt") == old, "{said}");
+    assert!(done && !said.contains("was renewed") && read("ca.crt") == old, "{said}");
     let (done, said) = certify("90");
     assert!(done && said.contains("ca.crt  was renewed, because it would have expired too early"), "{said}");
     assert!(authority.end_of(&read("ca.crt")).unwrap() > now + 90 * DAY);

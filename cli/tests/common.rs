@@ -1,4 +1,4 @@
-//! Runs real processes on free ports, with data in temporary folders.
+//! Runs real processes on free ports, with data in temporary directories.
 #![allow(dead_code, unreachable_pub, reason = "each test file uses its own part")]
 #![allow(
     clippy::disallowed_types,
@@ -52,7 +52,8 @@ pub fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// Polls until `condition` returns a value. That takes CPU time, so tests wait for a line of output where there is one.
+/// Polls until `condition` returns a value. That takes CPU time, so tests wait for a line of output where
+/// there is one.
 pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
@@ -66,8 +67,8 @@ pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T 
 
 /// The first of `count` free ports, at most ten. The ports 100 and 200 above are free, too.
 ///
-/// Tests run in several threads or processes. Until its thread exits, a test reserves a block of TCP ports by binding the first as a UDP port.
-/// All blocks are below the ports that the system assigns to connections.
+/// Tests run in several threads or processes. Until its thread exits, a test reserves a block of TCP ports by
+/// binding the first as a UDP port. All blocks are below the ports that the system assigns to connections.
 pub fn free_ports(count: u16) -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     thread_local!(static RESERVED: Cell<Vec<UdpSocket>> = const { Cell::new(Vec::new()) });
@@ -217,7 +218,7 @@ impl Client {
     }
 }
 
-/// All files in a folder with their contents, to check that nothing has changed.
+/// All files in a directory with their contents, to check that nothing has changed.
 pub fn content(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let mut files: Vec<_> = entries.map(|path| (path.clone(), std::fs::read(&path).unwrap())).collect();

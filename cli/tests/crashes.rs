@@ -6,7 +6,7 @@ use quorate_sim::depth::is_full;
 
 use crate::common::{Client, Nodes, eventually};
 
-/// Repeats a command until a node has executed it. This is safe here, because each test writes the same value again.
+/// Retries a command until a node has executed it. This is safe here, because the writes are idempotent.
 fn set(nodes: &Nodes, id: u16, key: &str, value: &str) {
     eventually(&format!("SET {key} through node {id}"), || {
         (Client::open(nodes.client_port(id))?.call(&["SET", key, value])? == "OK").then_some(())

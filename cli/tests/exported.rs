@@ -50,7 +50,8 @@ fn what_machines_show_is_linearizable() {
     assert!(files >= files_min);
 }
 
-/// Replicas that reply from their own state are found by the export alone. With a primary there is no violation.
+/// Replicas that reply from their own state are found by the export alone. With a primary there is no
+/// violation.
 #[test]
 fn a_stale_read_is_found_in_the_file() {
     let folder = TempDir::new().unwrap();

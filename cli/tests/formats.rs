@@ -56,7 +56,8 @@ fn a_native_file_says_what_it_is() {
     assert!(why.contains("unfit.jsonl: --init 0 does not fit the model"), "{why}");
 }
 
-/// Two sessions. The second one reads from a later transaction of the first one, and then from an earlier one.
+/// Two sessions. The second one reads from a later transaction of the first one, and then from an earlier
+/// one.
 const SESSIONS: [(&str, &str); 3] = [
     ("back.txt", "w 0 1\n-----\nw 0 2\n=====\nr 0 2\n-----\nr 0 1\n"),
     ("back.plume", "w(0,1,0,0)\nw(0,2,0,1)\nr(0,2,1,2)\nr(0,1,1,3)\n"),

@@ -1,4 +1,4 @@
-//! Nodes on several machines: network namespaces with addresses of their own, on one switch.
+//! Nodes on several hosts: network namespaces with their own addresses, on one bridge.
 
 use std::{
     fs,
@@ -91,7 +91,7 @@ impl Machines {
         assert!(output.status.success(), "{rule}: {}", stderr(&output));
     }
 
-    /// A command on a machine, in the folder that all share.
+    /// A command on a machine, in the directory that all share.
     fn command(&self, id: u8, program: &str) -> Command {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &format!("{}-{id}", self.name), program]);
@@ -105,7 +105,8 @@ impl Machines {
         command
     }
 
-    /// Starts a node on each machine. `host` is the name or address of one, and `client` where its node listens for clients.
+    /// Starts a node on each machine. `host` is the name or address of one, and `client` where its node
+    /// listens for clients.
     fn serve(&mut self, host: impl Fn(u8) -> String, client: impl Fn(u8) -> String) {
         let names: Vec<_> = IDS.iter().map(|id| format!("{id}={}", host(*id))).collect();
         let made = output_of(self.quorate(1, &format!("certificate {}", names.join(" "))));

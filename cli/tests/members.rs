@@ -1,4 +1,4 @@
-//! Changes the members of a running cluster while clients write, and kills nodes meanwhile.
+//! Membership changes under client writes, with nodes killed meanwhile.
 
 #![allow(
     clippy::disallowed_methods,
@@ -31,7 +31,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the nodes from 1 to `count`, and leaves room for others up to `last`.
+    /// Starts the nodes from 1 to `count`, and reserves ports for others up to `last`.
     fn start(count: u16, last: u16) -> Self {
         let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(last));
         let mut cluster = Self { folder, port, running: BTreeMap::new(), clients: Arc::default() };
@@ -87,7 +87,7 @@ impl Cluster {
         let arguments = self.arguments(&format!("replace {old} {new} {}", self.peer(new)));
         let command = quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
         let running = Running::start(command);
-        running.wait_until_it_says(&format!("node {new} does not answer"));
+        running.wait_until_it_says(&format!("node {new} does not respond"));
         running
     }
 
@@ -268,7 +268,7 @@ fn a_member_is_added_and_removed() {
     let removed = cluster.member("remove 4");
     assert!(removed.status.success(), "{}", stderr(&removed));
     assert_eq!(stdout(&removed).lines().count(), 4);
-    // Both sides say why they do not talk any more.
+    // Both sides log why they are disconnected.
     cluster.said(4, "this node is being removed from the cluster: when that is complete, stop it and delete its data directory");
     cluster.said(4, "refused: the connecting node is not a member");
     eventually("a member that has refused the removed one", || {
@@ -291,7 +291,7 @@ fn a_member_is_added_and_removed() {
     }
 }
 
-/// A change that waits for a node goes on after Ctrl-C, and can be undone.
+/// A change that waits for a node continues after Ctrl-C, and can be cancelled.
 #[cfg(unix)]
 #[test]
 fn a_change_goes_on_after_ctrl_c() {
@@ -300,7 +300,7 @@ fn a_change_goes_on_after_ctrl_c() {
         let arguments = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
         quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>())
     });
-    adding.wait_until_it_says("node 2 does not answer");
+    adding.wait_until_it_says("node 2 does not respond");
     adding.signal(crate::common::Signal::INT);
     assert_eq!(adding.wait().code(), Some(130));
     assert!(adding.said().contains("`quorate member remove 2` cancels it"), "{}", adding.said());
@@ -310,7 +310,8 @@ fn a_change_goes_on_after_ctrl_c() {
     assert!(!stdout(&undone).contains("joining"));
 }
 
-/// The last node of a cluster whose members have changed goes on without the list of founders, and the old members refuse it.
+/// The last node of a cluster whose membership has changed continues without the list of initial members, and
+/// the old members reject it.
 #[test]
 fn the_last_node_begins_a_cluster_of_its_own() {
     let mut cluster = Cluster::start(3, 4);

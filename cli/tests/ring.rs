@@ -124,8 +124,8 @@ fn balance_is_exact_or_says_of_how_many_keys_it_is() {
     assert!(deviation < 0.02, "{answer}");
 }
 
-/// Known properties of the algorithms: the remainder moves n of n + 1 keys, and consistent hashing 1 of n + 1. The shares of
-/// virtual nodes deviate by one over the square root of their number.
+/// Known properties of the algorithms: the remainder moves n of n + 1 keys, and consistent hashing 1 of
+/// n + 1. The shares of virtual nodes deviate by one over the square root of their number.
 #[test]
 fn comparing_shows_what_is_claimed() {
     let answer = json(&["compare", "--nodes", "10", "--keys", "20000"]);

@@ -29,7 +29,7 @@ fn assert_explains(output: &Output, what: &str, hint: &str) {
     assert_eq!(text.lines().count(), 2, "a line that says what is wrong, and a line that helps: {text}");
 }
 
-/// The folder of a node that has run once.
+/// The directory of a node that has run once.
 fn used_folder() -> (TempDir, String) {
     let mut nodes = Nodes::start(1);
     assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
@@ -287,7 +287,7 @@ fn a_damaged_journal_is_named_with_the_offset() {
         .into_iter()
         .find(|(path, _)| path.file_name().unwrap().to_string_lossy().starts_with("journal-"));
     let (path, mut bytes) = journal.unwrap();
-    // Damage the first of many frames. Later frames prove that it had been synced.
+    // Corrupt the first of many frames. Later frames prove that it had been synced.
     let middle = bytes.len() / 3;
     bytes[middle] ^= 0x40;
     fs::write(&path, &bytes).unwrap();

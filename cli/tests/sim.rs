@@ -15,7 +15,8 @@ fn it_tells_what_it_covered() {
     }
 }
 
-/// The plans depend on the mix. Their results depend neither on the number of threads nor on the format of the output.
+/// The plans depend on the mix. Their results depend neither on the number of threads nor on the format of
+/// the output.
 #[test]
 fn it_summarises_for_programs() {
     let seeds: u64 = if is_full() { 20 } else { 3 };

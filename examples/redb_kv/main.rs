@@ -1,13 +1,16 @@
-//! A replicated key-value store whose data is in redb, and may be larger than memory. `kv.rs` has the state machine.
+//! A replicated key-value store whose data is in redb, and may be larger than memory. `kv.rs` has the state
+//! machine.
 //!
 //! ```sh
 //! cargo run --example redb_kv new quorate-data/kv-1 1 1=127.0.0.1:9101
 //! cargo run --example redb_kv join quorate-data/kv-2 2 1=127.0.0.1:9101 2=127.0.0.1:9102
 //! ```
 //!
-//! Type `add 2 127.0.0.1:9102` into the first, and then any of [`COMMANDS`] into either. Restart a node with the same arguments.
+//! Type `add 2 127.0.0.1:9102` into the first, and then any of [`COMMANDS`] into either. Restart a node with
+//! the same arguments.
 //!
-//! `restore=FILE` in place of `new` starts a node of a new cluster from a backup. Restart such a node with `new`.
+//! `restore=FILE` in place of `new` starts a node of a new cluster from a backup. Restart such a node with
+//! `new`.
 #![allow(clippy::print_stdout, reason = "it answers on the terminal")]
 
 mod kv;
@@ -103,7 +106,7 @@ impl Client {
         retry(|| block_on(self.node.read_barrier())).map(|_| &self.kv)
     }
 
-    /// Applies the command once, however often it has to be sent.
+    /// Applies the command once, however often it is retried.
     fn write(&mut self, command: &Command) -> Result<String, Error> {
         let open = || retry(|| block_on(self.node.open_session()));
         let session = self.session.take().map_or_else(open, Ok)?;
@@ -128,7 +131,7 @@ impl Client {
     }
 }
 
-/// Repeats a call that is safe to repeat, until a leader answers it.
+/// Retries an idempotent call until a leader responds.
 #[allow(clippy::disallowed_methods, reason = "a client, not a state machine")]
 fn retry<T>(call: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
     loop {
@@ -141,7 +144,8 @@ fn retry<T>(call: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
     }
 }
 
-/// Reads all rows on this thread, while the node continues to apply commands. Compare the results of one build only.
+/// Reads all rows on this thread, while the node continues to apply commands. Compare the results of one
+/// build only.
 fn checksum(kv: &Kv) -> Result<String, Error> {
     let (mut hasher, mut rows) = (DefaultHasher::new(), 0_u64);
     for row in kv.snapshot()? {

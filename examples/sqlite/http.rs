@@ -55,7 +55,8 @@ async fn count(service: State<Service>, Path(item): Path<String>) -> Reply<u64> 
     Ok(Json(service.reader.query(move |sql| stock::count(sql, &item)).await?))
 }
 
-/// The next changes after a log index; waits until there is one. A client can continue on any node, with the last index that it has.
+/// The next changes after a log index; waits until there is one. A client can continue on any node, with the
+/// last index that it has.
 async fn changes(service: State<Service>, Path(after): Path<u64>) -> Reply<Vec<Change>> {
     let mut applied = after;
     loop {

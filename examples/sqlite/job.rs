@@ -1,7 +1,7 @@
 //! A job that runs only on the leader: it restocks items that are sold out.
 //!
-//! A node learns late that it no longer leads, so two can run the job at once, and both would restock the same item. Each therefore claims a
-//! fencing token first, and `stock::apply` accepts only the latest one.
+//! A deposed leader finds out late, so two nodes can run the job concurrently, and both would restock the
+//! same item. Each therefore claims a fencing token first, and `stock::apply` accepts only the latest one.
 
 use std::{convert::Infallible, time::Duration};
 

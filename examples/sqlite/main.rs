@@ -1,6 +1,8 @@
-//! A warehouse's stock in replicated SQLite, behind one HTTP port that clients and peers share. `../README.md` shows how to run it.
+//! A warehouse's stock in replicated SQLite, behind one HTTP port that clients and peers share.
+//! `../README.md` shows how to run it.
 //!
-//! Clients are not authenticated and nothing is encrypted, so it uses only loopback addresses. Beyond those, you need TLS.
+//! Clients are not authenticated and nothing is encrypted, so it uses only loopback addresses. Beyond those,
+//! you need TLS.
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,

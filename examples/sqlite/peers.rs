@@ -1,6 +1,8 @@
-//! Connections between nodes: an HTTP upgrade, after which both ends prove that they know the cluster's secret, without sending it.
+//! Connections between nodes: an HTTP upgrade, after which both ends prove that they know the cluster's
+//! secret, without sending it.
 //!
-//! Whoever has the secret can act as any node. The bytes after the handshake are neither encrypted nor signed, so this is only for loopback.
+//! Any holder of the secret can act as any node. The bytes after the handshake are neither encrypted nor
+//! signed, so this is only for loopback.
 
 use std::{io, net::SocketAddr, time::Duration};
 

@@ -1,9 +1,11 @@
-//! The tables, commands and queries. Clients never send SQL, which could call `random()` or read the clock, and so differ between nodes.
+//! The tables, commands and queries. Clients never send SQL, which could call `random()` or read the clock,
+//! and so differ between nodes.
 
 use rusqlite::{Connection, OptionalExtension, Result};
 use serde::{Deserialize, Serialize};
 
-/// `changes` is the change feed. It is part of each snapshot, so it has no gap on a node that has installed one.
+/// `changes` is the change feed. It is part of each snapshot, so it has no gap on a node that has installed
+/// one.
 pub(super) const SCHEMA: &str = "
     CREATE TABLE IF NOT EXISTS stock (item TEXT PRIMARY KEY, count INTEGER NOT NULL);
     CREATE INDEX IF NOT EXISTS sold_out ON stock (item) WHERE count = 0;
@@ -17,7 +19,8 @@ const RESTOCK_COUNT: i64 = 10;
 pub(super) enum Command {
     /// Changes an item's count, and replies with the new one.
     Adjust { item: String, by: i64 },
-    /// The leader of `term` claims the job. Replies with a new fencing token, which makes all earlier ones stale.
+    /// The leader of `term` claims the job. Replies with a new fencing token, which makes all earlier ones
+    /// stale.
     Claim { term: u64 },
     /// The job's write: adds ten of an item, and replies with the new count.
     Restock { item: String, token: u64 },
@@ -50,7 +53,8 @@ pub(super) struct Claim {
     pub term: u64,
 }
 
-/// An error stops the node, so it is only for a failing database. An invalid command gets a [`Rejection`], before it has written anything.
+/// An error stops the node, so it is only for a failing database. An invalid command gets a [`Rejection`],
+/// before it has written anything.
 pub(super) fn apply(sql: &Connection, index: u64, command: Command) -> Result<Reply> {
     match command {
         Command::Adjust { item, by } => adjust(sql, index, &item, by),
@@ -62,7 +66,8 @@ pub(super) fn apply(sql: &Connection, index: u64, command: Command) -> Result<Re
             Ok(Ok(index))
         }
         Command::Restock { item, token } => {
-            // A former leader's late write is forwarded to the new leader like any other. Only this check stops it.
+            // A former leader's late write is forwarded to the new leader like any other. Only this check
+            // stops it.
             if latest_claim(sql)?.is_none_or(|claim| claim.token != token) {
                 return Ok(Err(Rejection::StaleToken));
             }

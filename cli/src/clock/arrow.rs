@@ -7,7 +7,7 @@ pub(super) struct Place {
     pub(super) y: f64,
 }
 
-/// An arrow. In the middle it is `bend` pixels beside the straight line.
+/// An arrow. In the middle it is `bend` pixels away from the straight line.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Arrow {
     from: Place,

@@ -172,7 +172,7 @@ impl<'a> Sheet<'a> {
     }
 }
 
-/// The text beside an event: its number and the first line of its description.
+/// The text next to an event: its number and the first line of its description.
 fn label(row: &Row<'_>) -> String {
     let event = row.event;
     let text = shorten(event.text.lines().next().unwrap_or_default(), TEXT_MAX).into_owned();

@@ -10,7 +10,8 @@ pub(super) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
     Ok(if_addrs::get_if_addrs().map_err(failed)?.iter().map(if_addrs::Interface::ip).collect())
 }
 
-/// Whether a member may listen on this address, given whether its group has its own secret and whether it advertises another address.
+/// Whether a member may listen on this address, given whether its group has its own secret and whether it
+/// advertises another address.
 pub(super) fn check(
     listen: SocketAddr,
     has_secret: bool,

@@ -4,7 +4,8 @@ use std::{fs, path::Path};
 
 use crate::{problem::Problem, terminal};
 
-/// The text of the file, without surrounding white space. A byte order mark stays, because running groups have it in their secret.
+/// The text of the file, without surrounding white space. A byte order mark stays, because running groups
+/// have it in their secret.
 pub(super) fn read(file: &Path) -> Result<String, Problem> {
     let bytes = fs::read(file).map_err(|error| Problem::new(error).of(file))?;
     let text = String::from_utf8(bytes).map_err(|_| {

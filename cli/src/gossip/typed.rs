@@ -30,7 +30,8 @@ pub(super) async fn carry_out(member: &Member, joins: bool) {
     std::future::pending::<()>().await;
 }
 
-/// Reads lines in a thread of its own. A read of standard input cannot be cancelled, and the runtime would wait for it.
+/// Reads lines in a thread of its own. A read of standard input cannot be cancelled, and the runtime would
+/// wait for it.
 fn lines() -> mpsc::Receiver<String> {
     let (line_in, lines) = mpsc::channel(1);
     thread::spawn(move || {

@@ -40,8 +40,8 @@ pub(super) struct Options {
     /// Percentage of operations that fail
     #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=100))]
     failed: u8,
-    /// Isolation level of the transactions: strict-serializable, serializable, snapshot-isolation, read-committed or
-    /// read-uncommitted
+    /// Isolation level of the transactions: strict-serializable, serializable, snapshot-isolation,
+    /// read-committed or read-uncommitted
     #[arg(long, value_name = "LEVEL", default_value = "strict-serializable", value_parser = level)]
     level: Isolation,
     /// Largest number of operations in a transaction

@@ -47,7 +47,8 @@ const PATIENCE: Duration = Duration::from_millis(10);
 
 async fn accept(listener: &TcpListener) {
     loop {
-        // Ignore failed connections: their callers see them as silence. Other errors, like too many open files, may pass.
+        // Ignore failed connections: their callers see them as silence. Other errors, like too many open
+        // files, may pass.
         if listener.accept().await.is_err() {
             time::sleep(PATIENCE).await;
         }

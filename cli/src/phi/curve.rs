@@ -82,8 +82,8 @@ impl Intervals {
         self.histogram.stdev() / 1e6
     }
 
-    /// Divides the range from the shortest interval to the 99.9th percentile into bins. Returns its start, the width of
-    /// a bin, and the counts. The last bin includes all longer intervals.
+    /// Divides the range from the shortest interval to the 99.9th percentile into bins. Returns its start,
+    /// the width of a bin, and the counts. The last bin includes all longer intervals.
     #[expect(clippy::cast_precision_loss, reason = "three digits are kept")]
     pub(super) fn bins(&self, bins: usize) -> (f64, f64, Vec<u64>) {
         let (low, high) = (self.histogram.min(), self.histogram.value_at_percentile(99.9));

@@ -25,7 +25,8 @@ pub(super) enum Name {
     Tail,
     /// Exponentially distributed intervals
     Exponential,
-    /// Chen's estimate for numbered heartbeats at a fixed interval; φ counts margins after the expected arrival
+    /// Chen's estimate for numbered heartbeats at a fixed interval; φ counts margins after the expected
+    /// arrival
     Chen,
     /// Like chen, or the last heartbeat alone where that expects a later arrival
     TwoWindows,
@@ -35,7 +36,8 @@ pub(super) enum Name {
     Akka,
     /// Cassandra's default configuration; of the options, only --levels applies
     Cassandra,
-    /// Chitchat's default configuration; of the options, only --levels applies. Its φ counts mean intervals of silence
+    /// Chitchat's default configuration; of the options, only --levels applies. Its φ counts mean intervals
+    /// of silence
     Chitchat,
 }
 

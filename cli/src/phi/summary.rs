@@ -59,7 +59,8 @@ pub(super) struct Summary {
     pub(super) intervals: Option<Spread>,
     /// The last φ.
     pub(super) phi: f64,
-    /// Whether φ is above a threshold at the end although the sender is not known to be down. This counts as a mistake.
+    /// Whether φ is above a threshold at the end although the sender is not known to be down. This counts as
+    /// a mistake.
     doubted: bool,
     pub(super) levels: Vec<Level>,
 }

@@ -79,7 +79,8 @@ pub(crate) fn shell_word(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 
-/// Each client takes a file descriptor. The usual soft limit of 1,024, or 256 on macOS, exists only for programs that use `select`.
+/// Each client takes a file descriptor. The usual soft limit of 1,024, or 256 on macOS, exists only for
+/// programs that use `select`.
 pub(crate) fn raise_open_files_limit() {
     /// Some versions of macOS reject a higher soft limit, although the hard one is infinite.
     const OPEN_MAX: u64 = 10_240;
@@ -97,14 +98,15 @@ pub(crate) fn create_private_directory(directory: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(directory)
 }
 
-/// Whether this regular file may be the one that standard output goes to. It is opened, because on macOS the path `/dev/stdout` has a device number
-/// of its own.
+/// Whether this regular file may be the one that standard output goes to. It is opened, because on macOS the
+/// path `/dev/stdout` has a device number of its own.
 pub(crate) fn may_be_stdout(file: &Path) -> bool {
     let id = |file: Stat| (file.st_dev, file.st_ino);
     File::open(file).map_or(true, |file| fstat(file).map(id) == fstat(io::stdout()).map(id))
 }
 
-/// Sends the state of the node to the service manager, if that has asked for it: `Type=notify` in a unit file of systemd.
+/// Sends the state of the node to the service manager, if that has asked for it: `Type=notify` in a unit file
+/// of systemd.
 pub(crate) fn notify(state: &str) {
     let Some(socket) = env::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty()) else { return };
     let sent = address(&socket).and_then(|to| UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &to));

@@ -1,4 +1,5 @@
-//! Prints to the terminal. Ignores errors, because the reader of a pipe may have gone (`quorate status | head -1`).
+//! Prints to the terminal. Ignores errors, because the reader of a pipe may have gone
+//! (`quorate status | head -1`).
 
 mod detached;
 

@@ -27,7 +27,8 @@ fn decoded(bytes: &[u8]) -> Result<String, Mistake> {
     Ok(if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text })
 }
 
-/// The same for a stream. UTF-8 with the usual line ends is passed on as it arrives. Anything else is read to its end first.
+/// The same for a stream. UTF-8 with the usual line ends is passed on as it arrives. Anything else is read to
+/// its end first.
 pub fn stream<'a>(mut source: impl BufRead + 'a) -> Result<Box<dyn BufRead + 'a>, Mistake> {
     let unreadable = |error: io::Error| Mistake { line: 1, what: error.to_string() };
     let start = source.fill_buf().map_err(unreadable)?;

@@ -1,4 +1,4 @@
-//! Starts PostgreSQL on loopback, with a new data folder.
+//! Starts PostgreSQL on loopback, with a new data directory.
 
 use std::{
     env, fs,

@@ -7,7 +7,8 @@ use crate::{
     redb_kv,
 };
 
-/// Rate limits of snapshot streams, in bytes per second. With the first, a stream of this test would take a quarter of an hour.
+/// Rate limits of snapshot streams, in bytes per second. With the first, a stream of this test would take a
+/// quarter of an hour.
 const SLOW: u64 = 1 << 10;
 const FAST: u64 = 1 << 30;
 /// How many increments are typed at once.
@@ -25,7 +26,8 @@ pub(crate) fn run(rate: &str, arguments: &[&str]) {
 pub(crate) fn every_write_is_applied_once(kills: u32) {
     let directory = tempfile::tempdir().unwrap();
     let cluster = Cluster::new(directory.path());
-    // A member that lags during the load needs a stream, so the rate limit is lowered only once all have the rows.
+    // A member that lags during the load needs a stream, so the rate limit is lowered only once all have the
+    // rows.
     let mut nodes = [0, 1, 2].map(|place| cluster.start("new", place, FAST));
     assert_eq!(ask(&mut nodes[0], "load row 1"), "ok");
     for node in &mut nodes {

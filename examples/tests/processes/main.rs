@@ -1,5 +1,5 @@
-//! Runs the examples in processes that are killed: no money is lost or locked between two PostgreSQL databases, and every trip
-//! ends booked or undone. `QUORATE_KILLS` is the number of kills.
+//! Runs the examples in processes that are killed: no money is lost or locked between two PostgreSQL
+//! databases, and every trip ends booked or compensated. `QUORATE_KILLS` is the number of kills.
 //!
 //! The processes run this same program, so it has its own `main`.
 #![allow(

@@ -15,9 +15,11 @@ use tokio::net::TcpListener;
 
 use crate::{key_values, postgres, sqlite, trip};
 
-/// The first argument of a node of `redb_kv`. Then come the rate limit of its snapshot streams, and the example's arguments.
+/// The first argument of a node of `redb_kv`. Then come the rate limit of its snapshot streams, and the
+/// example's arguments.
 pub(crate) const KEY_VALUES: &str = "run-key-values";
-/// The first argument of a process that takes part in transfers. Then come its id, the addresses of all three, and perhaps a database.
+/// The first argument of a process that takes part in transfers. Then come its id, the addresses of all
+/// three, and perhaps a database.
 pub(crate) const TRANSFERS: &str = "run-transfers";
 /// The first argument of a process that books trips. The others are the services' addresses.
 pub(crate) const TRIPS: &str = "run-trips";
@@ -26,7 +28,8 @@ pub(crate) const SERVICE: &str = "run-service";
 /// The first argument of a node with SQLite. The others are those of the example.
 pub(crate) const SQLITE: &str = "run-sqlite";
 
-/// The environment variable that marks a process as started by a test. It holds the address of a socket that closes when the test exits.
+/// The environment variable that marks a process as started by a test. It holds the address of a socket that
+/// closes when the test exits.
 const PARENT: &str = "QUORATE_TEST_PARENT";
 
 /// Runs one of the examples' processes if a test has started this one. Otherwise returns `false`.
@@ -88,7 +91,7 @@ impl Process {
             let mut child = command.spawn().unwrap();
             let (sender, lines) = mpsc::channel();
             let output = BufReader::new(child.stdout.take().unwrap());
-            // Reads on if nobody listens, so that the process can go on printing.
+            // Keeps reading without a receiver, so that the process never blocks on its output.
             thread::spawn(move || {
                 output.lines().map_while(Result::ok).for_each(|line| drop(sender.send(line)));
             });

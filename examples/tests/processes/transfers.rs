@@ -11,8 +11,8 @@ use crate::{
 const ACCOUNTS: i64 = 20;
 const BALANCE: i64 = 100_000;
 
-/// Moves money from the accounts of one database to those of another, while the coordinator is killed many times, and each participant a
-/// few times. Then somebody first starts it from a wrong folder.
+/// Moves money from the accounts of one database to those of another, while the coordinator is killed many
+/// times, and each participant a few times. A killed participant is first restarted from the wrong directory.
 pub(crate) fn no_money_is_lost(kills: u32) {
     let programs = database::programs();
     let databases = [Database::start(&programs), Database::start(&programs)];
@@ -95,7 +95,8 @@ impl Transfers {
         count.try_into().unwrap()
     }
 
-    /// Begins transfers from all accounts again and again, until so many of them are done at once. Others fail while an account is locked.
+    /// Begins transfers from all accounts again and again, until so many of them are done at once. Others
+    /// fail while an account is locked.
     fn insist(&mut self, coordinator: &mut Process, wanted: i64) {
         let mut done_before = i64::MAX;
         while self.done.saturating_sub(done_before) < wanted {

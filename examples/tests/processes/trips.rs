@@ -50,7 +50,8 @@ pub(crate) fn every_trip_is_booked_or_undone(kills: u32) {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
-    /// It has begun. If the process was killed before it could say how the trip has ended, this is all that is known.
+    /// It has begun. If the process was killed before it could say how the trip has ended, this is all that
+    /// is known.
     Open,
     Booked,
     Undone,

@@ -11,7 +11,8 @@ use crate::{Address, peers::Change, wall_clock::WallClock};
 pub trait Application {
     /// The machine to run.
     type Machine: Durable;
-    /// How messages and records are encoded. [`Postcard`](quorate_wire::Postcard) works for all types that implement serde's traits.
+    /// How messages and records are encoded. [`Postcard`](quorate_wire::Postcard) works for all types that
+    /// implement serde's traits.
     type Codec: Codec<<Self::Machine as Machine>::Message> + Codec<<Self::Machine as Machine>::Record>;
 
     /// Called once after recovery, before any other method. If the state machine manages the membership,
@@ -44,7 +45,8 @@ pub trait Application {
         let _ = (now, machine, out, commands);
     }
 
-    /// Called after each turn of the event loop. Send replies here rather than one by one in [`on_event`](Self::on_event).
+    /// Called after each turn of the event loop. Send replies here rather than one by one in
+    /// [`on_event`](Self::on_event).
     fn on_turn_end(&mut self) {}
 
     /// Whether any request is still pending. A graceful shutdown waits until this is `false`, for at most
@@ -68,7 +70,8 @@ impl<C> Commands<C> {
         Self { waiting: VecDeque::new(), changes: VecDeque::new(), clock }
     }
 
-    /// Submits a command. The machine will emit exactly one event with this tag. The application chooses the tags.
+    /// Submits a command. The machine will emit exactly one event with this tag. The application chooses the
+    /// tags.
     pub fn submit(&mut self, tag: Tag, command: C) {
         self.waiting.push_back((tag, command));
     }

@@ -14,8 +14,8 @@ const REPORTS_TAKE: Duration = Duration::from_millis(1_500);
 /// How long a peer's clock report stays valid.
 const HEARD_COUNTS: Duration = Duration::from_secs(10);
 
-/// The clocks that a host knows, as a plain value. In all methods, `at` is the time of a monotonic clock, and `wall` is what the own wall clock
-/// shows then, since the Unix epoch.
+/// The clocks that a host knows, as a plain value. In all methods, `at` is the time of a monotonic clock, and
+/// `wall` is what the own wall clock shows then, since the Unix epoch.
 ///
 /// Each clock is kept as an offset: what it showed when the monotonic clock showed zero, in microseconds.
 #[derive(Debug, Default)]
@@ -52,7 +52,8 @@ impl Clocks {
         times[(times.len() - 1) / 2]
     }
 
-    /// The median, unless the own clock has just jumped forward and the peers may be about to report the same.
+    /// The median, unless the own clock has just jumped forward and the peers may be about to report the
+    /// same.
     pub(crate) fn settled(&mut self, at: Duration, wall: Duration) -> Option<Duration> {
         let median = self.median(at, wall);
         let left_at = self.own.as_ref().and_then(|own| own.left_at);

@@ -28,7 +28,8 @@ pub(crate) type ClusterId = FolderId;
 #[derive(Debug)]
 pub(crate) struct Cluster {
     folder: Weak<Folder>,
-    /// `None` for a node that joins and has not met a member yet, and for clusters that began before there were such ids.
+    /// `None` for a node that joins and has not met a member yet, and for clusters that began before there
+    /// were such ids.
     id: Mutex<Option<ClusterId>>,
     /// Whether this node adopts the first id that a member reports.
     is_joining: bool,
@@ -98,8 +99,8 @@ impl Cluster {
         Ok(!is_stranger)
     }
 
-    /// Whether a majority of these nodes has this node's id, and no peer is without one. This node's id alone proves nothing: it may be an initial member that
-    /// starts late, in a cluster from before there were ids.
+    /// Whether a majority of these nodes has this node's id, and no peer is without one. This node's id alone
+    /// proves nothing: it may be an initial member that starts late, in a cluster from before there were ids.
     pub(crate) fn is_shared_by_majority(&self, voters: &[NodeId]) -> bool {
         let Some(id) = self.id() else { return false };
         let reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);

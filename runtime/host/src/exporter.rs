@@ -14,7 +14,8 @@ use crate::{Listener, transport::require_loopback};
 const REQUEST_BYTES_MAX: usize = 4096;
 const CONNECTIONS_MAX: usize = 16;
 const EXCHANGE_MAX: Duration = Duration::from_secs(5);
-/// If all connections are taken and none ends in this time, they are closed. Idle clients must not make a health check fail.
+/// If all connections are taken and none ends in this time, they are closed. Idle clients must not make a
+/// health check fail.
 const STALL_MAX: Duration = Duration::from_millis(200);
 
 /// `Ok` if the node is healthy, otherwise the reason.
@@ -55,8 +56,9 @@ where
     serve_public_metrics_and_health(listener, source, health).await
 }
 
-/// Like [`serve_metrics_and_health`], on any address ([`Listener::bind_any`]), for Prometheus, a load balancer or a kubelet on another host. There is neither
-/// TLS nor authentication: anyone who can reach the port can read both pages.
+/// Like [`serve_metrics_and_health`], on any address ([`Listener::bind_any`]), for Prometheus, a load
+/// balancer or a kubelet on another host. There is neither TLS nor authentication: anyone who can reach the
+/// port can read both pages.
 ///
 /// # Errors
 /// If the listener cannot be registered with the runtime.

@@ -8,8 +8,9 @@
 //! nodes therefore share the ids of all initial members. Otherwise a node that has contacted neither cluster
 //! could become a member of both.
 //!
-//! They also share the ids that they have rejected. Otherwise a member that lost its directory and was restored again could form a majority with one that
-//! was down, and has therefore never met the lost directory.
+//! They also share the ids that they have rejected. Otherwise a member that lost its directory and was
+//! restored again could form a majority with one that was down, and has therefore never met the lost
+//! directory.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,7 +37,8 @@ pub(crate) struct PeerFolders {
     known: Mutex<FolderIds>,
     /// The nodes whose ids are shared with peers: the initial members of a restored cluster, otherwise none.
     shared: BTreeSet<NodeId>,
-    /// The latest directory of each peer that turned out to belong to another restore. Not stored: such a peer keeps connecting while it runs.
+    /// The latest directory of each peer that turned out to belong to another restore. Not stored: such a
+    /// peer keeps connecting while it runs.
     rejected: Mutex<FolderIds>,
     /// Connected peers that have not reported their id yet. Older versions never do.
     silent: Mutex<BTreeSet<NodeId>>,
@@ -106,8 +108,9 @@ impl PeerFolders {
         Ok(true)
     }
 
-    /// Whether a peer is of the same restore as this node: it knows no node, this one included, by another directory, and neither of the two has accepted
-    /// a directory that the other has rejected. If so, its ids are stored, so the answer for a node of another restore is final.
+    /// Whether a peer is of the same restore as this node: it knows no node, this one included, by another
+    /// directory, and neither of the two has accepted a directory that the other has rejected. If so, its ids
+    /// are stored, so the answer for a node of another restore is final.
     pub(crate) fn meet_restored(&self, peer: NodeId, notice: &Notice) -> io::Result<bool> {
         let shared = notice.shared.iter().map(|(node, id)| (*node, *id));
         let claims = shared.filter(|(node, _)| self.shared.contains(node)).chain([(peer, notice.folder)]);

@@ -1,4 +1,5 @@
-//! The other nodes: the host sends messages to them, and accepts their connections. The application may change them at any time.
+//! The other nodes: the host sends messages to them, and accepts their connections. The application may
+//! change them at any time.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -59,7 +60,8 @@ impl Peers {
             }
             Change::Disconnect(peer) => self.disconnect(peer),
             Change::KeepOnly(members) => {
-                // A node that catches up applies old lists. The leader it learns from may be in none of them yet, and only known by others.
+                // A node that catches up applies old lists. The leader it learns from may be in none of them
+                // yet, and only known by others.
                 let is_gone = |peer: &NodeId, known: &Peer| !known.is_introduced && !members.contains(peer);
                 let gone = self.known.iter().filter(|(peer, known)| is_gone(peer, known));
                 for peer in gone.map(|(peer, _)| *peer).collect::<Vec<_>>() {

@@ -50,14 +50,16 @@ impl<A: Application> Ports<A> {
         }
     }
 
-    /// Does what the application has asked for. This must happen before the next message, which may be for a new peer.
+    /// Does what the application has asked for. This must happen before the next message, which may be for a
+    /// new peer.
     pub(crate) fn change_peers(&mut self) {
         while let Some(change) = self.commands.pop_change() {
             self.peers.apply(change);
         }
     }
 
-    /// Sends off everything that this turn has collected: one batch to the disk, one wake-up per peer, one call of the application.
+    /// Sends off everything that this turn has collected: one batch to the disk, one wake-up per peer, one
+    /// call of the application.
     pub(crate) fn flush(&mut self) {
         self.journal.flush();
         self.change_peers();

@@ -21,7 +21,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug)]
 pub struct Roster {
     own: NodeId,
-    /// The addresses in this node's configuration. They are tried before those in the list, because all nodes may have moved since.
+    /// The addresses in this node's configuration. They are tried before those in the list, because all nodes
+    /// may have moved since.
     listed: BTreeMap<NodeId, Address>,
     /// All connected nodes that have been members since the start. Others are left alone: a node that catches
     /// up reads old lists, which lack the members that joined later.
@@ -118,8 +119,8 @@ fn parse(id: NodeId, bytes: &[u8]) -> Option<Address> {
     address
 }
 
-/// Whether a node's own address should take the place of the one that the members know. Some nodes list themselves with an address at which only they
-/// can be reached, such as 0.0.0.0.
+/// Whether a node's own address should take the place of the one that the members know. Some nodes list
+/// themselves with an address at which only they can be reached, such as 0.0.0.0.
 fn is_better(own: &Address, told: Option<&Address>) -> bool {
     let ip = |address: &Address| address.to_socket().map(|socket| socket.ip());
     let is_local = |address: &Address| ip(address).is_some_and(|ip| ip.is_loopback());

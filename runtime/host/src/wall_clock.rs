@@ -51,7 +51,8 @@ impl WallClock {
         self.with(|clocks, at| clocks.hear(at, peer, wall));
     }
 
-    /// Checks the own clock for as long as it is polled, so that the end of a jump is noticed, and warns while it is wrong.
+    /// Checks the own clock for as long as it is polled, so that the end of a jump is noticed, and warns
+    /// while it is wrong.
     pub(crate) async fn watch(&self) {
         let mut was_far_off = false;
         loop {

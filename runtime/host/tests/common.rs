@@ -89,12 +89,12 @@ impl Application for Teller {
     }
 }
 
-/// The addresses and data folders of the nodes, which stay the same over restarts.
+/// The addresses and data directories of the nodes, which stay the same over restarts.
 pub struct Cluster {
     pub folder: tempfile::TempDir,
     pub addresses: BTreeMap<NodeId, SocketAddr>,
     pub limits: Limits,
-    /// What the applications of nodes know without being told.
+    /// The members that the nodes' applications know from the start.
     pub known_at_start: BTreeMap<NodeId, Address>,
     listeners: BTreeMap<NodeId, Listener>,
 }
@@ -204,7 +204,7 @@ pub struct Node {
     pub running: JoinHandle<Result<(), RunError>>,
 }
 
-/// Waits for a future. Only a mistake takes this long, so the test then fails instead of waiting for ever.
+/// Waits for a future. Only a bug takes this long, so the test then fails instead of hanging.
 pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
     timeout(Duration::from_secs(20), future).await.unwrap_or_else(|_| panic!("not in time: {what}"))
 }

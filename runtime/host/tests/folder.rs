@@ -1,4 +1,4 @@
-//! Data folders, and those that a host refuses.
+//! Data directories, and those that a host rejects.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Connections that a host accepts or refuses.
+//! Connections that a host accepts or rejects.
 
 use std::{net::SocketAddr, time::Duration};
 

@@ -79,7 +79,7 @@ fn a_member_that_a_peer_knows_is_accepted() {
         assert_eq!(first.write(2).await.number, 2);
         until("another message", || third.metrics.messages_received() > received).await;
 
-        // What the application says about this one counts more.
+        // The application's own information takes precedence.
         third.handle.enter(|_, commands| commands.disconnect(NodeId(1))).await.unwrap();
         let refused = third.metrics.refused_stranger();
         until("a refused member", || third.metrics.refused_stranger() > refused + 1).await;
@@ -89,7 +89,8 @@ fn a_member_that_a_peer_knows_is_accepted() {
     });
 }
 
-/// The first node knows the second one only from the third, and goes on with it when the third one is removed.
+/// The first node knows the second only through the third, and stays connected to it when the third is
+/// removed.
 #[test]
 fn a_member_that_a_removed_peer_has_told_of_stays() {
     run(async {
@@ -107,7 +108,7 @@ fn a_member_that_a_removed_peer_has_told_of_stays() {
         connect(&third, 2, addresses[&NodeId(2)]).await;
         connect(&third, 1, addresses[&NodeId(1)]).await;
         connect(&first, 3, addresses[&NodeId(3)]).await;
-        // The host takes the news when its machine has something to do.
+        // The host applies the update at its next turn.
         while first.metrics.connections_made() < 2 {
             first.write(1).await;
         }

@@ -1,4 +1,4 @@
-//! Journals after a crash, with damage, and on a full disk.
+//! Recovery after a crash, after corruption, and on a full disk.
 
 use std::{
     fs::{self, OpenOptions},
@@ -49,7 +49,7 @@ fn a_flipped_bit_in_a_synced_frame_is_an_error_with_its_offset_and_changes_no_fi
         let mut bytes = fs::read(&journal).unwrap();
         let third = HEADER_BYTES + 2 * FRAME_BYTES;
         bytes[third + FRAME_BYTES - 1] ^= 1;
-        // The torn tail after the damage must not be cut off either.
+        // The torn tail after the corruption must not be truncated either.
         bytes.extend_from_slice(b"torn");
         fs::write(&journal, &bytes).unwrap();
         let Err(OpenError::Journal(error)) = cluster.open(1) else { panic!("opened") };
@@ -98,7 +98,8 @@ fn a_copy_of_the_folder_at_any_moment_has_all_acknowledged_writes() {
         for value in 1..=50 {
             let number = node.write(value).await.number;
             let copy = tempfile::tempdir().unwrap();
-            // If a checkpoint is published while files are copied, the copy mixes two moments and does not count.
+            // If a checkpoint is published while files are copied, the copy mixes two moments and does not
+            // count.
             let Ok(()) = try_copy(&cluster.data(1), copy.path()) else { continue };
             let mut twin = Cluster::new(1);
             twin.folder = copy;

@@ -1,4 +1,4 @@
-//! Members that return with another data folder.
+//! Members that return with another data directory.
 
 use std::fs;
 
@@ -46,7 +46,8 @@ pub(crate) fn messages_of_a_member_with_an_empty_folder_are_refused() {
         second.stop().await;
 
         fs::remove_dir_all(cluster.data(1)).unwrap();
-        // The second node cannot reach the writer, so the writer does not learn that its folder is another one, and continues.
+        // The second node cannot reach the writer, so the writer does not learn that its directory is another
+        // one, and continues.
         let silent = Listener::bind(loopback()).unwrap();
         let mut config = cluster.config(2);
         config.peers.insert(NodeId(1), silent.address());
@@ -62,7 +63,7 @@ pub(crate) fn messages_of_a_member_with_an_empty_folder_are_refused() {
     });
 }
 
-/// The copy of a folder that has begun a cluster of its own, with the same members.
+/// The copy of a directory that has begun a cluster of its own, with the same members.
 #[test]
 pub(crate) fn messages_of_a_copy_that_begins_apart_are_refused() {
     run(async {

@@ -22,7 +22,8 @@ fn start_restored(cluster: &mut Cluster, node: u64) -> Node {
     cluster.start(node)
 }
 
-/// Waits until `node` has rejected a message, accepted one, or stopped, and returns whether it has only rejected.
+/// Waits until `node` has rejected a message, accepted one, or stopped, and returns whether it has only
+/// rejected.
 async fn rejects(node: &Node) -> bool {
     let has_failed = || node.metrics.messages_received() > 0 || node.running.is_finished();
     until("a message", || node.metrics.dropped_other_folder() > 0 || has_failed()).await;
@@ -38,7 +39,8 @@ pub(crate) fn a_leftover_node_neither_stops_nor_displaces_its_successors() {
         writer.stop().await;
         second.stop().await;
 
-        // The first writer continues at another address, with a higher incarnation than its successor will have.
+        // The first writer continues at another address, with a higher incarnation than its successor will
+        // have.
         let mut config = cluster.config(1);
         config.data = cluster.folder.path().join("leftover");
         fs::rename(cluster.data(1), &config.data).unwrap();
@@ -55,7 +57,8 @@ pub(crate) fn a_leftover_node_neither_stops_nor_displaces_its_successors() {
     });
 }
 
-/// The third node did not run in the first restore, and meets one of its nodes before the writer of the second one.
+/// The third node did not run in the first restore, and meets one of its nodes before the writer of the
+/// second one.
 #[test]
 pub(crate) fn a_node_is_a_member_of_only_one_of_two_restores() {
     run(async {
@@ -76,8 +79,8 @@ pub(crate) fn a_node_is_a_member_of_only_one_of_two_restores() {
     });
 }
 
-/// The writer is down while the third node runs for the first time, loses its directory, and is restored again. Together, the two lack what the
-/// second node and the lost directory have acknowledged.
+/// The writer is down while the third node runs for the first time, loses its directory, and is restored
+/// again. Together, the two lack what the second node and the lost directory have acknowledged.
 #[test]
 pub(crate) fn a_node_that_was_restored_again_forms_no_majority_with_a_lagging_member() {
     run(async {

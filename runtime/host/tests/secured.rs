@@ -1,4 +1,4 @@
-//! Hosts that show each other certificates.
+//! Hosts with mutual TLS.
 
 use std::{
     fs,
@@ -21,7 +21,7 @@ fn name(node: u64) -> String {
     Identity { cluster: CLUSTER.into(), node: NodeId(node) }.certificate_name()
 }
 
-/// The certificate files of a node, in a folder of their own.
+/// The certificate files of a node, in a directory of their own.
 fn issue(cluster: &Cluster, authority: &Authority, node: u64) -> CertificateFiles {
     let folder = cluster.folder.path().join(format!("certificates-{node}"));
     let until = SystemTime::now() + Duration::from_secs(3600);

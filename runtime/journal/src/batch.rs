@@ -35,7 +35,8 @@ impl Batch {
     pub(crate) const EMPTY: Self =
         Self { bytes: Vec::new(), rest: None, ticket: None, sequence: 0, records: 0 };
 
-    /// An estimate of its encoded length, which takes the records in `rest` to be as long as the others on average.
+    /// An estimate of its encoded length, which takes the records in `rest` to be as long as the others on
+    /// average.
     pub(crate) fn length(&self) -> usize {
         let rest = self.rest.as_ref().map_or(0, |rest| rest.records.len());
         let encoded = usize::try_from(self.records).unwrap_or(usize::MAX).saturating_sub(rest).max(1);

@@ -1,8 +1,8 @@
 //! Replaces a long journal by a few records that describe the machine's state.
 //!
-//! First the journal is rotated: the old file is synced, and a new one is created. Then the checkpoint is written and synced, `CURRENT` is
-//! replaced, and the old files are deleted. The old files count until `CURRENT` is replaced, and the new ones from then on, so a crash
-//! between any two steps loses nothing.
+//! First the journal is rotated: the old file is synced, and a new one is created. Then the checkpoint is
+//! written and synced, `CURRENT` is replaced, and the old files are deleted. The old files count until
+//! `CURRENT` is replaced, and the new ones from then on, so a crash between any two steps loses nothing.
 
 use std::{
     error::Error,
@@ -26,14 +26,16 @@ use crate::{
 /// How many bytes of a checkpoint are encoded before they are written.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// How many bytes of a checkpoint are written before they are synced. The journal's own syncs wait for the disk to write as much.
+/// How many bytes of a checkpoint are written before they are synced. The journal's own syncs wait for the
+/// disk to write as much.
 const UNSYNCED_BYTES_MAX: u64 = 8 << 20;
 
 /// Encodes the next record, if there is one, and appends its frame.
 type NextFrame =
     dyn FnMut(&mut Writer, &mut Vec<u8>) -> Option<Result<(), Box<dyn Error + Send + Sync>>> + Send;
 
-/// The records of a checkpoint. They are encoded while they are written, so that the driver does not have to wait for it.
+/// The records of a checkpoint. They are encoded while they are written, so that the driver does not have to
+/// wait for it.
 pub(crate) struct Checkpoint {
     record_bytes_max: u32,
     next_frame: Box<NextFrame>,

@@ -1,7 +1,8 @@
 //! The names of the journal's files, and how they are created, published and deleted.
 //!
-//! `CURRENT` names a generation `g`. The journal then consists of `checkpoint-g` (which generation 0 does not have), `journal-g`, and
-//! `journal-(g+1)` and so on, if there are any: they were begun for checkpoints that were not completed. All other files are leftovers.
+//! `CURRENT` names a generation `g`. The journal then consists of `checkpoint-g` (which generation 0 does not
+//! have), `journal-g`, and `journal-(g+1)` and so on, if there are any: they were begun for checkpoints that
+//! were not completed. All other files are leftovers.
 
 use std::{
     fs::{self, File},
@@ -74,7 +75,7 @@ pub(crate) fn new_header(first: u64) -> Header {
     Header::new(RandomState::new().build_hasher().finish(), first)
 }
 
-/// Creates a journal file and syncs it with its folder, so that later files can rely on it.
+/// Creates a journal file and syncs it with its directory, so that later files can rely on it.
 pub(crate) fn create(folder: &Path, generation: u64, header: &Header) -> io::Result<File> {
     let mut file = File::create(journal_path(folder, generation))?;
     file.write_all(&header.encode())?;
@@ -109,7 +110,8 @@ pub(crate) fn replace(
     Ok(file)
 }
 
-/// Deletes checkpoints that were not published. If that fails, or there is no marker yet, it is up to [`open`](crate::open::open) to say so.
+/// Deletes checkpoints that were not published. If that fails, or there is no marker yet, it is up to
+/// [`open`](crate::open::open) to say so.
 pub(crate) fn discard_unfinished(folder: &Path) {
     if let Ok(Some(marker)) = Marker::read(folder) {
         let _ = clean(folder, marker.generation);

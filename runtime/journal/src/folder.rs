@@ -1,4 +1,4 @@
-//! The data folder: its owner, its format, and the lock that keeps other processes out.
+//! The data directory: its owner, its format, and the lock that keeps other processes out.
 
 use std::{
     collections::BTreeSet,
@@ -15,7 +15,7 @@ use quorate_machine::NodeId;
 
 use crate::{files, members, platform};
 
-/// The format of data folders that this crate writes, and the highest that it reads.
+/// The format of data directories that this crate writes, and the highest that it reads.
 pub const FORMAT_VERSION: u32 = 1;
 
 pub(crate) const LOCK: &str = "LOCK";
@@ -25,7 +25,7 @@ const INCARNATION: &str = "INCARNATION";
 /// A file that is being written and will then replace another one. Only one at a time may be written.
 pub(crate) const TEMPORARY: &str = "TEMPORARY";
 
-/// The node that a data folder belongs to.
+/// The node that a data directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
     /// The cluster's name: 1 to 64 characters from `A-Z a-z 0-9 . _ -`.
@@ -46,16 +46,17 @@ impl Identity {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum FolderError {
-    /// Another process has the folder open. Nothing has changed.
+    /// Another process has the directory open. Nothing has changed.
     #[error("the data directory {} is in use by another process", path.display())]
     Locked {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
     },
-    /// The folder, or a file in it, cannot be created, read or written. The folder may have been created.
+    /// The directory, or a file in it, cannot be created, read or written. The directory may have been
+    /// created.
     #[error("the data directory cannot be used: {}: {source}", path.display())]
     Unwritable {
-        /// The file or folder that failed.
+        /// The file or directory that failed.
         path: PathBuf,
         /// The system's error.
         source: io::Error,
@@ -66,10 +67,10 @@ pub enum FolderError {
         /// The path.
         path: PathBuf,
     },
-    /// The folder has files of another program. Nothing has changed.
+    /// The directory has files of another program. Nothing has changed.
     #[error("{} holds other files (among them {found:?}) and is not a quorate data directory", path.display())]
     NotOurs {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
         /// One of its files.
         found: String,
@@ -79,12 +80,12 @@ pub enum FolderError {
         "the data directory has format {found}, but this build reads formats up to {known}: use a newer quorate"
     )]
     NewerFormat {
-        /// The folder's format.
+        /// The directory's format.
         found: u32,
         /// The highest format that this crate can read.
         known: u32,
     },
-    /// The folder belongs to another node or another cluster. Nothing has changed.
+    /// The directory belongs to another node or another cluster. Nothing has changed.
     #[error(
         "the data directory belongs to node {} of cluster {:?}, not to node {} of cluster {:?}",
         found.node.0, found.cluster, expected.node.0, expected.cluster
@@ -101,14 +102,14 @@ pub enum FolderError {
         /// The file.
         path: PathBuf,
     },
-    /// The folder belongs to a cluster with other nodes. Nothing has changed.
+    /// The directory belongs to a cluster with other nodes. Nothing has changed.
     #[error(
         "the data directory {} belongs to a cluster of the nodes {}, not {}: \
          start it with exactly these ids; only the addresses may change. New nodes are started with `joining`, and then a running one can `add` them",
         path.display(), members::list(found, ", "), members::list(expected, ", ")
     )]
     OtherMembers {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
         /// The ids that the caller passed: the initial members, or else the peers and the node itself.
         expected: BTreeSet<NodeId>,
@@ -169,7 +170,7 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Creates the folder if it does not exist, locks it, and increments its incarnation, durably.
+    /// Creates the directory if it does not exist, locks it, and increments its incarnation, durably.
     ///
     /// # Errors
     /// [`FolderError`]. Its variants say what has changed on disk.
@@ -199,7 +200,7 @@ impl Folder {
         members::read(path)
     }
 
-    /// The node that a data folder belongs to. Returns `None` if it has never been opened.
+    /// The node that a data directory belongs to. Returns `None` if it has never been opened.
     ///
     /// # Errors
     /// If this cannot be read.
@@ -231,12 +232,12 @@ impl Folder {
         Ok(Self { path: path.to_owned(), identity, id, incarnation, _lock: lock })
     }
 
-    /// The folder's path.
+    /// The directory's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The node that the folder belongs to.
+    /// The node that the directory belongs to.
     pub const fn identity(&self) -> &Identity {
         &self.identity
     }
@@ -246,12 +247,12 @@ impl Folder {
         self.id
     }
 
-    /// How many times the folder has been opened, this time included.
+    /// How many times the directory has been opened, this time included.
     pub const fn incarnation(&self) -> u64 {
         self.incarnation
     }
 
-    /// The text of a small file in the folder, or `None` if there is no such file.
+    /// The text of a small file in the directory, or `None` if there is no such file.
     ///
     /// # Errors
     /// If the file cannot be read.
@@ -260,18 +261,19 @@ impl Folder {
         read_text(&file).map_err(FolderError::unwritable(&file))
     }
 
-    /// Replaces a small file in the folder atomically and durably: after a crash, it has the old text or the new one. Only one thread may write
-    /// a file at a time.
+    /// Replaces a small file in the directory atomically and durably: after a crash, it has the old text or
+    /// the new one. Only one thread may write a file at a time.
     ///
     /// # Errors
     /// If the file cannot be written. It then has the old text or the new one.
     pub fn write_text(&self, name: &str, text: &str) -> io::Result<()> {
-        // The journal may be replacing one of its own files at this moment, so this needs a temporary file of its own.
+        // The journal may be replacing one of its own files at this moment, so this needs a temporary file of
+        // its own.
         publish_through(&self.path, &format!("{name}-TEMPORARY"), name, text)
     }
 }
 
-/// Fails if the folder is not empty and has no `FORMAT`.
+/// Fails if the directory is not empty and has no `FORMAT`.
 fn refuse_others(path: &Path) -> Result<(), FolderError> {
     if !path.exists() || path.join(FORMAT).exists() {
         return Ok(());
@@ -337,7 +339,7 @@ fn check_format(path: &Path, identity: &Identity) -> Result<(), FolderError> {
     Ok(())
 }
 
-/// The owner of a directory whose format this version can read, or `None` if it has never been opened.
+/// The owner of a directory whose format this crate can read, or `None` if it has never been opened.
 pub(crate) fn read_format(path: &Path) -> Result<Option<Identity>, FolderError> {
     let file = path.join(FORMAT);
     let Some(text) = read_text(&file).map_err(FolderError::unwritable(&file))? else { return Ok(None) };

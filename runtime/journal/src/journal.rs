@@ -16,7 +16,8 @@ use crate::{
     thread::{JournalThread, Progress},
 };
 
-/// How many bytes of records are encoded before a [`Journal::flush`]. The journal's thread encodes the rest of a larger burst.
+/// How many bytes of records are encoded before a [`Journal::flush`]. The journal's thread encodes the rest
+/// of a larger burst.
 const BATCH_BYTES_ENCODED: usize = 1 << 20;
 
 /// A write-ahead log (WAL) for a state machine's records. A background thread writes and syncs them with
@@ -40,9 +41,9 @@ const BATCH_BYTES_ENCODED: usize = 1 << 20;
 /// let seed = folder.incarnation(); // mix the node's id into it if there are others
 /// let config = Config::new(node, Voters::majority([node])?);
 /// let recover = |image| Raft::recover(config, image, seed, Time::ZERO);
-/// let (tell, told) = mpsc::channel();
+/// let (notify, notified) = mpsc::channel();
 /// let (mut raft, mut journal, _) =
-///     Journal::open::<Raft, Postcard>(folder, Limits::default(), recover, move |_| drop(tell.send(())))?;
+///     Journal::open::<Raft, Postcard>(folder, Limits::default(), recover, move |_| drop(notify.send(())))?;
 ///
 /// // A turn: one or more inputs, here the first deadline.
 /// let (now, mut out) = (raft.deadline().unwrap_or_default(), Outbox::new());
@@ -58,7 +59,7 @@ const BATCH_BYTES_ENCODED: usize = 1 << 20;
 ///
 /// // The journal reports when there may be progress, which is the next input.
 /// let persisted = loop {
-///     told.recv()?;
+///     notified.recv()?;
 ///     if let Some(ticket) = journal.progress()? {
 ///         break ticket;
 ///     }
@@ -231,7 +232,8 @@ impl Journal {
         let generation = self.sizes.generation + 1;
         let first = self.frames.sequence_next();
         let header = files::new_header(first);
-        // The thread syncs the old file before it creates the new one, so all frames before `first` are synced.
+        // The thread syncs the old file before it creates the new one, so all frames before `first` are
+        // synced.
         self.frames = Writer::new(&header, first - 1, self.limits.record_bytes_max);
         self.salt = header.salt();
         self.sizes = Sizes { generation, file_bytes: 0, ..self.sizes };

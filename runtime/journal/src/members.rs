@@ -1,5 +1,6 @@
-//! The file `MEMBERS`: the ids of the nodes that the cluster began with. A node that was started with other ids would count votes of another set of
-//! nodes, and could elect itself without the nodes that have its cluster's latest writes.
+//! The file `MEMBERS`: the ids of the nodes that the cluster began with. A node that was started with other
+//! ids would count votes of another set of nodes, and could elect itself without the nodes that have its
+//! cluster's latest writes.
 
 use std::{collections::BTreeSet, path::Path};
 
@@ -9,7 +10,7 @@ use crate::{FolderError, folder};
 
 const MEMBERS: &str = "MEMBERS";
 
-/// Compares the ids with those in the folder. A folder without a list gets this one.
+/// Compares the ids with those in the directory. A directory without a list gets this one.
 pub(crate) fn check(folder: &Path, members: &BTreeSet<NodeId>) -> Result<(), FolderError> {
     let Some(found) = read(folder)? else {
         let text = format!("members {}\n", list(members, " "));
@@ -23,7 +24,7 @@ pub(crate) fn check(folder: &Path, members: &BTreeSet<NodeId>) -> Result<(), Fol
     Ok(())
 }
 
-/// The ids in the folder, or `None` if it has no list yet.
+/// The ids in the directory, or `None` if it has no list yet.
 pub(crate) fn read(folder: &Path) -> Result<Option<BTreeSet<NodeId>>, FolderError> {
     let file = folder.join(MEMBERS);
     let Some(text) = folder::read_text(&file).map_err(FolderError::unwritable(&file))? else {

@@ -1,4 +1,5 @@
-//! Finds and checks the files of the journal when a node starts, writes them again, and opens the last one for appending.
+//! Finds and checks the files of the journal when a node starts, writes them again, and opens the last one
+//! for appending.
 
 use std::{
     fs::{self, File},
@@ -26,7 +27,7 @@ pub struct Recovery {
     pub torn_bytes: u64,
     /// The length of the journal since its checkpoint, in bytes.
     pub journal_bytes: u64,
-    /// How many times the data folder has been opened, this time included.
+    /// How many times the data directory has been opened, this time included.
     pub incarnation: u64,
 }
 
@@ -64,7 +65,8 @@ impl Source {
     }
 }
 
-/// Checks all files, then replaces each journal by a synced copy without a torn tail. The caller may rely on the records only after that.
+/// Checks all files, then replaces each journal by a synced copy without a torn tail. The caller may rely on
+/// the records only after that.
 pub(crate) fn open(folder: &Folder) -> Result<Opened, JournalFolderError> {
     open_with(folder, &|path| Ok(Box::new(File::create(path)?)))
 }
@@ -107,8 +109,8 @@ pub(crate) fn read_only(folder: &Path) -> Result<(Vec<Source>, Option<DroppedTai
     Ok((checkpoint.map(|(source, _)| source).into_iter().chain(journals).collect(), dropped))
 }
 
-/// Checks a directory without `CURRENT`. That file is written before any record, so if there are records without it, it was lost, and
-/// the journal must not be treated as empty.
+/// Checks a directory without `CURRENT`. That file is written before any record, so if there are records
+/// without it, it was lost, and the journal must not be treated as empty.
 fn check_empty(folder: &Path) -> Result<(), JournalFolderError> {
     let io = JournalFolderError::io;
     let first = files::journal_path(folder, 0);
@@ -127,7 +129,7 @@ fn check_empty(folder: &Path) -> Result<(), JournalFolderError> {
     Ok(())
 }
 
-/// Creates the first generation of a new folder.
+/// Creates the first generation of a new directory.
 fn begin(folder: &Path) -> Result<Marker, JournalFolderError> {
     check_empty(folder)?;
     let io = JournalFolderError::io;
@@ -178,7 +180,8 @@ fn read_journals(folder: &Path, marker: &Marker, last: u64) -> Result<Vec<Journa
         let path = files::journal_path(folder, generation);
         let next_path = files::journal_path(folder, generation + 1);
         let next = (generation < last).then(|| read(&next_path)).transpose()?;
-        // A journal is synced before the next one is created, so it has all frames before the next one's first.
+        // A journal is synced before the next one is created, so it has all frames before the next one's
+        // first.
         if let Some(next) = &next {
             let header = Header::decode(next).map_err(JournalFolderError::damaged(&next_path))?;
             synced = header.map(|header| header.first() - 1).or(synced).or(Some(0));
@@ -207,7 +210,8 @@ struct JournalFile {
 }
 
 impl JournalFile {
-    /// `synced` is the last frame that is known to have been synced. If the file does not have it, the file is corrupt.
+    /// `synced` is the last frame that is known to have been synced. If the file does not have it, the file
+    /// is corrupt.
     fn check(
         path: PathBuf,
         file: Bytes,

@@ -15,8 +15,8 @@ const CANNOT_SYNC: &[i32] = if cfg!(windows) {
     &[]
 };
 
-/// Makes the creation, renaming and deletion of the directory's files durable, if its file system can sync directories. Some network and shared file
-/// systems cannot.
+/// Makes the creation, renaming and deletion of the directory's files durable, if its file system can sync
+/// directories. Some network and shared file systems cannot.
 ///
 /// # Errors
 /// If the directory cannot be opened, or the sync fails for another reason.
@@ -50,7 +50,8 @@ fn open_directory(directory: &Path) -> io::Result<File> {
     File::options().write(true).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(directory)
 }
 
-/// Creates a directory and its missing parents, for their owner only. On Windows they inherit the access control list of their parent instead.
+/// Creates a directory and its missing parents, for their owner only. On Windows they inherit the access
+/// control list of their parent instead.
 ///
 /// # Errors
 /// If one of them cannot be created.

@@ -11,7 +11,8 @@ use quorate_wire::Codec;
 
 use crate::{FolderError, Identity, OpenError, Recovery, folder, open, recover};
 
-/// The data directory of a node that has stopped, opened read-only. No file is created, changed or deleted, so this works on a full or read-only disk.
+/// The data directory of a node that has stopped, opened read-only. No file is created, changed or deleted,
+/// so this works on a full or read-only disk.
 ///
 /// The node cannot start until this value is dropped. Other readers can open the directory.
 ///
@@ -34,9 +35,11 @@ pub struct ReadOnlyFolder {
     _lock: Option<File>,
 }
 
-/// The end of a write-ahead log (WAL) that was left out because it is torn or corrupt. The file still contains it.
+/// The end of a write-ahead log (WAL) that was left out because it is torn or corrupt. The file still
+/// contains it.
 ///
-/// A write that was interrupted by a crash was never acknowledged. But corruption of the last synced records looks the same, and those may have been.
+/// A write that was interrupted by a crash was never acknowledged. But corruption of the last synced records
+/// looks the same, and those may have been.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct DroppedTail {
@@ -46,7 +49,8 @@ pub struct DroppedTail {
     pub offset: u64,
     /// The number of bytes from there to the end of the file.
     pub bytes: u64,
-    /// How many intact records these bytes contain. They cannot be applied without the unreadable one before them.
+    /// How many intact records these bytes contain. They cannot be applied without the unreadable one before
+    /// them.
     pub intact_records: u64,
 }
 
@@ -68,7 +72,8 @@ impl ReadOnlyFolder {
     /// Reads the image that the node would recover from, and reports a tail of the WAL that it would drop.
     ///
     /// # Errors
-    /// [`OpenError`], as at a start of the node. Corruption of a record that is known to have been synced is an error, not a dropped tail.
+    /// [`OpenError`], as at a start of the node. Corruption of a record that is known to have been synced is
+    /// an error, not a dropped tail.
     #[allow(clippy::type_complexity, reason = "an alias would hide the pair from the documentation")]
     pub fn read_image<M, C>(&self) -> Result<(M::Image, Option<DroppedTail>), OpenError<M::Error>>
     where

@@ -48,7 +48,8 @@ impl Journal {
 
 /// Replays a write-ahead log into the image that a state machine would be recovered from.
 ///
-/// Like [`Journal::open`], this rewrites the journal and truncates a torn tail. [`ReadOnlyFolder`](crate::ReadOnlyFolder) changes nothing.
+/// Like [`Journal::open`], this rewrites the journal and truncates a torn tail.
+/// [`ReadOnlyFolder`](crate::ReadOnlyFolder) changes nothing.
 ///
 /// # Errors
 /// [`OpenError`]. Its variants say what has changed on disk.

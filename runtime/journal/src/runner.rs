@@ -81,7 +81,7 @@ where
         limits: Limits,
         recover: impl FnOnce(M::Image, u64, Time) -> Result<M, M::Error>,
     ) -> Result<Self, OpenError<M::Error>> {
-        // The folder's id is random, so the seeds of two nodes differ.
+        // The directory's id is random, so the seeds of two nodes differ.
         let id = u64::from_le_bytes(folder.id().to_bytes());
         let seed = Rng::new(id).fork(folder.incarnation()).draw();
         let (inbox, given) = inbox(limits.inputs_max);
@@ -119,7 +119,8 @@ where
         self.inbox.clone()
     }
 
-    /// Submits a command on this thread, for example one that answers an event. It works like [`Inbox::submit`], but never waits.
+    /// Submits a command on this thread, for example one that answers an event. It works like
+    /// [`Inbox::submit`], but never waits.
     pub fn submit(&mut self, tag: Tag, command: M::Command) {
         self.commands.push_back((tag, command));
     }

@@ -72,7 +72,7 @@ impl JournalThread {
         Ok(Self { shared, thread: Some(thread) })
     }
 
-    /// Hands over a batch, and leaves an empty one with a reusable buffer in its place.
+    /// Queues a batch, and leaves an empty one with a reusable buffer in its place.
     pub(crate) fn append(&self, batch: &mut Batch) {
         let mut queue = self.shared.lock();
         self.shared.bytes.fetch_add(batch.length(), Ordering::Relaxed);
@@ -97,7 +97,7 @@ impl JournalThread {
         self.shared.filled.notify_one();
     }
 
-    /// How many bytes were handed over and are not yet written.
+    /// How many bytes are queued and not yet written.
     pub(crate) fn queued_bytes(&self) -> usize {
         self.shared.bytes.load(Ordering::Relaxed)
     }
@@ -118,7 +118,7 @@ impl JournalThread {
         (self.shared.observe)(report);
     }
 
-    /// Tells the thread to end once everything is written.
+    /// Lets the thread exit once everything is written.
     pub(crate) fn close(&self) {
         self.shared.lock().closed = true;
         self.shared.filled.notify_one();

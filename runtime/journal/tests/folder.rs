@@ -1,4 +1,4 @@
-//! Data folders, and those that are refused. The host's tests have more of them.
+//! Data directories, and those that are rejected. The host's tests have more of them.
 
 use std::{collections::BTreeSet, fs};
 

@@ -1,4 +1,4 @@
-//! A single node of Raft on a runner, with disks that are copied, full or damaged.
+//! A single node of Raft on a runner, with disks that are copied, full or corrupt.
 
 use std::{
     collections::BTreeSet,

@@ -1,7 +1,8 @@
 //! A counter whose peers and clients share one port, with a custom transport.
 //!
-//! Peers connect with mutual TLS, which the first byte of a connection reveals. Any other connection is a client, which sends one number per line
-//! and receives the sum. Clients are not authenticated, so it listens only on loopback. `docs/transport.md` shows how to run it.
+//! Peers connect with mutual TLS, which the first byte of a connection reveals. Any other connection is a
+//! client, which sends one number per line and receives the sum. Clients are not authenticated, so it listens
+//! only on loopback. `docs/transport.md` shows how to run it.
 
 use std::{env, error::Error, io, net::SocketAddr, sync::Arc, time::Duration};
 

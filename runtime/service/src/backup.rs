@@ -125,8 +125,9 @@ impl Backup {
     /// Run this on all surviving nodes, and choose by [`last`](Self::last). **The backup can lack
     /// acknowledged writes**, and can include writes whose outcome was unknown.
     ///
-    /// The directory is opened read-only, so its disk may be full or read-only. Store the backup elsewhere. A torn or corrupt end of the write-ahead log (WAL) is
-    /// left out: that is logged as a warning, and reported by [`dropped_tail`](Self::dropped_tail).
+    /// The directory is opened read-only, so its disk may be full or read-only. Store the backup elsewhere. A
+    /// torn or corrupt end of the write-ahead log (WAL) is left out: that is logged as a warning, and
+    /// reported by [`dropped_tail`](Self::dropped_tail).
     ///
     /// # Errors
     /// [`BackupError`]. Corruption before the tail of the WAL is an error that names the file and the byte.
@@ -157,18 +158,20 @@ impl Backup {
         })
     }
 
-    /// The torn or corrupt end of the WAL that [`rescue`](Self::rescue) has left out. [`write_to`](Self::write_to) does not store this.
+    /// The torn or corrupt end of the WAL that [`rescue`](Self::rescue) has left out.
+    /// [`write_to`](Self::write_to) does not store this.
     pub const fn dropped_tail(&self) -> Option<&DroppedTail> {
         self.dropped_tail.as_ref()
     }
 
-    /// The term and the index of the last log entry that a [rescued](Self::rescue) state includes. For [`Node::backup`], the term is the node's current one.
+    /// The term and the index of the last log entry that a [rescued](Self::rescue) state includes. For
+    /// [`Node::backup`], the term is the node's current one.
     ///
     /// Among the rescued nodes of one cluster, the highest pair is the best guess:
     ///
     /// - If two terms are equal, the backup with the higher index includes the whole log of the other.
-    /// - If they differ, **the backup with the lower term can have acknowledged writes that the other lacks** (figure 8 of the Raft paper). Keep both, and
-    ///   compare their states with [`read`](Self::read).
+    /// - If they differ, **the backup with the lower term can have acknowledged writes that the other lacks**
+    ///   (figure 8 of the Raft paper). Keep both, and compare their states with [`read`](Self::read).
     pub const fn last(&self) -> (u64, u64) {
         self.last
     }
@@ -229,7 +232,8 @@ where
     /// or a crash, retry with the same backup and the same node ids. [`BackupError::NotNew`] means that the
     /// node has already run, or that the directory holds something else.
     ///
-    /// Sessions that were open at the time of the backup continue. Later sessions of the original cluster expire.
+    /// Sessions that were open at the time of the backup continue. Later sessions of the original cluster
+    /// expire.
     ///
     /// Give the new cluster a new name if you can. With the same name, a node left over from an earlier
     /// restore of this backup is rejected only by the nodes that it has contacted, and by their peers.

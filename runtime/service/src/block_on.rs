@@ -5,7 +5,8 @@ use std::{
     thread::{self, Thread},
 };
 
-/// Blocks the current thread until a future of a [`Node`](crate::Node) is ready, for callers without an async runtime.
+/// Blocks the current thread until a future of a [`Node`](crate::Node) is ready, for callers without an async
+/// runtime.
 pub fn block_on<F: Future>(future: F) -> F::Output {
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let mut future = pin!(future);

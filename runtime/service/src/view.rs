@@ -50,7 +50,8 @@ pub(crate) struct Show {
 /// Is notified of each change that callers can see.
 struct Shown(Receiver<View>);
 
-/// The view's two readers: one for the node's own handles, which borrow it for a moment only, and one for callers.
+/// The view's two readers: one for the node's own handles, which borrow it for a moment only, and one for
+/// callers.
 pub(crate) fn show(first: View) -> io::Result<(Show, watch::Receiver<View>, watch::Receiver<View>)> {
     let (view, own) = watch::channel(first.clone());
     let (shown_in, shown) = watch::channel(first);

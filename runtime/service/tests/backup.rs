@@ -1,4 +1,4 @@
-//! Copies of the state, and clusters that begin with one.
+//! Backup and restore.
 
 use std::{fs, path::Path};
 
@@ -20,7 +20,7 @@ fn stop(nodes: Vec<Node<Counter>>) {
     }
 }
 
-/// Backs up a cluster whose sum is 12, and goes on.
+/// Backs up a running cluster whose sum is 12.
 fn twelve(folder: &Path) -> Backup {
     let nodes = start(&cluster(folder, 3), None);
     assert_eq!(block_on(nodes[0].write(5)), Ok(5));
@@ -94,7 +94,7 @@ fn an_interrupted_start_from_a_backup_is_not_taken_for_a_new_node() {
     assert_eq!(block_on(nodes[0].read(|counter| counter.0)), Ok(12));
 }
 
-/// Two of three nodes are lost for good.
+/// Two of three nodes are lost permanently.
 #[test]
 fn a_new_cluster_begins_with_what_one_node_has_left() {
     let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());

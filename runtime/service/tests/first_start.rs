@@ -1,4 +1,5 @@
-//! First starts and restores of a persistent state machine that fail and are retried, and backups that must be rejected.
+//! First starts and restores of a persistent state machine that fail and are retried, and backups that must
+//! be rejected.
 
 use std::{
     collections::BTreeMap,
@@ -180,7 +181,8 @@ fn a_truncated_or_corrupt_backup_leaves_the_database_empty() {
     assert_eq!(rows_at_stop(&restore(&backup).unwrap()), [7, 8]);
 }
 
-/// Otherwise the backup has a row that its sessions and its applied index lack, and a retry after the restore applies the command twice.
+/// Otherwise the backup has a row that its sessions and its applied index lack, and a retry after the restore
+/// applies the command twice.
 #[test]
 fn a_database_that_changes_while_its_snapshot_is_taken_gives_no_backup() {
     let (directory, list) = (tempfile::tempdir().unwrap(), List::default());
@@ -193,7 +195,8 @@ fn a_database_that_changes_while_its_snapshot_is_taken_gives_no_backup() {
     assert_eq!(rows_at_stop(&node), [7]);
 }
 
-/// The log of the second attempt does not stand for the data of the first, so a joining node would never get that data.
+/// The log of the second attempt does not stand for the data of the first, so a joining node would never get
+/// that data.
 #[test]
 fn the_database_of_a_failed_first_start_is_rejected_once_another_has_taken_its_place() {
     let directory = tempfile::tempdir().unwrap();

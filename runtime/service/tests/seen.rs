@@ -1,4 +1,4 @@
-//! Clients that go from node to node, and read there without asking the other nodes.
+//! Clients that move between nodes and read locally, with a token.
 
 use quorate_service::{Error, Node, Seen, block_on};
 
@@ -20,7 +20,8 @@ fn a_client_finds_what_it_has_seen_on_every_node() {
         }
     }
 
-    // Alone, a node still answers those who have seen no more than it has. The others would have to ask the leader.
+    // Alone, a node still answers those who have seen no more than it has. The others would have to ask the
+    // leader.
     let (last, others) = nodes.split_first().unwrap();
     for node in others {
         block_on(node.stop()).unwrap();

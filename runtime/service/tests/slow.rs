@@ -13,14 +13,14 @@ use quorate_service::{
 
 use crate::node::cluster;
 
-/// A sum. To add 0 takes until the test lets it go on.
+/// A sum. Adding 0 blocks until the test releases it.
 struct Slow {
     sum: i64,
     begun: Sender<()>,
     may_go_on: Receiver<()>,
 }
 
-/// The test's side of a [`Slow`]. Drop it to let the state go on.
+/// The test's side of a [`Slow`]. Drop it to release the state.
 struct Gate {
     begun: Receiver<()>,
     _go_on: Sender<()>,

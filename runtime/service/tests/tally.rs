@@ -1,4 +1,5 @@
-//! A persistent state machine for tests. Its "database" is shared memory, which outlives a node as a file would.
+//! A persistent state machine for tests. Its "database" is shared memory, which outlives a node as a file
+//! would.
 
 use std::{
     collections::BTreeMap,

@@ -1,7 +1,7 @@
 //! Values that are made from files, and made again when the files change.
 //!
-//! Certificate files are small, so they are looked at again for each connection, and nothing has to watch them. If new ones are broken, the old ones
-//! stay in use.
+//! Certificate files are small, so they are looked at again for each connection, and nothing has to watch
+//! them. If new ones are broken, the old ones stay in use.
 
 use std::{
     panic::{RefUnwindSafe, UnwindSafe},
@@ -11,7 +11,8 @@ use std::{
 
 use crate::{TlsError, files::Content};
 
-/// Makes a value from the contents of the files, which are in the order of their paths. The last two bounds are for callers who catch panics.
+/// Makes a value from the contents of the files, which are in the order of their paths. The last two bounds
+/// are for callers who catch panics.
 type Make<T, const N: usize> =
     Box<dyn Fn(&[Content; N], Turn) -> Result<T, TlsError> + Send + Sync + UnwindSafe + RefUnwindSafe>;
 
@@ -23,7 +24,8 @@ pub(crate) enum Turn {
     Later,
 }
 
-/// A value that is made from `N` files. They are small, and read at each use, so that no change is missed and nothing has to watch them.
+/// A value that is made from `N` files. They are small, and read at each use, so that no change is missed and
+/// nothing has to watch them.
 pub(crate) struct Renewed<T, const N: usize> {
     paths: [PathBuf; N],
     make: Make<T, N>,

@@ -11,7 +11,8 @@ pub const BOM: &[u8] = "\u{feff}".as_bytes();
 #[error("the file begins like UTF-16, but is not valid UTF-16")]
 pub struct NotUtf16;
 
-/// Whether a text that begins like this is UTF-16: it has a BOM, or begins with two ASCII characters of 16 bits.
+/// Whether a text that begins like this is UTF-16: it has a BOM, or begins with two ASCII characters of 16
+/// bits.
 pub fn is_utf16(start: &[u8]) -> bool {
     byte_order(start).is_some()
 }

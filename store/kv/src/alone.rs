@@ -20,7 +20,7 @@ use crate::{
 /// by a snapshot, because its membership could prevent the election of a leader.
 pub(crate) fn begin_if_left(config: &NodeConfig) -> Result<(), RescueError> {
     let own = config.identity.node;
-    // If the folder cannot be read, the host says why when it opens it.
+    // If the directory cannot be read, the host says why when it opens it.
     if config.core.raft.voters.ids() != [own] || !lacks_founders(&config.data).unwrap_or(false) {
         return Ok(());
     }

@@ -2,8 +2,8 @@
 
 /// Whether the whole of `text` matches `pattern`.
 ///
-/// The time is at most proportional to the product of the two lengths, because only the latest star is ever extended. An
-/// earlier one has already matched as little as possible.
+/// The time is at most proportional to the product of the two lengths, because only the latest star is ever
+/// extended. An earlier one has already matched as little as possible.
 pub(crate) fn matches(pattern: &[u8], text: &[u8]) -> bool {
     let (mut rest, mut at) = (pattern, 0);
     let mut star: Option<(&[u8], usize)> = None;
@@ -44,8 +44,8 @@ fn one(pattern: &[u8], byte: u8) -> Option<&[u8]> {
     }
 }
 
-/// Whether a class such as `a-z]` contains `byte`, and the pattern after the class. An unclosed class extends to the end
-/// of the pattern.
+/// Whether a class such as `a-z]` contains `byte`, and the pattern after the class. An unclosed class extends
+/// to the end of the pattern.
 fn class_has(class: &[u8], byte: u8) -> (bool, &[u8]) {
     let (negated, mut rest) = match class {
         [b'^', rest @ ..] => (true, rest),

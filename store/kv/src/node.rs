@@ -32,7 +32,8 @@ pub struct NodeConfig {
     pub identity: Identity,
     /// The data directory; created if missing.
     pub data: PathBuf,
-    /// Address for clients, on loopback unless [`Network`] protects it. With port 0 the system chooses a port.
+    /// Address for clients, on loopback unless [`Network`] protects it. With port 0 the system chooses a
+    /// port.
     pub client: SocketAddr,
     /// The peer addresses of all nodes, including this one, on loopback. Empty if [`Network`] has them.
     pub peers: BTreeMap<NodeId, SocketAddr>,
@@ -128,7 +129,8 @@ pub struct Network {
     pub client_certificate: Option<CertificateFiles>,
     /// The password that clients must send.
     pub client_password: Option<Password>,
-    /// Whether [`NodeConfig::metrics`] may be beyond loopback. Its pages have neither TLS nor a password, and show no keys or values.
+    /// Whether [`NodeConfig::metrics`] may be beyond loopback. Its pages have neither TLS nor a password, and
+    /// show no keys or values.
     pub public_metrics: bool,
 }
 
@@ -262,7 +264,7 @@ impl Node {
 
         let members = config.core.raft.voters.clone();
         alone::begin_if_left(&config)?;
-        // If the folder cannot be read, the host says why when it opens it.
+        // If the directory cannot be read, the host says why when it opens it.
         if let Ok(Some(founders)) = Folder::founders(&config.data) {
             config.core.raft.voters = Voters::majority(founders)?;
         }
@@ -398,7 +400,8 @@ impl Node {
     }
 }
 
-/// Async functions are compiled where they are awaited. The box has the host and the server compiled once, in this crate.
+/// Async functions are compiled where they are awaited. The box has the host and the server compiled once, in
+/// this crate.
 fn start_boxed(
     config: NodeConfig,
     network: Network,

@@ -66,7 +66,8 @@ mod windows {
         path::{Path, PathBuf},
     };
 
-    /// Does not reveal hard links. That is safe for a dump, which replaces the link and leaves the file as it is.
+    /// Does not reveal hard links. That is safe for a dump, which replaces the link and leaves the file as it
+    /// is.
     pub(crate) fn file_id(path: &Path) -> io::Result<PathBuf> {
         fs::canonicalize(path)
     }

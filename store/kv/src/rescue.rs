@@ -25,8 +25,9 @@ pub struct Rescued {
     pub summary: Summary,
     /// The term of the last entry in the node's log.
     ///
-    /// Of two nodes with the same term, the one with more [`entries`](Self::entries) has the whole log of the other. If the terms differ, the higher one is
-    /// the better guess, but the other node can have acknowledged writes that it lacks (figure 8 of the Raft paper). Keep the dumps of both.
+    /// Of two nodes with the same term, the one with more [`entries`](Self::entries) has the whole log of the
+    /// other. If the terms differ, the higher one is the better guess, but the other node can have
+    /// acknowledged writes that it lacks (figure 8 of the Raft paper). Keep the dumps of both.
     pub term: u64,
     /// The index of the last entry in the node's log.
     pub entries: u64,
@@ -49,7 +50,7 @@ pub enum RescueError {
     /// The data directory cannot be used, for example because its node is running.
     #[error(transparent)]
     Folder(#[from] FolderError),
-    /// The folder is empty, or does not exist.
+    /// The directory is empty, or does not exist.
     #[error("this is not the data directory of a node")]
     NoNode,
     /// The log cannot be read.

@@ -231,7 +231,8 @@ impl Server {
 impl Shared {
     /// Begins TLS if clients need it. Returns `None` if that fails, or the server stops.
     async fn secure(&self, socket: TcpStream, mut stop: watch::Receiver<bool>) -> Option<Stream> {
-        // Replies are sent in batches already, so Nagle's algorithm would only delay them. Both settings are only for speed.
+        // Replies are sent in batches already, so Nagle's algorithm would only delay them. Both settings are
+        // only for speed.
         let _ = socket.set_nodelay(true);
         let _ = SockRef::from(&socket).set_tcp_keepalive(&TcpKeepalive::new().with_time(SILENCE_MAX));
         let Some(tls) = &self.tls else { return Some(Stream::Plain(socket)) };
@@ -247,8 +248,8 @@ impl Shared {
         }
     }
 
-    /// Submits a group of commands. Returns the error line if it could not be executed. Reads can be answered by this node alone, if its state
-    /// includes what was seen.
+    /// Submits a group of commands. Returns the error line if it could not be executed. Reads can be answered
+    /// by this node alone, if its state includes what was seen.
     async fn ask(&self, group: Group, reads_here: Option<Seen>) -> Result<Vec<Reply>, Cow<'static, str>> {
         let may_have_happened = matches!(group, Group::Writes(_));
         let command = group.into_command(wall::stamp_ms(self.handle.settled_wall_clock().await));

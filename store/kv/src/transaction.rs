@@ -18,7 +18,8 @@ pub struct Transaction {
 
 /// A step of a [`Transaction`].
 ///
-/// The order of the variants is the format of the log, so new ones must come last. The same is true of [`Query`].
+/// The order of the variants is the format of the log, so new ones must come last. The same is true of
+/// [`Query`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Step {

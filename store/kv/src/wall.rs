@@ -1,4 +1,5 @@
-//! Wall clocks. Clients see the clock of the system. Commands carry that of the host, which tolerates one wrong clock.
+//! Wall clocks. Clients see the clock of the system. Commands carry that of the host, which tolerates one
+//! wrong clock.
 
 use core::time::Duration;
 

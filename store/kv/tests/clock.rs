@@ -1,4 +1,4 @@
-//! Clocks that were wrong once: keys still end when their clients expect it.
+//! Clocks that were wrong once: keys still expire when their clients expect it.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use core::time::Duration;
@@ -109,7 +109,7 @@ fn transactions_follow_the_same_clock() {
     town.wall_ms += DAY_MS;
     town.write(1, Operation::Tick);
     town.wall_ms -= DAY_MS;
-    // Whichever leads: it hears the time now and then.
+    // Whichever node leads, it gets the time now and then.
     for node in [1, 2, 3] {
         town.ask(node, Command::Clock { at_ms: town.wall_ms });
     }

@@ -43,7 +43,7 @@ fn limit(config: &mut NodeConfig) {
     config.metrics = Some(any_port());
 }
 
-/// Sets a key to 50,000 bytes, and returns the reply. A command after it in the same pipeline needs no room.
+/// Sets a key to 50,000 bytes, and returns the reply. A command after it in the same pipeline needs no space.
 async fn set(client: &mut TcpStream, key: usize) -> String {
     let (value, mut reply, mut removed) = ("x".repeat(50_000), String::new(), String::new());
     client.write_all(format!("SET k{key} {value}\r\nDEL none\r\n").as_bytes()).await.unwrap();

@@ -1,4 +1,4 @@
-//! Checks the laws of all machines on a complete node of the store.
+//! Checks the properties that every state machine must have, on a complete node of the store.
 #![allow(
     clippy::unwrap_used,
     clippy::wildcard_enum_match_arm,

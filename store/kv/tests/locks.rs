@@ -138,7 +138,7 @@ pub(crate) async fn the_release_script_of_the_manual_is_accepted_in_any_layout()
         talk(&mut client, &[(&eval, NO_SCRIPTS)]).await;
     }
 
-    // Libraries try the hash first, then load the script, and may go on with another connection.
+    // Libraries try the hash first, then load the script, and may continue on another connection.
     let (load, hash) =
         (format!("SCRIPT LOAD {}", quoted(&format!(" {line}"))), "92f14be1e07f7cd33cd0f430d3d0b5e1b80076b6");
     let (by_hash, loaded) = (format!("EVALSHA {hash} 1 lock me"), format!("$40 {hash}"));
@@ -147,7 +147,8 @@ pub(crate) async fn the_release_script_of_the_manual_is_accepted_in_any_layout()
     node.stop().await.unwrap();
 }
 
-/// Starts nodes 1 and 2 of three, and takes a lock. A directory without a cluster id is one that the first releases have created.
+/// Starts nodes 1 and 2 of three, and acquires a lock. A directory without a cluster id is one that an older
+/// release has created.
 async fn two_of_three(folder: &std::path::Path, upgraded: &[usize]) -> (Vec<Node>, TcpStream) {
     let mut nodes = Vec::new();
     for (nth, config) in configs(folder).into_iter().take(2).enumerate() {

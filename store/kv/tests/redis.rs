@@ -44,7 +44,7 @@ fn without_time(line: &str, reply: String) -> String {
     if line.starts_with("TTL") && !reply.starts_with(":-") { "some time".to_owned() } else { reply }
 }
 
-/// A server on a socket in a folder of its own. It ends with the test.
+/// A server on a socket in a directory of its own. It ends with the test.
 struct Redis {
     process: Child,
     folder: tempfile::TempDir,

@@ -37,7 +37,8 @@ pub(crate) async fn start(change: impl FnOnce(&mut NodeConfig)) -> (Node, tempfi
     (Node::start(config).await.unwrap(), folder)
 }
 
-/// Sends all bytes, and expects exactly this reply. Fails at the first difference, without waiting for the rest.
+/// Sends all bytes, and expects exactly this reply. Fails at the first difference, without waiting for the
+/// rest.
 pub(crate) async fn expect(stream: &mut TcpStream, sent: &[u8], heard: &[u8]) {
     stream.write_all(sent).await.unwrap();
     let (mut buffer, mut length) = (vec![0; heard.len()], 0);
@@ -380,7 +381,7 @@ async fn dumps_at_once_hold_every_write_before_them() {
 async fn unfinished_commands_take_bounded_memory() {
     let (node, _folder) = start(|config| config.clients.command_bytes_max = 100_000).await;
     let unfinished = [b"*2\r\n$4\r\nECHO\r\n$99000\r\n", vec![b'x'; 98_999].as_slice()].concat();
-    // The node has room for 256 of the longest commands.
+    // The node's budget is 256 commands of the maximum size.
     let mut clients = tokio::task::JoinSet::new();
     for _ in 0..300 {
         let mut client = connect(&node).await;

@@ -1,4 +1,4 @@
-//! Compares the store with a simple model, and checks its own laws.
+//! Compares the store with a simple model, and checks its properties.
 
 #![allow(
     clippy::unwrap_used,

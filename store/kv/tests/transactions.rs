@@ -63,7 +63,7 @@ async fn a_transaction_fits_into_a_log_entry_or_is_refused() {
     let heard = b"+OK\r\n+QUEUED\r\n-ERR the transaction does not fit into one log entry\r\n\
         -EXECABORT Transaction discarded because of previous errors.\r\n$4\r\n3000\r\n";
     expect(&mut client, sent.as_bytes(), heard).await;
-    // Each key that is read takes more room in the log than in the command.
+    // Each key that is read takes more space in the log than in the command.
     let keys = "*60001\r\n$4\r\nMGET\r\n".to_owned() + &"$1\r\na\r\n".repeat(60_000);
     let sent = format!("MULTI\r\nINCR a\r\n{keys}EXEC\r\nGET a\r\n");
     let heard = b"+OK\r\n+QUEUED\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: it does not fit into one log entry\r\n\

@@ -171,7 +171,7 @@ async fn watched_keys_fit_into_a_log_entry_or_are_refused() {
     node.stop().await.unwrap();
 }
 
-/// Nodes of the first release would skip such a transaction, and have another state from then on.
+/// Nodes that predate transactions would skip this one, and their state would diverge.
 #[tokio::test]
 pub(crate) async fn a_node_that_may_be_older_keeps_such_transactions_out_of_the_log() {
     let folder = tempfile::tempdir().unwrap();

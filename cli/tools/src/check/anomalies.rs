@@ -105,7 +105,8 @@ pub(super) fn lists(
     Ok(Judged { page, ..judged(&report, level) })
 }
 
-/// Checks registers. Their reads show little of the order of versions, but up to causal consistency the check is exact.
+/// Checks registers. Their reads show little of the order of versions, but up to causal consistency the check
+/// is exact.
 pub(super) fn registers<K, V>(
     history: &History<RegisterOp<K, V>>,
     known: &Known,
@@ -118,7 +119,8 @@ where
     let report = check_rw_register(history, known.options())?;
     let mut judged = judged(&report, Some(Model::StrictSerializable));
     judged.page = drawn.filter(|_| !report.findings.is_empty()).map(|drawn| drawn.page(&report, history));
-    // A cycle of the causal order has at most one rw edge and may use sessions, whatever the order of the writes.
+    // A cycle of the causal order has at most one rw edge and may use sessions, whatever the order of the
+    // writes.
     let causal = Model::StrongSessionConsistentView;
     if report.violated().has(causal) {
         return Ok(judged);

@@ -88,7 +88,8 @@ where
     }
 }
 
-/// Checks all levels, weaker ones first. Skips levels that are stronger than a violated one, because they are violated.
+/// Checks all levels, weaker ones first. Skips levels that are stronger than a violated one, because they are
+/// violated.
 pub(super) fn all<K, V>(history: &History<RegisterOp<K, V>>, steps: u64) -> Result<Vec<Found>, Problem>
 where
     K: Clone + Eq + Hash + fmt::Display,

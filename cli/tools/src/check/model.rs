@@ -43,7 +43,8 @@ pub enum ModelName {
     Log,
 }
 
-/// The values of `--model`: an object, which must be linearizable, a weaker model of registers, or transactions.
+/// The values of `--model`: an object, which must be linearizable, a weaker model of registers, or
+/// transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Model {
     Object(ModelName),
@@ -150,8 +151,8 @@ pub(super) fn judge(
     let pending = operations.iter().filter(|op| op.returned().is_none()).count();
     let leaves_out = |found: &Counterexample<_, _>| found.configurations.is_empty() || pending > 0;
     if matches!(&verdict, Judged::Violation(found) if leaves_out(found)) {
-        // The shortcuts of the search leave out parts that the explanation needs, so search again without them. Use few
-        // steps, because the verdict is known.
+        // The shortcuts of the search leave out parts that the explanation needs, so search again without
+        // them. Use few steps, because the verdict is known.
         let mut options = Options::default();
         options.shortcuts = false;
         options.reductions = options.reductions.without(Reduction::UnseenPending);

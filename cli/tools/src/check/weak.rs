@@ -120,7 +120,8 @@ impl Registered<'_> {
             WeakModel::Causal => causal(CausalModel::Causal),
             WeakModel::Pram => causal(CausalModel::Pram),
             WeakModel::Sessions => self.causal(|history| {
-                // This checks all four guarantees at once and is faster. Find out which are broken only if it fails.
+                // This checks all four guarantees at once and is faster. Find out which are broken only if it
+                // fails.
                 history.check_causal(CausalModel::CausalMemory).err()?;
                 let (broken, bad) = history.broken_guarantees()?;
                 let names: Vec<_> = broken.iter().map(Guarantee::name).collect();

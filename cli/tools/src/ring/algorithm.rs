@@ -223,8 +223,8 @@ impl Settings {
         })
     }
 
-    /// Builds the table before the change, and changes a copy. Algorithms that number their nodes by the list build
-    /// the new table from scratch.
+    /// Builds the table before the change, and changes a copy. Algorithms that number their nodes by the list
+    /// build the new table from scratch.
     pub(super) fn change(
         &self,
         algorithm: Algorithm,
@@ -282,7 +282,8 @@ fn all(nodes: &[Node]) -> Result<Nodes, Problem> {
     Nodes::of(nodes.iter().cloned()).map_err(Problem::new)
 }
 
-/// Removes nodes that are not in the list, sorted by name, and adds new ones in the order of the list, with its weights.
+/// Removes nodes that are not in the list, sorted by name, and adds new ones in the order of the list, with
+/// its weights.
 fn changed<T: Elastic + Clone>(table: &T, after: &[Node]) -> Result<T, Problem> {
     let mut table = table.clone();
     for gone in gone(&table, after) {

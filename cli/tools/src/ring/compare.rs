@@ -72,7 +72,8 @@ struct Row {
 #[serde(untagged)]
 enum Outcome {
     Measured {
-        /// Parts of the keys: those that moved, and those that moved needlessly between two nodes that did not change.
+        /// Parts of the keys: those that moved, and those that moved needlessly between two nodes that did
+        /// not change.
         moved: f64,
         needless: f64,
         balance: Balance,

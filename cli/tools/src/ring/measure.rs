@@ -104,7 +104,8 @@ pub(super) fn minimum(before: &[Node], after: &[Node]) -> f64 {
     after.iter().map(|(name, part)| (part - before.get(name).copied().unwrap_or(0.0)).max(0.0)).sum()
 }
 
-/// The time in nanoseconds from the bytes of a key to its node, one lookup after the other. The best of several rounds.
+/// The time in nanoseconds from the bytes of a key to its node, one lookup after the other. The best of
+/// several rounds.
 pub(super) fn lookup(place: &dyn Place, keys: &[String]) -> f64 {
     const ROUNDS: u32 = 5;
     let round = || {

@@ -8,7 +8,8 @@ use super::measure::Share;
 
 const STYLE: &str = concat!("\n", include_str!("picture.css"));
 
-/// The height of a row and of the title; the widths of names, of the longest bar, and of the numbers after it.
+/// The height of a row and of the title; the widths of names, of the longest bar, and of the numbers after
+/// it.
 const ROW: usize = 22;
 const HEAD: usize = 64;
 const NAMES: usize = 200;

@@ -39,7 +39,8 @@ impl Address {
     }
 }
 
-/// A socket at `[::]` also accepts connections over IPv4, unless the system has no IPv6 or keeps the two apart.
+/// A socket at `[::]` also accepts connections over IPv4, unless the system has no IPv6 or keeps the two
+/// apart.
 fn everywhere() -> IpAddr {
     let both =
         UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).and_then(|socket| SockRef::from(&socket).only_v6());

@@ -21,19 +21,19 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 
 /// A reliable, ordered, bidirectional byte stream to another node, which the application has authenticated.
 ///
-/// It can be a TLS connection, an upgraded HTTP request, or a QUIC stream (see [`tokio::io::join`]). The node polls it on its own
-/// thread, so the runtime that drives its socket must keep running.
+/// It can be a TLS connection, an upgraded HTTP request, or a QUIC stream (see [`tokio::io::join`]). The node
+/// polls it on its own thread, so the runtime that drives its socket must keep running.
 pub struct Connection {
     pub(crate) peer: NodeId,
     pub(crate) stream: Box<dyn ByteStream>,
 }
 
 impl Connection {
-    /// Declares that the other end of `stream` has proved to be node `peer` of this cluster, and that no third party can read or change
-    /// its bytes.
+    /// Declares that the other end of `stream` has proved to be node `peer` of this cluster, and that no
+    /// third party can read or change its bytes.
     ///
-    /// **Nothing else checks that, and a peer can read and change all data.** The node only rejects the connection if the other end
-    /// introduces itself as another node, or is not a member.
+    /// **Nothing else checks that, and a peer can read and change all data.** The node only rejects the
+    /// connection if the other end introduces itself as another node, or is not a member.
     pub fn authenticated_as(peer: u64, stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Self {
         Self { peer: NodeId(peer), stream: Box::new(stream) }
     }
@@ -43,21 +43,22 @@ type Dialed = Pin<Box<dyn Future<Output = io::Result<Connection>> + Send>>;
 
 /// Makes a node's outgoing connections over a custom transport.
 ///
-/// A node with a dialer binds no socket, and the application passes the incoming connections to it. Two nodes have two connections,
-/// one dialed by each.
+/// A node with a dialer binds no socket, and the application passes the incoming connections to it. Two nodes
+/// have two connections, one dialed by each.
 #[doc(alias = "transport", alias = "network", alias = "connector")]
 #[derive(Clone)]
 pub struct Dialer(Arc<dyn Fn(u64, Address) -> Dialed + Send + Sync>);
 
 impl Dialer {
-    /// `dial` connects to the node with this id and address, and authenticates it. It is retried with backoff after an error or a panic,
-    /// and whenever the connection is lost.
+    /// `dial` connects to the node with this id and address, and authenticates it. It is retried with backoff
+    /// after an error or a panic, and whenever the connection is lost.
     ///
     /// It runs on the node's tokio runtime, so it must not block. Its future is dropped after
     /// [`Limits::handshake_max`](crate::Limits::handshake_max).
     ///
-    /// If nothing arrives from a peer for five seconds, both connections with it are closed. If only the outgoing one stops delivering,
-    /// the transport must fail it, for example with `TCP_USER_TIMEOUT` or QUIC's idle timeout. With TCP, also set `TCP_NODELAY`.
+    /// If nothing arrives from a peer for five seconds, both connections with it are closed. If only the
+    /// outgoing one stops delivering, the transport must fail it, for example with `TCP_USER_TIMEOUT` or
+    /// QUIC's idle timeout. With TCP, also set `TCP_NODELAY`.
     pub fn new<F>(dial: impl Fn(u64, Address) -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = io::Result<Connection>> + Send + 'static,
@@ -81,7 +82,8 @@ impl Dialer {
     }
 }
 
-// Configurations that contain a dialer are released with these traits. It has no state of its own that a panic could corrupt.
+// Configurations that contain a dialer are released with these traits. It has no state of its own that a
+// panic could corrupt.
 impl UnwindSafe for Dialer {}
 impl RefUnwindSafe for Dialer {}
 
@@ -89,10 +91,12 @@ impl RefUnwindSafe for Dialer {}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum AcceptError {
-    /// The node has no [`Dialer`]. It accepts connections only on its own socket, where it authenticates them itself.
+    /// The node has no [`Dialer`]. It accepts connections only on its own socket, where it authenticates them
+    /// itself.
     #[error("this node has no dialer, so it accepts connections only on its own socket")]
     NoDialer,
-    /// [`Limits::connections_max`](crate::Limits::connections_max) connections are already waiting for the node.
+    /// [`Limits::connections_max`](crate::Limits::connections_max) connections are already waiting for the
+    /// node.
     #[error("too many connections are waiting for this node")]
     Busy,
     /// The node has stopped.

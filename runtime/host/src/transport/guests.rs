@@ -11,7 +11,8 @@ use tokio::sync::watch;
 
 use super::handshake::{Introduction, Refusal};
 
-/// The peers whose connections are accepted, each with its newest one. The event loop changes them while connections are accepted.
+/// The peers whose connections are accepted, each with its newest one. The event loop changes them while
+/// connections are accepted.
 #[derive(Debug, Default)]
 pub(crate) struct Guests(Mutex<List>);
 
@@ -78,7 +79,8 @@ impl Guests {
         Ok(newest.connection.subscribe())
     }
 
-    /// The newest connection is not from this peer, but from a node with the same id in another cluster. Its incarnation must not keep the peer out.
+    /// The newest connection is not from this peer, but from a node with the same id in another cluster. Its
+    /// incarnation must not keep the peer out.
     pub(crate) fn forget_incarnation(&self, peer: NodeId) {
         if let Some(newest) = self.lock().invited.get_mut(&peer) {
             newest.incarnation = 0;

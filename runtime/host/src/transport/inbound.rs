@@ -13,7 +13,8 @@ use tokio::{
 
 use super::{ByteStream, Connection, Listener, gate::SILENCE_MAX};
 
-/// The source of incoming connections. `L` is the listening socket, before and after it is registered with the runtime.
+/// The source of incoming connections. `L` is the listening socket, before and after it is registered with
+/// the runtime.
 pub(crate) enum Acceptor<L = Listener> {
     Socket(L),
     Application(mpsc::Receiver<Connection>),
@@ -59,8 +60,8 @@ impl Inbound {
         }
     }
 
-    /// Reads more bytes. Fails if the peer is unreachable: TCP detects that on the host's own sockets. On other streams, the
-    /// notices that a peer sends each second stop arriving.
+    /// Reads more bytes. Fails if the peer is unreachable: TCP detects that on the host's own sockets. On
+    /// other streams, the notices that a peer sends each second stop arriving.
     pub(crate) async fn read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
         match self {
             Self::Socket(stream, _) => stream.read_buf(buffer).await,

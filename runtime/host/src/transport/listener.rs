@@ -5,7 +5,8 @@ use std::{
 
 use socket2::SockRef;
 
-/// The most connections that wait to be accepted. The system may have a lower limit, as Linux has in `/proc/sys/net/core/somaxconn`.
+/// The most connections that wait to be accepted. The system may have a lower limit, as Linux has in
+/// `/proc/sys/net/core/somaxconn`.
 const QUEUE_MAX: i32 = 65_535;
 
 /// An error from parsing or binding an address.

@@ -19,8 +19,8 @@ pub(crate) enum Queued {
     NotEncoded,
 }
 
-/// A bounded queue that is emptied as a whole. The event loop fills one buffer while the connection writes another, and then they are
-/// swapped.
+/// A bounded queue that is emptied as a whole. The event loop fills one buffer while the connection writes
+/// another, and then they are swapped.
 #[derive(Debug)]
 pub(crate) struct SendQueue {
     waiting: Mutex<Waiting>,

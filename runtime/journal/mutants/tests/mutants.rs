@@ -1,4 +1,5 @@
-//! Every mutant of `mutants.toml` is caught. One of the named tests needs `/dev/full`, and exists only on Linux.
+//! Every mutant of `mutants.toml` is caught. One of the named tests needs `/dev/full`, and exists only on
+//! Linux.
 #![cfg(target_os = "linux")]
 #![allow(
     dead_code,

@@ -1,5 +1,5 @@
-//! Restarts on a disk that fails as Linux reports it: a failed sync is an error once, and the next one succeeds although the bytes are
-//! only in memory.
+//! Restarts on a disk that fails as Linux reports it: a failed sync is an error once, and the next one
+//! succeeds although the bytes are only in memory.
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +16,7 @@ use quorate_wire::journal::Writer;
 use super::{Opened, Source, open_with};
 use crate::{Folder, Identity, JournalFolderError, disk::Disk};
 
-/// What is on disk. The files in the folder show what is in memory.
+/// What is on disk. The files in the directory show what is in memory.
 #[derive(Default)]
 struct Platter {
     /// The contents of files by their inodes, since files are renamed.

@@ -1,5 +1,5 @@
-//! Runs the example in three processes and kills them with SIGKILL, one after another, while lines are being added. No line that a node has printed
-//! is lost, and all nodes print the same.
+//! Runs the example in three processes and kills them with SIGKILL, one after another, while lines are being
+//! added. No line that a node has printed is lost, and all nodes print the same.
 //!
 //! The processes run this same program, so it has its own `main`.
 #![allow(

@@ -14,7 +14,8 @@ use quorate_machine::NodeId;
 
 use crate::udp;
 
-/// The first argument of a process that is to run a node. The others are its id and the addresses of all nodes.
+/// The first argument of a process that is to run a node. The others are its id and the addresses of all
+/// nodes.
 const NODE: &str = "run-a-node";
 
 /// Runs a node if the arguments say so, until the process is killed. Otherwise returns `false`.

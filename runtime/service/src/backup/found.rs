@@ -1,4 +1,4 @@
-//! Fills the data folder of a new node, as if the cluster had begun with a snapshot.
+//! Fills the data directory of a new node, as if the cluster had been bootstrapped with a snapshot.
 
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
@@ -15,7 +15,7 @@ use crate::Config;
 /// Where the log of a new cluster begins: after a first entry that the backup stands for.
 const FIRST: LogId = LogId { term: Term(1), index: Index(1) };
 
-/// Refuses a data folder that has only a part of a backup.
+/// Rejects a data directory with an incomplete restore.
 pub(crate) fn check_complete(data: &Path) -> Result<(), BackupError> {
     if restore::is_interrupted(data) {
         return Err(BackupError::Interrupted { path: data.to_owned() });
@@ -45,8 +45,8 @@ impl Backup {
         Ok(restore::finish(&folder)?)
     }
 
-    /// Whether an earlier attempt has written this backup for this node, and nothing has followed it in the log. The node then starts from these files. They are
-    /// not written anew, because it may have voted.
+    /// Whether an earlier attempt has written this backup for this node, and nothing has followed it in the
+    /// log. The node then starts from these files. They are not written anew, because it may have voted.
     fn is_in(&self, config: &Config, founders: &BTreeSet<NodeId>) -> bool {
         let Ok(Some(folder)) = ReadOnlyFolder::open(&config.data) else { return false };
         let Ok((disk, _)) = folder.read_image::<Raft, Postcard>() else { return false };

@@ -1,4 +1,5 @@
-//! The backup of a database: [`MAGIC`], a frame that describes it, a numbered frame for each chunk of the snapshot, and one without a chunk.
+//! The backup of a database: [`MAGIC`], a frame that describes it, a numbered frame for each chunk of the
+//! snapshot, and one without a chunk.
 
 use std::{
     any::type_name,
@@ -21,7 +22,8 @@ use quorate_wire::{Codec as _, Postcard, frame};
 
 use crate::{BackupError, backup};
 
-/// As long as that of a [`Backup`](crate::Backup). Later versions that this one cannot read have another number.
+/// As long as that of a [`Backup`](crate::Backup). Later versions that this one cannot read have another
+/// number.
 pub(crate) const MAGIC: &[u8] = b"quorate stream 1\n";
 const CHUNK_BYTES: usize = 256 << 10;
 const FRAME_BYTES_MAX: u32 = 1 << 20;
@@ -32,18 +34,20 @@ type Head = (String, u64, u64);
 /// A snapshot of a persistent state machine that can be streamed to a backup file without being loaded into
 /// memory.
 ///
-/// [`Node::stream_backup`](crate::Node::stream_backup) takes it, and [`Node::start_persistent_from`](crate::Node::start_persistent_from) restores it.
+/// [`Node::stream_backup`](crate::Node::stream_backup) takes it, and
+/// [`Node::start_persistent_from`](crate::Node::start_persistent_from) restores it.
 pub struct BackupStream<S: PersistentStateMachine>(Export<S>);
 
 impl<S: PersistentStateMachine> BackupStream<S> {
     /// Takes a snapshot of a stopped node's database, for disaster recovery after a majority is lost
     /// permanently.
     ///
-    /// Do this with the database that has the highest [`applied_index`](Self::applied_index). **It lacks acknowledged writes that its node had not
-    /// applied yet.**
+    /// Do this with the database that has the highest [`applied_index`](Self::applied_index). **It lacks
+    /// acknowledged writes that its node had not applied yet.**
     ///
     /// # Errors
-    /// [`BackupError::Database`], including if no node has used the database, or a running node writes to it during this call.
+    /// [`BackupError::Database`], including if no node has used the database, or a running node writes to it
+    /// during this call.
     pub fn of_database(state: &S) -> Result<Self, BackupError> {
         Export::new(state).map(Self).map_err(BackupError::Database)
     }
@@ -58,7 +62,8 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// not be restored fails the backup.
     ///
     /// # Errors
-    /// [`BackupError::Output`] or [`BackupError::Database`]. What was written is then incomplete, and a restore rejects it.
+    /// [`BackupError::Output`] or [`BackupError::Database`]. What was written is then incomplete, and a
+    /// restore rejects it.
     pub fn write_to(mut self, mut to: impl Write) -> Result<(), BackupError> {
         let head: Head = (self.0.cluster.clone(), self.applied_index(), RandomState::new().hash_one(0));
         let mut bytes = MAGIC.to_vec();

@@ -1,5 +1,6 @@
-//! Ties a data directory to its database. The file `DATABASE` has a random number, which the database's metadata repeats, and the state of the first
-//! start. That start writes, in this order: the file, the database, the log, and the file again. Each step can be repeated after a crash.
+//! Ties a data directory to its database. The file `DATABASE` has a random number, which the database's
+//! metadata repeats, and the state of the first start. That start writes, in this order: the file, the
+//! database, the log, and the file again. Each step can be repeated after a crash.
 
 use std::{
     collections::BTreeSet,
@@ -115,8 +116,8 @@ impl<'a> FirstStart<'a> {
         Owner::new(&self.config.cluster, NodeId(self.config.id), self.wal)
     }
 
-    /// Checks the database, and keeps the number of an earlier attempt only if this database has it. Otherwise that attempt may have given it to
-    /// another database, and both would match this directory.
+    /// Checks the database, and keeps the number of an earlier attempt only if this database has it.
+    /// Otherwise that attempt may have given it to another database, and both would match this directory.
     fn claim(self, check: impl Fn(&Owner) -> Result<(), DatabaseError>) -> Result<Self, DatabaseError> {
         let renewed = Self { wal: RandomState::new().hash_one(0), ..self };
         match check(&renewed.owner()) {

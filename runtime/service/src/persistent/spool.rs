@@ -15,7 +15,8 @@ const SEGMENT_BYTES: u64 = 32 << 20;
 
 pub(super) struct FileSpool {
     directory: PathBuf,
-    /// How much disk space must stay free for the WAL. Otherwise one follower that lags could fill the disk of one leader after the other.
+    /// How much disk space must stay free for the WAL. Otherwise one follower that lags could fill the disk
+    /// of one leader after the other.
     reserve: u64,
     segments: VecDeque<Segment>,
 }

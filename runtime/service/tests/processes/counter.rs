@@ -1,4 +1,5 @@
-//! Three processes, clients that add numbers on all of them, and leaders that are killed: no acknowledged addition is lost, and none is applied twice.
+//! Three processes, clients that add numbers on all of them, and leaders that are killed: no acknowledged
+//! addition is lost, and none is applied twice.
 
 mod client;
 mod cluster;
@@ -24,7 +25,7 @@ const CLIENTS: u64 = 9;
 
 /// Clients add numbers while leaders are killed and restarted, one after the other.
 pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
-    // So many additions end before a leader is killed, and again before it is restarted.
+    // This many additions complete before a leader is killed, and again before it is restarted.
     let (kills, additions) = if is_full() { (4, 300) } else { (2, 60) };
     let mut cluster = Cluster::start();
     let (ended_in, ended) = mpsc::channel();
@@ -47,13 +48,14 @@ pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
     judge(kind, &outcomes, final_sum(&cluster));
 }
 
-/// Waits until so many more additions have ended.
+/// Waits until this many more additions have completed.
 fn wait_for_additions(ended: &Receiver<()>, count: usize) {
     while ended.try_recv().is_ok() {}
     (0..count).for_each(|_| ended.recv().expect("the clients go on"));
 }
 
-/// The sum that all nodes read. An addition with an unknown outcome may still be applied between two reads, so this can take a few rounds.
+/// The sum that all nodes read. An addition with an unknown outcome may still be applied between two reads,
+/// so this can take a few rounds.
 fn final_sum(cluster: &Cluster) -> i64 {
     let read = |node| Client::new(cluster.folder(), node).insist("sum");
     let agreed = (0..100).find_map(|_| {
@@ -77,7 +79,7 @@ fn judge(kind: Kind, outcomes: &[Outcomes], sum: i64) {
         replies.len(),
         sum - acknowledged,
     );
-    // Each addition has moved the sum from one value to another. No two have covered the same part of the way.
+    // Each addition moved the sum from one value to another. No two of these intervals overlap.
     replies.sort_unstable();
     for pair in replies.windows(2) {
         assert!(pair[0].1 <= pair[1].0, "two replies contradict each other: {pair:?}");

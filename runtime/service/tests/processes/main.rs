@@ -54,7 +54,8 @@ fn test(name: &str, scenario: fn()) -> Trial {
     })
 }
 
-/// Makes this process exit when its standard input closes. The test holds the other end, so no node outlives it.
+/// Makes this process exit when its standard input closes. The test holds the other end, so no node outlives
+/// it.
 fn exit_with_the_test() {
     thread::spawn(|| {
         let _ = io::stdin().read_to_end(&mut Vec::new());

@@ -1,5 +1,5 @@
-//! Three processes of the example `seats`, and clients that book and free seats while nodes are killed: nothing that was acknowledged is lost, and a
-//! retried request acts once.
+//! Three processes of the example `seats`, and clients that book and free seats while nodes are killed:
+//! nothing that was acknowledged is lost, and a retried request acts once.
 
 mod client;
 mod process;
@@ -58,7 +58,8 @@ pub(crate) fn bookings_survive_killed_nodes() {
 
 /// Changes the client's seats until the receiver is gone. Returns those that are booked then.
 ///
-/// Nobody else touches them, so every change succeeds: a request that was carried out twice would be answered with a conflict.
+/// No other client touches them, so every change succeeds: a request that was executed twice would get a
+/// conflict.
 fn book_and_free(mut client: Client, nth: usize, changed: &mpsc::Sender<()>) -> BTreeMap<usize, String> {
     let seats = 1 + nth * 50..51 + nth * 50;
     let mut booked = BTreeMap::new();

@@ -1,7 +1,8 @@
 //! Compare-and-set commands: DELEX and SET with IFEQ, and the lock [scripts](super::scripts).
 //!
-//! No operation of the log compares values. So the server reads the keys, and what the command [decides](Conditional::decide) becomes a
-//! [`Transaction`](crate::Transaction) that depends on their versions.
+//! No operation of the log compares values. So the server reads the keys, and what the command
+//! [decides](Conditional::decide) becomes a [`Transaction`](crate::Transaction) that depends on their
+//! versions.
 
 use bytes::Bytes;
 

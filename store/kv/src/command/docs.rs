@@ -13,7 +13,8 @@ pub(super) fn count() -> Reply {
     Reply::count(TABLE.len())
 }
 
-/// COMMAND LIST: the names of all commands, or of those that the filter lets through. There are no modules and no access categories.
+/// COMMAND LIST: the names of all commands, or of those that the filter lets through. There are no modules
+/// and no access categories.
 pub(super) fn list(filter: &[Bytes]) -> Result<Reply, CommandError> {
     let pattern = match filter {
         [] => Some(b"*".to_vec()),

@@ -4,7 +4,8 @@
 /// The script, with a space between its tokens and the names of commands in lower case.
 const RELEASE: &str = "if redis . call ( 'get' , KEYS [ 1 ] ) == ARGV [ 1 ] then return redis . call ( 'del' , KEYS [ 1 ] ) else return 0 end";
 
-/// Whether this is that script, apart from white space, line comments, semicolons, the kind of quotes and the case of commands.
+/// Whether this is that script, apart from white space, line comments, semicolons, the kind of quotes and the
+/// case of commands.
 pub(super) fn is_release(mut script: &[u8]) -> bool {
     for expected in RELEASE.split(' ').map(str::as_bytes) {
         let Some(rest) = after(expected, skip_gap(script)) else { return false };

@@ -13,7 +13,8 @@ use super::{
 };
 use crate::{number, operation::End, reply::Reply};
 
-/// The meaning of a script. Its first argument is the value of the lock, and the second one a time in milliseconds.
+/// The meaning of a script. Its first argument is the value of the lock, and the second one a time in
+/// milliseconds.
 #[derive(Clone, Copy)]
 enum Script {
     Release,

@@ -101,7 +101,8 @@ pub(super) fn getdel(rest: &[Bytes]) -> Parsed {
     Ok(Request::Write(Operation::GetDel { key: key(rest)? }))
 }
 
-/// With options, these are two operations, and this is the second. The server [reads the value](super::returns_value) before it.
+/// With options, these are two operations, and this is the second. The server [reads the
+/// value](super::returns_value) before it.
 pub(super) fn getex(rest: &[Bytes]) -> Parsed {
     let [key, options @ ..] = rest else { return Err(CommandError::Arity { command: "getex" }) };
     let (key, mut ends, mut options) = (key.clone(), Ends::default(), options.iter());

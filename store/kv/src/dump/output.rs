@@ -33,7 +33,8 @@ pub(super) fn put(file: &Path, bytes: &[u8]) -> io::Result<()> {
     }
 }
 
-/// Whether [`put`] would create a file in this directory or below it, or change one of its files, under whatever name.
+/// Whether [`put`] would create a file in this directory or below it, or change one of its files, under
+/// whatever name.
 pub(crate) fn would_change(file: &Path, directory: &Path) -> io::Result<bool> {
     if let Ok(parent) = fs::canonicalize(folder_of(&target(file))) {
         if parent.ancestors().any(|ancestor| is_same(ancestor, directory)) {
@@ -53,7 +54,8 @@ fn is_same(one: &Path, other: &Path) -> bool {
     matches!((platform::file_id(one), platform::file_id(other)), (Ok(one), Ok(other)) if one == other)
 }
 
-/// Whether this names a file that a process has open, to which others may write as well. Other files below `/dev` and `/proc` are ordinary ones.
+/// Whether this names a file that a process has open, to which others may write as well. Other files below
+/// `/dev` and `/proc` are ordinary ones.
 fn is_descriptor(file: &Path) -> bool {
     fs::canonicalize(folder_of(file)).is_ok_and(|directory| {
         directory == Path::new("/dev/fd") || (directory.starts_with("/proc") && directory.ends_with("fd"))

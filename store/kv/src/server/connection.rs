@@ -82,8 +82,8 @@ impl Connection {
 
     /// Serves until the client leaves or sends something that is not RESP, or the server stops.
     ///
-    /// Executes all commands that have arrived before it reads more. So a client that sends too fast only fills its own
-    /// socket.
+    /// Executes all commands that have arrived before it reads more. So a client that sends too fast only
+    /// fills its own socket.
     pub(super) async fn serve(mut self, mut stop: watch::Receiver<bool>) -> io::Result<()> {
         let refused = self.serve_requests(&mut stop).await?;
         let must_hear = refused.is_some();
@@ -221,8 +221,9 @@ impl Connection {
         Ok(())
     }
 
-    /// Answers KEYS with many scans, so that a large store does not keep the node from its peers. A key that is added or
-    /// removed meanwhile may be in the reply or not. Writing the reply also pauses after the same number of keys.
+    /// Answers KEYS with many scans, so that a large store does not keep the node from its peers. A key that
+    /// is added or removed meanwhile may be in the reply or not. Writing the reply also pauses after the same
+    /// number of keys.
     async fn answer_keys(&mut self, pattern: Bytes) -> io::Result<()> {
         let found = match self.find_keys(pattern).await {
             Ok(found) => found,
@@ -254,7 +255,8 @@ impl Connection {
         }
     }
 
-    /// Answers a command without the machine. INFO is text for people, which RESP3 distinguishes from other strings.
+    /// Answers a command without the machine. INFO is text for people, which RESP3 distinguishes from other
+    /// strings.
     async fn respond_to(&mut self, local: Local) -> io::Result<()> {
         let is_text = matches!(local, Local::Info(_));
         let reply = self.answer(local).await;

@@ -5,7 +5,8 @@ use crate::platform;
 /// For the journal, snapshots, listening sockets, metrics and the rest of the program.
 const OWN: usize = 128;
 
-/// The most clients that leave enough descriptors for the node's own files and for `peers` connections of other nodes.
+/// The most clients that leave enough descriptors for the node's own files and for `peers` connections of
+/// other nodes.
 pub(super) fn clients_max(wanted: usize, peers: usize) -> usize {
     let open_max = platform::open_files_max().and_then(|max| usize::try_from(max).ok());
     let fit = fitting(wanted, peers, open_max.unwrap_or(usize::MAX));

@@ -84,7 +84,7 @@ impl Desk {
         Self::with_roster(Roster::new(NodeId(0), BTreeMap::new(), Duration::from_secs(10)), None)
     }
 
-    /// The same for a node whose configuration has addresses, and a data folder.
+    /// The same for a node whose configuration has addresses, and a data directory.
     pub(crate) fn with_roster(roster: Roster, disk: Option<Disk>) -> (Self, watch::Receiver<RoleView>) {
         let unknown = RoleView { role: Role::Follower, term: Term(0), leader: None, broken: false };
         let (role, watched) = watch::channel(unknown);
@@ -135,7 +135,8 @@ impl Desk {
         Tag(self.last_tag)
     }
 
-    /// Reports the time. A new leader uses the last report, and the host did not know its peers' clocks at the start.
+    /// Reports the time. A new leader uses the last report, and the host did not know its peers' clocks at
+    /// the start.
     fn tell_time(&mut self, commands: &mut Commands<Command>) {
         let at_ms = wall::stamp_ms(commands.wall_clock());
         commands.submit(self.next_tag(), Command::Clock { at_ms });

@@ -21,7 +21,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// space is neither in the directory nor free.
 const ROOM_COUNTS: Duration = Duration::from_secs(5);
 
-/// The disk with a node's data folder.
+/// The disk with a node's data directory.
 #[derive(Clone, Debug)]
 pub(crate) struct Disk {
     folder: PathBuf,
@@ -30,7 +30,7 @@ pub(crate) struct Disk {
     /// The length of a short file of the journal, which is written again when the node starts.
     file_bytes: u64,
     looked: Option<Time>,
-    /// What the folder has and could still get, and when that was.
+    /// What the directory has and could still get, and when that was.
     room: Option<(Time, u64)>,
     /// Which writes the space allows.
     left: Room,
@@ -40,7 +40,7 @@ pub(crate) struct Disk {
 #[derive(Clone, Copy, Debug)]
 struct Space {
     free: u64,
-    /// What the folder has.
+    /// What the directory has.
     used: u64,
 }
 
@@ -105,9 +105,10 @@ impl Disk {
         self.room.insert(self.room.filter(counts).unwrap_or((now, room))).1
     }
 
-    /// The store is on the disk up to five times, when this node was far behind and gets a snapshot from the leader: in the latest checkpoint, twice in the journal
-    /// since then, as the old log and as the new snapshot, and twice in the next checkpoint, with the old snapshot. On a small disk, three quarters have to do for
-    /// the log.
+    /// The store is on the disk up to five times, when this node was far behind and gets a snapshot from the
+    /// leader: in the latest checkpoint, twice in the journal since then, as the old log and as the new
+    /// snapshot, and twice in the next checkpoint, with the old snapshot. On a small disk, three quarters
+    /// have to do for the log.
     fn store_bytes_max(&self, room: u64) -> u64 {
         (room - self.log_bytes_max.min(room / 4 * 3)) / 5
     }
@@ -117,7 +118,8 @@ impl Space {
     fn of(folder: &Path) -> io::Result<Self> {
         let mut used = 0;
         for file in fs::read_dir(folder)? {
-            // By path, because on Windows a directory entry has an outdated length while the file is open. The file may have been deleted meanwhile.
+            // By path, because on Windows a directory entry has an outdated length while the file is open.
+            // The file may have been deleted meanwhile.
             used += fs::symlink_metadata(file?.path()).map_or(0, |file| platform::bytes_on_disk(&file));
         }
         let disk = fs4::statvfs(folder)?;

@@ -4,8 +4,8 @@ use bytes::{Bytes, BytesMut};
 
 /// The words of a line; `None` if a quote is not closed.
 ///
-/// Between double quotes `\n`, `\r`, `\t`, `\b`, `\a` and `\xff` stand for bytes, and any other escaped byte for
-/// itself; between single quotes only `\'` is an escape. A closing quote ends its word.
+/// Between double quotes `\n`, `\r`, `\t`, `\b`, `\a` and `\xff` stand for bytes, and any other escaped byte
+/// for itself; between single quotes only `\'` is an escape. A closing quote ends its word.
 pub(super) fn split(line: &[u8]) -> Option<Vec<Bytes>> {
     let mut words = Vec::new();
     let mut rest = line.trim_ascii_start();
@@ -33,7 +33,8 @@ fn word(mut rest: &[u8]) -> Option<(Bytes, &[u8])> {
     }
 }
 
-/// The next byte between quotes or the closing quote, with the rest of the line. `None` at the end of the line.
+/// The next byte between quotes or the closing quote, with the rest of the line. `None` at the end of the
+/// line.
 type Next<'a> = Option<(Option<u8>, &'a [u8])>;
 
 /// The rest of a word after an opening quote. The closing quote must be followed by a space or the end.

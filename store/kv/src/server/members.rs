@@ -1,4 +1,5 @@
-//! `QUORATE MEMBERS` shows and changes the members of the cluster. It is not in the table of commands, so tools for Redis do not list it.
+//! `QUORATE MEMBERS` shows and changes the members of the cluster. It is not in the table of commands, so
+//! tools for Redis do not list it.
 
 use core::fmt::Write as _;
 use std::collections::BTreeMap;

@@ -101,7 +101,8 @@ impl Pipeline {
         self.work
     }
 
-    /// Adds what a request has to do with transactions. `waiting_bytes` is the memory of the commands that this one carries out.
+    /// Adds what a request has to do with transactions. `waiting_bytes` is the memory of the commands that
+    /// this one carries out.
     pub(super) fn push_work(&mut self, work: Work, request: &Decoded, waiting_bytes: usize) {
         self.count(request);
         self.bytes += waiting_bytes;
@@ -174,7 +175,8 @@ impl Pipeline {
         });
     }
 
-    /// Moves the last reads into the group of writes before them, if the next write fits into that group, too.
+    /// Moves the last reads into the group of writes before them, if the next write fits into that group,
+    /// too.
     fn join_reads(&mut self, next_bytes: usize) {
         let [.., Work::Ask(Group::Writes(operations)), Work::Ask(Group::Reads(queries))] = &mut *self.work
         else {
@@ -196,7 +198,8 @@ fn in_log(query: &Query) -> Option<Operation> {
     if let Query::Get { key } = query { Some(Operation::get(key.clone())) } else { None }
 }
 
-/// The number of keys that the machine looks at without getting their names. A dump on its own is written in many steps.
+/// The number of keys that the machine looks at without getting their names. A dump on its own is written in
+/// many steps.
 fn scanned_keys(query: &Query) -> usize {
     match query {
         Query::Scan(scan) => scan.count.min(SCANNED_MAX),

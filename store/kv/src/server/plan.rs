@@ -43,9 +43,11 @@ pub(super) enum Source {
 }
 
 impl Plan {
-    /// Reads alone are answered from one state. With a write among them, or if keys are watched, all commands become one log entry.
+    /// Reads alone are answered from one state. With a write among them, or if keys are watched, all commands
+    /// become one log entry.
     ///
-    /// Members of an earlier version can read that entry if it has only operations. So it is a [`Transaction`] only where it must be.
+    /// Members of an earlier version can read that entry if it has only operations. So it is a
+    /// [`Transaction`] only where it must be.
     pub(super) fn new(
         requests: Vec<Request>,
         watched: Vec<(Bytes, Version)>,

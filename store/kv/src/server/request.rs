@@ -1,7 +1,7 @@
 //! Decodes requests from a stream of bytes, with the same errors as Redis.
 //!
-//! Replies use a RESP crate, but requests do not. The correct error for a malformed request depends on the position of the
-//! mistake, which no crate reports.
+//! Replies use a RESP crate, but requests do not. The correct error for a malformed request depends on the
+//! position of the mistake, which no crate reports.
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use thiserror::Error;
@@ -9,7 +9,8 @@ use thiserror::Error;
 use super::inline;
 use crate::number;
 
-/// Takes requests from the front of a buffer. Remembers the decoded part of an incomplete one, to read each byte once.
+/// Takes requests from the front of a buffer. Remembers the decoded part of an incomplete one, to read each
+/// byte once.
 #[derive(Debug)]
 pub(super) struct Decoder {
     command_bytes_max: usize,
@@ -54,8 +55,8 @@ pub(super) enum ProtocolError {
     /// Redis has no such error, because it does not limit the length of a whole command.
     #[error("ERR Protocol error: a command is longer than {0} bytes")]
     CommandTooLong(usize),
-    /// A web page can make a browser send any text to this port, and the lines of its request's body would run as commands.
-    /// Redis closes the connection without a reply.
+    /// A web page can make a browser send any text to this port, and the lines of its request's body would
+    /// run as commands. Redis closes the connection without a reply.
     #[error("ERR Protocol error: this port speaks RESP, not HTTP")]
     Http,
 }
@@ -67,7 +68,8 @@ const WORDS_MAX: i64 = i32::MAX as i64;
 /// The most words, and the longest one, of a client that has not shown the password.
 const STRANGERS_WORDS_MAX: u64 = 10;
 const STRANGERS_WORD_BYTES_MAX: usize = 16 << 10;
-/// What the length of a request and of each word includes besides the bytes. This is more than their encoding adds.
+/// What the length of a request and of each word includes besides the bytes. This is more than their encoding
+/// adds.
 const REQUEST_BYTES: usize = 32;
 const WORD_BYTES: usize = 8;
 
@@ -82,7 +84,8 @@ impl Decoder {
         self.bytes
     }
 
-    /// The next request; `None` if it is incomplete. Clients that have no access yet can only send short ones.
+    /// The next request; `None` if it is incomplete. Clients that have no access yet can only send short
+    /// ones.
     pub(super) fn next(
         &mut self,
         buffer: &mut BytesMut,
@@ -181,15 +184,16 @@ impl Decoder {
     }
 }
 
-/// Whether these words start a line of an HTTP request before its body. Every request has a `Host:` header, and `POST` is
-/// the only method with a body that a page may use without permission.
+/// Whether these words start a line of an HTTP request before its body. Every request has a `Host:` header,
+/// and `POST` is the only method with a body that a page may use without permission.
 fn is_http(words: &[Bytes]) -> bool {
     words
         .first()
         .is_some_and(|word| word.eq_ignore_ascii_case(b"post") || word.eq_ignore_ascii_case(b"host:"))
 }
 
-/// The number after the first byte of a line. As in Redis, the line ends in `\r` and any other byte. `None` if it is not complete.
+/// The number after the first byte of a line. As in Redis, the line ends in `\r` and any other byte. `None`
+/// if it is not complete.
 fn take_number(
     buffer: &mut BytesMut,
     too_long: ProtocolError,

@@ -55,7 +55,8 @@ impl<W: AsyncWrite + Unpin> Output<W> {
         self.write_line('*', length).await
     }
 
-    /// What is in the place of an array that does not exist. Version 2 distinguishes it from other values, and some clients count on that.
+    /// What is in the place of an array that does not exist. Version 2 distinguishes it from other values,
+    /// and some clients count on that.
     pub(super) async fn write_no_array(&mut self) -> io::Result<()> {
         if self.protocol == 2 { self.write_line('*', -1).await } else { self.write_line('_', "").await }
     }

@@ -1,5 +1,5 @@
-//! The node's role in the terms of Redis. The leader is the master, and the others are its replicas, although they take writes, too: clients that know
-//! several nodes look for one master, and so do monitors.
+//! The node's role in the terms of Redis. The leader is the master, and the others are its replicas, although
+//! they take writes, too: clients that know several nodes look for one master, and so do monitors.
 
 use core::fmt::Write as _;
 use std::collections::BTreeMap;

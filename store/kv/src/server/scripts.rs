@@ -17,7 +17,8 @@ const HASHES_MAX: usize = 1_024;
 pub(super) struct Scripts(Mutex<BTreeSet<Vec<u8>>>);
 
 impl Scripts {
-    /// Remembers the script of EVAL and SCRIPT LOAD, and replaces its hash in EVALSHA by the one that the parser knows.
+    /// Remembers the script of EVAL and SCRIPT LOAD, and replaces its hash in EVALSHA by the one that the
+    /// parser knows.
     pub(super) fn resolve(&self, words: &mut [Bytes]) {
         let is = |word: &Bytes, name: &str| word.eq_ignore_ascii_case(name.as_bytes());
         let hashes = || self.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,5 @@
-//! MULTI, EXEC, DISCARD, WATCH and UNWATCH. The commands between MULTI and EXEC wait here, and then run together or not at all.
+//! MULTI, EXEC, DISCARD, WATCH and UNWATCH. The commands between MULTI and EXEC wait here, and then run
+//! together or not at all.
 
 use bytes::Bytes;
 
@@ -63,7 +64,8 @@ impl Transaction {
         }
     }
 
-    /// Takes a command for the open transaction. Returns `None` if there is none, or if the command ends it and then runs as usual.
+    /// Takes a command for the open transaction. Returns `None` if there is none, or if the command ends it
+    /// and then runs as usual.
     pub(super) fn take(&mut self, request: &Decoded) -> Option<Work> {
         let open = self.open.as_mut()?;
         let (name, rest) = request.words.split_first()?;

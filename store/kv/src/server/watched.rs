@@ -25,7 +25,8 @@ use crate::{
 /// The error line if a command was not carried out.
 type Line = Cow<'static, str>;
 
-/// The keys that must not change before EXEC, with the versions that they had when the client began to watch them.
+/// The keys that must not change before EXEC, with the versions that they had when the client began to watch
+/// them.
 #[derive(Debug, Default)]
 pub(super) struct Watched {
     versions: BTreeMap<Bytes, Version>,
@@ -70,8 +71,8 @@ impl Shared {
         Ok(())
     }
 
-    /// Carries out a command that depends on values. Tries again if a key changes before the writes are applied, which happens only if another client has
-    /// got ahead.
+    /// Carries out a command that depends on values. Tries again if a key changes before the writes are
+    /// applied, which happens only if another client has got ahead.
     pub(super) async fn compare(&self, conditional: &Conditional) -> Result<Reply, Line> {
         loop {
             let keys = conditional.keys.clone();

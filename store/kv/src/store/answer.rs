@@ -60,8 +60,9 @@ impl Store {
         Reply::Array(matching.map(|(slot, _)| Reply::Bulk(slot.key.clone())).collect())
     }
 
-    /// Returns each key that exists during the whole scan exactly once, because its position is fixed and the cursor passes
-    /// every position. Keys with the same cursor are returned together, so the cursor need not distinguish them.
+    /// Returns each key that exists during the whole scan exactly once, because its position is fixed and the
+    /// cursor passes every position. Keys with the same cursor are returned together, so the cursor need not
+    /// distinguish them.
     fn scan(&self, scan: &Scan) -> Reply {
         let (mut found, mut last, mut cursor) = (Vec::new(), None, 0);
         let count = scan.count.min(SCANNED_MAX);
@@ -80,8 +81,8 @@ impl Store {
     }
 }
 
-/// The cursor that continues with the key at `place`. Clients in JavaScript store cursors in a double, so it has at most
-/// 53 bits. 0 would end the scan.
+/// The cursor that continues with the key at `place`. Clients in JavaScript store cursors in a double, so it
+/// has at most 53 bits. 0 would end the scan.
 const fn cursor_of(place: u64) -> u64 {
     (place >> CURSOR_SHIFT) + 1
 }

@@ -3,8 +3,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Item, Slot, Store, imaging::Imaging};
 
-/// glibc's allocator keeps small freed blocks apart, and merges them all when a block of 64 KiB or more is freed. After a
-/// million keys this takes about a second. So free a large block after each step that frees many small ones.
+/// glibc's allocator keeps small freed blocks apart, and merges them all when a block of 64 KiB or more is
+/// freed. After a million keys this takes about a second. So free a large block after each step that frees
+/// many small ones.
 const MERGING_BLOCK_BYTES: usize = 96 << 10;
 
 pub(super) fn merge_freed_blocks() {

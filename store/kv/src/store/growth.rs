@@ -4,7 +4,8 @@ use super::{Slot, Store};
 use crate::operation::{Condition, Operation, Set};
 
 impl Store {
-    /// Whether this operation would add a key or make a value longer. More digits of a number and the time at which a key ends do not count.
+    /// Whether this operation would add a key or make a value longer. More digits of a number and the time at
+    /// which a key ends do not count.
     pub(crate) fn grows_by(&self, operation: &Operation) -> bool {
         let length = |key: &Bytes| self.get(&Slot::of(key)).map(|item| item.value.len());
         let is_longer = |key: &Bytes, value: &Bytes| length(key).is_none_or(|before| value.len() > before);

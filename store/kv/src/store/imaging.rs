@@ -1,4 +1,5 @@
-//! Writes an image of the store in steps while the store changes. Keeps replaced items until they are written.
+//! Writes an image of the store in steps while the store changes. Keeps replaced items until they are
+//! written.
 
 use core::{fmt, ops::Bound};
 use std::collections::BTreeMap;

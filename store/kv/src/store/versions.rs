@@ -1,7 +1,7 @@
 //! Key versions, for optimistic transactions.
 //!
-//! The store numbers its batches from the first [`Transaction`](crate::Transaction) on. Before that, its snapshots have to be readable for nodes of an earlier
-//! version, and those know no such numbers.
+//! The store numbers its batches from the first [`Transaction`](crate::Transaction) on. Before that, its
+//! snapshots have to be readable for nodes of an earlier version, and those know no such numbers.
 
 use bytes::Bytes;
 

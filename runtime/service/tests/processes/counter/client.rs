@@ -25,7 +25,8 @@ impl Client {
         Self { folder, node, stream: None }
     }
 
-    /// Sends a request, again if it had no effect, and returns the number that answers it. Returns `None` if the outcome is unknown.
+    /// Sends a request, again if it had no effect, and returns the number that answers it. Returns `None` if
+    /// the outcome is unknown.
     pub(crate) fn ask(&mut self, request: &str) -> Option<i64> {
         for _ in 0..ATTEMPTS_MAX {
             if self.stream.is_none() {

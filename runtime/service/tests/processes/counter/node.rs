@@ -15,7 +15,8 @@ use quorate_service::{
 
 use super::cluster::address_file;
 
-/// The first argument of a process that is to run a node. The others are its id, the folder, and the addresses of all nodes.
+/// The first argument of a process that is to run a node. The others are its id, the directory, and the
+/// addresses of all nodes.
 pub(crate) const NODE: &str = "run-a-node";
 
 pub(crate) struct Counter(pub(crate) i64);

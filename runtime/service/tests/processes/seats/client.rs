@@ -1,4 +1,4 @@
-//! A client that repeats a request until it is answered, on any node.
+//! A client that retries a request on any node until it gets a response.
 
 use std::{
     io::{Read, Write},
