@@ -11,6 +11,7 @@ mod disk;
 mod error;
 mod files;
 mod folder;
+#[cfg(doc)]
 #[doc = include_str!("../docs/data-folder.md")]
 pub mod guide {}
 mod inbox;

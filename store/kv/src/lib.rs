@@ -11,6 +11,7 @@ pub mod command;
 pub mod core;
 pub mod dump;
 mod glob;
+#[cfg(doc)]
 pub mod guide;
 mod health;
 pub mod node;
