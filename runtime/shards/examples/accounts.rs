@@ -1,4 +1,4 @@
-//! Accounts with transfers, in 64 parts on three nodes. Run it with 1, 2 and 3 in three terminals.
+//! Accounts with transfers, in 64 shards on three nodes. Run it with 1, 2 and 3 in three terminals.
 #![allow(clippy::print_stdout, reason = "an example")]
 
 use std::collections::BTreeMap;
