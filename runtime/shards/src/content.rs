@@ -6,8 +6,10 @@ mod locks;
 mod sessions;
 mod split;
 
+use std::{borrow::Cow, collections::BTreeMap};
+
 use bytes::Bytes;
-use quorate_machine::Durable as _;
+use quorate_machine::{Durable as _, NodeId};
 use quorate_replica::Unreadable;
 use quorate_txn::commit::{self, Commit, Held, Outcome as Decision, Txn};
 use serde::{Deserialize, Serialize};
@@ -46,10 +48,21 @@ pub(crate) enum Entry {
 
 /// A result of an entry that the leader must act on.
 pub(crate) enum Applied {
-    Outcome(CallId, usize, Outcome),
-    Judged(Option<Txn>, Share, Verdict),
+    /// The change at this position of the call has an outcome.
+    Outcome {
+        call: CallId,
+        index: usize,
+        outcome: Outcome,
+    },
+    /// An [`Entry::Write`] or, with a transaction, an [`Entry::Lock`].
+    Judged {
+        txn: Option<Txn>,
+        share: Share,
+        verdict: Verdict,
+    },
+    /// An [`Entry::Commit`].
     Recorded,
-    Unlocked,
+    Unlocked(Txn),
     Loaded,
 }
 
@@ -70,40 +83,78 @@ pub(crate) struct Content {
     pub(crate) sessions: Sessions,
     pub(crate) locks: Locks,
     pub(crate) range: Range,
-    /// The latest [`Entry::Move`].
-    pub(crate) target: (u32, Vec<Member>),
+    pub(crate) target: Target,
     /// The durable state of two-phase commit.
     pub(crate) commits: commit::Image,
 }
 
+/// The latest [`Entry::Move`].
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Target {
+    pub(crate) generation: u32,
+    pub(crate) replicas: Vec<Member>,
+}
+
+/// The stored form of [`Content`]. The fields from `starts` on are those of [`commit::Image`].
+#[derive(Serialize, Deserialize)]
+struct Snapshot<'a> {
+    state: Vec<Bytes>,
+    sessions: Cow<'a, Sessions>,
+    locks: Cow<'a, Locks>,
+    range: Cow<'a, Range>,
+    target: Cow<'a, Target>,
+    starts: u64,
+    committed: BTreeMap<u64, Vec<NodeId>>,
+    held: BTreeMap<Txn, StoredHeld>,
+    ended: BTreeMap<Txn, Decision>,
+    forgotten: BTreeMap<NodeId, u64>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredHeld {
+    share: Bytes,
+    others: Vec<NodeId>,
+}
+
 impl Content {
     pub(crate) fn new(state: Box<dyn State>) -> Self {
-        let (sessions, locks, range, target, commits) = Default::default();
-        Self { state, sessions, locks, range, target, commits }
+        Self {
+            state,
+            sessions: Sessions::default(),
+            locks: Locks::default(),
+            range: Range::default(),
+            target: Target::default(),
+            commits: commit::Image::default(),
+        }
     }
 
-    pub(crate) fn apply(&mut self, entry: Entry, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
+    /// Returns how many bytes the entry has dropped, if that is its purpose.
+    pub(crate) fn apply(&mut self, entry: Entry, done: &mut Vec<Applied>) -> Result<usize, Unreadable> {
+        let mut dropped = 0;
         match entry {
             Entry::Write(share) => {
                 let verdict = self.judge(&share, done)?;
                 if verdict == Verdict::Granted {
                     self.change(&share, done)?;
                 }
-                done.push(Applied::Judged(None, share, verdict));
+                done.push(Applied::Judged { txn: None, share, verdict });
             }
             Entry::Lock(txn, share) => self.lock(txn, share, done)?,
             Entry::Commit(record) => self.record(record, done)?,
             Entry::Edit(edit) => drop(self.state.apply(&[], &edit)?),
-            Entry::Move(generation, copies) if generation > self.target.0 => {
-                self.target = (generation, copies);
+            Entry::Move(generation, replicas) if generation > self.target.generation => {
+                self.target = Target { generation, replicas };
             }
             Entry::Move(..) => {}
             Entry::Cut(new, at) => self.range.begin_cut(new, at),
             Entry::Load(piece) => self.load(&piece, done)?,
-            Entry::Release(new) => self.range.release(new),
-            Entry::Forget(oldest) => oldest.into_iter().for_each(|call| self.sessions.forget_before(call)),
+            Entry::Release(new) => dropped = self.range.release(new),
+            Entry::Forget(oldest) => {
+                dropped = oldest.into_iter().map(|call| self.sessions.forget_before(call)).sum()
+            }
         }
-        self.cut_when_unlocked()
+        self.cut_when_unlocked()?;
+        Ok(dropped)
     }
 
     /// Releases the locks of transactions without a recorded vote. A new leader does not know them, so it
@@ -143,7 +194,7 @@ impl Content {
         let before = done.len();
         for Change { index, .. } in &share.changes {
             let known = self.sessions.outcome(share.call, *index).cloned();
-            done.extend(known.map(|outcome| Applied::Outcome(share.call, *index, outcome)));
+            done.extend(known.map(|outcome| Applied::Outcome { call: share.call, index: *index, outcome }));
         }
         done.len() > before
     }
@@ -158,7 +209,7 @@ impl Content {
 
     fn conclude(&mut self, call: CallId, index: usize, outcome: Outcome, done: &mut Vec<Applied>) {
         self.sessions.remember(call, index, outcome.clone());
-        done.push(Applied::Outcome(call, index, outcome));
+        done.push(Applied::Outcome { call, index, outcome });
     }
 
     fn lock(&mut self, txn: Txn, share: Share, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
@@ -166,7 +217,7 @@ impl Content {
         if verdict == Verdict::Granted {
             self.locks.lock(txn, share.clone());
         }
-        done.push(Applied::Judged(Some(txn), share, verdict));
+        done.push(Applied::Judged { txn: Some(txn), share, verdict });
         Ok(())
     }
 
@@ -177,7 +228,7 @@ impl Content {
                 if outcome == Decision::Commit {
                     self.change(&share, done)?;
                 }
-                done.push(Applied::Unlocked);
+                done.push(Applied::Unlocked(txn));
             }
         }
         done.push(Applied::Recorded);
@@ -185,18 +236,31 @@ impl Content {
     }
 
     pub(crate) fn snapshot(&mut self) -> Result<Bytes, Unreadable> {
-        let commit::Image { starts, committed, held, ended, forgotten } = &self.commits;
-        let held: Vec<_> = held.iter().map(|(txn, held)| (txn, &held.share, &held.others)).collect();
-        let commits = (starts, committed, held, ended, forgotten);
-        Ok(encode(&(self.state.snapshot()?, &self.sessions, &self.locks, &self.range, &self.target, commits)))
+        let commit::Image { starts, committed, held, ended, forgotten } = self.commits.clone();
+        let held = held.into_iter().map(|(txn, Held { share, others })| (txn, StoredHeld { share, others }));
+        Ok(encode(&Snapshot {
+            state: self.state.snapshot()?,
+            sessions: Cow::Borrowed(&self.sessions),
+            locks: Cow::Borrowed(&self.locks),
+            range: Cow::Borrowed(&self.range),
+            target: Cow::Borrowed(&self.target),
+            starts,
+            committed,
+            held: held.collect(),
+            ended,
+            forgotten,
+        }))
     }
 
     pub(crate) fn restore(&mut self, snapshot: &[u8]) -> Result<(), Unreadable> {
-        let (state, commits): (Vec<Bytes>, (_, _, Vec<(_, _, _)>, _, _));
-        (state, self.sessions, self.locks, self.range, self.target, commits) = decode(snapshot)?;
-        let (starts, committed, held, ended, forgotten) = commits;
-        let held = held.into_iter().map(|(txn, share, others)| (txn, Held { share, others })).collect();
-        self.commits = commit::Image { starts, committed, held, ended, forgotten };
+        let Snapshot { state, sessions, locks, range, target, starts, committed, held, ended, forgotten } =
+            decode(snapshot)?;
+        let held = held.into_iter().map(|(txn, StoredHeld { share, others })| (txn, Held { share, others }));
+        self.sessions = sessions.into_owned();
+        self.locks = locks.into_owned();
+        self.range = range.into_owned();
+        self.target = target.into_owned();
+        self.commits = commit::Image { starts, committed, held: held.collect(), ended, forgotten };
         self.state.restore(&state)
     }
 }

@@ -7,6 +7,7 @@ mod export;
 mod leader;
 mod log;
 mod rest;
+mod waiters;
 
 use std::{
     hash::{Hash, Hasher},

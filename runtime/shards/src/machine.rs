@@ -9,6 +9,7 @@ mod calls;
 mod command;
 mod config;
 mod copies;
+mod disk;
 mod exports;
 mod message;
 mod node;

@@ -94,10 +94,24 @@ impl Request {
     }
 }
 
+/// The priority of a transaction in a lock conflict.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Rank {
+    attempt: u32,
+    /// Older calls go first. Numbers are compared before nodes, so that no node always wins.
+    age: Reverse<(u64, CallId)>,
+}
+
+impl Change {
+    pub(crate) const fn bytes(&self) -> usize {
+        self.key.len() + self.encoded.len()
+    }
+}
+
 impl Share {
-    /// The priority in a lock conflict. It rises with each attempt, so no transaction loses forever.
-    pub(crate) const fn rank(&self) -> impl Ord + use<> {
-        (self.attempt, Reverse((self.call.number, self.call)))
+    /// The rank rises with each attempt, so no transaction loses forever.
+    pub(crate) const fn rank(&self) -> Rank {
+        Rank { attempt: self.attempt, age: Reverse((self.call.number, self.call)) }
     }
 
     pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {

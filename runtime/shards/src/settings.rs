@@ -41,8 +41,12 @@ pub struct Settings {
     pub election_timeout: Duration,
     /// How long a node retries a request before it gives up. Default: 10 s.
     pub call_timeout: Duration,
-    /// How many requests may be pending on this node, and in each shard that it leads. Default: 16,384.
+    /// How many requests may be pending on this node, and in each shard that it leads. Requests for
+    /// shards that have lost their majority get half of that. Default: 16,384.
     pub calls_max: usize,
+    /// Like `calls_max`, for the total size of the requests' keys, changes and queries. One request may exceed
+    /// it. Default: 256 MiB.
+    pub calls_bytes_max: usize,
     /// How many bytes of log a shard applies before its next snapshot, unless its last snapshot was larger.
     /// Default: 256 KiB.
     pub snapshot_log_bytes_min: usize,
@@ -62,6 +66,7 @@ impl Default for Settings {
             election_timeout: Duration::from_secs(1),
             call_timeout: Duration::from_secs(10),
             calls_max: 16_384,
+            calls_bytes_max: 256 << 20,
             snapshot_log_bytes_min: 256 << 10,
             piece_bytes: 256 << 10,
         }
@@ -83,6 +88,7 @@ impl Settings {
             ),
             (!self.call_timeout.is_zero(), "call_timeout must not be zero"),
             (self.calls_max > 0, "calls_max must not be zero"),
+            (self.calls_bytes_max > 0, "calls_bytes_max must not be zero"),
             ((1..=BYTES_MAX).contains(&self.piece_bytes), "piece_bytes must be 1 to 1048576"),
         ];
         rules.into_iter().find(|(holds, _)| !holds).map(|(_, rule)| rule)

@@ -98,7 +98,8 @@ fn without_a_majority_writes_are_unknown_and_reads_unavailable() {
     cluster.lab.crash(NodeId(2));
     cluster.lab.crash(NodeId(3));
     assert_eq!(cluster.read(1, 1), Err(Error::Unavailable));
-    let first = cluster.submit(1, transfer(1, 2, 0));
+    assert_eq!(cluster.call(1, transfer(1, 2, 0)), Err(Error::Unavailable), "it is never sent");
+    let first = cluster.submit(1, Command::write::<Bank>(1, 0));
     assert_eq!(cluster.write(1, 1, 1), Err(Error::Busy));
     assert_eq!(cluster.result(first), Err(Error::Unknown));
 }

@@ -12,3 +12,4 @@ mod races;
 mod resting;
 mod running;
 mod sim;
+mod transactions;

@@ -14,6 +14,8 @@ mod cluster;
 mod lab;
 #[path = "../../tests/races.rs"]
 mod races;
+#[path = "../../tests/transactions.rs"]
+mod transactions;
 
 use std::panic::catch_unwind;
 

@@ -225,7 +225,7 @@ impl Logs {
     fn has_all_committed(&self, content: &Content, placement: &Placement) -> bool {
         let missing = placement.copies().filter(|copy| !self.nodes.contains(&copy.node)).count();
         let tolerated = if placement.outgoing.is_some() { 0 } else { placement.target.len() / 2 };
-        missing <= tolerated && content.target.0 <= placement.generation
+        missing <= tolerated && content.target.generation <= placement.generation
     }
 }
 

@@ -23,13 +23,21 @@ impl Locks {
         self.keys.contains_key(key)
     }
 
-    pub(super) fn has_any_from(&self, key: &Bytes) -> bool {
+    /// The transactions that hold a lock on this key or a later one.
+    pub(crate) fn holders_from(&self, key: &Bytes) -> impl Iterator<Item = Txn> {
+        self.keys.range::<Bytes, _>(key..).map(|(_, txn)| *txn)
+    }
+
+    pub(crate) fn has_any_from(&self, key: &Bytes) -> bool {
         self.keys.last_key_value().is_some_and(|(last, _)| last >= key)
     }
 
-    /// The shares that hold a lock on one of this share's keys.
-    pub(crate) fn holders(&self, share: &Share) -> impl Iterator<Item = &Share> {
-        share.keys().filter_map(|key| self.shares.get(self.keys.get(key)?))
+    /// The transactions that hold a lock on one of this share's keys.
+    pub(crate) fn holders(&self, share: &Share) -> impl Iterator<Item = (Txn, &Share)> {
+        share
+            .keys()
+            .filter_map(|key| self.keys.get(key))
+            .filter_map(|txn| Some((*txn, self.shares.get(txn)?)))
     }
 
     pub(super) fn lock(&mut self, txn: Txn, share: Share) {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use quorate_replica::Unreadable;
 use serde::{Deserialize, Serialize};
 
-use super::{Applied, Content};
+use super::{Applied, Content, Sessions};
 use crate::{
     directory::HASHING,
     id::GroupId,
@@ -21,12 +21,41 @@ pub(crate) struct Range {
     /// The first key that is not in this shard.
     end: Option<Bytes>,
     /// A split whose keys are still in the state, because some are locked.
-    cutting: Option<(GroupId, Option<Bytes>)>,
+    cutting: Option<Cutting>,
     /// The data that is set aside for each new shard.
-    outgoing: BTreeMap<GroupId, (u64, Bytes)>,
+    outgoing: BTreeMap<GroupId, Outgoing>,
     /// In a new shard: the data that it has loaded so far.
-    incoming: (u64, Vec<u8>),
+    incoming: Incoming,
     is_loaded: bool,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct Cutting {
+    new: GroupId,
+    /// The end of the new shard's range.
+    end: Option<Bytes>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct Outgoing {
+    hash: u64,
+    /// An encoded [`Handover`].
+    bytes: Bytes,
+}
+
+/// A prefix of the [`Outgoing`] with this hash.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Incoming {
+    hash: u64,
+    bytes: Vec<u8>,
+}
+
+/// What a new shard starts with.
+#[derive(Serialize, Deserialize)]
+struct Handover {
+    state: Vec<Bytes>,
+    sessions: Sessions,
+    end: Option<Bytes>,
 }
 
 /// A request for the next chunk.
@@ -69,30 +98,31 @@ impl Range {
 
     /// The next request of the shard `new`, whose first key is `at`. `None` once it has loaded everything.
     pub(crate) fn fetch(&self, new: GroupId, at: &Bytes) -> Option<Fetch> {
-        let (hash, bytes) = &self.incoming;
+        let Incoming { hash, bytes } = &self.incoming;
         (!self.is_loaded).then(|| Fetch { new, at: at.clone(), hash: *hash, offset: bytes.len() })
     }
 
     pub(crate) fn piece(&self, fetch: &Fetch, bytes_max: usize) -> Option<Piece> {
-        let (hash, all) = self.outgoing.get(&fetch.new)?;
+        let Outgoing { hash, bytes: all } = self.outgoing.get(&fetch.new)?;
         let offset = if fetch.hash == *hash { fetch.offset.min(all.len()) } else { 0 };
         let end = all.len().min(offset + bytes_max);
         Some(Piece { hash: *hash, offset, bytes: all.slice(offset..end), is_last: end == all.len() })
     }
 
     pub(crate) fn lacks(&self, piece: &Piece) -> bool {
-        let (hash, bytes) = &self.incoming;
+        let Incoming { hash, bytes } = &self.incoming;
         !self.is_loaded && piece.offset == if piece.hash == *hash { bytes.len() } else { 0 }
     }
 
     pub(super) fn begin_cut(&mut self, new: GroupId, at: Bytes) {
         if self.has(&at) {
-            self.cutting = Some((new, self.end.replace(at)));
+            self.cutting = Some(Cutting { new, end: self.end.replace(at) });
         }
     }
 
-    pub(super) fn release(&mut self, new: GroupId) {
-        self.outgoing.remove(&new);
+    /// Returns the size of the data that it drops.
+    pub(super) fn release(&mut self, new: GroupId) -> usize {
+        self.outgoing.remove(&new).map_or(0, |outgoing| outgoing.bytes.len())
     }
 }
 
@@ -101,9 +131,10 @@ impl Content {
     /// voted for it. The sessions are copied too, since retries will go to the new shard.
     pub(super) fn cut_when_unlocked(&mut self) -> Result<(), Unreadable> {
         let Some(at) = &self.range.end else { return Ok(()) };
-        if let Some((new, end)) = self.range.cutting.take_if(|_| !self.locks.has_any_from(at)) {
-            let bytes = encode(&(self.state.split_off(at)?.snapshot()?, &self.sessions, end));
-            self.range.outgoing.insert(new, (HASHING.key(&bytes).get(), bytes));
+        if let Some(Cutting { new, end }) = self.range.cutting.take_if(|_| !self.locks.has_any_from(at)) {
+            let state = self.state.split_off(at)?.snapshot()?;
+            let bytes = encode(&Handover { state, sessions: self.sessions.clone(), end });
+            self.range.outgoing.insert(new, Outgoing { hash: HASHING.key(&bytes).get(), bytes });
         }
         Ok(())
     }
@@ -112,13 +143,14 @@ impl Content {
         if !self.range.lacks(piece) {
             return Ok(());
         }
-        let (hash, bytes) = &mut self.range.incoming;
+        let Incoming { hash, bytes } = &mut self.range.incoming;
         *hash = piece.hash;
         bytes.truncate(piece.offset);
         bytes.extend_from_slice(&piece.bytes);
         if piece.is_last {
-            let state: Vec<Bytes>;
-            (state, self.sessions, self.range.end) = decode(&std::mem::take(bytes))?;
+            let Handover { state, sessions, end } = decode(&std::mem::take(bytes))?;
+            self.sessions = sessions;
+            self.range.end = end;
             self.state.restore(&state)?;
             self.range.is_loaded = true;
         }

@@ -7,8 +7,9 @@ use std::{
     hash::Hasher,
 };
 
+use bytes::Bytes;
 use quorate_machine::{
-    Durable as _, Effect, EffectOf, Input, InputOf, Machine as _, NodeId, OutboxOf, Tag, Ticket, Time,
+    Durable as _, Effect, EffectOf, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
 };
 use quorate_replica::Unreadable;
 use quorate_txn::commit::{self, Command, Commit, Outcome, Txn, Vote};
@@ -27,8 +28,8 @@ pub(super) struct Transactions {
     out: OutboxOf<Commit>,
     /// One for each record that is not applied yet.
     tickets: VecDeque<Option<Ticket>>,
-    /// The transactions that wait for this shard's vote.
-    asked: BTreeSet<Txn>,
+    /// The transactions that wait for this shard's vote, each with its last key here.
+    asked: BTreeMap<Txn, Bytes>,
     /// The calls that this shard coordinates.
     calls: BTreeMap<Tag, CallId>,
     /// The participants of these calls.
@@ -45,6 +46,11 @@ impl Transactions {
         self.commit.open() == 0
     }
 
+    /// Whether a transaction may be about to lock this key or a later one.
+    pub(super) fn are_locking_from(&self, key: &Bytes) -> bool {
+        self.asked.values().any(|last| last >= key)
+    }
+
     pub(super) fn digest(&self, hasher: &mut dyn Hasher) {
         self.commit.digest(hasher);
     }
@@ -56,7 +62,7 @@ impl Group {
         shares: &[(GroupId, Share)],
         out: &mut Out,
     ) -> Result<(), Unreadable> {
-        let (Some(transactions), Some((_, first))) = (self.transactions(), shares.first()) else {
+        let (Some(transactions), Some((_, first))) = (self.transactions()?, shares.first()) else {
             return Ok(());
         };
         transactions.last_tag += 1;
@@ -90,7 +96,7 @@ impl Group {
     }
 
     pub(super) fn on_over(&mut self, from: GroupId, below: u64, out: &mut Out) -> Result<(), Unreadable> {
-        if let Some(transactions) = self.transactions() {
+        if let Some(transactions) = self.transactions()? {
             transactions.commit.forget(NodeId(from.into()), below, &mut transactions.out);
         }
         self.run(Input::Wake, out)
@@ -107,42 +113,48 @@ impl Group {
 
     /// Votes after a lock entry was applied. If the transaction was aborted meanwhile, the record of its end
     /// follows in the log.
-    pub(super) fn vote(
+    pub(super) fn on_lock_applied(
         &mut self,
         txn: Txn,
         share: Share,
         verdict: Verdict,
         out: &mut Out,
     ) -> Result<(), Unreadable> {
-        let waits = verdict == Verdict::Locked && self.may_wait(&share);
-        let Some(transactions) = self.transactions().filter(|it| it.asked.contains(&txn)) else {
-            return Ok(());
-        };
-        if waits {
-            self.block(Some(txn), share);
+        let now = self.pace.now();
+        if let Some(work) = self.work().filter(|_| verdict == Verdict::Granted) {
+            work.lock_times.on_granted(txn, now);
+        }
+        if self.transactions()?.is_none_or(|it| !it.asked.contains_key(&txn)) {
             return Ok(());
         }
-        transactions.asked.remove(&txn);
-        let vote = if verdict == Verdict::Granted { Vote::Yes } else { Vote::No };
-        self.run(Input::Submit { tag: Tag(0), command: Command::Vote { txn, vote } }, out)
+        match verdict {
+            Verdict::Granted => return self.vote(txn, Vote::Yes, out),
+            Verdict::Locked if self.may_wait(&share) => self.block(Some(txn), share),
+            Verdict::Locked | Verdict::Elsewhere | Verdict::Over => return self.vote(txn, Vote::No, out),
+        }
+        Ok(())
     }
 
-    /// Wait-die: a transaction waits only for those of a lower rank, so there is no deadlock. Otherwise it
-    /// aborts, and its node retries it.
-    pub(super) fn may_wait(&self, share: &Share) -> bool {
-        self.content.locks.holders(share).all(|holder| holder.rank() < share.rank())
+    pub(super) fn vote(&mut self, txn: Txn, vote: Vote, out: &mut Out) -> Result<(), Unreadable> {
+        let command = self.voted(txn, vote)?;
+        command.map_or(Ok(()), |command| self.run(Input::Submit { tag: Tag(0), command }, out))
+    }
+
+    /// The command for this vote, if the transaction still waits for one.
+    fn voted(&mut self, txn: Txn, vote: Vote) -> Result<Option<Command>, Unreadable> {
+        Ok(self.transactions()?.and_then(|it| it.asked.remove(&txn)).map(|_| Command::Vote { txn, vote }))
     }
 
     /// The oldest record is applied, so a majority has it.
     pub(super) fn on_recorded(&mut self, out: &mut Out) -> Result<(), Unreadable> {
-        let ticket = self.transactions().and_then(|it| it.tickets.pop_front()).flatten();
+        let ticket = self.transactions()?.and_then(|it| it.tickets.pop_front()).flatten();
         ticket.map_or(Ok(()), |ticket| self.run(Input::Persisted(ticket), out))
     }
 
     fn run(&mut self, input: InputOf<Commit>, out: &mut Out) -> Result<(), Unreadable> {
         // Responses wait until all effects of a step are carried out, so that records keep their order.
         let (now, mut inputs) = (self.pace.now(), VecDeque::from([input]));
-        while let (Some(input), Some(transactions)) = (inputs.pop_front(), self.transactions()) {
+        while let (Some(input), Some(transactions)) = (inputs.pop_front(), self.transactions()?) {
             transactions.commit.step(now, input, &mut transactions.out);
             for effect in transactions.out.drain().collect::<Vec<_>>() {
                 inputs.extend(
@@ -167,13 +179,17 @@ impl Group {
                 if let commit::Record::Finished { txn, .. } = record {
                     // A lock after this record would never be released.
                     transactions.asked.remove(&txn);
-                    work.blocked.retain(|(blocked, _)| *blocked != Some(txn));
+                    work.waiters.remove(txn);
                 }
                 self.propose(&Entry::Commit(record));
             }
             Effect::Emit(commit::Event::Prepare { txn, share }) => {
-                transactions.asked.insert(txn);
-                self.propose(&Entry::Lock(txn, decode(&share)?));
+                let share: Share = decode(&share)?;
+                transactions.asked.insert(txn, share.keys().max().cloned().unwrap_or_default());
+                if self.is_reserved(&share) {
+                    return self.voted(txn, Vote::No);
+                }
+                self.propose(&Entry::Lock(txn, share));
             }
             Effect::Emit(commit::Event::Finish { txn, .. }) => return Ok(Some(Command::Done { txn })),
             // The participants send the replies.
@@ -191,8 +207,9 @@ impl Group {
     }
 
     /// Recovers two-phase commit from the log when this leader first needs it.
-    fn transactions(&mut self) -> Option<&mut Transactions> {
-        let transactions = &mut self.leader.as_mut()?.work.transactions;
+    fn transactions(&mut self) -> Result<Option<&mut Transactions>, Unreadable> {
+        let Some(leader) = &mut self.leader else { return Ok(None) };
+        let transactions = &mut leader.work.transactions;
         if transactions.is_none() {
             let config = commit::Config {
                 vote_timeout: self.view.config.settings.election_timeout * 2,
@@ -200,14 +217,21 @@ impl Group {
                 share_bytes_max: 2 * BYTES_MAX,
                 ..commit::Config::new(NodeId(self.id.into()))
             };
-            let mut commit =
-                Commit::recover(config, self.content.commits.clone(), 0, self.pace.now()).ok()?;
+            let mut commit = Commit::recover(config, self.content.commits.clone(), 0, self.pace.now())
+                .map_err(|why| Unreadable::because(format!("two-phase commit cannot be recovered: {why}")))?;
             commit.forget_at_once();
+            // Otherwise a shard that is down would make the others remember all later transactions.
             commit.disable_cooperative_termination();
-            let (out, tickets, asked, calls, participants, last_tag) = Default::default();
-            *transactions =
-                Some(Box::new(Transactions { commit, out, tickets, asked, calls, participants, last_tag }));
+            *transactions = Some(Box::new(Transactions {
+                commit,
+                out: Outbox::new(),
+                tickets: VecDeque::new(),
+                asked: BTreeMap::new(),
+                calls: BTreeMap::new(),
+                participants: BTreeSet::new(),
+                last_tag: 0,
+            }));
         }
-        transactions.as_deref_mut()
+        Ok(transactions.as_deref_mut())
     }
 }

@@ -10,7 +10,7 @@ use quorate_replica::Unreadable;
 use super::{Event, Group, Out};
 use crate::{
     Settings,
-    content::Entry,
+    content::{Entry, Target},
     directory::{Edit, Stage, Table},
     id::{DIRECTORY, GroupId, Member},
     request::Request,
@@ -69,7 +69,7 @@ impl Group {
     pub(super) fn duties(&self) -> Vec<Duty> {
         let duties = match self.table() {
             Some(table) => [self.plan_duty(table), self.stage_duty(table), self.voters_duty(table)],
-            None => [self.move_duty(), self.load_duty(), self.release_duty()],
+            None => [self.move_duty(), self.load_duty(), self.release_duty().or_else(|| self.forget_duty())],
         };
         duties.into_iter().chain([self.hand_over_duty()]).flatten().collect()
     }
@@ -104,7 +104,8 @@ impl Group {
     /// The target goes through the group's own log first. Otherwise a leader with an outdated table could
     /// move the group back to replicas that are being deleted.
     fn move_duty(&self) -> Option<Duty> {
-        let (wanted, (generation, target)) = (self.view.table.parts.get(&self.id)?, &self.content.target);
+        let (wanted, Target { generation, replicas: target }) =
+            (self.view.table.parts.get(&self.id)?, &self.content.target);
         if wanted.generation > *generation {
             return Some(Duty::Propose(Entry::Move(wanted.generation, wanted.target.clone())));
         }
@@ -133,6 +134,13 @@ impl Group {
     fn release_duty(&self) -> Option<Duty> {
         let is_loaded = |new: &GroupId| self.view.table.parts.get(new).is_some_and(|it| it.source.is_none());
         self.content.range.outgoing().find(is_loaded).map(|new| Duty::Propose(Entry::Release(new)))
+    }
+
+    /// A removed node never confirms that it has received its last replies.
+    fn forget_duty(&self) -> Option<Duty> {
+        let removed = self.view.table.removed.iter();
+        let ends: Vec<_> = removed.filter_map(|node| self.content.sessions.end_of(*node)).collect();
+        (!ends.is_empty()).then_some(Duty::Propose(Entry::Forget(ends)))
     }
 
     fn hand_over_duty(&self) -> Option<Duty> {

@@ -9,15 +9,19 @@ use std::{
 use bytes::Bytes;
 use quorate_machine::{Tag, Time};
 use quorate_replica::Unreadable;
-use quorate_txn::commit::Txn;
 
-use super::{Event, Group, Out, commit::Transactions, duties::Schedule};
+use super::{
+    Event, Group, Out,
+    commit::Transactions,
+    duties::Schedule,
+    waiters::{LockTimes, Waiters},
+};
 use crate::{
     Settings,
     content::{Applied, Entry, Verdict},
     export::Export,
     id::{CallId, DIRECTORY},
-    request::{Answer, Read, Request, Share},
+    request::{Answer, Read, Request},
     state::encode,
 };
 
@@ -36,9 +40,9 @@ pub(super) struct Work {
     /// Reads that wait until a majority has confirmed this leader.
     reads: BTreeMap<Tag, Read>,
     pub(super) exports: BTreeMap<Tag, Export>,
-    /// Confirmed reads, and changes, that wait for a lock.
-    blocked_reads: Vec<Read>,
-    pub(super) blocked: Vec<(Option<Txn>, Share)>,
+    /// The requests that wait for a lock.
+    pub(super) waiters: Waiters,
+    pub(super) lock_times: LockTimes,
     pub(super) transactions: Option<Box<Transactions>>,
     pub(super) has_served: bool,
 }
@@ -68,8 +72,8 @@ impl Leader {
     }
 
     pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        let Work { calls, proposed, blocked_reads, blocked, transactions, .. } = &self.work;
-        (calls, proposed, blocked_reads, blocked).hash(&mut hasher);
+        let Work { calls, proposed, waiters, transactions, .. } = &self.work;
+        (calls, proposed, waiters).hash(&mut hasher);
         if let Some(transactions) = transactions {
             transactions.digest(hasher);
         }
@@ -79,12 +83,11 @@ impl Leader {
 impl Work {
     /// Whether to start this request. At the limit, requests that wait for a lock are dropped: they may wait
     /// long, and their nodes retry them.
-    fn admit(&mut self, call: CallId, calls_max: usize) -> bool {
-        if self.calls.len() >= calls_max && !self.calls.contains(&call) {
-            self.blocked.retain(|(txn, share)| txn.is_some() || !self.calls.remove(&share.call));
-            for read in self.blocked_reads.drain(..) {
-                self.calls.remove(&read.call);
-            }
+    fn admit(&mut self, call: CallId, settings: &Settings) -> bool {
+        let Settings { calls_max, calls_bytes_max, .. } = *settings;
+        let is_full = self.calls.len() >= calls_max || self.waiters.bytes() >= calls_bytes_max;
+        if is_full && !self.calls.contains(&call) {
+            self.waiters.shed(&mut self.calls);
         }
         self.calls.len() < calls_max && self.calls.insert(call)
     }
@@ -100,10 +103,10 @@ impl Group {
             self.confirm_export(export);
             return Ok(());
         }
-        let Settings { calls_max, piece_bytes, .. } = self.view.config.settings;
+        let settings @ &Settings { piece_bytes, .. } = &self.view.config.settings;
         let Some(work) = self.leader.as_mut().map(|leader| &mut leader.work) else { return Ok(()) };
         // While Raft accepts no entries, no new work starts.
-        if !work.proposed.is_empty() || request.call().is_some_and(|call| !work.admit(call, calls_max)) {
+        if !work.proposed.is_empty() || request.call().is_some_and(|call| !work.admit(call, settings)) {
             return Ok(());
         }
         work.has_served = true;
@@ -115,9 +118,7 @@ impl Group {
             Request::Commit(from, message) => self.on_commit_message(from, message, out)?,
             Request::Over(from, below) => self.on_over(from, below, out)?,
             Request::Report(edit) if self.id == DIRECTORY => self.propose(&Entry::Edit(edit)),
-            Request::Fetch(fetch) if self.content.range.has(&fetch.at) => {
-                self.propose(&Entry::Cut(fetch.new, fetch.at));
-            }
+            Request::Fetch(fetch) if self.content.range.has(&fetch.at) => self.cut_or_reserve(fetch),
             Request::Fetch(fetch) => {
                 if let Some(piece) = self.content.range.piece(&fetch, piece_bytes) {
                     out.emit(Event::Request(fetch.new, Request::Load(piece)));
@@ -151,44 +152,26 @@ impl Group {
     pub(super) fn on_applied(&mut self, applied: Applied, out: &mut Out) -> Result<(), Unreadable> {
         let Some(work) = self.work() else { return Ok(()) };
         match applied {
-            Applied::Outcome(call, index, outcome) => {
+            Applied::Outcome { call, index, outcome } => {
                 out.emit(Event::Answer(call, Answer::Outcome(index, outcome)));
             }
-            Applied::Judged(Some(txn), share, verdict) => self.vote(txn, share, verdict, out)?,
-            Applied::Judged(None, share, Verdict::Locked) => work.blocked.push((None, share)),
-            Applied::Judged(None, share, Verdict::Elsewhere) => self.answer(share.call, Answer::Again, out),
-            Applied::Judged(None, share, Verdict::Granted | Verdict::Over) => {
+            Applied::Judged { txn: Some(txn), share, verdict } => {
+                self.on_lock_applied(txn, share, verdict, out)?
+            }
+            Applied::Judged { txn: None, share, verdict: Verdict::Locked } => {
+                work.waiters.push_write(None, share)
+            }
+            Applied::Judged { txn: None, share, verdict: Verdict::Elsewhere } => {
+                self.answer(share.call, Answer::Again, out)
+            }
+            Applied::Judged { txn: None, share, verdict: Verdict::Granted | Verdict::Over } => {
                 work.calls.remove(&share.call);
             }
             Applied::Recorded => self.on_recorded(out)?,
-            Applied::Unlocked => self.unblock(out),
+            Applied::Unlocked(txn) => self.on_unlocked(txn, out)?,
             Applied::Loaded => self.load_duty().into_iter().for_each(|duty| self.perform(duty, out)),
         }
         Ok(())
-    }
-
-    /// Retries the requests that waited for a lock. Plain writes go first, since they take no locks.
-    fn unblock(&mut self, out: &mut Out) {
-        let Some(work) = self.work() else { return };
-        let (reads, mut blocked) = (mem::take(&mut work.blocked_reads), mem::take(&mut work.blocked));
-        for read in reads {
-            self.read(read, out);
-        }
-        blocked.sort_by_key(|(txn, share)| (txn.is_none(), share.rank()));
-        for (txn, share) in blocked.into_iter().rev() {
-            let is_locked = self.content.locks.holders(&share).next().is_some();
-            match txn {
-                Some(txn) if !is_locked || !self.may_wait(&share) => self.propose(&Entry::Lock(txn, share)),
-                None if !is_locked => self.propose(&Entry::Write(share)),
-                _ => self.block(txn, share),
-            }
-        }
-    }
-
-    pub(super) fn block(&mut self, txn: Option<Txn>, share: Share) {
-        if let Some(work) = self.work() {
-            work.blocked.push((txn, share));
-        }
     }
 
     /// Asks a majority whether this replica is still the leader (`ReadIndex`).
@@ -211,13 +194,13 @@ impl Group {
     }
 
     /// A read of a locked key waits, because the transaction may already be visible in another shard.
-    fn read(&mut self, read: Read, out: &mut Out) {
+    pub(super) fn read(&mut self, read: Read, out: &mut Out) {
         if !self.content.range.has(&read.key) {
             self.answer(read.call, Answer::Again, out);
         } else if !self.content.locks.has(&read.key) {
             self.answer(read.call, Answer::Outcome(0, self.content.state.read(&read.key, &read.query)), out);
         } else if let Some(work) = self.work() {
-            work.blocked_reads.push(read);
+            work.waiters.push_read(read);
         }
     }
 

@@ -31,6 +31,16 @@ pub(super) struct Calls {
     agenda: Agenda<u64>,
     turns: Turns,
     rng: Rng,
+    /// The load of all pending calls, and of those that are stalled.
+    pending: Load,
+    stalled: Load,
+    started_at: Time,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Load {
+    calls: usize,
+    bytes: usize,
 }
 
 #[derive(Clone)]
@@ -40,13 +50,16 @@ struct Waiting {
     attempts: u32,
     /// Whether it was asked to retry, and has not done so yet.
     is_refused: bool,
+    /// Whether one of its shards had no reachable majority when it was last due.
+    is_stalled: bool,
+    bytes: usize,
     due_at: Time,
     ends_at: Time,
     outcomes: Vec<Option<Outcome>>,
 }
 
 impl Calls {
-    pub(super) fn new(node: NodeId, rng: Rng) -> Self {
+    pub(super) fn new(node: NodeId, rng: Rng, now: Time) -> Self {
         Self {
             node,
             start: None,
@@ -55,11 +68,18 @@ impl Calls {
             agenda: Agenda::new(),
             turns: Turns::default(),
             rng,
+            pending: Load::default(),
+            stalled: Load::default(),
+            started_at: now,
         }
     }
 
     pub(super) fn len(&self) -> usize {
         self.waiting.len()
+    }
+
+    pub(super) const fn are_full(&self, settings: &Settings) -> bool {
+        self.pending.calls >= settings.calls_max || self.pending.bytes >= settings.calls_bytes_max
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
@@ -73,11 +93,20 @@ impl Calls {
 
     pub(super) fn begin(&mut self, now: Time, tag: Tag, call: Call, timeout: Duration) {
         let outcomes = vec![None; if let Call::Write(changes) = &call { changes.len() } else { 1 }];
+        let bytes = match &call {
+            Call::Read { key, query } => key.len() + query.len(),
+            Call::Write(changes) => changes.iter().map(Change::bytes).sum(),
+            Call::Edit(edit) => edit.len(),
+            Call::Refresh | Call::Export(..) => 0,
+        };
+        self.pending.add(bytes);
         let waiting = Waiting {
             tag,
             call,
             attempts: 0,
             is_refused: false,
+            is_stalled: false,
+            bytes,
             due_at: now,
             ends_at: now + timeout,
             outcomes,
@@ -94,28 +123,45 @@ impl Calls {
         view: &View,
         out: &mut OutboxOf<Node>,
     ) -> Option<(GroupId, Request)> {
-        let Settings { heartbeat, election_timeout, .. } = view.config.settings;
+        let settings @ &Settings { heartbeat, election_timeout, .. } = &view.config.settings;
+        // After a start, it takes a few heartbeats until the other nodes count as reachable.
+        let knows_health = now.since(self.started_at) >= election_timeout;
         loop {
             let (number, oldest) = (self.agenda.pop_due(now)?, self.oldest());
             let waiting = self.waiting.get_mut(&number)?;
             if waiting.ends_at <= now {
-                self.end_turn(now, number);
-                self.waiting.remove(&number)?.give_up(Error::Unavailable, out);
+                self.remove(now, number)?.give_up(Error::Unavailable, out);
                 continue;
             }
-            if waiting.is_refused && self.turns.must_wait(number, &waiting.call) {
+            let request = oldest.and_then(|oldest| waiting.request(number, oldest, &view.table));
+            let is_stalled = knows_health
+                && request.as_ref().is_some_and(|(group, it)| needs_unavailable_shard(*group, it, view));
+            match (waiting.is_stalled, is_stalled) {
+                // The other half of the limits is for the shards that work.
+                (false, true) if self.stalled.is_half_of(settings) => {
+                    self.remove(now, number)?.give_up(Error::Unavailable, out);
+                    continue;
+                }
+                (false, true) => self.stalled.add(waiting.bytes),
+                (true, false) => self.stalled.subtract(waiting.bytes),
+                (false, false) | (true, true) => {}
+            }
+            waiting.is_stalled = is_stalled;
+            if !is_stalled && waiting.is_refused && self.turns.must_wait(number, &waiting.call) {
                 waiting.due_at = waiting.ends_at;
                 self.agenda.add(waiting.due_at, number);
                 continue;
             }
-            let request = oldest.and_then(|oldest| waiting.request(number, oldest, &view.table));
+            // A transaction that cannot commit would only lock keys in its other shards.
+            let request = request.filter(|(_, it)| !(is_stalled && matches!(it, Request::Transact(_))));
             waiting.attempts = waiting.attempts.saturating_add(request.is_some().into());
-            let pause =
-                heartbeat.saturating_mul(waiting.attempts.saturating_add(1)).min(election_timeout / 2);
+            let heartbeats = if is_stalled { u32::MAX } else { waiting.attempts.saturating_add(1) };
+            let pause = heartbeat.saturating_mul(heartbeats).min(election_timeout / 2);
             waiting.due_at = waiting.ends_at.min(now + pause);
             self.agenda.add(waiting.due_at, number);
-            if !mem::take(&mut waiting.is_refused) {
-                self.end_turn(now, number); // without an answer, a part may be down, and others must not wait for that
+            // Without a response, a shard may be down, and other calls must not wait for that.
+            if !mem::take(&mut waiting.is_refused) || is_stalled {
+                self.end_turn(now, number);
             }
             if request.is_some() {
                 return request;
@@ -138,8 +184,7 @@ impl Calls {
                 if let Some(result) = waiting.complete(index, outcome) {
                     out.emit(Event::Done { tag: waiting.tag, result });
                     self.agenda.cancel(waiting.due_at, call.number);
-                    self.end_turn(now, call.number);
-                    self.waiting.remove(&call.number);
+                    self.remove(now, call.number);
                 }
             }
             // A random backoff keeps conflicting transactions from colliding again.
@@ -151,6 +196,16 @@ impl Calls {
                 self.hasten(at, call.number);
             }
         }
+    }
+
+    fn remove(&mut self, now: Time, number: u64) -> Option<Waiting> {
+        self.end_turn(now, number);
+        let waiting = self.waiting.remove(&number)?;
+        self.pending.subtract(waiting.bytes);
+        if waiting.is_stalled {
+            self.stalled.subtract(waiting.bytes);
+        }
+        Some(waiting)
     }
 
     fn end_turn(&mut self, now: Time, number: u64) {
@@ -169,7 +224,7 @@ impl Calls {
     }
 
     pub(super) fn give_up(&mut self, out: &mut OutboxOf<Node>) {
-        self.agenda = Agenda::new();
+        (self.agenda, self.pending, self.stalled) = (Agenda::new(), Load::default(), Load::default());
         for waiting in mem::take(&mut self.waiting).into_values() {
             waiting.give_up(Error::Stopped, out);
         }
@@ -180,6 +235,38 @@ impl Calls {
         for (number, Waiting { call, attempts, outcomes, .. }) in &self.waiting {
             (number, call, attempts, outcomes).hash(&mut hasher);
         }
+    }
+}
+
+impl Load {
+    const fn add(&mut self, bytes: usize) {
+        self.calls += 1;
+        self.bytes += bytes;
+    }
+
+    const fn subtract(&mut self, bytes: usize) {
+        self.calls -= 1;
+        self.bytes -= bytes;
+    }
+
+    const fn is_half_of(self, settings: &Settings) -> bool {
+        self.calls >= settings.calls_max.div_ceil(2) || self.bytes >= settings.calls_bytes_max.div_ceil(2)
+    }
+}
+
+/// Whether this request needs a shard of which this node reaches no majority.
+fn needs_unavailable_shard(group: GroupId, request: &Request, view: &View) -> bool {
+    let is_unavailable = |group: GroupId| {
+        view.table.parts.get(&group).is_some_and(|shard| {
+            // During a move, the voters may still be fewer than the target.
+            let before = if shard.outgoing.is_some() { shard.founders.len() } else { usize::MAX };
+            2 * shard.copies().filter(|copy| view.reaches(copy.node)).count()
+                <= shard.target.len().min(before)
+        })
+    };
+    match request {
+        Request::Transact(shares) => shares.iter().any(|(group, _)| is_unavailable(*group)),
+        _ => is_unavailable(group),
     }
 }
 

@@ -19,6 +19,8 @@ use crate::{id::CallId, request::BYTES_MAX, settings::NODES_MAX};
 pub(super) struct Peers {
     own: NodeId,
     pub(super) is_stopping: bool,
+    /// Such a node reports itself as stopping, so that it leads nothing.
+    pub(super) has_slow_disk: bool,
     /// The latest heartbeat of each responsive node, and when it arrived.
     heard: BTreeMap<NodeId, (Time, Heartbeat)>,
     /// The next batch for each node, and its size.
@@ -27,7 +29,13 @@ pub(super) struct Peers {
 
 impl Peers {
     pub(super) const fn new(own: NodeId) -> Self {
-        Self { own, is_stopping: false, heard: BTreeMap::new(), unsent: BTreeMap::new() }
+        Self {
+            own,
+            is_stopping: false,
+            has_slow_disk: false,
+            heard: BTreeMap::new(),
+            unsent: BTreeMap::new(),
+        }
     }
 
     pub(super) fn health(&self) -> Health {
@@ -35,7 +43,7 @@ impl Peers {
         let stopping = self.links().flat_map(|(_, heartbeat)| heartbeat.stopping.iter().copied());
         Health {
             reachable: linked.chain([self.own]).collect(),
-            stopping: stopping.chain(self.is_stopping.then_some(self.own)).collect(),
+            stopping: stopping.chain((self.is_stopping || self.has_slow_disk).then_some(self.own)).collect(),
         }
     }
 
@@ -70,7 +78,7 @@ impl Peers {
             (self.heard.keys().copied().collect(), self.links().map(|(node, _)| node).collect());
         // Only a node's report about itself is relayed, so that it ends when that node restarts.
         let stopping = self.links().filter(|(node, it)| it.stopping.contains(node)).map(|(node, _)| node);
-        let stopping = stopping.chain(self.is_stopping.then_some(self.own)).collect();
+        let stopping = stopping.chain((self.is_stopping || self.has_slow_disk).then_some(self.own)).collect();
         let heartbeat = Heartbeat { hears, links, oldest, stopping };
         for to in known.union(&heartbeat.hears).filter(|to| **to != self.own) {
             out.send(*to, Message(Body::Heartbeat(heartbeat.clone())));
