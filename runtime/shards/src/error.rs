@@ -20,10 +20,12 @@ pub enum Error {
     /// or none is.
     #[error("the call timed out, so the write may or may not be applied")]
     Unknown,
-    /// A read timed out, or this node has not received the cluster's directory yet.
+    /// A read timed out, or a write was never sent: one of its shards has no reachable majority, or this node
+    /// has not received the cluster's directory yet.
     #[error("the shard is unavailable; is a majority of its replicas running?")]
     Unavailable,
-    /// [`Settings::calls_max`](crate::Settings::calls_max) calls wait on this node.
+    /// [`Settings::calls_max`](crate::Settings::calls_max) calls wait on this node, or calls of
+    /// [`Settings::calls_bytes_max`](crate::Settings::calls_bytes_max) bytes.
     #[error("too many calls are waiting on this node")]
     Busy,
     /// The call can never succeed: it is too large, names a key twice, or cannot be encoded.

@@ -158,3 +158,65 @@ impl Content {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_machine::NodeId;
+    use quorate_txn::commit::{Outcome, Record, Txn};
+
+    use super::*;
+    use crate::{
+        Part, SnapshotReader, SnapshotWriter, StateMachine,
+        content::Entry,
+        id::CallId,
+        request::{Change, Share},
+        state::empty,
+    };
+
+    #[derive(Clone, Default)]
+    struct Nothing;
+
+    impl StateMachine for Nothing {
+        type Command = (Vec<u8>, ());
+        type Reply = ();
+
+        fn apply(&mut self, _: Self::Command) {}
+
+        fn snapshot(&mut self, _: &mut SnapshotWriter) {}
+
+        fn restore(&mut self, _: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+            Ok(())
+        }
+    }
+
+    impl Part for Nothing {
+        type Key = Vec<u8>;
+        type Change = ();
+        type Query = ();
+        type Answer = ();
+
+        fn read(&self, _: &Vec<u8>, (): ()) {}
+
+        fn split_off(&mut self, _: &Vec<u8>) -> Option<Self> {
+            Some(Self)
+        }
+    }
+
+    /// Only leaders of version 0.1.0 propose such a cut.
+    #[test]
+    fn a_cut_waits_for_the_locks_in_its_range() -> Result<(), Unreadable> {
+        let txn = Txn { node: NodeId(1), number: 1 };
+        let call = CallId { node: NodeId(1), start: 1, number: 0 };
+        let changes = vec![Change { index: 0, key: "b".into(), encoded: Bytes::new() }];
+        let mut content = Content::new(empty::<Nothing>());
+        for (entry, outgoing) in [
+            (Entry::Lock(txn, Share { call, oldest: 0, attempt: 0, changes }), 0),
+            (Entry::Cut(2, "a".into()), 0),
+            (Entry::Commit(Record::Finished { txn, outcome: Outcome::Commit }), 1),
+        ] {
+            content.apply(entry, &mut Vec::new())?;
+            assert_eq!(content.range.outgoing().count(), outgoing);
+        }
+        Ok(())
+    }
+}
