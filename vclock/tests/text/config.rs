@@ -26,7 +26,7 @@ fn missing_fields_get_their_defaults() {
 
 #[test]
 fn invalid_settings_are_rejected() {
-    assert!(read(r#", "members_max": 1"#).unwrap_err().contains("at most 1 members"));
+    assert!(read(r#", "members_max": 1"#).unwrap_err().contains("2 initial members; at most 1 "));
     assert!(read(r#", "window": 9"#).unwrap_err().contains("unknown field `window`"));
     let error = from_str::<Config>(r#"{"id": 1, "founders": [1]}"#).unwrap_err();
     assert!(error.to_string().contains("missing field `birth`"));
