@@ -1,5 +1,5 @@
-//! A cancellable saga with its own write-ahead log (WAL). You play the services: answer each call with `done KEY` or `fail KEY`.
-//! Kill the process at any time and start it again, and it continues.
+//! A cancellable saga with its own write-ahead log (WAL). You act as the services: answer each call with
+//! `done KEY` or `fail KEY`. If you kill the process at any time and start it again, it resumes.
 //!
 //! ```text
 //! $ cargo run -p quorate-txn --example durable_saga -- trips.wal
@@ -85,7 +85,8 @@ pub(crate) fn main() -> Result<(), Box<dyn Error>> {
     }
 }
 
-/// Replays the WAL, which has one record per line. A last line without its newline was torn by a crash, and never confirmed.
+/// Replays the WAL, which has one record per line. A last line without its newline was torn by a crash, and
+/// never confirmed.
 fn open_wal(path: &Path) -> Result<(File, Image), Box<dyn Error>> {
     let mut file = File::options().read(true).write(true).create(true).truncate(false).open(path)?;
     fs4::FileExt::try_lock(&file).map_err(|error| format!("cannot lock the WAL: {error}"))?;

@@ -1,12 +1,13 @@
-//! Books trips: a hotel, a flight, and the payment, each with an action and a compensation. The services lose requests and responses, and the process that
-//! books them crashes again and again. Every trip ends booked in all three, or in none. Services, disk and time are simulated.
+//! Books trips: a hotel, a flight, and the payment, each with an action and a compensation. The services lose
+//! requests and responses, and the orchestrator crashes repeatedly. Every trip ends booked in all three
+//! services, or in none. Services, disk and time are simulated.
 //!
 //! ```text
 //! $ cargo run -p quorate-txn --example saga
 //! Trip n1-2 is booked for 320.
 //! Trip n1-1 is booked for 320.
 //! Trip n1-3 is not possible: step card failed.
-//! After 5 crashes there is 320 from ann, 320 from bob, a room for ann, a room for bob, a seat for ann, a seat for bob.
+//! After 5 crashes there is 320 from ann, 320 from bob, a room for ann, a room for bob, a seat for ann, …
 //! ```
 #![allow(clippy::print_stdout, reason = "it prints what is booked")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "the other events need no answer")]
@@ -34,10 +35,10 @@ struct Trip {
     budget: u32,
 }
 
-/// Stands for the three services.
+/// Simulates the three services.
 #[derive(Default)]
 struct Sales {
-    /// What was sold, or `None` if that was undone.
+    /// What was sold, or `None` if that was compensated.
     by_key: BTreeMap<Key, Option<String>>,
     requests: u32,
 }
@@ -67,7 +68,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
         events += 1;
         if events % 5 == 0 {
-            lab.run(Duration::from_millis(1)); // the last answers reach the disk
+            lab.run(Duration::from_millis(1)); // the last reports reach the disk
             lab.start(node, Config::new(node, vec![trip.plan()]))?; // as after a power cut
         }
     }
@@ -102,7 +103,7 @@ async fn cancel(services: Services, job: Job<Trip, Option<u32>>) -> Result<(), N
     Ok(())
 }
 
-/// Sells once for each key, however often it is asked, and nothing that was cancelled before.
+/// Sells at most once per idempotency key, and rejects a key that was already cancelled.
 fn sell(services: &Services, key: Key, what: String) -> Result<(), NotDone> {
     let mut sales = request(services)?;
     let is_sold = sales.by_key.entry(key).or_insert(Some(what)).is_some();

@@ -1,9 +1,10 @@
-//! Two-phase commit with presumed abort, after C. Mohan, B. Lindsay and R. Obermarck, *Transaction Management in the R\*
-//! Distributed Database Management System*. `cargo run -p quorate-txn --example two_phase` tells a story.
+//! Two-phase commit (2PC) with presumed abort, following C. Mohan, B. Lindsay and R. Obermarck, *Transaction
+//! Management in the R\* Distributed Database Management System*.
+//! `cargo run -p quorate-txn --example two_phase` shows a commit during which a participant restarts.
 //!
-//! Here a node takes part in one transaction, and never forgets it. `src/commit` has any number of them: `coordinator.rs`
-//! forgets those that all have acknowledged, and in `participant.rs` those in doubt ask each other, too.
-#![allow(clippy::print_stdout, missing_docs, reason = "it tells a story, with the names of the paper")]
+//! Here a node takes part in one transaction, and never forgets it. `src/commit` handles any number of them,
+//! forgets those that all participants have acknowledged, and adds cooperative termination.
+#![allow(clippy::print_stdout, missing_docs, reason = "a demo that uses the paper's names")]
 
 use std::{collections::BTreeMap, convert::Infallible, hash, time::Duration};
 
@@ -11,12 +12,12 @@ use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, T
 
 const TIMEOUT: Duration = Duration::from_millis(100);
 
-/// What a node's log says of the transaction.
+/// The state of the transaction in a node's log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Log {
     #[default]
     Nothing,
-    /// This subordinate has voted yes: it can't decide alone any more.
+    /// This subordinate has voted yes, and can no longer decide unilaterally.
     Prepared(NodeId),
     Committed,
 }
@@ -35,7 +36,7 @@ pub struct Node {
     log: Log,
     /// The record that must be on disk before this node acts on it.
     forced: Option<Ticket>,
-    /// The coordinator's subordinates, and who has voted yes. Empty once the transaction has ended.
+    /// The coordinator's subordinates, and whether each has voted yes. Empty once the transaction has ended.
     votes: BTreeMap<NodeId, bool>,
     client: Option<Tag>,
     due: Option<Time>,
@@ -45,7 +46,7 @@ impl Machine for Node {
     type Message = Message;
     type Command = Vec<NodeId>;
     type Record = Log;
-    /// Whether the transaction is committed, and the client of the coordinator that is told.
+    /// Whether the transaction has committed and, on the coordinator, the client to notify.
     type Event = (bool, Option<Tag>);
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
@@ -60,9 +61,9 @@ impl Machine for Node {
                 self.forced = None;
                 self.proceed(now, Message::Vote { yes: true }, out);
             }
-            // A prepared subordinate that has restarted, or gets no answer, asks until it knows the outcome.
+            // A prepared subordinate that has restarted or timed out inquires until it knows the outcome.
             Input::Wake if self.due.is_some_and(|due| due <= now) => self.proceed(now, Message::Inquiry, out),
-            Input::Persisted(_) | Input::Wake => {} // repeated or too early
+            Input::Persisted(_) | Input::Wake => {} // a duplicate, or too early
         }
     }
 
@@ -88,17 +89,18 @@ impl Node {
                     self.force(Log::Committed, out);
                 }
             }
-            // No information means abort. That is presumed, so neither a coordinator that aborts nor who votes no writes it down.
+            // Presumed abort: no information means abort. So neither an abort at the coordinator nor a vote
+            // of no is logged.
             (Message::Inquiry, log) if self.votes.is_empty() => {
                 out.send(from, Message::Outcome { commit: log == Log::Committed });
             }
             (Message::Outcome { commit: true }, Log::Prepared(_)) => self.force(Log::Committed, out),
             (Message::Outcome { commit: false }, Log::Prepared(_)) => self.force(Log::Nothing, out),
-            _ => {} // late or repeated
+            _ => {} // late, or a duplicate
         }
     }
 
-    /// Goes on with what the log says. A coordinator whose log says nothing lacks votes, and aborts.
+    /// Acts on the logged state. A coordinator that has logged nothing lacks votes, and aborts.
     fn proceed(&mut self, now: Time, question: Message, out: &mut OutboxOf<Self>) {
         let Log::Prepared(coordinator) = self.log else { return self.end(self.log == Log::Committed, out) };
         out.send(coordinator, question);

@@ -1,13 +1,16 @@
-//! Two-phase commit: several nodes do something together, or none does.
+//! Two-phase commit (2PC): a transaction commits atomically on several nodes, or on none.
 //!
-//! The node that [begins](Command::Begin) a transaction coordinates it. It asks every participant to [prepare](Event::Prepare) its
-//! share. If all vote yes, it writes its decision to disk, and all [finish](Event::Finish) with a commit; otherwise with an abort.
+//! The node that [begins](Command::Begin) a transaction is its coordinator. It asks every participant to
+//! [prepare](Event::Prepare) its *share*: the payload for its branch of the transaction. If all vote yes, the
+//! coordinator logs the decision, and all [finish](Event::Finish) with a commit; otherwise they abort.
 //!
-//! A participant that has voted yes must wait for the decision. If it cannot reach the coordinator it asks the other participants, and
-//! if none of them knows either, it waits: guessing could split the transaction. [`Commit::in_doubt`] lists what waits.
+//! A participant that has voted yes is in doubt until it learns the decision. If it cannot reach the
+//! coordinator, it asks the other participants (cooperative termination). If none of them knows either, it
+//! blocks, because a heuristic decision could break atomicity. [`Commit::in_doubt`] lists these transactions.
 //!
-//! An abort is presumed: a coordinator writes down only what it commits, so whatever it does not know was aborted (C. Mohan, B. Lindsay,
-//! R. Obermarck, *Transaction Management in the R\* Distributed Database Management System*, 1986).
+//! The protocol uses presumed abort: a coordinator logs only commits, so a transaction that it does not know
+//! was aborted (C. Mohan, B. Lindsay, R. Obermarck, *Transaction Management in the R\* Distributed Database
+//! Management System*, 1986).
 
 mod config;
 mod coordinator;

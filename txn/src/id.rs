@@ -4,7 +4,7 @@ use core::str::FromStr;
 
 use thiserror::Error;
 
-/// A text is not a saga id, an idempotency key or a transaction id in the form that `Display` writes.
+/// A string is not a saga id, an idempotency key or a transaction id in the form that `Display` writes.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("invalid {0}")]
 pub struct ParseIdError(&'static str);

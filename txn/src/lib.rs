@@ -1,7 +1,7 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![no_std]
 #![forbid(unsafe_code)]
-// The first definition of a link counts: on docs.rs those of `links.md`, in the repository those of the README.
+// The first definition of a link wins: those of `links.md` on docs.rs, those of the README in the repository.
 #![doc = include_str!("links.md")]
 #![doc = include_str!("../README.md")]
 

@@ -1,25 +1,30 @@
-//! Three-phase commit (D. Skeen, *Nonblocking Commit Protocols*, 1981), to learn from. **Do not use it over a network that can be cut
-//! in two**: both sides go on, and can decide differently. Use [`commit`](crate::commit) instead.
+//! Three-phase commit (3PC; D. Skeen, *Nonblocking Commit Protocols*, 1981), for teaching. **Do not use it
+//! over a network that can partition**: both sides continue, and can decide differently. Use
+//! [`commit`](crate::commit) instead.
 //!
-//! In two-phase commit a participant that has voted yes waits for its coordinator, however long that is down. Here it need not. Before
-//! anybody commits, everybody is told that all have agreed, so the survivors of a crash can see how far the transaction had come:
+//! In two-phase commit, a participant that has voted yes blocks while its coordinator is down. 3PC avoids
+//! that with a pre-commit phase: before any node commits, all learn that every vote was yes. So the survivors
+//! of a crash can finish the transaction:
 //!
-//! - somebody has decided: do the same;
-//! - somebody knows that all have agreed: commit;
-//! - nobody knows it: nobody has committed, so abort.
+//! - If one of them has decided, they decide the same.
+//! - If one of them has pre-committed, they commit.
+//! - Otherwise no node can have committed, so they abort.
 //!
-//! If all have crashed, nobody has survived who could decide. Once all are back without an outcome, the first in the list aborts.
+//! If all nodes have crashed, they wait for each other. Once all are back without an outcome, the first in
+//! the list aborts.
 //!
-//! This holds only if a node that does not answer has crashed. If it sits on the other side of a cut, it counts itself among the survivors:
+//! This is safe only if a node that does not respond has crashed. A node on the other side of a partition
+//! also considers itself a survivor:
 //!
 //! ```text
 //! node 1 begins, and all vote yes
-//! node 1 tells node 2 that all have agreed, and crashes
-//!           node 2 | node 3            the network is cut
-//! knows it, commits | nobody knows it, aborts
+//! node 1 sends the pre-commit to node 2, and crashes
+//!           node 2 | node 3            the network partitions
+//! has it, so commits| lacks it, so aborts
 //! ```
 //!
-//! `txn/tests/three_phase.rs` plays this, and shows that without cuts and losses all nodes decide alike.
+//! `txn/tests/three_phase.rs` reproduces this, and shows that without partitions and message loss all nodes
+//! decide the same.
 //!
 //! A [`Site`] is one node in one transaction.
 

@@ -1,4 +1,4 @@
-//! What a transaction costs in messages and in records that somebody waits for, as the literature has it for a presumed abort.
+//! The messages and forced records of a transaction, compared with the literature on presumed abort.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,7 +9,7 @@ use quorate_txn::commit::{Command, Commit, Config, Event, Image, Outcome, Vote};
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Cost {
     messages: usize,
-    /// Records that the coordinator waits for, and each participant.
+    /// The forced records of the coordinator, and of each participant.
     forced: Vec<usize>,
 }
 
@@ -71,7 +71,7 @@ fn transactions_cost_what_the_literature_says() {
         let mut forced = vec![2; n + 1];
         forced[0] = 1;
         assert_eq!(run(&vec![Yes; n]), (Cost { messages: 4 * n, forced }, Outcome::Commit));
-        // An abort is neither waited for nor confirmed. Who has voted no need not hear it.
+        // An abort is neither forced nor acknowledged. A participant that has voted no need not be notified.
         let mut votes = vec![Yes; n];
         votes[n - 1] = No;
         let mut forced = vec![1; n + 1];
@@ -82,7 +82,7 @@ fn transactions_cost_what_the_literature_says() {
             (Cost { messages: 2 * n, forced: vec![0; n + 1] }, Outcome::Commit)
         );
     }
-    // A single participant decides alone, and nobody else remembers that.
+    // A single participant decides alone, and no other node records that.
     assert_eq!(run(&[Yes]), (Cost { messages: 2, forced: vec![0, 1] }, Outcome::Commit));
     assert_eq!(run(&[No]), (Cost { messages: 2, forced: vec![0, 1] }, Outcome::Abort));
     let mixed = Cost { messages: 4 + 2, forced: vec![1, 2, 0] };

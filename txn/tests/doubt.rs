@@ -1,4 +1,5 @@
-//! Who has voted yes and cannot reach the coordinator hears the outcome from others, and only from those that know it.
+//! Cooperative termination: an in-doubt participant learns the outcome from others, but only from those that
+//! know it.
 
 use core::time::Duration;
 
@@ -9,7 +10,8 @@ const BEGINS: NodeId = NodeId(1);
 const DOUBTS: NodeId = NodeId(2);
 const KNOWS: NodeId = NodeId(3);
 
-/// One participant gets the request, and then nothing from the coordinator. Somebody votes no. Returns what that participant hears.
+/// One participant gets the request, and then nothing from the coordinator. Another node votes no. Returns
+/// the outcome that the first one learns.
 fn heard(refuses: NodeId, restarts: bool) -> Option<Outcome> {
     let mut lab: Lab<Commit> = Lab::new();
     for id in [BEGINS, DOUBTS, KNOWS] {
@@ -54,7 +56,8 @@ pub(crate) fn a_participant_passes_an_abort_on() {
     }
 }
 
-/// A process was frozen right after its start, and its successor on the same disk has begun, or voted for, a transaction.
+/// A process was frozen right after its start, and its successor on the same disk has begun, or voted for, a
+/// transaction.
 #[test]
 pub(crate) fn a_frozen_process_answers_nothing_for_its_successor() {
     let mut frozen =

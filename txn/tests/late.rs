@@ -1,4 +1,5 @@
-//! Two-phase commit keeps its word when callers are slow, limits are small, and old messages come again after a crash.
+//! Two-phase commit stays atomic when callers are slow, limits are small, and old messages are duplicated
+//! after a crash.
 
 use core::{iter, time::Duration};
 
@@ -17,12 +18,12 @@ fn lab(open_max: usize) -> Lab<Commit> {
     lab
 }
 
-/// What the callers hear until nothing has happened for a second.
+/// Collects the events until nothing has happened for a second.
 fn events(lab: &mut Lab<Commit>) -> Vec<Event> {
     iter::from_fn(|| lab.next_event(Duration::from_secs(1))).map(|(_, event)| event).collect()
 }
 
-/// A transaction with one participant, which decides alone. Returns its request, which is still on its way.
+/// A transaction with one participant, which decides alone. Returns its request, which is still in flight.
 fn request(lab: &mut Lab<Commit>) -> Message {
     lab.lose(|_, _, message| matches!(message.body, Body::Prepare { .. }));
     lab.submit(ASKS, Command::Begin { shares: vec![(DECIDES, "x".into())] });

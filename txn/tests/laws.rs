@@ -1,4 +1,4 @@
-//! The universal laws of machines.
+//! The properties common to all state machines.
 
 use quorate_subjects::txn::{three_phase::Sites, transfers::Transfers, trips::Trips, vms::Vms};
 

@@ -9,7 +9,7 @@ const BEGINS: NodeId = NodeId(1);
 const STAYS: NodeId = NodeId(2);
 const IS_LOST: NodeId = NodeId(3);
 
-/// Returns the outcome, `None` if it is open or refused.
+/// Returns the outcome, `None` if it is open or rejected.
 fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) -> Option<Outcome> {
     lab.submit(BEGINS, Command::Begin { shares: nodes.iter().map(|id| (*id, "".into())).collect() });
     let mut decided = None;
@@ -24,7 +24,8 @@ fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) -> Option<Outcome> {
     decided
 }
 
-/// The participant is lost after its vote of yes. With others it then misses the commit; alone it may have decided.
+/// The participant is lost after its vote of yes. With others it then misses the commit; alone it may have
+/// decided.
 #[test]
 pub(crate) fn nobody_waits_for_a_participant_that_was_given_up() {
     for (nodes, outcome) in [(&[STAYS, IS_LOST][..], Some(Outcome::Commit)), (&[IS_LOST], None)] {

@@ -23,7 +23,7 @@ pub(crate) fn a_driver_that_works_in_order_never_loses_an_outcome() {
     assert_eq!(outcome.unwrap().get("pay").unwrap(), "receipt");
 }
 
-/// The last disk is still queued when the car fails, so it is given up without a call.
+/// The last disk is still queued when the car fails, so it is abandoned without a call.
 #[test]
 pub(crate) fn the_failed_step_is_known_after_a_restart() {
     for restarts in [false, true] {

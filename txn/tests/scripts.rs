@@ -1,4 +1,5 @@
-//! Scripts do the same as a plan whose calls are made by hand, wherever the node crashes, and whatever happens to calls and answers.
+//! Scripts do the same as a plan whose calls are made by hand, wherever the node crashes, and whatever
+//! happens to calls and answers.
 #![allow(clippy::disallowed_types, reason = "the functions of a script share the services")]
 
 use core::time::Duration;
@@ -30,7 +31,7 @@ enum Answer {
     None,
 }
 
-/// Services that act at most once for each key, and never after its undo.
+/// Services that act at most once for each key, and never after its compensation.
 struct World {
     rng: Rng,
     /// For each step whether it has an effect now.
@@ -122,7 +123,8 @@ fn by_hand(services: &Services, run: &Run) -> Command {
     Command::Report { key: run.key, report }
 }
 
-/// When the node crashes: at this event, and there before the caller answers, before the node reads the answer, before that is on disk, or after.
+/// When the node crashes: at which event, and whether before the caller reports, before the node reads the
+/// report, before that is durable, or after.
 type Crash = (usize, u64);
 
 /// How a saga went.
@@ -134,7 +136,7 @@ struct Past {
     events: usize,
 }
 
-/// Runs one saga to its end. Some answers come twice, or after the call was given up, or never.
+/// Runs one saga to its end. Some reports come twice, after the call has timed out, or never.
 fn play(
     seed: u64,
     crash: Option<Crash>,
@@ -237,10 +239,8 @@ pub(crate) fn a_function_never_gets_the_input_of_another_script() {
     assert_eq!(a.answer_now((), &run), report(Report::Unknown));
     let run = first_run(a.plan(), a.start(&7).unwrap());
     assert_eq!(a.answer_now((), &run), report(Report::Unknown));
-    let told = [
-        "n1-1-0: the call belongs to another script",
-        "n1-1-0: the function waits for something, and was given up",
-    ];
+    let told =
+        ["n1-1-0: the call belongs to another script", "n1-1-0: the function was not ready, and was dropped"];
     assert_eq!(*errors.lock().unwrap(), told);
 }
 

@@ -1,4 +1,4 @@
-//! An undo that keeps failing.
+//! A compensation that keeps failing.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -7,7 +7,8 @@ use bytes::Bytes;
 use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, OutboxOf, Tag, Time};
 use quorate_txn::saga::{Command, Config, Event, Image, Key, Plan, Report, Sagas, Step};
 
-/// The bus cannot be given back. The lunch is, and the guide has to wait, since the bus was booked for that guide.
+/// The bus cannot be cancelled. The lunch is, and the guide has to wait, since the bus was booked for that
+/// guide.
 #[test]
 pub(crate) fn a_stuck_undo_stops_only_its_own_branch() {
     let tour = Plan::new("tour")
@@ -53,7 +54,7 @@ pub(crate) fn a_stuck_undo_stops_only_its_own_branch() {
         if undone.len() == 2 && !settled {
             assert_eq!(undone, ["lunch", "hotel"]);
             assert_eq!(node.stuck().collect::<Vec<_>>(), stuck);
-            // An operator gives the bus back by hand.
+            // An operator cancels the bus by hand.
             inputs.push_back(Input::Submit { tag: Tag(2), command: Command::Settle { key: stuck[0] } });
             settled = true;
         }

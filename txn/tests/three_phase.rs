@@ -1,4 +1,4 @@
-//! Three-phase commit does what it promises, and what it must not.
+//! Three-phase commit survives crashes, but not partitions.
 
 use quorate_sim::{Verdict, depth, run, sweep};
 use quorate_subjects::txn::three_phase::{Sites, crashes, split};
@@ -9,7 +9,7 @@ fn survivors_of_crashes_decide_alike_and_do_not_wait() {
     println!("{tally}");
 }
 
-/// That is why nobody should use it over a network.
+/// This is why it must not be used over a real network.
 #[test]
 fn a_partition_splits_the_transaction() {
     let report = run(&Sites, &split());

@@ -1,4 +1,4 @@
-//! When calls are given up and repeated.
+//! Timeouts and retries of calls.
 
 use core::time::Duration;
 

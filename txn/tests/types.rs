@@ -327,7 +327,8 @@ pub(crate) fn an_alias_does_not_hide_swapped_fields() {
     is_invalid(&pass::<_, Swapped>(Bill { net: 100, tax: 19 }), "price");
 }
 
-/// `nights` rejects a sample, so the offsets of the fields around it stay unknown. That does not move `net` into the bill.
+/// `nights` rejects a sample, so the offsets of the fields around it stay unknown. That does not move `net`
+/// into the bill.
 #[test]
 fn a_rejected_sample_moves_no_field() {
     #[derive(Clone, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! A step that was never called is not undone.
+//! A step that was never called is not compensated.
 
 use core::time::Duration;
 

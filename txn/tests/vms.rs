@@ -1,4 +1,5 @@
-//! Simulated sagas with plans built from their input, which are cancelled at any moment while nodes crash and services fail.
+//! Simulated sagas with plans built from their input, which are cancelled at any moment while nodes crash and
+//! services fail.
 
 use quorate_sim::{depth, sweep};
 use quorate_subjects::txn::{trips::plan, vms::Vms};

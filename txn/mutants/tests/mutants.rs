@@ -57,7 +57,7 @@ fn every_mutant_is_caught() {
     hunted.rows().iter().for_each(|row| println!("{}", line(row)));
 }
 
-/// What must catch a mutant: random simulations, or a test.
+/// The test that must catch a mutant: random simulations, or a named test.
 fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
     match by {
         "transfers" => Seeded::in_plans(mutant, transfers::Transfers).only_with(by),

@@ -15,23 +15,29 @@ use thiserror::Error;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
 pub struct Config {
-    /// This node's id. A node that has lost its disk needs a new one, since it has forgotten its promises and which numbers it has used.
-    /// [`Commit::give_up_on`](super::Commit::give_up_on) ends what waits for the old one.
+    /// This node's id. A node that has lost its disk needs a new one, since it has forgotten its votes and
+    /// the transaction numbers that it has used. [`Commit::give_up_on`](super::Commit::give_up_on) resolves
+    /// the transactions that wait for the old id.
     pub id: NodeId,
-    /// How long participants may take to vote. A transaction that lacks a vote after that is aborted.
+    /// How long participants may take to vote. A transaction that still lacks a vote then is aborted.
+    /// Default: 5 s.
     ///
-    /// A single participant decides alone, and may have committed before it became unreachable. Then the outcome is open until it is back.
-    /// If you cannot wait for that, name this node as second participant, and have it vote [`ReadOnly`](super::Vote::ReadOnly).
+    /// A single participant decides alone (one-phase commit), and may have committed before it became
+    /// unreachable. The outcome is then unknown until it is back. If you cannot wait for that, add this node
+    /// as a second participant, and have it vote [`ReadOnly`](super::Vote::ReadOnly).
+    #[doc(alias = "prepare_timeout")]
     #[cfg_attr(feature = "serde", serde(default = "default::vote_timeout"))]
     pub vote_timeout: Duration,
-    /// After how long an unanswered message is sent again. Doubles with each further time, up to 32 times. Set it to several
-    /// times the round-trip time and the time that a disk takes to sync.
+    /// The retransmission timeout. It doubles with each retry, up to 32 times this value. Set it to several
+    /// times the sum of the round-trip time and a disk sync. Default: 200 ms.
     #[cfg_attr(feature = "serde", serde(default = "default::resend_after"))]
     pub resend_after: Duration,
-    /// The largest share, in bytes. Must be the same on all nodes.
+    /// The maximum size of a participant's payload, in bytes. It must be the same on all nodes. Default: 1
+    /// MiB.
     #[cfg_attr(feature = "serde", serde(default = "default::share_bytes_max"))]
     pub share_bytes_max: usize,
-    /// How many transactions may be open on this node, as coordinator and as participant each.
+    /// The maximum number of open transactions on this node, counted separately as coordinator and as
+    /// participant. Default: 65,536.
     #[cfg_attr(feature = "serde", serde(default = "default::open_max"))]
     pub open_max: usize,
 }
@@ -51,7 +57,7 @@ impl Config {
     /// Checks that the settings are usable.
     ///
     /// # Errors
-    /// The first rule that the settings break.
+    /// The first invalid setting.
     pub const fn validate(&self) -> Result<(), ConfigError> {
         if self.vote_timeout.is_zero() {
             return Err(ConfigError::Zero { field: "vote_timeout" });

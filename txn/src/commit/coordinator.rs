@@ -1,4 +1,4 @@
-//! The coordinator: collects the votes, decides, and tells everybody.
+//! The coordinator: collects the votes, decides, and notifies the participants.
 
 use alloc::{collections::BTreeSet, vec, vec::Vec};
 use core::hash::{Hash, Hasher};
@@ -15,7 +15,7 @@ use super::{
     watermarks::Needed,
 };
 
-/// A transaction that this node has begun and that is not decided.
+/// An undecided transaction that this node coordinates.
 #[derive(Clone, Debug)]
 pub(super) struct Own {
     tag: Tag,
@@ -27,18 +27,18 @@ pub(super) struct Own {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Stage {
-    /// This node's start is not on disk yet, so the transaction's number could be used again after a crash.
+    /// This node's start record is not durable yet, so a crash could reuse the transaction's number.
     Waiting,
     Voting {
         missing: BTreeSet<NodeId>,
         yes: Vec<NodeId>,
     },
-    /// There is one participant, which decides alone.
+    /// One-phase commit: the only participant decides.
     Delegated {
-        /// It has not answered in time: it is only asked whether it has decided.
+        /// The vote has timed out, so the request is withdrawn and only the decision is asked for.
         is_late: bool,
     },
-    /// All votes are in. The decision counts once it is on disk.
+    /// All votes are in. The decision takes effect once it is durable.
     Committing,
 }
 
@@ -85,7 +85,7 @@ impl Commit {
         }
     }
 
-    /// Phase 1 begins.
+    /// Starts phase 1.
     fn ask_to_prepare(&mut self, now: Time, number: u64, out: &mut OutboxOf<Self>) {
         let Some(own) = self.own.get_mut(&number) else { return };
         own.stage = if own.shares.len() == 1 {
@@ -95,10 +95,10 @@ impl Commit {
         };
         self.agenda.add(now + self.config.vote_timeout, Task::GiveUp { number });
         self.send_requests(number, out);
-        self.repeat_later(now, number, 0);
+        self.schedule_retransmission(now, number, 0);
     }
 
-    /// Asks those who have not voted.
+    /// Sends the request to the participants that have not voted.
     fn send_requests(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let Some(own) = self.own.get(&number) else { return };
         let txn = Txn { node: self.config.id, number };
@@ -130,7 +130,7 @@ impl Commit {
         match &mut own.stage {
             Stage::Voting { missing, yes } => {
                 if !missing.remove(&from) {
-                    return; // a stranger, or for the second time
+                    return; // not a participant, or a duplicate
                 }
                 match vote {
                     Vote::Yes => yes.push(from),
@@ -150,7 +150,8 @@ impl Commit {
         }
     }
 
-    /// All have agreed. If somebody has something to do, the decision must be on disk before anybody hears it.
+    /// Commits after all have agreed. Unless all are read-only, the decision must be durable before it is
+    /// announced.
     fn commit(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let Some(own) = self.own.get_mut(&number) else { return };
         let Stage::Voting { mut yes, .. } = core::mem::replace(&mut own.stage, Stage::Committing) else {
@@ -168,20 +169,20 @@ impl Commit {
     pub(super) fn on_commit_durable(&mut self, now: Time, number: u64, out: &mut OutboxOf<Self>) {
         self.decide(number, Outcome::Commit, out);
         self.await_confirmations(number);
-        self.tell_commit(number, out);
-        self.repeat_later(now, number, 0);
+        self.send_commit(number, out);
+        self.schedule_retransmission(now, number, 0);
     }
 
-    /// Phase 2 of a commit, for those who have not confirmed it.
-    fn tell_commit(&mut self, number: u64, out: &mut OutboxOf<Self>) {
+    /// Phase 2: sends the commit to the participants that have not acknowledged it.
+    fn send_commit(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let txn = Txn { node: self.config.id, number };
         for node in self.unconfirmed.get(&number).cloned().unwrap_or_default() {
             self.send(node, txn, Body::Finish(Outcome::Commit), out);
         }
     }
 
-    /// Tells all who may have voted yes. An abort is neither recorded nor confirmed: whoever misses it asks, and hears that nothing is
-    /// known of the transaction.
+    /// Notifies all participants that may have voted yes. An abort is neither logged nor acknowledged: a
+    /// participant that misses it inquires, and the coordinator presumes the abort.
     fn abort(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let Some(Own { stage: Stage::Voting { missing, yes }, .. }) = self.own.get(&number) else { return };
         let txn = Txn { node: self.config.id, number };
@@ -219,7 +220,7 @@ impl Commit {
         }
     }
 
-    /// A participant has put a commit into effect. When all have, nobody will ask for it any more.
+    /// A participant has acknowledged a commit. Once all have, none will inquire about it again.
     pub(super) fn on_finished(&mut self, from: NodeId, number: u64, out: &mut OutboxOf<Self>) {
         let Some(unconfirmed) = self.unconfirmed.get_mut(&number) else { return };
         unconfirmed.retain(|node| *node != from);
@@ -236,8 +237,8 @@ impl Commit {
         if is_open {
             self.counters.repeats += 1;
             self.send_requests(number, out);
-            self.tell_commit(number, out);
-            self.repeat_later(now, number, times);
+            self.send_commit(number, out);
+            self.schedule_retransmission(now, number, times);
         }
     }
 
@@ -245,7 +246,7 @@ impl Commit {
         let Some(own) = self.own.get_mut(&number) else { return };
         match &mut own.stage {
             Stage::Voting { .. } => self.abort(number, out),
-            // It may have committed. Whoever has not voted yet refuses when asked for the outcome.
+            // It may have committed, so ask for its decision. If it has not voted yet, it aborts.
             Stage::Delegated { is_late } => {
                 *is_late = true;
                 self.send_requests(number, out);
@@ -254,11 +255,15 @@ impl Commit {
         }
     }
 
-    /// Stops waiting for a participant that has lost its disk, and so never returns under this id. What it has not voted for is aborted, and
-    /// of commits it counts as having heard. Without this, its transactions stay open, and all nodes remember those after them.
+    /// Stops waiting for a participant that has lost its disk, and so never returns under this id.
+    /// Transactions that lack its vote are aborted, and commits count as acknowledged by it. Without this
+    /// call its transactions stay open, and other nodes have to remember the later ones.
     ///
-    /// Call it on every node that coordinates transactions. Do so again after [`Config::vote_timeout`](super::Config::vote_timeout), for what
-    /// was being decided, and after a crash of this node. **Never name a node that can return**: it could abort what the others commit.
+    /// Call it on every node that coordinates transactions. Call it again after
+    /// [`Config::vote_timeout`](super::Config::vote_timeout), for the transactions that were being decided,
+    /// and after a crash of this node. **Never name a node that can return**: it could abort what the others
+    /// commit.
+    #[doc(alias("heuristic", "forget_participant"))]
     pub fn give_up_on(&mut self, node: NodeId) {
         let takes_part = |own: &Own| own.shares.iter().any(|(other, _)| *other == node);
         let refused =
@@ -268,8 +273,8 @@ impl Commit {
         self.local.extend(refused.chain(confirmed).map(|(number, body)| (node, txn(number), body)));
     }
 
-    /// What this node, as coordinator, answers to a participant in doubt: nothing while it is undecided, nor for a number that only a later
-    /// process of this node can have given.
+    /// The coordinator's response to an in-doubt participant. `None` while the transaction is undecided, or
+    /// if only a later process of this node can have issued its number.
     pub(super) fn outcome_of(&self, number: u64) -> Option<Outcome> {
         if self.image.committed.contains_key(&number) {
             return self.unconfirmed.contains_key(&number).then_some(Outcome::Commit);

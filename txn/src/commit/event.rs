@@ -9,20 +9,22 @@ use super::message::{Outcome, Txn, Vote};
 /// A command from the local caller. Each ends in exactly one event with its tag.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Command {
-    /// Begins a transaction, in which each of these nodes does its share. This node may be one of them. Ends in [`Event::Decided`];
-    /// [`Config::vote_timeout`](super::Config::vote_timeout) says when.
+    /// Begins a transaction with these participants, which may include this node. It ends in
+    /// [`Event::Decided`]; see [`Config::vote_timeout`](super::Config::vote_timeout) for how long that can
+    /// take.
     Begin {
-        /// The participants, and what each is to do.
+        /// The participants, each with the payload for its branch.
         shares: Vec<(NodeId, Bytes)>,
     },
-    /// Answers [`Event::Prepare`].
+    /// Responds to [`Event::Prepare`].
     Vote {
         /// The transaction.
         txn: Txn,
-        /// The answer.
+        /// The vote.
         vote: Vote,
     },
-    /// Answers [`Event::Finish`]: the outcome has been put into effect, and survives a crash.
+    /// Responds to [`Event::Finish`]: the outcome has been applied durably.
+    #[doc(alias = "ack")]
     Done {
         /// The transaction.
         txn: Txn,
@@ -32,44 +34,48 @@ pub enum Command {
 /// An event for the local caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Always the first event after a start. These are the transactions for which this node has voted yes, and which are not done here.
-    /// Undo whatever else you have prepared: nobody will come back to it.
+    /// Always the first event after a start. It lists the transactions for which this node has voted yes, and
+    /// which it has not finished. Roll back everything else that you have prepared, since no outcome will
+    /// come for it.
     Recovered {
-        /// Each with this node's share.
+        /// The prepared transactions, each with this node's payload.
         promised: Vec<(Txn, Bytes)>,
     },
-    /// Prepare this share, and answer with [`Command::Vote`]. May come again after a crash.
+    /// Phase 1: prepare this branch, and respond with [`Command::Vote`]. It may come again after a crash.
     Prepare {
         /// The transaction.
         txn: Txn,
-        /// What this node is to do.
+        /// The payload for this node.
         share: Bytes,
     },
-    /// Put this outcome into effect, and answer with [`Command::Done`]. May come again after a crash.
+    /// Phase 2: apply this outcome, and respond with [`Command::Done`]. It may come again after a crash.
+    #[doc(alias = "rollback")]
     Finish {
         /// The transaction.
         txn: Txn,
-        /// Whether to do the share or to undo its preparation.
+        /// Whether to commit the branch or to roll it back.
         outcome: Outcome,
     },
-    /// A transaction that this node has begun is decided.
+    /// A transaction that this node coordinates is decided.
     Decided {
         /// The caller's tag.
         tag: Tag,
         /// The transaction.
         txn: Txn,
-        /// How it ends.
+        /// The decision.
         outcome: Outcome,
     },
-    /// A vote or an outcome is noted, but need not be on disk: after a crash, [`Event::Prepare`] or [`Event::Finish`] can come again.
+    /// A `Vote` or `Done` was accepted, but may not be durable: after a crash, [`Event::Prepare`] or
+    /// [`Event::Finish`] can come again.
     ///
-    /// So remember which outcomes you have put into effect. You may forget one after a restart, if [`Event::Recovered`] does not list it, and once
-    /// a transaction is committed for which you have voted yes after that [`Command::Done`].
+    /// So remember which outcomes you have applied. You may forget one if [`Event::Recovered`] does not list
+    /// it after a restart, or once a transaction has committed for which you voted yes after that
+    /// [`Command::Done`].
     Noted {
         /// The caller's tag.
         tag: Tag,
     },
-    /// The command had no effect.
+    /// The command was rejected and had no effect.
     Refused {
         /// The caller's tag.
         tag: Tag,
@@ -80,14 +86,14 @@ pub enum Event {
     },
 }
 
-/// Why a command was refused.
+/// Why a command was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum Refusal {
     /// There are no participants, or one is named twice.
-    #[error("a transaction needs at least one participant, and each only once")]
+    #[error("a transaction needs at least one participant, and no duplicates")]
     Participants,
-    /// A share is too large.
+    /// A participant's payload is too large.
     #[error("a share of {bytes} bytes exceeds the limit of {max}")]
     TooLarge {
         /// The size in bytes.
@@ -98,10 +104,11 @@ pub enum Refusal {
     /// Too many transactions are open. Retry when some have ended.
     #[error("too many transactions are open")]
     Busy,
-    /// This node does not wait for that answer: it has one, the transaction has ended, or there is none.
+    /// This node does not expect that response: it already has one, or the transaction has ended or is
+    /// unknown.
     ///
-    /// That is no reason to undo a share if an earlier vote of yes was noted, or if [`Event::Recovered`] has listed it: wait for
-    /// [`Event::Finish`].
-    #[error("nobody waits for that answer")]
+    /// Do not roll back the branch because of this if an earlier vote of yes was accepted, or if
+    /// [`Event::Recovered`] has listed it. Wait for [`Event::Finish`].
+    #[error("the transaction is not waiting for this response")]
     NotAsked,
 }

@@ -15,12 +15,13 @@ use crate::id::{self, ParseIdError};
 /// assert_eq!(txn.to_string(), "n1-7");
 /// assert_eq!("n1-7".parse(), Ok(txn));
 /// ```
+#[doc(alias("xid", "gid", "TransactionId"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Txn {
-    /// The node that coordinates it.
+    /// The coordinator.
     pub node: NodeId,
-    /// Its number there. Later ones are higher.
+    /// The coordinator's sequence number. Later transactions have higher ones.
     pub number: u64,
 }
 
@@ -39,25 +40,27 @@ impl FromStr for Txn {
     }
 }
 
-/// How a transaction ends.
+/// The decision of a transaction.
+#[doc(alias = "decision")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Outcome {
-    /// Every participant does its share.
+    /// Every participant commits its branch.
     Commit,
-    /// Nobody does anything.
+    /// Every participant rolls back.
     Abort,
 }
 
-/// What a participant says to its share.
+/// A participant's vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Vote {
-    /// It can be done, also after a crash, until the outcome is known.
+    /// The branch is prepared: it can be committed or rolled back, even after a crash, until the outcome is
+    /// known.
     Yes,
-    /// It cannot be done.
+    /// The branch cannot be committed, so the transaction must abort.
     No,
-    /// There is nothing to do, whatever the outcome.
+    /// The branch changes nothing, so this participant needs no second phase.
     ReadOnly,
 }
 
@@ -65,11 +68,11 @@ pub enum Vote {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Message {
-    /// The receiver may forget the transactions that the sender coordinates and that have lower numbers. They
-    /// are over everywhere or, [without cooperative termination](super::Commit::disable_cooperative_termination),
-    /// on the receiver.
+    /// A watermark: the receiver may forget the sender's transactions with lower numbers. They have ended
+    /// everywhere or, [without cooperative termination](super::Commit::disable_cooperative_termination), on
+    /// the receiver.
     pub oldest: u64,
-    /// Which transaction it is about.
+    /// The transaction that the message is about.
     pub txn: Txn,
     /// The content.
     pub body: Body,
@@ -81,20 +84,21 @@ pub struct Message {
 pub enum Body {
     /// Phase 1: asks for a vote.
     Prepare {
-        /// What the receiver is to do.
+        /// The payload for the receiver's branch.
         share: Bytes,
         /// The nodes that the receiver may ask for the outcome: the other participants, or only the
         /// coordinator. If there are none, the receiver decides alone.
         others: Vec<NodeId>,
     },
-    /// The answer to [`Body::Prepare`].
+    /// The response to [`Body::Prepare`].
     Voted(Vote),
     /// Phase 2: the outcome.
     Finish(Outcome),
-    /// The answer to [`Body::Finish`] with a commit: the share is done, and the receiver may forget it.
+    /// The acknowledgement of a commit: the sender has applied it, and the receiver may forget it.
     Finished,
-    /// A participant that has voted yes asks for the outcome.
+    /// An inquiry: an in-doubt participant asks for the outcome.
     Ask,
-    /// The coordinator asks the only participant for its decision, which is an abort if it has not decided yet.
+    /// The coordinator asks the only participant for its decision, which is an abort if it has not decided
+    /// yet.
     Withdraw,
 }

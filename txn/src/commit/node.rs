@@ -18,10 +18,11 @@ use super::{
     watermarks::Watermarks,
 };
 
-/// How many transactions a participant remembers before it forgets those that are over everywhere.
+/// How many ended transactions a participant remembers before it forgets those that have ended everywhere.
 const FORGET_AT: usize = 64;
 
-/// One node of two-phase commit, as a [`Machine`](quorate_machine::Machine). It coordinates the transactions that it begins, and takes part in those of others.
+/// One node of two-phase commit (2PC), as a sans-IO [state machine](quorate_machine::Machine). It is the
+/// coordinator of the transactions that it begins, and a participant in those of others.
 ///
 /// The [guide](crate::guide::two_phase_commit) has a complete driver loop.
 ///
@@ -33,7 +34,8 @@ const FORGET_AT: usize = 64;
 /// for id in [1, 2, 3].map(NodeId) {
 ///     lab.start(id, Config::new(id))?;
 /// }
-/// lab.submit(NodeId(1), Command::Begin { shares: vec![(NodeId(2), "debit".into()), (NodeId(3), "credit".into())] });
+/// let shares = vec![(NodeId(2), "debit".into()), (NodeId(3), "credit".into())];
+/// lab.submit(NodeId(1), Command::Begin { shares });
 /// while let Some((id, event)) = lab.next_event(Duration::from_secs(1)) {
 ///     match event {
 ///         Event::Prepare { txn, .. } => _ = lab.submit(id, Command::Vote { txn, vote: Vote::Yes }),
@@ -45,37 +47,38 @@ const FORGET_AT: usize = 64;
 /// assert_eq!(decided, Some(Outcome::Commit));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias("coordinator", "participant", "TransactionManager", "XA"))]
 #[doc(alias = "2PC")]
 #[derive(Clone, Debug)]
 pub struct Commit {
     pub(super) config: Config,
     pub(super) clock: Clock,
     pub(super) agenda: Agenda<Task>,
-    /// When to start, until the node has started.
+    /// The deadline of the first wake; `None` once the node has started.
     pub(super) starts_at: Option<Time>,
-    /// The sum of all records that were issued.
+    /// The state after all issued records.
     pub(super) image: Image,
-    /// What waits for the disk, oldest first.
+    /// The actions that wait for a record to be durable, oldest first.
     pub(super) waits: VecDeque<(Ticket, Then)>,
-    /// What this node says to itself, or in the name of a lost one.
+    /// Messages to this node from itself, or on behalf of a lost participant.
     pub(super) local: VecDeque<(NodeId, Txn, Body)>,
 
-    /// The transactions that this node has begun, until they are decided.
+    /// The undecided transactions that this node coordinates.
     pub(super) own: BTreeMap<u64, Own>,
-    /// How many it has begun since it started.
+    /// The number of transactions begun since the start.
     pub(super) begun: u64,
-    /// Who has not confirmed the commit of a transaction.
+    /// For each commit, the participants that have not acknowledged it.
     pub(super) unconfirmed: BTreeMap<u64, Vec<NodeId>>,
     /// An index of `own` and `unconfirmed` by participant.
     pub(super) watermarks: Watermarks,
     /// Whether the participants of new transactions may ask each other for the outcome.
     pub(super) is_cooperative: bool,
-    /// The transactions in which this node takes part.
+    /// The transactions in which this node participates.
     pub(super) parts: BTreeMap<Txn, Part>,
-    /// Those of the ended transactions in which this node has voted that it only reads, unless it has restarted since.
+    /// The ended transactions in which this node has voted read-only since its start.
     pub(super) reads: BTreeSet<Txn>,
-    /// The outcomes that this node has heard lately.
-    pub(super) heard: BTreeMap<Txn, Outcome>,
+    /// Recently received outcomes, for cooperative termination.
+    pub(super) outcomes: BTreeMap<Txn, Outcome>,
     pub(super) forget_at: usize,
     pub(super) counters: Aside<Counters>,
 }
@@ -87,20 +90,20 @@ pub(super) enum Then {
     Begin,
     /// The transaction with this number is committed.
     Decide(u64),
-    /// Tell the coordinator about the vote.
+    /// Send the vote to the coordinator.
     Vote(Txn),
-    /// Tell a node about the end here.
-    Tell(NodeId, Txn, Outcome),
+    /// Notify a node that the transaction has ended here.
+    Notify(NodeId, Txn, Outcome),
 }
 
-/// Event counts since the instance was made.
+/// Event counts since the node started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Messages that no correct node sends.
+    /// Invalid messages, which were ignored.
     pub nonsense: u64,
-    /// Requests for transactions that had ended here.
+    /// Requests for transactions that had already ended here.
     pub late: u64,
-    /// Messages that were sent again.
+    /// Retransmissions.
     pub repeats: u64,
 }
 
@@ -111,7 +114,7 @@ pub enum RecoverError {
     /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// A record does not follow from those before it.
+    /// A record does not follow from the previous ones.
     #[error(transparent)]
     Record(#[from] RecordError),
 }
@@ -142,7 +145,7 @@ impl Durable for Commit {
             is_cooperative: true,
             parts: parts.collect(),
             reads: BTreeSet::new(),
-            heard: BTreeMap::new(),
+            outcomes: BTreeMap::new(),
             forget_at: FORGET_AT,
             counters: Aside::new(Counters::default()),
             image,
@@ -159,20 +162,23 @@ impl Durable for Commit {
 }
 
 impl Commit {
-    /// The transactions for which this node has voted yes and does not know the outcome, with its share.
+    /// The in-doubt transactions, each with this node's payload: those for which it has voted yes and does
+    /// not know the outcome.
+    #[doc(alias("prepared", "recover"))]
     pub fn in_doubt(&self) -> impl Iterator<Item = (Txn, &Bytes)> {
         let held =
             self.image.held.iter().filter(|(txn, _)| self.parts.get(txn).is_some_and(Part::is_in_doubt));
         held.map(|(txn, held)| (*txn, &held.share))
     }
 
-    /// How many transactions this node coordinates that are not over.
+    /// The number of open transactions that this node coordinates.
     pub fn open(&self) -> usize {
         self.own.len() + self.unconfirmed.len()
     }
 
-    /// Forgets each transaction as soon as it is known to be over everywhere, which takes one more record. Otherwise a participant remembers some dozens for
-    /// each coordinator: too many if there are thousands of coordinators.
+    /// Forgets each transaction as soon as it is known to have ended everywhere, at the cost of one more
+    /// record. By default a participant remembers a few dozen per coordinator, which is too many if there are
+    /// thousands of coordinators.
     pub const fn forget_at_once(&mut self) {
         self.forget_at = 1;
     }
@@ -190,19 +196,19 @@ impl Commit {
         self.is_cooperative = false;
     }
 
-    /// Event counts since this instance was made.
+    /// Event counts since this node started.
     pub fn counters(&self) -> Counters {
         *self.counters
     }
 
-    /// Issues a record, and notes what happens once it is durable.
+    /// Issues a forced record, and queues the action for when it is durable.
     pub(super) fn persist(&mut self, record: Record, then: Then, out: &mut OutboxOf<Self>) {
         self.absorb_own(record.clone());
         let ticket = out.persist(record);
         self.waits.push_back((ticket, then));
     }
 
-    /// Issues a record for which nobody waits.
+    /// Issues a record that need not be synced.
     pub(super) fn note(&mut self, record: Record, out: &mut OutboxOf<Self>) {
         self.absorb_own(record.clone());
         out.note(record);
@@ -213,7 +219,7 @@ impl Commit {
         debug_assert_eq!(absorbed, Ok(()), "this node's records follow from each other");
     }
 
-    /// Sends a message, also to this node.
+    /// Sends a message, which may be addressed to this node.
     pub(super) fn send(&mut self, to: NodeId, txn: Txn, body: Body, out: &mut OutboxOf<Self>) {
         if to == self.config.id {
             self.local.push_back((to, txn, body));
@@ -222,7 +228,7 @@ impl Commit {
         }
     }
 
-    /// All transactions that this node coordinates and that have lower numbers are over.
+    /// The watermark of this coordinator: all its transactions with lower numbers have ended.
     pub fn oldest(&self) -> u64 {
         let next = self.number(self.begun + 1);
         let open = self.own.keys().next().into_iter().chain(self.unconfirmed.keys().next());
@@ -234,7 +240,7 @@ impl Commit {
         self.watermarks.oldest(node).into_iter().fold(self.number(self.begun + 1), u64::min)
     }
 
-    /// Starts to wait for the participants of a commit that is on disk.
+    /// Starts to wait for the acknowledgements of a durable commit.
     pub(super) fn await_confirmations(&mut self, number: u64) {
         let mut participants = self.image.committed.get(&number).cloned().unwrap_or_default();
         self.watermarks.hold(number, participants.iter().copied(), is_cooperative(&participants));
@@ -247,12 +253,12 @@ impl Commit {
         (self.image.starts << 32) | nth
     }
 
-    /// How long to wait before something is sent again that was sent so many times.
-    pub(super) fn pause(&self, times: u32) -> Duration {
+    /// The backoff before a message is retransmitted that was already retransmitted this often.
+    pub(super) fn backoff(&self, times: u32) -> Duration {
         self.config.resend_after.saturating_mul(1 << times.min(5))
     }
 
-    pub(super) fn repeat_later(&mut self, now: Time, number: u64, times: u32) {
-        self.agenda.add(now + self.pause(times), Task::Repeat { number, times: times.saturating_add(1) });
+    pub(super) fn schedule_retransmission(&mut self, now: Time, number: u64, times: u32) {
+        self.agenda.add(now + self.backoff(times), Task::Repeat { number, times: times.saturating_add(1) });
     }
 }

@@ -1,7 +1,7 @@
-//! The participant: prepares its share, votes, and waits for the outcome.
+//! The participant: prepares its branch, votes, and waits for the outcome.
 //!
-//! One that has not voted does not abort on its own when others ask, as textbooks have it: before a crash it may have voted that it only reads, which
-//! leaves no trace.
+//! Unlike in textbooks, a participant that has not voted does not abort when another one inquires. Before a
+//! crash it may have voted read-only, which leaves no durable trace.
 
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -17,18 +17,18 @@ use super::{
     task::Task,
 };
 
-/// A transaction in which this node takes part.
+/// The state of a transaction in which this node participates.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Part {
-    /// The caller prepares the share.
+    /// The caller is preparing the branch.
     Asked { share: Bytes, others: Vec<NodeId> },
-    /// It has voted yes, which is not on disk yet.
+    /// It has voted yes, which is not durable yet.
     Voting,
-    /// It has voted yes. The others decide.
+    /// It has voted yes, and waits for the decision.
     InDoubt,
-    /// This node aborts on its own, which is not on disk yet.
+    /// This node aborts unilaterally, which is not durable yet.
     Aborting,
-    /// The caller puts the outcome into effect.
+    /// The caller is applying the outcome.
     Finishing(Outcome),
 }
 
@@ -55,11 +55,11 @@ impl Commit {
             self.counters.late += 1;
             return;
         }
-        // The fence: after its end a transaction cannot begin again.
+        // The fence: a transaction that has ended cannot begin again.
         if let Some(outcome) = self.image.ended.get(&txn).copied() {
             self.counters.late += 1;
             return match outcome {
-                _ if self.waits_to_tell(txn.node, txn, outcome) => {}
+                _ if self.waits_to_notify(txn.node, txn, outcome) => {}
                 Outcome::Commit => self.send(txn.node, txn, Body::Finish(outcome), out),
                 Outcome::Abort => {
                     let vote = if self.reads.contains(&txn) { Vote::ReadOnly } else { Vote::No };
@@ -71,9 +71,9 @@ impl Commit {
             None if share.len() > self.config.share_bytes_max || self.parts.len() >= self.config.open_max => {
                 if !others.is_empty() {
                     self.send(txn.node, txn, Body::Voted(Vote::No), out);
-                } else if self.has_room_for_ends() {
+                } else if self.can_remember_end() {
                     self.abort_alone(txn, out);
-                } // else the coordinator withdraws it later
+                } // otherwise the coordinator withdraws it later
             }
             None => {
                 out.emit(Event::Prepare { txn, share: share.clone() });
@@ -104,22 +104,24 @@ impl Commit {
         if vote == Vote::ReadOnly {
             self.reads.insert(txn);
         }
-        // Either way this node will never vote yes, also if the request comes again.
+        // Either way this node will never vote yes, even if the request is retransmitted.
         self.note(Record::Finished { txn, outcome: Outcome::Abort }, out);
         self.send(txn.node, txn, Body::Voted(vote), out);
         Ok(())
     }
 
-    /// Nobody else prevents a commit if the request comes again. So the abort is on disk before anybody hears it.
+    /// Aborts unilaterally. No other node would prevent a commit if the request came again, so the abort must
+    /// be durable before it is announced.
     fn abort_alone(&mut self, txn: Txn, out: &mut OutboxOf<Self>) {
         if let Some(part) = self.parts.get_mut(&txn) {
             *part = Part::Aborting;
         }
         let outcome = Outcome::Abort;
-        self.persist(Record::Finished { txn, outcome }, Then::Tell(txn.node, txn, outcome), out);
+        self.persist(Record::Finished { txn, outcome }, Then::Notify(txn.node, txn, outcome), out);
     }
 
-    /// These transactions are over everywhere, so those that wait for a vote were aborted.
+    /// Aborts the transactions in this range that still wait for the caller's vote, since they have ended
+    /// everywhere else.
     pub(super) fn abort_asked(&mut self, over: Range<Txn>, out: &mut OutboxOf<Self>) {
         let is_asked = |(txn, part): (&Txn, &Part)| matches!(part, Part::Asked { .. }).then_some(*txn);
         for txn in self.parts.range(over).filter_map(is_asked).collect::<Vec<_>>() {
@@ -127,7 +129,7 @@ impl Commit {
         }
     }
 
-    /// The vote is on disk, so the coordinator may hear it. Without other participants it is the decision.
+    /// Sends the vote, now that it is durable. Without other participants it is the decision.
     pub(super) fn on_vote_durable(&mut self, now: Time, txn: Txn, out: &mut OutboxOf<Self>) {
         let is_alone = self.image.held.get(&txn).is_some_and(|held| held.others.is_empty());
         match self.parts.get_mut(&txn) {
@@ -145,7 +147,7 @@ impl Commit {
         }
     }
 
-    /// Hears the outcome, from the coordinator or from another participant.
+    /// Handles the outcome, from the coordinator or from another participant.
     pub(super) fn on_finish(&mut self, from: NodeId, txn: Txn, outcome: Outcome, out: &mut OutboxOf<Self>) {
         let is_known = |others: &[NodeId]| txn.node == from || others.contains(&from);
         let is_legal = match self.parts.get(&txn) {
@@ -163,27 +165,28 @@ impl Commit {
         out.emit(Event::Finish { txn, outcome });
     }
 
-    /// Hears the outcome of a transaction that is not open here.
+    /// Handles the outcome of a transaction that is not open here.
     fn on_finish_again(&mut self, from: NodeId, txn: Txn, outcome: Outcome, out: &mut OutboxOf<Self>) {
         if txn.node != from {
             return;
         }
-        self.hear(txn, outcome);
+        self.remember_outcome(txn, outcome);
         match outcome {
-            // The end here may not be on disk yet. Then the answer waits for that.
-            Outcome::Commit if self.waits_to_tell(from, txn, outcome) => {}
+            // If the local end is not durable yet, the acknowledgement waits for that.
+            Outcome::Commit if self.waits_to_notify(from, txn, outcome) => {}
             Outcome::Commit if self.has_committed(txn) => self.send(from, txn, Body::Finished, out),
-            // The request may still be on its way, and must find the fence.
-            Outcome::Abort if !self.image.is_over(txn) && self.has_room_for_ends() => {
+            // The request may still be in flight, and must find the fence.
+            Outcome::Abort if !self.image.is_over(txn) && self.can_remember_end() => {
                 self.note(Record::Finished { txn, outcome }, out);
             }
-            // Of a commit without an end here, this node has only read, or a later process of it has voted.
+            // A commit without a local end: this node was read-only, or a later process of it has voted.
             Outcome::Commit | Outcome::Abort => {}
         }
     }
 
-    /// Correct coordinators let ends be forgotten long before that.
-    fn has_room_for_ends(&self) -> bool {
+    /// Whether another ended transaction can be remembered. With correct coordinators, they are forgotten
+    /// long before the limit.
+    fn can_remember_end(&self) -> bool {
         self.image.ended.len() < self.ends_max()
     }
 
@@ -191,30 +194,30 @@ impl Commit {
         self.config.open_max.saturating_mul(2)
     }
 
-    /// The caller has put the outcome into effect.
+    /// The caller has applied the outcome.
     pub(super) fn done(&mut self, txn: Txn, out: &mut OutboxOf<Self>) -> Result<(), Refusal> {
         let Some(Part::Finishing(outcome)) = self.parts.get(&txn) else { return Err(Refusal::NotAsked) };
         let outcome = *outcome;
         self.parts.remove(&txn);
         if outcome == Outcome::Abort {
-            self.hear(txn, outcome);
+            self.remember_outcome(txn, outcome);
         }
         let is_alone = self.image.held.get(&txn).is_some_and(|held| held.others.is_empty());
         let record = Record::Finished { txn, outcome };
         if outcome == Outcome::Commit && !is_alone {
-            self.persist(record, Then::Tell(txn.node, txn, outcome), out);
+            self.persist(record, Then::Notify(txn.node, txn, outcome), out);
         } else {
             self.note(record, out);
         }
         Ok(())
     }
 
-    fn waits_to_tell(&self, to: NodeId, txn: Txn, outcome: Outcome) -> bool {
-        self.waits.iter().any(|(_, then)| *then == Then::Tell(to, txn, outcome))
+    fn waits_to_notify(&self, to: NodeId, txn: Txn, outcome: Outcome) -> bool {
+        self.waits.iter().any(|(_, then)| *then == Then::Notify(to, txn, outcome))
     }
 
-    /// The end of a transaction here is on disk.
-    pub(super) fn tell_end(&mut self, to: NodeId, txn: Txn, outcome: Outcome, out: &mut OutboxOf<Self>) {
+    /// Announces the local end of a transaction, now that it is durable.
+    pub(super) fn announce_end(&mut self, to: NodeId, txn: Txn, outcome: Outcome, out: &mut OutboxOf<Self>) {
         if let Some(part @ Part::Aborting) = self.parts.get_mut(&txn) {
             *part = Part::Finishing(outcome);
             out.emit(Event::Finish { txn, outcome });
@@ -224,45 +227,48 @@ impl Commit {
         self.send(to, txn, body, out);
     }
 
-    /// A participant is in doubt.
+    /// Handles the inquiry of an in-doubt participant.
     pub(super) fn on_ask(&mut self, from: NodeId, txn: Txn, out: &mut OutboxOf<Self>) {
         let is_own = txn.node == self.config.id;
-        let outcome = if is_own { self.outcome_of(txn.number) } else { self.heard_outcome(txn) };
+        let outcome = if is_own { self.outcome_of(txn.number) } else { self.known_outcome(txn) };
         if let Some(outcome) = outcome {
             self.send(from, txn, Body::Finish(outcome), out);
         } else if !is_own && !self.parts.contains_key(&txn) {
-            // Perhaps only the other one cannot reach the coordinator. It will ask again.
+            // This node may be able to reach the coordinator although the sender cannot. The sender will
+            // retry.
             self.send(txn.node, txn, Body::Ask, out);
         }
     }
 
     /// Keeps an outcome for participants that cannot reach the coordinator.
-    fn hear(&mut self, txn: Txn, outcome: Outcome) {
-        if self.heard.len() >= self.ends_max() && !self.heard.contains_key(&txn) {
-            self.heard.pop_first();
+    fn remember_outcome(&mut self, txn: Txn, outcome: Outcome) {
+        if self.outcomes.len() >= self.ends_max() && !self.outcomes.contains_key(&txn) {
+            self.outcomes.pop_first();
         }
-        self.heard.insert(txn, outcome);
+        self.outcomes.insert(txn, outcome);
     }
 
-    /// Whether this node has put a commit into effect.
+    /// Whether this node has applied a commit.
     fn has_committed(&self, txn: Txn) -> bool {
         self.image.is_forgotten(txn) || self.image.ended.get(&txn) == Some(&Outcome::Commit)
     }
 
-    /// What this participant has heard from the coordinator. Its own vote of no is no abort: before a crash it may have voted that it only
-    /// reads, and lost its note of that.
-    fn heard_outcome(&self, txn: Txn) -> Option<Outcome> {
+    /// The outcome as far as this participant has learned it from the coordinator. Its own vote of no does
+    /// not prove an abort: before a crash it may have voted read-only, and lost that record.
+    fn known_outcome(&self, txn: Txn) -> Option<Outcome> {
         match self.parts.get(&txn) {
             Some(Part::Finishing(outcome)) => Some(*outcome),
             Some(_) => None,
-            // Whoever is in doubt about a transaction that is over has missed its abort: a commit waits for everybody.
+            // A commit is forgotten only after all have acknowledged it, so a participant that is still in
+            // doubt has missed an abort.
             None if self.image.is_forgotten(txn) => Some(Outcome::Abort),
             None if self.has_committed(txn) => Some(Outcome::Commit),
-            None => self.heard.get(&txn).copied(),
+            None => self.outcomes.get(&txn).copied(),
         }
     }
 
-    /// The coordinator does not wait for this node's decision any longer. If there is none, it is an abort for good.
+    /// The coordinator has stopped waiting for this node's decision. If there is none yet, the transaction is
+    /// aborted permanently.
     pub(super) fn on_withdraw(&mut self, txn: Txn, oldest: u64, out: &mut OutboxOf<Self>) {
         let end = match self.parts.get(&txn) {
             Some(Part::Voting | Part::InDoubt | Part::Aborting) => return,
@@ -271,19 +277,20 @@ impl Commit {
             None => self.image.ended.get(&txn).copied(),
         };
         match end {
-            _ if self.waits_to_tell(txn.node, txn, Outcome::Abort) => {}
+            _ if self.waits_to_notify(txn.node, txn, Outcome::Abort) => {}
             Some(outcome) => self.send(txn.node, txn, Body::Finish(outcome), out),
-            // There is always room for the oldest one: once that is decided, others can be forgotten.
-            None if txn.number > oldest && !self.has_room_for_ends() => {}
+            // The oldest transaction is always accepted: once it is decided, others can be forgotten.
+            None if txn.number > oldest && !self.can_remember_end() => {}
             None => self.abort_alone(txn, out),
         }
     }
 
     fn ask_later(&mut self, now: Time, txn: Txn, times: u32) {
-        self.agenda.add(now + self.pause(times), Task::Ask { txn, times: times.saturating_add(1) });
+        self.agenda.add(now + self.backoff(times), Task::Ask { txn, times: times.saturating_add(1) });
     }
 
-    /// The outcome is overdue. If the coordinator does not answer, another participant may know it.
+    /// Inquires about an overdue outcome. If the coordinator does not respond, another participant may know
+    /// it.
     pub(super) fn on_ask_due(&mut self, now: Time, txn: Txn, times: u32, out: &mut OutboxOf<Self>) {
         if !self.parts.get(&txn).is_some_and(Part::is_in_doubt) {
             return;
@@ -299,7 +306,7 @@ impl Commit {
         self.ask_later(now, txn, times);
     }
 
-    /// Goes on with what this node had voted for before it restarted.
+    /// Resumes the transactions for which this node voted yes before it restarted.
     pub(super) fn resume_parts(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         for (txn, part) in &self.parts {
             if let Part::Finishing(outcome) = part {

@@ -7,11 +7,12 @@ use thiserror::Error;
 
 use super::message::{Outcome, Txn};
 
-/// A record for the node's journal.
+/// A record for the node's write-ahead log (WAL).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
-    /// The node has started for the n-th time. The numbers of its transactions begin above those of earlier starts.
+    /// The node has started for the n-th time. The numbers of its transactions begin above those of earlier
+    /// starts.
     Started(u64),
     /// As coordinator: this transaction is committed.
     Committed {
@@ -26,65 +27,66 @@ pub enum Record {
         /// Its number.
         number: u64,
     },
-    /// As participant: votes yes.
+    /// As participant: this node votes yes.
     Prepared {
         /// The transaction.
         txn: Txn,
-        /// This node's share.
+        /// This node's payload.
         share: Bytes,
         /// The other participants. If there are none, the vote is the decision.
         others: Vec<NodeId>,
     },
-    /// As participant: the outcome is in effect here, or this node will never vote yes.
+    /// As participant: the outcome has been applied, or this node will never vote yes.
     Finished {
         /// The transaction.
         txn: Txn,
         /// Its outcome.
         outcome: Outcome,
     },
-    /// As participant: these transactions are over everywhere, so nobody will ask for them.
+    /// As participant: these transactions have ended everywhere, so they need not be remembered.
     Forgotten {
-        /// Who has coordinated them.
+        /// Their coordinator.
         node: NodeId,
-        /// All with lower numbers.
+        /// The exclusive upper limit of their numbers.
         below: u64,
     },
 }
 
-/// The sum of a journal's records: the state from which a node recovers.
+/// The state from which a node recovers, built from the records of its write-ahead log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
     /// How many times the node has started.
     pub starts: u64,
-    /// The committed transactions that this node coordinates, and who must hear it.
+    /// The committed transactions that this node coordinates, with the participants that must be notified.
     pub committed: BTreeMap<u64, Vec<NodeId>>,
-    /// What this node has voted for.
+    /// The prepared transactions, for which this node has voted yes.
     pub held: BTreeMap<Txn, Held>,
     /// The fence: transactions that have ended here, so that late messages have no effect.
     pub ended: BTreeMap<Txn, Outcome>,
-    /// By coordinator, up to which number all transactions are over everywhere.
+    /// For each coordinator, the number below which all its transactions are forgotten.
     pub forgotten: BTreeMap<NodeId, u64>,
 }
 
-/// A share for which a participant has voted yes.
+/// A prepared branch, for which this participant has voted yes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Held {
-    /// The share.
+    /// The payload.
     pub share: Bytes,
     /// The other participants.
     pub others: Vec<NodeId>,
 }
 
-/// Why a record does not follow from those before it. The journal belongs to another node, or is damaged.
+/// Why a record does not follow from the previous ones. The write-ahead log is corrupt, or belongs to another
+/// node.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RecordError {
-    /// A start is missing, or comes twice.
+    /// The start number is not above the previous one.
     #[error("start number {number} follows number {before}")]
     Start {
         /// The number in the record.
         number: u64,
-        /// The number before.
+        /// The previous number.
         before: u64,
     },
     /// A transaction is committed twice, or ends without being committed.
@@ -135,7 +137,8 @@ impl Image {
                 self.committed.remove(&number).ok_or(RecordError::Contradiction { number })?;
             }
             Record::Prepared { txn, share, others } => {
-                // A checkpoint also names what others have forgotten while the caller here is still busy with it.
+                // A checkpoint may also hold a transaction that is forgotten, but which the caller is still
+                // finishing.
                 if self.ended.contains_key(&txn) || self.held.insert(txn, Held { share, others }).is_some() {
                     return Err(RecordError::Late { txn });
                 }
@@ -154,7 +157,7 @@ impl Image {
         Ok(())
     }
 
-    /// Whether the transaction is over everywhere.
+    /// Whether the transaction is below its coordinator's watermark.
     pub(crate) fn is_forgotten(&self, txn: Txn) -> bool {
         self.forgotten.get(&txn.node).is_some_and(|below| txn.number < *below)
     }
@@ -164,7 +167,7 @@ impl Image {
         self.is_forgotten(txn) || self.ended.contains_key(&txn)
     }
 
-    /// Calls `record` with records that add up to this image.
+    /// Calls `record` with records that rebuild this image.
     pub(crate) fn describe(&self, record: &mut dyn FnMut(Record)) {
         if self.starts > 0 {
             record(Record::Started(self.starts));

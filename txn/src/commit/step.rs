@@ -26,7 +26,7 @@ impl Machine for Commit {
             Input::Submit { tag, command } => self.on_command(now, tag, command, out),
             Input::Persisted(ticket) => self.on_persisted(now, ticket, out),
             Input::Wake => {
-                // At the end of time nothing could be due later.
+                // At the end of time, no task could be rescheduled later.
                 while let Some(task) = self.agenda.pop_due(now).filter(|_| now < Time::MAX) {
                     self.on_due(now, task, out);
                 }
@@ -42,12 +42,14 @@ impl Machine for Commit {
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.starts_at.is_some(), &self.image, &self.waits).hash(&mut hasher);
-        (&self.own, self.begun, &self.unconfirmed, &self.parts, &self.reads, &self.heard).hash(&mut hasher);
+        (&self.own, self.begun, &self.unconfirmed, &self.parts, &self.reads, &self.outcomes)
+            .hash(&mut hasher);
     }
 }
 
 impl Commit {
-    /// Tells the caller what it has promised, asks for the outcomes, and repeats the commits that were not confirmed.
+    /// Reports the prepared transactions to the caller, inquires about their outcomes, and retransmits
+    /// unacknowledged commits.
     fn start(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if self.starts_at.take().is_none() {
             return;
@@ -76,8 +78,9 @@ impl Commit {
         self.on_body(from, message, out);
     }
 
-    /// Forgets the transactions of `node` that are over everywhere, if there are many. `below` must be what [`oldest`](Self::oldest) has returned on
-    /// that node. Every message does this, so you need it only to free the memory of the last transactions before a long pause.
+    /// Forgets the ended transactions of coordinator `node`, if enough have accumulated. `below` must be a
+    /// value that [`oldest`](Self::oldest) has returned on that node. Every message does this too, so you
+    /// need it only to free the last transactions before a long idle period.
     pub fn forget(&mut self, node: NodeId, below: u64, out: &mut OutboxOf<Self>) {
         let over = Txn { node, number: 0 }..Txn { node, number: below };
         let forget_at = self.forget_at.min(self.config.open_max);
@@ -88,7 +91,7 @@ impl Commit {
             while let Some(txn) = self.reads.range(over.clone()).next().copied() {
                 self.reads.remove(&txn);
             }
-            remove_range(&mut self.heard, over);
+            remove_range(&mut self.outcomes, over);
             self.note(Record::Forgotten { node, below }, out);
         }
     }
@@ -137,7 +140,7 @@ impl Commit {
                 Then::Begin => self.begin_waiting(now, out),
                 Then::Decide(number) => self.on_commit_durable(now, number, out),
                 Then::Vote(txn) => self.on_vote_durable(now, txn, out),
-                Then::Tell(to, txn, outcome) => self.tell_end(to, txn, outcome, out),
+                Then::Notify(to, txn, outcome) => self.announce_end(to, txn, outcome, out),
             }
         }
     }

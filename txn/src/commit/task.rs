@@ -1,11 +1,11 @@
 use super::message::Txn;
 
-/// A task on the node's agenda. It does nothing if it has become pointless when it is due.
+/// A timer. It does nothing if it has become obsolete by the time it is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Task {
-    /// As coordinator: send again what was not answered.
+    /// As coordinator: retransmit the messages that have no response.
     Repeat { number: u64, times: u32 },
-    /// As coordinator: a transaction that lacks a vote is aborted.
+    /// As coordinator: abort a transaction that still lacks a vote.
     GiveUp { number: u64 },
     /// As participant: ask for the outcome.
     Ask { txn: Txn, times: u32 },

@@ -7,8 +7,8 @@ use quorate_machine::NodeId;
 /// The participants that must not forget a transaction yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Needed {
-    /// With cooperative termination, a participant that has forgotten a transaction tells the others that it
-    /// was aborted. So none may forget a commit before all have confirmed it.
+    /// With cooperative termination, a participant that has forgotten a transaction reports it as aborted. So
+    /// none may forget a commit before all have acknowledged it.
     ByAll,
     /// Without it, a participant may forget a transaction as soon as the coordinator needs no reply from it.
     By(NodeId),

@@ -1,5 +1,5 @@
-//! Cancellation. It has no record of its own: a saga is compensated as soon as one of its steps has ended without a result, so
-//! cancelling ends one that way.
+//! Cancellation. It needs no record of its own: a saga is compensated as soon as one of its steps has ended
+//! without a result, so cancelling records such an end.
 
 use quorate_machine::{OutboxOf, Tag};
 
@@ -64,15 +64,17 @@ impl Open {
         }
     }
 
-    /// Records a running step as unknown. Its call continues, so that the compensation neither overtakes it nor lacks its result.
+    /// Records a running step as unknown. Its call continues, so that the compensation neither overtakes it
+    /// nor lacks its result.
     fn write_off(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         let record = Record::Step { number: self.name.number, step: number(step), end: End::Unknown };
-        shared.waits.push_back((out.persist(record), self.name.number, Then::GoOn { has_failed: true }));
+        shared.waits.push_back((out.persist(record), self.name.number, Then::Advance { has_failed: true }));
         self.written_off = Some(step);
         self.left += 1;
     }
 
-    /// The call of the step that was written off has ended. The WAL already has an end for it, so its result stays in memory.
+    /// Handles the end of the call that `write_off` recorded as unknown. The WAL already has an end for it,
+    /// so its result stays in memory.
     pub(super) fn end_written_off(
         &mut self,
         step: usize,
@@ -87,6 +89,6 @@ impl Open {
         };
         self.steps[step] = Progress { end, call: None };
         // The saga cannot end here, since this step has yet to be compensated.
-        self.go_on(false, shared, out);
+        self.advance(false, shared, out);
     }
 }

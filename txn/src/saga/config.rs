@@ -8,7 +8,8 @@ use super::plan::{Plan, PlanError};
 
 /// The settings of one node.
 ///
-/// With the feature `serde`, all fields but `id` are optional. Plans are code, and are not serialized: set them after loading.
+/// With the feature `serde`, all fields but `id` are optional. Plans are code, and are not serialized: set
+/// them after loading.
 ///
 /// ```
 /// use quorate_txn::saga::{Config, Plan, Step};
@@ -22,30 +23,35 @@ use super::plan::{Plan, PlanError};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
 pub struct Config {
-    /// This node's id. It is part of every key, so no two nodes may share it. A node that has lost its disk needs a new one: its sagas begin
-    /// again with number 1, and the services would take their calls for old ones.
+    /// This node's id. It is part of every idempotency key, so it must be unique. A node that has lost its
+    /// disk needs a new one: its sagas start at number 1 again, and the services would treat their calls as
+    /// duplicates.
     pub id: NodeId,
-    /// The plans, with different names.
+    /// The plans, which must have different names.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub plans: Vec<Plan>,
-    /// How long a call may take. After that it is repeated.
+    /// How long a call may take before its outcome counts as unknown and it is retried. Default: 30 s.
     #[cfg_attr(feature = "serde", serde(default = "default::call_timeout"))]
     pub call_timeout: Duration,
-    /// How long to wait before the first repetition. Doubles with each further one, up to 64 times.
+    /// The backoff before the first retry. It doubles with each further retry, up to 64 times this value.
+    /// Default: 500 ms.
+    #[doc(alias = "backoff")]
     #[cfg_attr(feature = "serde", serde(default = "default::retry_after"))]
     pub retry_after: Duration,
-    /// After so many attempts whose outcome is unknown, an undoable step is given up, and the saga is undone. After so many failures, a
-    /// call that must succeed is reported as stuck.
+    /// After this many attempts with an unknown outcome, a compensable step is abandoned, and the saga is
+    /// compensated. After this many failures, a call that must succeed is reported as stuck. Default: 10.
+    #[doc(alias = "max_retries")]
     #[cfg_attr(feature = "serde", serde(default = "default::attempts_max"))]
     pub attempts_max: u32,
-    /// How many calls may run at once. The next place goes to a step, by name, of which the fewest calls run. So if a service hangs, the others
-    /// wait for [`call_timeout`](Self::call_timeout), not for all its calls.
+    /// The maximum number of concurrent calls. A free slot goes to the step name with the fewest running
+    /// calls. So if a service hangs, other steps wait for one [`call_timeout`](Self::call_timeout), not for
+    /// all its queued calls. Default: 1,024.
     #[cfg_attr(feature = "serde", serde(default = "default::running_max"))]
     pub running_max: usize,
-    /// How many sagas may be open.
+    /// The maximum number of open sagas. Default: 2²⁰.
     #[cfg_attr(feature = "serde", serde(default = "default::sagas_max"))]
     pub sagas_max: usize,
-    /// The largest input or result, in bytes.
+    /// The maximum size of an input or result, in bytes. Default: 1 MiB.
     #[cfg_attr(feature = "serde", serde(default = "default::data_bytes_max"))]
     pub data_bytes_max: usize,
 }
@@ -68,7 +74,7 @@ impl Config {
     /// Checks that the settings are usable.
     ///
     /// # Errors
-    /// The first rule that the settings or a plan break.
+    /// The first invalid setting or plan.
     pub fn validate(&self) -> Result<(), ConfigError> {
         for (nth, plan) in self.plans.iter().enumerate() {
             plan.validate()?;
@@ -128,7 +134,7 @@ pub enum ConfigError {
     #[error(transparent)]
     Plan(#[from] PlanError),
     /// Two plans have the same name.
-    #[error("there are two plans {plan}")]
+    #[error("there are two plans named {plan}")]
     TwoPlans {
         /// The name.
         plan: &'static str,

@@ -11,11 +11,11 @@ pub enum RecoverError {
     /// The configuration or a plan is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// A record does not follow from those before it.
+    /// A record does not follow from the previous ones.
     #[error(transparent)]
     Record(#[from] RecordError),
-    /// An open saga has a plan that the configuration lacks, that has changed, or that is now generated differently from the saga's
-    /// input. Keep the old plan under its name until its sagas have ended.
+    /// An open saga has a plan that the configuration lacks, that has changed, or that is now generated
+    /// differently from the saga's input. Keep the old plan under its name until its sagas have ended.
     #[error("saga {saga} follows plan {plan}, which has changed or is gone")]
     PlanChanged {
         /// The saga.

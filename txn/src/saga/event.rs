@@ -15,16 +15,18 @@ use crate::id::{self, ParseIdError};
 ///
 /// assert_eq!("n1-7".parse(), Ok(Saga { node: NodeId(1), number: 7 }));
 /// ```
+#[doc(alias = "SagaId")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Saga {
     /// The node that runs it.
     pub node: NodeId,
-    /// Its number there.
+    /// That node's sequence number.
     pub number: u64,
 }
 
-/// The idempotency key of a call. It is the same for every attempt, so that the called service can act once and repeat its answer.
+/// The idempotency key of a call. It is the same for every attempt, so that the service can act once and
+/// return the same response to retries.
 ///
 /// ```
 /// use quorate_txn::saga::Key;
@@ -34,14 +36,15 @@ pub struct Saga {
 /// assert_eq!(Key { undo: false, ..key }.to_string(), "n1-7-2");
 /// # Ok::<(), quorate_txn::ParseIdError>(())
 /// ```
+#[doc(alias = "IdempotencyKey")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Key {
     /// The saga.
     pub saga: Saga,
-    /// The position of the step in its plan, from 0. Indexed steps have one each.
+    /// The position of the step in its plan, from 0. Each index of an indexed step has its own.
     pub step: u32,
-    /// Whether this is the call of the compensation.
+    /// Whether the call is the step's compensation rather than its action.
     pub undo: bool,
 }
 
@@ -79,12 +82,13 @@ impl FromStr for Key {
 /// How a call ended.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Report {
-    /// It has taken effect. The result is given to the steps that take it, and to the undo.
+    /// The call succeeded. Its result is passed to the steps that take it, and to its compensation.
     Done(Bytes),
-    /// It has had no effect. For a step up to the pivot this is final: no attempt with this [`Key`], earlier or later, may take effect, since a
-    /// report that comes late counts for the attempt that runs by then. An undo, or a step after the pivot, is called again with the same key.
+    /// The call failed and had no effect. For a step up to the pivot this is final: no attempt with this
+    /// [`Key`], earlier or later, may take effect, since a late report counts for the attempt that is running
+    /// by then. A compensation, or a step after the pivot, is retried with the same key.
     Failed,
-    /// Nobody knows: there was a timeout, or the connection broke. The call is repeated.
+    /// The outcome is unknown, for example after a timeout or a broken connection. The call is retried.
     Unknown,
 }
 
@@ -97,17 +101,17 @@ pub enum Command {
     Start {
         /// The name of its plan.
         plan: &'static str,
-        /// What every step is given.
+        /// The input, which is passed to every step.
         input: Bytes,
     },
-    /// Answers [`Event::Run`].
+    /// Responds to [`Event::Run`].
     Report {
         /// The call.
         key: Key,
         /// How it ended.
         report: Report,
     },
-    /// An operator has seen to a call that is [stuck](Event::Stuck): it counts as done.
+    /// Marks a [stuck](Event::Stuck) call as done, after an operator has done its work by hand.
     Settle {
         /// The call.
         key: Key,
@@ -117,51 +121,52 @@ pub enum Command {
 /// A call that [`Sagas`](super::Sagas) asks for. Superseded by [`executor::Run`](super::executor::Run).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Run {
-    /// Names the call.
+    /// The idempotency key.
     pub key: Key,
     /// The name of the step.
     pub step: &'static str,
-    /// What the saga was started with.
+    /// The saga's input.
     pub input: Bytes,
-    /// The results that the step takes, in that order. An undo takes that of its step; there is none if nobody knows whether the step has
-    /// taken effect or, after a crash, whether it was called.
+    /// The results that the step takes, in that order. A compensation gets the result of its own step, or
+    /// none if it is unknown whether the step has taken effect or, after a crash, whether it was called.
     pub takes: Vec<Bytes>,
-    /// How often the call was made since this process began, this time included.
+    /// The number of this attempt, from 1. It starts again after a restart.
     pub attempt: u32,
 }
 
 /// An event of [`Sagas`](super::Sagas). Superseded by [`executor::Event`](super::executor::Event).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The saga is on disk, and runs.
+    /// The saga is durable and running.
     Started {
         /// The caller's tag.
         tag: Tag,
-        /// Its name.
+        /// Its id.
         saga: Saga,
     },
-    /// Make this call, and answer with [`Command::Report`].
+    /// Make this call, and respond with [`Command::Report`].
     Run(Run),
-    /// A call keeps failing that must succeed: an undo, a step after the pivot, or a pivot
-    /// whose outcome stays unknown. It is still repeated. The saga's other calls go on,
-    /// except the undo of steps whose results this one has taken. [`Command::Settle`] ends it.
+    /// A call that must succeed keeps failing: a compensation, a step after the pivot, or a pivot whose
+    /// outcome stays unknown. It is retried until it succeeds or is [settled](Command::Settle). The saga's
+    /// other calls continue, except for the compensation of steps whose results this one has taken.
     Stuck {
         /// The call.
         key: Key,
     },
-    /// A saga has ended. May come again after a crash, or be lost in one: a saga that no longer runs has ended.
+    /// A saga has ended. A crash can duplicate or lose this event; a saga that no longer runs has ended.
     Ended {
-        /// Its name.
+        /// Its id.
         saga: Saga,
-        /// Whether all its steps are done; otherwise all are undone.
+        /// `true` if all its steps are done, and `false` if it was compensated.
         is_done: bool,
     },
-    /// A report is noted, though a crash can repeat its call. Or a call is [settled](Command::Settle), and is not made again.
+    /// A report was accepted, though a crash can repeat its call. Or a call is durably
+    /// [settled](Command::Settle).
     Noted {
         /// The caller's tag.
         tag: Tag,
     },
-    /// The command had no effect.
+    /// The command was rejected and had no effect.
     Refused {
         /// The caller's tag.
         tag: Tag,
@@ -190,8 +195,8 @@ pub enum Refusal {
         /// The limit in bytes.
         max: usize,
     },
-    /// Nobody waits for this call: it has ended, or was never made.
-    #[error("nobody waits for this call")]
+    /// No report is expected for this call: it has ended, or was never made.
+    #[error("this call is not running")]
     NotRunning,
     /// The call can still succeed by itself, has ended, or was never made.
     #[error("this call is not stuck")]
@@ -200,7 +205,7 @@ pub enum Refusal {
     #[error("invalid plan: {problem}{}", .step.map(|name| alloc::format!(" (step {name})")).unwrap_or_default())]
     #[non_exhaustive]
     InvalidPlan {
-        /// What is wrong, for people to read.
+        /// A human-readable description.
         problem: &'static str,
         /// The step concerned, if any.
         step: Option<&'static str>,

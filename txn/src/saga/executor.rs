@@ -1,4 +1,5 @@
-//! The saga [`Executor`], with its commands and events. The [guide](crate::guide::sagas) shows how to drive it.
+//! The saga [`Executor`], with its commands and events. The [guide](crate::guide::sagas) shows how to drive
+//! it.
 
 mod event;
 mod outcome;
@@ -25,13 +26,13 @@ use super::{
     error::RecoverError,
     event::{Key, Refusal, Report, Saga},
     open::{Open, Shared, Then},
-    places::Places,
     record::{Image, Record},
     shape::Shape,
+    slots::Slots,
 };
 
-/// Runs sagas, as a sans-IO state machine: it emits the calls to make and the records for a write-ahead log (WAL), and you report
-/// how each call ended.
+/// A saga orchestrator (execution coordinator) as a sans-IO state machine. It emits the calls to make and the
+/// records for a write-ahead log (WAL), and you report how each call ended.
 ///
 /// It sends no messages. Another node can take over its whole WAL, but not single sagas.
 ///
@@ -64,7 +65,7 @@ use super::{
 #[derive(Clone, Debug)]
 #[doc(alias = "orchestrator", alias = "coordinator", alias = "SEC")]
 pub struct Executor {
-    /// When to start, until the node has started.
+    /// The deadline of the first wake; `None` once the node has started.
     starts_at: Option<Time>,
     /// How many sagas have begun.
     begun: u64,
@@ -92,7 +93,7 @@ impl Durable for Executor {
             config,
             clock: Clock::starting(now),
             waits: VecDeque::new(),
-            places: Places::default(),
+            slots: Slots::default(),
             agenda: Agenda::new(),
         };
         let mut node =
@@ -115,7 +116,7 @@ impl Durable for Executor {
             saga.describe(record);
         }
         if self.begun > 0 && !self.open.contains_key(&self.begun) {
-            // The numbers of sagas that have ended are not used again.
+            // Keep the latest number, so that the numbers of ended sagas are not reused.
             record(Record::Begun {
                 number: self.begun,
                 plan: "".into(),
@@ -128,7 +129,7 @@ impl Durable for Executor {
 }
 
 impl Machine for Executor {
-    /// There are none.
+    /// An executor sends no messages.
     type Message = ();
     type Command = Command;
     type Record = Record;
@@ -155,12 +156,13 @@ impl Machine for Executor {
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.starts_at.is_some(), self.begun, self.open.len()).hash(&mut hasher);
         self.in_order().for_each(|saga| saga.hash(&mut hasher));
-        (&self.shared.waits, &self.shared.places).hash(&mut hasher);
+        (&self.shared.waits, &self.shared.slots).hash(&mut hasher);
     }
 }
 
 impl Executor {
-    /// The open sagas, oldest first: those that have [started](Event::Started), here or before a restart, and have not ended.
+    /// The open sagas, oldest first: those that have [started](Event::Started), here or before a restart, and
+    /// have not ended.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -172,7 +174,8 @@ impl Executor {
     /// lab.submit(node, Command::Start { plan: "trip", input: "ann".into() });
     /// lab.run(Duration::from_secs(1));
     ///
-    /// let open = lab.node(node).unwrap().list().map(|it| format!("{} {} at stage {}", it.plan, it.saga, it.stage));
+    /// let open = lab.node(node).unwrap().list();
+    /// let open = open.map(|it| format!("{} {} at stage {}", it.plan, it.saga, it.stage));
     /// assert_eq!(open.collect::<Vec<_>>(), ["trip n1-1 at stage 0"]);
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
@@ -250,7 +253,7 @@ impl Executor {
         if let Report::Done(result) = report {
             self.shared.check_size(result)?;
         }
-        saga.judge(key.step as usize, report, &mut self.shared, out);
+        saga.end_attempt(key.step as usize, report, &mut self.shared, out);
         out.emit(Event::Noted { tag });
         Ok(())
     }
@@ -291,11 +294,11 @@ impl Executor {
                     saga.begin_stage(0, &mut self.shared, out);
                     false
                 }
-                Then::GoOn { has_failed } => saga.go_on(has_failed, &mut self.shared, out),
-                Then::Settle(_) => saga.go_on(false, &mut self.shared, out),
+                Then::Advance { has_failed } => saga.advance(has_failed, &mut self.shared, out),
+                Then::Settle(_) => saga.advance(false, &mut self.shared, out),
                 Then::Cancel(tag) => {
                     out.emit(Event::CancelAccepted { tag, saga: saga.name });
-                    saga.go_on(false, &mut self.shared, out)
+                    saga.advance(false, &mut self.shared, out)
                 }
             };
             if has_ended {
@@ -304,7 +307,8 @@ impl Executor {
         }
     }
 
-    /// Forgets a saga that has ended. The event precedes the record, so that a crash between them repeats the outcome instead of losing it.
+    /// Forgets a saga that has ended. The event precedes the record, so that a crash between them repeats the
+    /// outcome instead of losing it.
     fn finish(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let Some(mut saga) = self.open.swap_remove(&number) else { return };
         saga.leave_agenda(&mut self.shared);
@@ -315,7 +319,7 @@ impl Executor {
 
     fn on_wake(&mut self, out: &mut OutboxOf<Self>) {
         let now = self.shared.clock.latest();
-        // At the end of time nothing could be due later.
+        // At the end of time, no task could be rescheduled later.
         if now == Time::MAX {
             return;
         }
@@ -327,8 +331,8 @@ impl Executor {
     }
 
     fn run_queued(&mut self, out: &mut OutboxOf<Self>) {
-        while self.shared.places.taken() < self.shared.config.running_max {
-            let Some((number, step)) = self.shared.places.next() else { return };
+        while self.shared.slots.taken() < self.shared.config.running_max {
+            let Some((number, step)) = self.shared.slots.next() else { return };
             if let Some(saga) = self.open.get_mut(&number) {
                 saga.run(step, &mut self.shared, out);
             }

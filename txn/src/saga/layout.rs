@@ -1,10 +1,11 @@
-//! How a type interprets postcard's bytes.
+//! Records how a type interprets postcard's bytes, so that two types can be compared.
 //!
-//! postcard stores no types: the bytes of `120_i32` are also those of `240_u32`. So this module deserializes a value only to record what each byte
-//! means to its type. Two types get the same value from the same bytes if they agree on that.
+//! postcard stores no types: the bytes of `120_i32` are also those of `240_u32`. So this module deserializes
+//! a value only to record what each byte means to its type. Two types get the same value from the same bytes
+//! if they agree on that.
 //!
-//! A sample is no value that the program has written, so the program's own conversions (`serde(from)`, `deserialize_with`) must not get it. Reading a sample
-//! stops before the first of them.
+//! A sample is not a value that the program has written, so it must not reach the program's own conversions
+//! (`serde(from)`, `deserialize_with`). Reading a sample stops before the first of them.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -45,7 +46,7 @@ enum Kind {
     Variant,
 }
 
-/// Deserializes values one after the other, and records what their types make of the bytes.
+/// Deserializes values one after the other, and records how their types interpret each byte.
 #[derive(Default)]
 pub(super) struct Layout<'de> {
     bytes: &'de [u8],
@@ -108,7 +109,8 @@ impl<'de> Layout<'de> {
         [kind, length].into_iter().chain(names).flatten().min()
     }
 
-    /// A name that only one side has was renamed, which changes no value. One that both have at different offsets was moved.
+    /// A name that only one side has was renamed, which changes no value. One that both have at different
+    /// offsets was moved.
     fn moved_name(&self, other: &Self, end: usize) -> Option<usize> {
         let only = |one: &Self, other: &Self| -> BTreeMap<&str, usize> {
             one.names
@@ -167,7 +169,7 @@ impl<'de> Layout<'de> {
         seed.deserialize(self)
     }
 
-    /// Reads a value that has parts. If it is not the wanted type itself, a conversion would get it.
+    /// Reads a composite value. If it is not the wanted type itself, it would be passed to a conversion.
     fn composite<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let wanted = self.wanted;
         let value = read(self)?;
@@ -177,7 +179,7 @@ impl<'de> Layout<'de> {
         Ok(value)
     }
 
-    /// Stops reading a sample, unless only code of the standard types would get it.
+    /// Stops reading a sample, unless only the standard library's types would receive it.
     fn withhold_sample(&self, receiver: &str) -> Result<()> {
         let mut paths = receiver.split(|it: char| !it.is_alphanumeric() && it != '_' && it != ':');
         let is_standard = |path: &str| {
@@ -195,7 +197,7 @@ impl<'de> Layout<'de> {
         Ok(value)
     }
 
-    /// Reads a primitive of one byte, which is a `high` one from 128 on.
+    /// Reads a one-byte primitive. From 128 on, it is recorded as `high`.
     fn take_byte<T: Deserialize<'de>>(&mut self, high: Kind) -> Result<T> {
         self.take(if self.rest.first().is_some_and(|byte| *byte >= 128) { high } else { Kind::Unsigned })
     }
@@ -371,7 +373,8 @@ impl<'de> VariantAccess<'de> for &mut Layout<'de> {
         let mut offsets = Vec::new();
         let value =
             visitor.visit_seq(Elements { offsets: Some(&mut offsets), ..self.elements(fields.len()) });
-        // If there are more names than fields, some are aliases, and it is unknown which. Or a field has rejected the bytes.
+        // If there are more names than fields, some are aliases, and it is unknown which. Or a field has
+        // rejected the bytes.
         if offsets.len() == fields.len() {
             self.names.extend(fields.iter().copied().zip(offsets));
         } else {

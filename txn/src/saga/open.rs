@@ -1,4 +1,4 @@
-//! One open saga, and how it goes forward.
+//! The state of one open saga, and its forward execution.
 
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use core::{mem, ops::Range};
@@ -10,13 +10,13 @@ use super::{
     config::Config,
     event::{Refusal, Saga},
     executor::{Entry, Executor, Failure, Outcome, Results, Status},
-    places::Places,
     record::{End, Kept, Record},
     run::Call,
     shape::Shape,
+    slots::Slots,
 };
 
-/// An open saga, with all that is known of it.
+/// The state of an open saga.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Open {
     pub(super) name: Saga,
@@ -25,7 +25,8 @@ pub(super) struct Open {
     /// The steps of the stages that have begun.
     pub(super) steps: Vec<Progress>,
     pub(super) stage: usize,
-    /// What the stage still waits for: steps that have not ended on disk, and cancellations. Zero while compensations run.
+    /// What the stage still waits for: steps that have not ended on disk, and cancellations. Zero while
+    /// compensations run.
     pub(super) left: usize,
     /// The stage had begun before a restart, so its steps may have been called then.
     pub(super) is_resumed: bool,
@@ -35,15 +36,15 @@ pub(super) struct Open {
     pub(super) is_undoing: bool,
     /// The step that a cancellation has recorded as unknown while it was running.
     pub(super) written_off: Option<usize>,
-    /// When the agenda has this saga.
+    /// The time of this saga's entry in the agenda.
     pub(super) due: Aside<Option<Time>>,
 }
 
-/// How far a step is.
+/// The progress of a step.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Progress {
     pub(super) end: End,
-    /// The call that was not answered.
+    /// The call that is still pending.
     pub(super) call: Option<Call>,
 }
 
@@ -52,10 +53,10 @@ pub(super) struct Progress {
 pub(super) struct Shared {
     pub(super) config: Config,
     pub(super) clock: Clock,
-    /// What waits for the disk, oldest first, with the saga's number.
+    /// The actions that wait for a record to be durable, oldest first, with the saga's number.
     pub(super) waits: VecDeque<(Ticket, u64, Then)>,
-    pub(super) places: Places,
-    /// When to look for calls that are due, and in which saga.
+    pub(super) slots: Slots,
+    /// The timers: when to check a saga for calls that are due.
     pub(super) agenda: Agenda<u64>,
 }
 
@@ -63,11 +64,11 @@ pub(super) struct Shared {
 #[derive(Clone, Copy, Debug, Hash)]
 pub(super) enum Then {
     Start(Tag),
-    /// A step has ended, with or without a result, or was undone.
-    GoOn {
+    /// A step has ended, with or without a result, or was compensated.
+    Advance {
         has_failed: bool,
     },
-    /// An operator has ended a step.
+    /// An operator has settled a step.
     Settle(Tag),
     Cancel(Tag),
 }
@@ -96,8 +97,8 @@ impl Open {
         }
     }
 
-    /// The saga is in the last stage of which a step's end is known, or in the one after it if all before it is done. Once steps are undone
-    /// no other stage begins.
+    /// Rebuilds a saga from its records. It is in the last stage that has a recorded step, or in the next one
+    /// if all steps so far are done. Once compensation has begun, no further stage starts.
     pub(super) fn recovered(name: Saga, shape: Arc<Shape>, kept: Kept) -> Self {
         let failed = kept.steps.iter().position(|end| *end == End::Failed);
         let is_undoing = kept.steps.iter().any(|end| matches!(end, End::Failed | End::Unknown | End::Undone));
@@ -130,11 +131,11 @@ impl Open {
         !self.steps.is_empty()
     }
 
-    /// Goes on after a restart with the steps whose end is not known. They may have taken effect, and are called again, or undone.
-    /// Like [`Self::go_on`], it returns whether the saga has ended.
+    /// Resumes the steps whose end is unknown after a restart. They may have taken effect, so they are
+    /// retried or compensated. Like [`Self::advance`], it returns whether the saga has ended.
     pub(super) fn resume(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
         if self.left == 0 {
-            return !self.is_undoing || self.undo_more(shared, out);
+            return !self.is_undoing || self.compensate_next(shared, out);
         }
         for step in self.shape.plan.stage_of(self.stage) {
             match self.steps[step].end {
@@ -161,7 +162,7 @@ impl Open {
         steps
     }
 
-    /// Notes the end of a step. The saga goes on once that is on disk.
+    /// Records the end of a step. The saga advances once that is durable.
     pub(super) fn end_step(
         &mut self,
         step: usize,
@@ -169,7 +170,7 @@ impl Open {
         shared: &mut Shared,
         out: &mut OutboxOf<Executor>,
     ) {
-        self.end_step_then(Then::GoOn { has_failed: end.result().is_none() }, step, end, shared, out);
+        self.end_step_then(Then::Advance { has_failed: end.result().is_none() }, step, end, shared, out);
     }
 
     pub(super) fn end_step_then(
@@ -185,15 +186,16 @@ impl Open {
         shared.waits.push_back((ticket, self.name.number, then));
     }
 
-    /// Something that the saga has waited for is over. Returns whether the saga has ended.
-    pub(super) fn go_on(
+    /// Advances the saga after one of the things that it waits for has completed. Returns whether the saga
+    /// has ended.
+    pub(super) fn advance(
         &mut self,
         has_failed: bool,
         shared: &mut Shared,
         out: &mut OutboxOf<Executor>,
     ) -> bool {
         if self.left == 0 {
-            return self.undo_more(shared, out);
+            return self.compensate_next(shared, out);
         }
         self.left -= 1;
         if has_failed && !mem::replace(&mut self.is_undoing, true) {
@@ -203,7 +205,7 @@ impl Open {
         if self.left > 0 {
             false
         } else if self.is_undoing {
-            self.undo_more(shared, out)
+            self.compensate_next(shared, out)
         } else if next < self.shape.plan.stages() {
             self.begin_stage(next, shared, out);
             false
@@ -212,7 +214,7 @@ impl Open {
         }
     }
 
-    /// The results of those of these steps that have one.
+    /// The results of these steps, skipping those that have none.
     pub(super) fn results(&self, steps: impl Iterator<Item = usize>) -> Results {
         let entry = |place: usize| {
             let (step, result) = (&self.shape.plan.steps()[place], self.steps[place].end.result()?);
@@ -241,7 +243,7 @@ impl Open {
         Record::Begun { number: self.name.number, plan, fingerprint: self.shape.fingerprint, input }
     }
 
-    /// Calls `record` with records that add up to those issued for this saga.
+    /// Calls `record` with records that rebuild this saga.
     pub(super) fn describe(&self, record: &mut dyn FnMut(Record)) {
         record(self.begun());
         for (step, Progress { end, .. }) in self.steps.iter().enumerate() {

@@ -16,7 +16,7 @@ use thiserror::Error;
 
 use super::record::STEPS_MAX;
 
-/// The steps of a saga, in stages. The steps of one stage run concurrently.
+/// The definition of a saga: its steps, in stages. The steps of one stage run concurrently.
 ///
 /// ```
 /// use quorate_txn::saga::{Plan, Step};
@@ -27,6 +27,7 @@ use super::record::STEPS_MAX;
 ///     .stage([Step::surely("mail")]);
 /// assert_eq!(trip.validate(), Ok(()));
 /// ```
+#[doc(alias("Dag", "SagaDag", "workflow"))]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Plan {
     name: &'static str,
@@ -41,7 +42,7 @@ pub struct Plan {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Origin {
     Fixed,
-    /// Stands for the plans that this function makes.
+    /// A template for the plans that this function generates.
     Generator(Generator),
     /// One of those plans.
     Generated,
@@ -81,18 +82,19 @@ impl Step {
         Self { name, index: 0, kind, takes: Vec::new() }
     }
 
-    /// A step with a compensation.
+    /// A compensable step: one with a compensating action, which is called if the saga fails.
     #[doc(alias = "compensable")]
     pub const fn undoable(name: &'static str) -> Self {
         Self::new(name, Kind::Undoable)
     }
 
-    /// The step that decides: if it fails, all steps before it are compensated; if it succeeds, all steps after it are run.
+    /// The pivot, or point of no return. If it fails, all steps before it are compensated; if it succeeds,
+    /// all steps after it are run.
     pub const fn pivot(name: &'static str) -> Self {
         Self::new(name, Kind::Pivot)
     }
 
-    /// A step after the pivot. It is retried until it succeeds.
+    /// A retriable step, which follows the pivot. It is retried until it succeeds.
     #[doc(alias = "retriable")]
     pub const fn surely(name: &'static str) -> Self {
         Self::new(name, Kind::Surely)
@@ -100,15 +102,17 @@ impl Step {
 
     /// Makes this one of several steps with the same name, such as one per disk. Without it, the index is 0.
     ///
-    /// Each has its own [`Key`](super::Key), and finds its index in [`Run::index`](super::executor::Run::index).
-    /// [`Plan::from_input`] has an example.
+    /// Each has its own [`Key`](super::Key), and finds its index in
+    /// [`Run::index`](super::executor::Run::index). [`Plan::from_input`] has an example.
     #[must_use]
     pub const fn indexed(mut self, index: u32) -> Self {
         self.index = index;
         self
     }
 
-    /// Gives this step the results of all steps with that name, which must be in earlier stages. They are compensated only after this one.
+    /// Adds a dependency: this step gets the results of all steps with that name, which must be in earlier
+    /// stages. They are compensated only after this one.
+    #[doc(alias = "depends_on")]
     #[must_use]
     pub fn takes(mut self, step: &'static str) -> Self {
         self.takes.push(step);
@@ -117,22 +121,25 @@ impl Step {
 }
 
 impl Plan {
-    /// The most steps that a plan [built from an input](Self::from_input) may have.
+    /// The maximum number of steps in a plan that is [built from an input](Self::from_input).
     pub const GENERATED_STEPS_MAX: usize = 1_024;
 
-    /// A plan without steps. While sagas run, its steps must not change: give a changed plan a new name, and keep the old one.
+    /// Creates a plan without steps. Its steps must not change while it has open sagas: give a changed plan a
+    /// new name, and keep the old one.
     pub const fn new(name: &'static str) -> Self {
         Self { name, steps: Vec::new(), ends: Vec::new(), type_error: None, origin: Origin::Fixed }
     }
 
-    /// A plan whose steps depend on the saga's input. `generate` adds stages to the empty plan that it is given, or returns `None` for
-    /// an invalid input. Stages that you add to the result of `from_input` follow the generated ones.
+    /// A plan whose steps depend on the saga's input. `generate` adds stages to the empty plan that it is
+    /// given, or returns `None` for an invalid input. Stages that you add to the result of `from_input`
+    /// follow the generated ones.
     ///
     /// `generate` must be a pure function that does not panic. Recovery calls it again, and fails with
     /// [`PlanChanged`](super::RecoverError::PlanChanged) if it returns other steps.
     ///
-    /// In a generated plan, empty stages are skipped, and [taking](Step::takes) a name that no step has gives no results. A start is rejected with
-    /// [`InvalidPlan`](super::Refusal::InvalidPlan) if the plan is invalid, has no steps at all, or has more than [`GENERATED_STEPS_MAX`](Self::GENERATED_STEPS_MAX).
+    /// In a generated plan, empty stages are skipped, and [taking](Step::takes) a name that no step has gives
+    /// no results. A start is rejected with [`InvalidPlan`](super::Refusal::InvalidPlan) if the plan is
+    /// invalid, has no steps at all, or has more than [`GENERATED_STEPS_MAX`](Self::GENERATED_STEPS_MAX).
     ///
     /// ```
     /// # use std::time::Duration;
@@ -165,11 +172,12 @@ impl Plan {
         Self { origin: Origin::Generator(Generator(AssertUnwindSafe(Arc::new(generate)))), ..Self::new(name) }
     }
 
-    /// Adds a stage, which begins when the one before is done.
+    /// Adds a stage, which begins when the previous one is done.
     #[must_use]
     pub fn stage(mut self, steps: impl IntoIterator<Item = Step>) -> Self {
         let before = self.steps.len();
-        // One step beyond the limit makes the plan invalid, so an input that asks for billions costs no more than that.
+        // One step beyond the limit is enough to make the plan invalid, so an input that asks for billions
+        // costs no more.
         self.steps.extend(steps.into_iter().take((self.steps_max() + 1).saturating_sub(before)));
         if self.steps.len() > before || self.origin != Origin::Generated {
             self.ends.push(self.steps.len());
@@ -187,11 +195,11 @@ impl Plan {
         self.steps.get(step as usize).filter(|_| self.generator().is_none()).map(|step| step.name)
     }
 
-    /// Checks that the steps fit together. For the plan of a script, that includes the types of their results. Generated steps are
-    /// checked when a saga starts.
+    /// Checks that the steps fit together. For the plan of a script, that includes the types of their
+    /// results. Generated steps are checked when a saga starts.
     ///
     /// # Errors
-    /// The first step that doesn't fit.
+    /// The first invalid step.
     pub fn validate(&self) -> Result<(), PlanError> {
         if self.generator().is_none() {
             self.check_steps()?;
@@ -258,7 +266,7 @@ impl Plan {
         let empty = Self { origin: Origin::Generated, ..Self::new(self.name) };
         let made = generate(empty.clone(), input).filter(|made| made.generator().is_none());
         let made = made.ok_or(PlanError::InvalidInput { plan: self.name })?;
-        // The function may have ignored the plan that it was given. Name and limit apply all the same.
+        // The function may have ignored the plan that it was given. The name and the limit still apply.
         let plan = Self { type_error: made.type_error.clone(), ..empty }.append(&made).append(self);
         plan.validate()?;
         Ok(Some(plan))
@@ -283,7 +291,8 @@ impl Plan {
         &self.steps
     }
 
-    /// Tells this plan from another one of the same name. Journals store it, so it is the same on every platform.
+    /// A hash that distinguishes this plan from another one with the same name. It is stored in the WAL, so
+    /// it must be the same on every platform.
     pub(super) fn fingerprint(&self) -> u64 {
         let mut hasher = SipHasher13::new();
         for (stage, step) in (0..self.stages())
@@ -300,7 +309,8 @@ impl Plan {
                 hasher.write(&(text.len() as u64).to_le_bytes());
                 hasher.write(text.as_bytes());
             }
-            // Index 0 adds nothing, so plans without indexes keep their fingerprints. No length or stage is `u64::MAX`.
+            // Index 0 adds nothing, so plans without indexes keep their fingerprints. No length or stage is
+            // `u64::MAX`.
             if step.index > 0 {
                 hasher.write(&u64::MAX.to_le_bytes());
                 hasher.write(&step.index.to_le_bytes());
@@ -347,16 +357,17 @@ pub enum PlanError {
         stage: usize,
     },
     /// Two steps have the same name and index.
-    #[error("plan {plan}: there are two steps {step}")]
+    #[error("plan {plan}: there are two steps named {step}")]
     Twice {
         /// The plan.
         plan: &'static str,
         /// The name.
         step: &'static str,
     },
-    /// An undoable step stands after the pivot, a step that is repeated before it, or the pivot is not alone.
+    /// A compensable step follows the pivot, a retriable step precedes it, or the pivot is not alone in its
+    /// stage.
     #[error(
-        "plan {plan}: step {step} is out of order: undoable steps, then one pivot in a stage of its own, then steps that surely succeed"
+        "plan {plan}: step {step} is out of order: expected `undoable` steps, then one `pivot` in its own stage, then `surely` steps"
     )]
     Order {
         /// The plan.

@@ -3,13 +3,13 @@ use alloc::{borrow::Cow, collections::BTreeMap, vec::Vec};
 use bytes::Bytes;
 use thiserror::Error;
 
-/// A record for the node's journal.
+/// A record for the node's write-ahead log (WAL), also known as the saga log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record {
     /// A saga begins.
     Begun {
-        /// Its number, one above that of the last.
+        /// Its number, which is above all previous ones.
         number: u64,
         /// The name of its plan.
         plan: Cow<'static, str>,
@@ -18,13 +18,13 @@ pub enum Record {
         /// Its input.
         input: Bytes,
     },
-    /// A step of a saga has ended, or was undone.
+    /// A step of a saga has ended, or was compensated.
     Step {
         /// The saga.
         number: u64,
         /// The step.
         step: u32,
-        /// How.
+        /// Its new state.
         end: End,
     },
     /// A saga has ended.
@@ -34,20 +34,20 @@ pub enum Record {
     },
 }
 
-/// What is known of a step.
+/// The recorded state of a step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum End {
-    /// Nothing. If its stage has begun, it may have taken effect.
+    /// Not ended. If its stage has begun, it may have taken effect.
     #[default]
     Open,
     /// It has taken effect, with this result.
     Done(Bytes),
     /// It has had no effect, and never will.
     Failed,
-    /// Nobody knows, and it is not tried any more.
+    /// Its outcome is unknown, and it is no longer retried.
     Unknown,
-    /// It has no effect: it was compensated, or the saga gave it up without needing to.
+    /// It has no effect: it was compensated, or was abandoned and needs no compensation.
     Undone,
 }
 
@@ -57,16 +57,16 @@ impl End {
     }
 }
 
-/// The sum of a journal's records: the state from which a node recovers.
+/// The state from which a node recovers, built from the records of its write-ahead log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
     /// How many sagas have begun.
     pub begun: u64,
-    /// The open ones.
+    /// The open sagas, by number.
     pub sagas: BTreeMap<u64, Kept>,
 }
 
-/// What is kept of one saga.
+/// The durable state of one saga.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Kept {
     /// The name of its plan.
@@ -75,20 +75,21 @@ pub struct Kept {
     pub fingerprint: u64,
     /// Its input.
     pub input: Bytes,
-    /// What is known of its steps, up to the last one that has ended.
+    /// The states of its steps, up to the last one that has ended.
     pub steps: Vec<End>,
 }
 
-/// Why a record does not follow from those before it. The journal belongs to another node, or is damaged.
+/// Why a record does not follow from the previous ones. The write-ahead log is corrupt, or belongs to another
+/// node.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RecordError {
-    /// A saga is missing, or begins twice.
+    /// A saga's number is not above the previous one.
     #[error("saga {number} follows saga {before}")]
     Gap {
         /// The number in the record.
         number: u64,
-        /// The number of the saga before.
+        /// The number of the previous saga.
         before: u64,
     },
     /// The record is about a saga that is not open.
@@ -97,8 +98,8 @@ pub enum RecordError {
         /// The number in the record.
         number: u64,
     },
-    /// A step ends in a way that contradicts what is known of it.
-    #[error("saga {number}, step {step}: this end contradicts an earlier one")]
+    /// A record contradicts the recorded state of a step.
+    #[error("saga {number}, step {step}: this record contradicts an earlier one")]
     Contradiction {
         /// The saga.
         number: u64,
@@ -107,7 +108,7 @@ pub enum RecordError {
     },
 }
 
-/// More steps than any plan has.
+/// The maximum number of steps in any plan.
 pub(super) const STEPS_MAX: usize = 1 << 20;
 
 impl Image {

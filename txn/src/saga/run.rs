@@ -1,7 +1,7 @@
-//! Calls: they run, a limited number at once, and are repeated until their outcome is known.
+//! Runs calls with limited concurrency, and retries them until their outcome is known.
 //!
-//! The agenda has each saga once, perhaps too early: a call that is answered in time does not touch it. When the time comes, the saga looks which of
-//! its calls are due.
+//! Each saga has at most one timer, which may fire too early, because a call that is reported in time does
+//! not update it. When it fires, the saga checks which of its calls are due.
 
 use core::{
     hash::{Hash, Hasher},
@@ -19,23 +19,23 @@ use super::{
     record::End,
 };
 
-/// A call that was not answered.
+/// A pending call.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     pub(super) undo: bool,
     pub(super) is_stuck: bool,
-    /// How often it was made.
+    /// The number of attempts so far.
     pub(super) attempt: u32,
     state: State,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    /// It waits until fewer others run.
+    /// It waits for a free slot.
     Queued,
-    /// It is given up at this time.
+    /// It times out at this time.
     Running(Time),
-    /// It is repeated at this time.
+    /// It is retried at this time.
     Paused(Time),
 }
 
@@ -56,7 +56,7 @@ impl Open {
         Key { saga: self.name, step: number(step), undo }
     }
 
-    /// The call of this name, if it waits for an answer.
+    /// The pending call with this key, if any.
     pub(super) fn call_of(&self, key: Key) -> Option<&Call> {
         let call = self.steps.get(key.step as usize)?.call.as_ref();
         call.filter(|call| call.undo == key.undo && key.saga == self.name)
@@ -69,7 +69,7 @@ impl Open {
         })
     }
 
-    /// Makes a call as soon as fewer others run.
+    /// Makes a call, or queues it if no slot is free.
     pub(super) fn call(
         &mut self,
         step: usize,
@@ -78,10 +78,10 @@ impl Open {
         out: &mut OutboxOf<Executor>,
     ) {
         self.steps[step].call = Some(Call { undo, is_stuck: false, attempt: 0, state: State::Queued });
-        if shared.places.taken() < shared.config.running_max {
+        if shared.slots.taken() < shared.config.running_max {
             self.run(step, shared, out);
         } else {
-            shared.places.wait(self.name_of(step), self.name.number, step);
+            shared.slots.wait(self.name_of(step), self.name.number, step);
         }
     }
 
@@ -93,8 +93,8 @@ impl Open {
         (call.attempt, call.state) = (call.attempt.saturating_add(1), State::Running(until));
         let (undo, attempt) = (call.undo, call.attempt);
         let name = self.name_of(step);
-        shared.places.take(name);
-        self.look_at(until, shared);
+        shared.slots.take(name);
+        self.set_timer(until, shared);
         out.emit(Event::Run(Run {
             key: self.key(step, undo),
             plan: self.shape.plan.name(),
@@ -106,8 +106,8 @@ impl Open {
         }));
     }
 
-    /// Has the agenda look at this saga at that time. If it does so earlier, that is enough: it will look again.
-    fn look_at(&mut self, at: Time, shared: &mut Shared) {
+    /// Sets this saga's timer to `at`, unless it fires earlier anyway.
+    fn set_timer(&mut self, at: Time, shared: &mut Shared) {
         if self.due.is_none_or(|due| at < due) {
             self.leave_agenda(shared);
             shared.agenda.add(at, self.name.number);
@@ -121,41 +121,42 @@ impl Open {
         }
     }
 
-    /// Gives up calls that were not answered in time, and repeats those that have paused.
+    /// Times out overdue calls, and retries those whose backoff has passed.
     pub(super) fn on_time(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         *self.due = None;
         for step in 0..self.steps.len() {
             let Some(call) = &mut self.steps[step].call else { continue };
             match call.state {
                 State::Running(until) if until <= shared.clock.latest() => {
-                    self.judge(step, &Report::Unknown, shared, out);
+                    self.end_attempt(step, &Report::Unknown, shared, out);
                 }
                 State::Paused(until) if until <= shared.clock.latest() => {
                     call.state = State::Queued;
-                    shared.places.wait(self.name_of(step), self.name.number, step);
+                    shared.slots.wait(self.name_of(step), self.name.number, step);
                 }
-                State::Running(until) | State::Paused(until) => self.look_at(until, shared),
+                State::Running(until) | State::Paused(until) => self.set_timer(until, shared),
                 State::Queued => {}
             }
         }
     }
 
-    /// An attempt is over, if one has run.
-    fn leave_place(&self, step: usize, shared: &mut Shared) {
+    /// Frees the slot of a step's call, if it is running.
+    fn free_slot(&self, step: usize, shared: &mut Shared) {
         if self.steps[step].call.as_ref().is_some_and(Call::is_running) {
-            shared.places.leave(self.name_of(step));
+            shared.slots.leave(self.name_of(step));
         }
     }
 
-    /// Decides what follows from the end of an attempt. Unknown is never taken for failed: the call is repeated, or undone.
-    pub(super) fn judge(
+    /// Handles the end of an attempt. An unknown outcome is never treated as a failure: the call is retried
+    /// or compensated.
+    pub(super) fn end_attempt(
         &mut self,
         step: usize,
         report: &Report,
         shared: &mut Shared,
         out: &mut OutboxOf<Executor>,
     ) {
-        self.leave_place(step, shared);
+        self.free_slot(step, shared);
         let Some(call) = &self.steps[step].call else { return };
         if !call.undo && self.written_off == Some(step) {
             return self.end_written_off(step, report, shared, out);
@@ -165,11 +166,11 @@ impl Open {
         let end = match (call.undo, kind, report) {
             (true, _, Report::Done(_)) => End::Undone,
             (false, _, Report::Done(result)) => End::Done(result.clone()),
-            // Recovery takes `End::Failed` for the reason, and the saga already has one.
+            // Recovery treats `End::Failed` as the reason for the compensation, and the saga already has one.
             (false, Kind::Undoable, Report::Failed) if self.failure.is_some() => End::Undone,
             (false, Kind::Undoable | Kind::Pivot, Report::Failed) => End::Failed,
             (false, Kind::Undoable, Report::Unknown) if is_last_attempt => End::Unknown,
-            _ => return self.repeat(step, shared, out),
+            _ => return self.retry(step, shared, out),
         };
         if self.failure.is_none() && end.result().is_none() {
             self.failure = Some(self.failure_of(step));
@@ -177,27 +178,29 @@ impl Open {
         self.end_step(step, end, shared, out);
     }
 
-    /// Repeats a call after a while. One that must succeed and does not is reported once.
-    fn repeat(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
+    /// Retries a call after a backoff. A call that must succeed but keeps failing is reported once.
+    fn retry(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         let Some(call) = &mut self.steps[step].call else { return };
         let doublings = (call.attempt - 1).min(6);
         let at = shared.clock.latest() + shared.config.retry_after.saturating_mul(1 << doublings);
         call.state = State::Paused(at);
         let undo = call.undo;
-        let is_news = call.attempt >= shared.config.attempts_max && !mem::replace(&mut call.is_stuck, true);
-        self.look_at(at, shared);
-        if is_news {
+        let is_newly_stuck =
+            call.attempt >= shared.config.attempts_max && !mem::replace(&mut call.is_stuck, true);
+        self.set_timer(at, shared);
+        if is_newly_stuck {
             out.emit(Event::Stuck { key: self.key(step, undo) });
             if undo {
-                self.undo_more(shared, out);
+                self.compensate_next(shared, out);
             }
         }
     }
 
-    /// An operator has seen to a call that is stuck. That is noted once it is on disk, since a crash before would repeat the call.
+    /// Settles a stuck call. That is confirmed only once it is durable, since an earlier crash would repeat
+    /// the call.
     pub(super) fn settle(&mut self, tag: Tag, key: Key, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         let step = key.step as usize;
-        self.leave_place(step, shared);
+        self.free_slot(step, shared);
         let end = if key.undo { End::Undone } else { End::Done(Bytes::new()) };
         self.end_step_then(Then::Settle(tag), step, end, shared, out);
     }
@@ -207,8 +210,9 @@ impl Open {
         self.steps[step].call.as_ref().is_none_or(|call| call.attempt > 0 || self.is_resumed)
     }
 
-    /// Ends the steps of this stage that wait for a slot or a retry, and returns their number. Those that were never called need no
-    /// compensation. They are recorded as undone, so that [`End::Failed`] always identifies a step that has failed.
+    /// Ends the steps of this stage that wait for a slot or a retry, and returns their number. Those that
+    /// were never called need no compensation. They are recorded as undone, so that [`End::Failed`] always
+    /// identifies a step that has failed.
     pub(super) fn give_up_waiting(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> usize {
         let mut ended = 0;
         for step in self.shape.plan.stage_of(self.stage) {

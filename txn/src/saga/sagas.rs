@@ -1,4 +1,4 @@
-//! The executor behind the commands and events of the first release.
+//! An adapter that exposes the executor through the superseded commands and events.
 
 use core::hash::Hasher;
 
@@ -12,9 +12,11 @@ use super::{
     record::{Image, Record},
 };
 
-/// Runs sagas with fixed plans. Superseded by [`Executor`], which adds cancellation, outcomes and plans built from the input.
+/// Runs sagas with fixed plans. Superseded by [`Executor`], which adds cancellation, outcomes and plans built
+/// from the input.
 ///
-/// Both have the same configuration and records, so an `Executor` continues the sagas in an existing write-ahead log (WAL).
+/// Both have the same configuration and records, so an `Executor` continues the sagas in an existing
+/// write-ahead log (WAL).
 #[derive(Clone, Debug)]
 pub struct Sagas {
     executor: Executor,
@@ -44,7 +46,7 @@ impl Durable for Sagas {
     }
 
     fn recover(config: Config, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
-        // `Run` has no field for the index, so a worker could not tell these steps apart.
+        // `Run` has no field for the index, so a worker could not distinguish these steps.
         if let Some(plan) = config.plans.iter().find(|plan| plan.needs_executor()) {
             return Err(ConfigError::NeedsExecutor { plan: plan.name() }.into());
         }
@@ -57,7 +59,7 @@ impl Durable for Sagas {
 }
 
 impl Machine for Sagas {
-    /// There are none.
+    /// An executor sends no messages.
     type Message = ();
     type Command = Command;
     type Record = Record;

@@ -19,20 +19,23 @@ use super::{
     types::{Argument, Source, Type},
 };
 
-/// A [`Plan`] whose steps are typed `async` functions. It [begins](Self::begin) sagas with an input of type `I`, and [executes](Self::execute) each
-/// [`Event::Run`](executor::Event::Run) with the function of that step. `C` is what else the functions need, such as the clients of services.
+/// A [`Plan`] whose steps are typed `async` functions. It [begins](Self::begin) sagas with an input of type
+/// `I`, and [executes](Self::execute) each [`Event::Run`](executor::Event::Run) with the function of that
+/// step. `C` is the context that the functions need, such as clients for the services.
 ///
-/// Inputs and results are stored with postcard until the saga has ended. So their types are part of the plan: if you change one, give the plan a new
-/// name, and keep the old one until its sagas have ended.
+/// Inputs and results are stored with postcard until the saga has ended. So their types are part of the plan:
+/// if you change one, give the plan a new name, and keep the old one until its sagas have ended.
 ///
-/// A step never runs with another value than the one that it [takes](Act::takes): see there for how types are checked.
+/// A step runs with exactly the values that the earlier steps returned, or not at all. [`Act::takes`]
+/// explains how types are checked.
 ///
 /// ```
 /// # use std::time::Duration;
 /// use quorate_txn::saga::executor::{Event, Executor};
 /// use quorate_txn::{Lab, NodeId, saga::{Act, Config, Job, Script}};
 ///
-/// let price = Act::undoable("price", |(), job: Job<u32>| async move { Ok(120 * job.input) }, |(), _| async { Ok(()) });
+/// let nothing = |(), _| async { Ok(()) };
+/// let price = Act::undoable("price", |(), job: Job<u32>| async move { Ok(120 * job.input) }, nothing);
 /// let pay = Act::pivot("pay", |(), job: Job<u32, u32>| async move { Ok(format!("paid {}", job.takes)) });
 /// let stay = Script::new("stay").stage([price]).stage([pay.takes("price")]);
 ///
@@ -50,16 +53,18 @@ use super::{
 /// assert_eq!(receipt, "paid 360");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias = "ActionRegistry")]
 pub struct Script<C, I> {
-    /// Has each act once, also an indexed one.
+    /// Contains each act once, even an indexed one.
     plan: Plan,
     functions: Vec<(Functions<C, I>, Argument)>,
-    /// Inputs begin with it, so that no function is given the input of another script.
+    /// A prefix of all inputs, so that no function is given the input of another script.
     label: Vec<u8>,
     on_error: Arc<OnError>,
 }
 
-/// A step of a [`Script`]. Its functions are `async`, but need no particular runtime.
+/// A step of a [`Script`]: an action and, before the pivot, its compensation. The functions are `async`, but
+/// need no particular runtime.
 ///
 /// ```
 /// use quorate_txn::saga::{Act, Job, NotDone, Script};
@@ -76,46 +81,52 @@ pub struct Script<C, I> {
 /// let order = Script::new("order").stage([Act::undoable("stock", reserve, release)]);
 /// assert_eq!(order.plan().validate(), Ok(()));
 /// ```
+#[doc(alias("Action", "ActionFunc", "activity"))]
 pub struct Act<C, I> {
     step: Step,
     functions: Functions<C, I>,
 }
 
-/// What the function of a step is given.
+/// The arguments of a step's function.
 ///
-/// `T` is the type of the results that the step [takes](Act::takes): none, one, or a tuple of several. For an undo it is an [`Option`] of its step's
-/// result, which is `None` if nobody knows whether the step has taken effect.
+/// `T` is the type of the results that the step [takes](Act::takes): none, one, or a tuple of several. For a
+/// compensation it is an [`Option`] of its step's result, which is `None` if it is unknown whether the step
+/// has taken effect.
+#[doc(alias = "ActionContext")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Job<I, T = ()> {
-    /// Names the step. Every attempt has the same key, and so has the undo. Give it to the service, so that it acts once, finds what to undo, and refuses
-    /// a step whose undo came first.
+    /// The idempotency key. All attempts of the step and of its compensation get the same one. Pass it to the
+    /// service, so that it acts once, finds what to compensate, and rejects an action whose compensation came
+    /// first.
     pub key: Key,
     /// Which of an [indexed](Act::indexed) act's steps this is, from 0. For other acts it is 0.
     pub index: u32,
-    /// What the saga was started with.
+    /// The saga's input.
     pub input: I,
-    /// The results.
+    /// The results that this step takes.
     pub takes: T,
-    /// How often this function was called since the process began, this time included.
+    /// The number of this attempt, from 1. It starts again after a restart.
     pub attempt: u32,
 }
 
-/// Why a function has no result. It makes a difference whether the service may have acted, so `?` turns every error into [`NotDone::Unknown`].
+/// The error of a step's function. What happens next depends on whether the service may have acted, so `?`
+/// converts every error to [`NotDone::Unknown`].
+#[doc(alias = "ActionError")]
 #[derive(Debug)]
 pub enum NotDone {
-    /// The service has refused. No attempt with this key has had an effect, or ever will: see [`Report::Failed`].
+    /// A permanent failure. No attempt with this key has had an effect, or ever will; see [`Report::Failed`].
     Refused,
-    /// Nobody knows whether the service has acted. The call is repeated, or undone.
+    /// It is unknown whether the service has acted. The call is retried or compensated.
     Unknown(AnyError),
 }
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
-/// A value that postcard cannot write, or cannot read again. The formats of some types say too little of what follows: those of untagged enums,
-/// flattened structs and JSON values, for example.
+/// A value that postcard cannot serialize, or cannot deserialize again. That includes types that need a
+/// self-describing format, such as untagged enums, flattened structs and JSON values.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("postcard cannot write and read this value")]
+#[error("postcard cannot serialize and deserialize this value")]
 pub struct DataError(#[source] Option<postcard::Error>);
 
 /// Why [`Script::result`] has no value.
@@ -175,7 +186,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         Self { plan: Plan::new(name), functions: Vec::new(), label, on_error: Arc::new(|_, _| {}) }
     }
 
-    /// Adds a stage, which begins when the one before is done. Its steps run concurrently.
+    /// Adds a stage, which begins when the previous one is done. Its steps run concurrently.
     #[must_use]
     pub fn stage(mut self, acts: impl IntoIterator<Item = Act<C, I>>) -> Self {
         let earlier: Vec<Source> =
@@ -197,14 +208,15 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         self
     }
 
-    /// Has `tell` called with each error for which the outcome of a call is unknown, for a log.
+    /// Sets a callback for each error that leaves the outcome of a call unknown, for example to log it.
     #[must_use]
-    pub fn on_error(mut self, tell: impl Fn(Key, AnyError) + Send + Sync + 'static) -> Self {
-        self.on_error = Arc::new(tell);
+    pub fn on_error(mut self, callback: impl Fn(Key, AnyError) + Send + Sync + 'static) -> Self {
+        self.on_error = Arc::new(callback);
         self
     }
 
-    /// The plan, for [`Config::plans`](super::Config::plans). It is [invalid](Plan::validate) if the types of the steps do not match.
+    /// The plan, for [`Config::plans`](super::Config::plans). It is [invalid](Plan::validate) if the types of
+    /// the steps do not match.
     pub fn plan(&self) -> Plan {
         let counts: Vec<_> = self.functions.iter().map(|(functions, _)| functions.count.clone()).collect();
         if counts.iter().all(Option::is_none) {
@@ -226,7 +238,8 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         self.start(input).map(Into::into)
     }
 
-    /// Calls the function of a step, and returns the command with its report. The future can run in a task of its own.
+    /// Calls the function of a step, and returns the command with its report. The future can run in a task of
+    /// its own.
     ///
     /// If a node runs several scripts, choose by [`Run::plan`](executor::Run::plan).
     pub fn execute(
@@ -250,13 +263,14 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         async move { executor::Command::Report { key, report: report.await } }
     }
 
-    /// Like [`execute`](Self::execute), for tests and for functions that block. If the function awaits something that is not ready, it is
-    /// dropped, and the outcome of the call is unknown.
+    /// Like [`execute`](Self::execute), for tests and for functions that block. If the function awaits
+    /// something that is not ready, it is dropped, and the outcome of the call is unknown.
     pub fn execute_now(&self, context: C, run: &executor::Run) -> executor::Command {
         self.now(run.key, self.execute(context, run), |key, report| executor::Command::Report { key, report })
     }
 
-    /// Decodes the result of a step from the [outcome](executor::Event::Ended) of a saga. For an [indexed](Act::indexed) act, `T` is a `Vec`.
+    /// Decodes the result of a step from the [outcome](executor::Event::Ended) of a saga. For an
+    /// [indexed](Act::indexed) act, `T` is a `Vec`.
     ///
     /// # Errors
     /// If there is no such result, or `T` does not match its type by the rules of [`Act::takes`].
@@ -277,7 +291,8 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         checked.ok().and_then(|()| decode(&value).ok()).ok_or(mismatch)
     }
 
-    /// Decodes the input of a saga, as [`Event::Ended`](executor::Event::Ended) and [`Status`](executor::Status) have it.
+    /// Decodes the input of a saga, as [`Event::Ended`](executor::Event::Ended) and
+    /// [`Status`](executor::Status) have it.
     ///
     /// # Errors
     /// If the saga was not begun by this script.
@@ -294,12 +309,13 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         Ok(Command::Start { plan: self.plan.name(), input })
     }
 
-    /// Whether this call of [`Sagas`](super::Sagas) belongs to a saga of this script. Superseded by [`Run::plan`](executor::Run::plan).
+    /// Whether this call of [`Sagas`](super::Sagas) belongs to a saga of this script. Superseded by
+    /// [`Run::plan`](executor::Run::plan).
     pub fn has(&self, run: &Run) -> bool {
         run.input.starts_with(&self.label)
     }
 
-    /// Answers a call of [`Sagas`](super::Sagas). Superseded by [`execute`](Self::execute).
+    /// Executes a call of [`Sagas`](super::Sagas). Superseded by [`execute`](Self::execute).
     pub fn answer(&self, context: C, run: &Run) -> impl Future<Output = Command> + Send + use<C, I> {
         let takes = if run.key.undo { Some(own_result(run.takes.first())) } else { join(run.takes.iter()) };
         let job = Job { key: run.key, index: 0, input: &*run.input, takes, attempt: run.attempt };
@@ -317,7 +333,8 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         self.plan.steps().iter().position(|known| known.name == step)
     }
 
-    /// What the act at `place` has returned, as postcard encodes it. `None` if an operator has settled one of its steps.
+    /// What the act at `place` has returned, as postcard encodes it. `None` if an operator has settled one of
+    /// its steps.
     fn value(&self, results: &Results, place: usize) -> Option<Vec<u8>> {
         let all = || results.all(self.plan.steps()[place].name).map(|(_, result)| result);
         if self.functions[place].0.count.is_none() {
@@ -327,7 +344,8 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         Some([postcard::to_allocvec(&all().count()).ok()?, join(all())?].concat())
     }
 
-    /// Calls the act at `place`. The job has the key of the call, the stored input, and no results if one is settled.
+    /// Calls the act at `place`. The job has the key of the call, the stored input, and no results if one is
+    /// settled.
     fn call(
         &self,
         context: C,
@@ -346,7 +364,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         if !key.undo {
             argument.check_values(&job.takes)?;
         }
-        function.ok_or("the step cannot be undone")?(context, job)
+        function.ok_or("the step has no compensation")?(context, job)
     }
 
     fn report(
@@ -369,7 +387,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         match pin!(answer).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(command) => command,
             Poll::Pending => {
-                let error = Err("the function waits for something, and was given up".into());
+                let error = Err("the function was not ready, and was dropped".into());
                 command(key, report(key, error, &*self.on_error))
             }
         }
@@ -389,7 +407,8 @@ fn expand(mut plan: Plan, acts: &Plan, counts: &[Option<Count>], input: &[u8]) -
 }
 
 impl<C: 'static, I: 'static> Act<C, I> {
-    /// A step with a compensation, `undo`.
+    /// A compensable step: the action `act`, and its compensation `undo`.
+    #[doc(alias("compensable", "compensation"))]
     pub fn undoable<T, R, F, G>(
         name: &'static str,
         act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static,
@@ -405,7 +424,8 @@ impl<C: 'static, I: 'static> Act<C, I> {
         Self { step: Step::undoable(name), functions }
     }
 
-    /// The step that decides: if it is refused, all steps before it are compensated; if it succeeds, all steps after it are run.
+    /// The pivot, or point of no return. If it fails permanently, all steps before it are compensated; if it
+    /// succeeds, all steps after it are run.
     pub fn pivot<T, R, F>(name: &'static str, act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static) -> Self
     where
         T: DeserializeOwned,
@@ -426,7 +446,8 @@ impl<C: 'static, I: 'static> Act<C, I> {
         }
     }
 
-    /// A step after the pivot. It is retried until it succeeds.
+    /// A retriable step, which follows the pivot. It is retried until it succeeds.
+    #[doc(alias = "retriable")]
     pub fn surely<T, R, F>(
         name: &'static str,
         act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static,
@@ -439,11 +460,11 @@ impl<C: 'static, I: 'static> Act<C, I> {
         Self { step: Step::surely(name), ..Self::pivot(name, act) }
     }
 
-    /// Runs this act `count(input)` times concurrently, such as once per disk. A count of 0 leaves it out. `count` must be a pure function,
-    /// and the rules of [`Plan::from_input`] apply.
+    /// Runs this act `count(input)` times concurrently, such as once per disk. A count of 0 leaves it out.
+    /// `count` must be a pure function, and the rules of [`Plan::from_input`] apply.
     ///
-    /// Each of these steps has its own [`Job::index`] and [`Job::key`], and its own compensation. A step that [takes](Self::takes) the act gets
-    /// a `Vec` of all results, in the order of the indexes.
+    /// Each of these steps has its own [`Job::index`] and [`Job::key`], and its own compensation. A step that
+    /// [takes](Self::takes) the act gets a `Vec` of all results, in the order of the indexes.
     ///
     /// ```
     /// use quorate_txn::saga::{Act, Job, NotDone, Script};
@@ -474,19 +495,23 @@ impl<C: 'static, I: 'static> Act<C, I> {
         self
     }
 
-    /// Gives this step the result of one in an earlier stage, as [`Job::takes`]. The other one is then compensated only after this one.
-    /// If an operator [settles](executor::Command::Settle) the other one, there is no result, and this one has to be settled, too.
+    /// Adds a dependency: this step gets the result of a step in an earlier stage as [`Job::takes`], and that
+    /// step is compensated only after this one. If an operator [settles](executor::Command::Settle) that
+    /// step, it has no result, so this one has to be settled too.
     ///
     /// # Types
-    /// The two functions may use different types for the same value: `String` and `Box<str>`, `u32` and `u64`, a newtype and its content, a struct
-    /// and a tuple. Fields and variants are matched by position. They may have other names, but a name that both types have must be in the same
-    /// position.
+    /// The two functions may use different types for the same value: `String` and `Box<str>`, `u32` and
+    /// `u64`, a newtype and its content, a struct and a tuple. Fields and variants are matched by position.
+    /// They may have other names, but a name that both types have must be in the same position.
     ///
-    /// - If the types do not match, as `i32` and `u32`, or if a `takes` is missing, the plan is [invalid](Plan::validate), and no node starts with it.
-    ///   To find that out, [`Script::stage`] deserializes types that differ from sample bytes. It stops before the first conversion of your own, such as
-    ///   `serde(from)`, so a mismatch after that is found only in the call. A hand-written `visit_seq`, `visit_map` or `visit_enum` may get a sample, and must not panic.
-    /// - If only some values do not match, as a `u64` that is too large for a `u32`, the function is not called for these. The outcome counts as
-    ///   [unknown](NotDone::Unknown), and [`Script::on_error`] gets the error.
+    /// - If the types do not match, such as `i32` and `u32`, or if a `takes` is missing, the plan is
+    ///   [invalid](Plan::validate), and no node starts with it. To detect that, [`Script::stage`]
+    ///   deserializes sample bytes into types that differ. It stops before your first own conversion, such as
+    ///   `serde(from)`, so a mismatch after that is found only in the call. A hand-written `visit_seq`,
+    ///   `visit_map` or `visit_enum` may get a sample, and must not panic.
+    /// - If only some values do not match, such as a `u64` that is too large for a `u32`, the function is not
+    ///   called with these. The outcome counts as [unknown](NotDone::Unknown), and [`Script::on_error`] gets
+    ///   the error.
     ///
     /// ```
     /// use quorate_txn::saga::{Act, Job, Script};
@@ -500,6 +525,7 @@ impl<C: 'static, I: 'static> Act<C, I> {
     ///     "plan order: step card expects u32, which does not match the result of step price (i32)"
     /// );
     /// ```
+    #[doc(alias("depends_on", "lookup"))]
     #[must_use]
     pub fn takes(mut self, step: &'static str) -> Self {
         self.step = self.step.takes(step);
@@ -520,9 +546,11 @@ where
     })
 }
 
-/// Results as one tuple, which postcard writes as its fields. `None` if an operator has settled one of the steps.
+/// Results as one tuple, which postcard writes as its fields. `None` if an operator has settled one of the
+/// steps.
 ///
-/// Each result is stored as an [`Option`], so that it differs from the empty one of a settled step. postcard writes `Some` as 1 and the value.
+/// Each result is stored as an [`Option`], so that it differs from the empty one of a settled step. postcard
+/// writes `Some` as 1 and the value.
 fn join<'a>(results: impl Iterator<Item = &'a Bytes>) -> Option<Vec<u8>> {
     Some(results.map(|result| result.strip_prefix(&[1])).collect::<Option<Vec<_>>>()?.concat())
 }
@@ -532,7 +560,8 @@ fn own_result(result: Option<&Bytes>) -> Vec<u8> {
     result.map_or_else(|| vec![0], |result| result.to_vec())
 }
 
-/// What is known of a call. Only a service that has refused has surely not acted.
+/// Converts a function's result to a report. Only an explicit rejection proves that the service has not
+/// acted.
 fn report(key: Key, result: Result<Bytes, NotDone>, on_error: &OnError) -> Report {
     match result {
         Ok(result) => Report::Done(result),
@@ -544,7 +573,7 @@ fn report(key: Key, result: Result<Bytes, NotDone>, on_error: &OnError) -> Repor
     }
 }
 
-/// Writes a value that can be read again.
+/// Serializes a value, and checks that it can be deserialized.
 fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, DataError> {
     let bytes = postcard::to_allocvec(value).map_err(|error| DataError(Some(error)))?;
     decode::<T>(&bytes)?;
@@ -559,7 +588,7 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DataError> {
     }
 }
 
-/// [`NotDone`] is no [`Error`] itself, so that all errors can be turned into it.
+/// [`NotDone`] does not implement [`Error`] itself, so that every error can be converted to it.
 impl<E: Into<AnyError>> From<E> for NotDone {
     fn from(error: E) -> Self {
         Self::Unknown(error.into())

@@ -5,7 +5,8 @@ use core::hash::{Hash, Hasher};
 
 use super::plan::Plan;
 
-/// The sagas of a fixed plan share one. A saga with a generated plan has its own, which is freed when it ends.
+/// The sagas of a fixed plan share one. A saga with a generated plan has its own, which is freed when it
+/// ends.
 #[derive(Debug)]
 pub(super) struct Shape {
     pub(super) plan: Plan,

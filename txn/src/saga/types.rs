@@ -1,7 +1,7 @@
 //! Checks that each step of a script gets the values that the steps before it have returned.
 //!
-//! Types are compared twice: on sample bytes when the script is built, which finds most mistakes before a saga starts, and on the real results
-//! before each call, which finds the rest.
+//! Types are compared twice: on sample bytes when the script is built, which finds most mistakes before a
+//! saga starts, and on the real results before each call, which finds the rest.
 
 use alloc::{format, vec::Vec};
 use core::any::type_name;
@@ -60,13 +60,15 @@ impl Argument {
         self.conflict(&self.sources, results, true).map_or(Ok(()), |nth| Err(self.mismatch(nth)))
     }
 
-    /// The usual case, which needs no samples. If different types share a name, the check of the values finds it.
+    /// The usual case, which needs no samples. If different types share a name, the check of the values finds
+    /// it.
     fn has_same_types(&self) -> bool {
         let names = self.sources.iter().map(|source| source.1.name).collect::<Vec<_>>().join(", ");
         self.expects.name == names || self.expects.name == format!("({names})")
     }
 
-    /// The number of the first source with which the expected type disagrees. A type that rejects a mere sample proves nothing.
+    /// The index of the first source that conflicts with the expected type. A type that rejects a mere sample
+    /// proves nothing.
     fn conflict(&self, sources: &[Source], bytes: &[u8], is_real: bool) -> Option<usize> {
         let (mut given, mut expected) = (Layout::new(bytes, !is_real), Layout::new(bytes, !is_real));
         let mut ends = Vec::new();

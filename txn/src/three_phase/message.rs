@@ -3,7 +3,7 @@ use quorate_machine::Tag;
 
 use crate::commit::Outcome;
 
-/// What a node knows of the transaction, in the order in which it comes to know it. It is also the record on its disk.
+/// A node's state in the transaction, in the order of progress. It is also the record in its log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum State {
@@ -12,7 +12,7 @@ pub enum State {
     Initial,
     /// It has voted yes.
     Waiting,
-    /// All have voted yes.
+    /// Pre-committed: it knows that all have voted yes.
     Prepared,
     /// It has committed.
     Committed,
@@ -37,20 +37,22 @@ impl State {
 pub enum Message {
     /// Phase 1: asks for a vote.
     Prepare(Bytes),
-    /// The answer.
+    /// The vote.
     Voted(bool),
-    /// Phase 2: all have voted yes.
+    /// Phase 2, the pre-commit: all have voted yes.
+    #[doc(alias = "PreCommit")]
     Agreed,
-    /// The answer.
+    /// The acknowledgement of [`Message::Agreed`].
     Noted,
     /// Phase 3, or the end of phase 1: the outcome.
     Finish(Outcome),
-    /// Asks what the receiver knows.
+    /// Asks for the receiver's state.
     Ask {
-        /// The sender is a survivor that ends the transaction, so that nobody else need do so. Otherwise it has restarted.
+        /// `true` if the sender is a survivor that terminates the transaction as the new coordinator, and
+        /// `false` if it has restarted.
         takes_over: bool,
     },
-    /// The answer.
+    /// The response to [`Message::Ask`].
     Knows(State),
 }
 
@@ -59,18 +61,18 @@ pub enum Message {
 pub enum Command {
     /// Begins the transaction. Only one node may do that.
     Begin(Bytes),
-    /// Answers [`Event::Prepare`].
+    /// Responds to [`Event::Prepare`].
     Vote(bool),
 }
 
 /// An event for the local caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Prepare this share, and answer with [`Command::Vote`].
+    /// Prepare this payload, and respond with [`Command::Vote`].
     Prepare(Bytes),
-    /// The transaction has ended on this node. Comes again after a restart.
+    /// The transaction has ended on this node. This event comes again after a restart.
     Finish(Outcome),
-    /// The command is noted. Out of turn it has no effect.
+    /// The command was received. It has no effect if it was not expected.
     Noted {
         /// The caller's tag.
         tag: Tag,

@@ -20,9 +20,11 @@ use crate::commit::Outcome;
 pub struct Config {
     /// This node's id.
     pub id: NodeId,
-    /// All nodes, this one included, in the same order everywhere. The first survivors take over first.
+    /// All nodes including this one, in the same order everywhere. Earlier ones take over first as
+    /// coordinator.
     pub nodes: Vec<NodeId>,
-    /// After this time a node that does not answer has crashed. If that is not true, nodes can decide differently.
+    /// A node that does not respond within this time is assumed to have crashed. If it has not, nodes can
+    /// decide differently.
     pub timeout: Duration,
 }
 
@@ -30,31 +32,32 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// The node is not among the nodes, or one is there twice.
-    #[error("the nodes must include this one, and each only once")]
+    /// The list of nodes lacks this one, or has a duplicate.
+    #[error("the nodes must include this one, and have no duplicates")]
     Nodes,
     /// The timeout is zero.
     #[error("timeout must not be zero")]
     ZeroTimeout,
-    /// A record takes back what an earlier one says.
+    /// A record contradicts an earlier one.
     #[error(transparent)]
     Record(#[from] RecordError),
 }
 
-/// A record does not follow from those before it.
+/// A record does not follow from the previous ones.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{after:?} cannot follow {before:?}")]
 pub struct RecordError {
     /// The record.
     pub after: State,
-    /// What the node knew before.
+    /// The previous state.
     pub before: State,
 }
 
-/// What a node knows, on disk.
+/// The durable state of a node.
 pub type Image = State;
 
-/// One node in one transaction, as a [`Machine`].
+/// One node in one three-phase commit (3PC), as a sans-IO state [`Machine`].
+#[doc(alias = "3PC")]
 #[derive(Clone, Debug)]
 pub struct Site {
     config: Config,
@@ -63,13 +66,13 @@ pub struct Site {
     role: Role,
     /// The caller has been asked to vote.
     is_asked: bool,
-    /// What waits for the disk.
+    /// The state changes that are not durable yet.
     waits: Vec<Waiting>,
-    /// When the others have been silent for too long, or the caller hears again what was decided before a restart.
+    /// When the others time out, or when a decision from before a restart is reported again.
     due: Option<Time>,
 }
 
-/// What this node has written down, and what it then tells others.
+/// A logged state, and the messages to send once it is durable.
 #[derive(Clone, Debug, Hash)]
 struct Waiting {
     ticket: Ticket,
@@ -79,18 +82,18 @@ struct Waiting {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Role {
-    /// It follows whoever leads the transaction.
+    /// It follows the current coordinator.
     Follower,
-    /// It has restarted, and no longer knows who has survived: it only asks for the outcome.
+    /// It has restarted and does not know which nodes have survived, so it only asks for the outcome.
     Late {
-        /// Who else has restarted, and does not know the outcome either.
+        /// The other nodes that have restarted and do not know the outcome either.
         others: BTreeSet<NodeId>,
     },
     /// It has begun the transaction, and collects the votes.
     Asking { yes: Vec<NodeId> },
-    /// It takes over, and collects what the survivors know.
+    /// It has taken over as coordinator, and collects the states of the survivors.
     Surveying { known: BTreeMap<NodeId, State> },
-    /// It tells all survivors that everybody has agreed.
+    /// It sends the pre-commit to all survivors.
     Agreeing { noted: Vec<NodeId> },
 }
 
@@ -165,7 +168,7 @@ impl Machine for Site {
             Input::Wake => {
                 if self.due.is_some_and(|due| due <= now) {
                     self.due = None;
-                    self.on_silence(now, out);
+                    self.on_timeout(now, out);
                 }
             }
         }
@@ -181,7 +184,7 @@ impl Machine for Site {
 }
 
 impl Site {
-    /// What this node knows.
+    /// This node's state.
     pub const fn state(&self) -> State {
         self.state
     }
@@ -214,27 +217,27 @@ impl Site {
             if !yes {
                 return self.finish_all(Outcome::Abort, out);
             }
-            self.know(State::Waiting, Vec::new(), out);
+            self.log_state(State::Waiting, Vec::new(), out);
             return self.count_votes(now, out);
         }
-        // Whoever has asked is one of the others; the rest ignore the vote.
+        // The coordinator is one of the others; the rest ignore the vote.
         let votes = self.others().map(|other| (other, Message::Voted(yes))).collect();
         if yes {
-            self.know(State::Waiting, votes, out);
-            self.due = Some(now + self.patience());
+            self.log_state(State::Waiting, votes, out);
+            self.due = Some(now + self.takeover_timeout());
         } else {
-            self.know(State::Aborted, votes, out);
+            self.log_state(State::Aborted, votes, out);
         }
     }
 
-    /// The later a node stands in the list, the longer it leaves it to others to take over.
-    fn patience(&self) -> Duration {
+    /// The timeout before taking over. It grows with the node's position in the list.
+    fn takeover_timeout(&self) -> Duration {
         let place = self.config.nodes.iter().position(|node| *node == self.config.id).unwrap_or(0);
         self.config.timeout * (4 + 4 * u32::try_from(place).unwrap_or(0))
     }
 
-    /// Writes down what this node knows. The caller and the others hear of it once that is on disk.
-    fn know(&mut self, state: State, then: Vec<(NodeId, Message)>, out: &mut OutboxOf<Self>) {
+    /// Logs a new state. The caller and the peers learn of it once it is durable.
+    fn log_state(&mut self, state: State, then: Vec<(NodeId, Message)>, out: &mut OutboxOf<Self>) {
         self.state = state;
         if state.outcome().is_some() {
             (self.role, self.due) = (Role::Follower, None);
@@ -255,8 +258,8 @@ impl Site {
                 }
             }
             Message::Agreed if self.state == State::Waiting => {
-                self.know(State::Prepared, alloc::vec![(from, Message::Noted)], out);
-                self.due = Some(now + self.patience());
+                self.log_state(State::Prepared, alloc::vec![(from, Message::Noted)], out);
+                self.due = Some(now + self.takeover_timeout());
             }
             Message::Agreed if self.state == State::Prepared => out.send(from, Message::Noted),
             Message::Noted => {
@@ -275,10 +278,10 @@ impl Site {
             }
             Message::Ask { takes_over } => {
                 if takes_over && self.due.is_some() && self.role == Role::Follower {
-                    self.due = Some(now + self.patience());
+                    self.due = Some(now + self.takeover_timeout());
                 }
                 if self.state == State::Initial && self.role == Role::Follower {
-                    // Without this node's vote nobody can commit.
+                    // No node can commit without this node's vote.
                     return self.finish(
                         Outcome::Abort,
                         alloc::vec![(from, Message::Knows(State::Aborted))],
@@ -302,12 +305,12 @@ impl Site {
         }
     }
 
-    /// Phase 2: nobody commits before all survivors know that everybody has agreed.
+    /// Phase 2: no node commits before all survivors have pre-committed.
     fn agree(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.role = Role::Agreeing { noted: Vec::new() };
         let news = self.others().map(|other| (other, Message::Agreed)).collect();
         if self.state == State::Waiting {
-            self.know(State::Prepared, news, out);
+            self.log_state(State::Prepared, news, out);
         } else {
             for (to, message) in news {
                 out.send(to, message);
@@ -324,8 +327,8 @@ impl Site {
         }
     }
 
-    /// Whoever has not answered by now has crashed. That is the assumption of this protocol.
-    fn on_silence(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    /// Handles a timeout. The protocol assumes that any node that has not responded by now has crashed.
+    fn on_timeout(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if let Some(outcome) = self.state.outcome() {
             return out.emit(Event::Finish(outcome)); // the caller may have missed it in a crash
         }
@@ -344,7 +347,7 @@ impl Site {
                     self.finish_all(Outcome::Abort, out);
                 }
             }
-            // Nobody has decided, and nobody but this node will.
+            // No node has decided, and only this one will.
             Role::Late { others }
                 if self.config.nodes[0] == self.config.id && others.len() + 1 == self.config.nodes.len() =>
             {
@@ -364,6 +367,6 @@ impl Site {
 
     fn finish(&mut self, outcome: Outcome, then: Vec<(NodeId, Message)>, out: &mut OutboxOf<Self>) {
         let state = if outcome == Outcome::Commit { State::Committed } else { State::Aborted };
-        self.know(state, then, out);
+        self.log_state(state, then, out);
     }
 }

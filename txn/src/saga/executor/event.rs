@@ -4,7 +4,8 @@ use quorate_machine::{Rejected, Tag};
 use super::outcome::{Outcome, Results};
 use crate::saga::{Key, Refusal, Report, Saga};
 
-/// A command from the local caller. Exactly one event carries its tag: the one named here, or [`Event::Rejected`].
+/// A command from the local caller. Exactly one event carries its tag: the one named here, or
+/// [`Event::Rejected`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Command {
@@ -12,7 +13,7 @@ pub enum Command {
     Start {
         /// The name of its plan.
         plan: &'static str,
-        /// What every step is given.
+        /// The input, which is passed to every step.
         input: Bytes,
     },
     /// Reports how the call of an [`Event::Run`] ended. Answered by [`Event::Noted`].
@@ -22,18 +23,20 @@ pub enum Command {
         /// How it ended.
         report: Report,
     },
-    /// Marks a [stuck](Event::Stuck) call as done, after an operator has done its work by hand. Answered by [`Event::Noted`].
+    /// Marks a [stuck](Event::Stuck) call as done, after an operator has done its work by hand. Answered by
+    /// [`Event::Noted`].
     Settle {
         /// The call.
         key: Key,
     },
-    /// Cancels a saga: no further step is called, and those that may have taken effect are compensated. Answered by
-    /// [`Event::CancelAccepted`], even if the saga is already being compensated.
+    /// Cancels a saga: no further step is called, and those that may have taken effect are compensated.
+    /// Answered by [`Event::CancelAccepted`], even if the saga is already being compensated.
     ///
-    /// Running calls are not interrupted. Compensation begins when they have reported or timed out, or after a restart.
+    /// Running calls are not interrupted. Compensation begins when they have reported or timed out, or after
+    /// a restart.
     ///
-    /// It is rejected with [`Refusal::TooLate`] once the pivot may have been called or the last step is done, and with
-    /// [`Refusal::UnknownSaga`] before [`Event::Started`] and after [`Event::Ended`].
+    /// It is rejected with [`Refusal::TooLate`] once the pivot may have been called or the last step is done,
+    /// and with [`Refusal::UnknownSaga`] before [`Event::Started`] and after [`Event::Ended`].
     ///
     /// ```
     /// # use std::time::Duration;
@@ -80,10 +83,10 @@ pub struct Run {
     pub step: &'static str,
     /// The [index](crate::saga::Step::indexed) of the step, or 0.
     pub index: u32,
-    /// What the saga was started with.
+    /// The saga's input.
     pub input: Bytes,
-    /// The results that the step [takes](crate::saga::Step::takes). A compensation gets the result of its own step, or none if
-    /// it is unknown whether the step has taken effect.
+    /// The results that the step [takes](crate::saga::Step::takes). A compensation gets the result of its own
+    /// step, or none if it is unknown whether the step has taken effect.
     pub takes: Results,
     /// The number of this attempt, from 1. It starts again after a restart.
     pub attempt: u32,
@@ -93,7 +96,7 @@ pub struct Run {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {
-    /// The saga is durable, and runs.
+    /// The saga is durable and running.
     Started {
         /// The tag of [`Command::Start`].
         tag: Tag,
@@ -102,9 +105,9 @@ pub enum Event {
     },
     /// Make this call, and answer with [`Command::Report`].
     Run(Run),
-    /// A call that must succeed keeps failing: a compensation, a step after the pivot, or a pivot whose outcome stays unknown.
-    /// It is retried until it succeeds or is [settled](Command::Settle). The saga's other calls continue, except for the
-    /// compensation of steps whose results this one has taken.
+    /// A call that must succeed keeps failing: a compensation, a step after the pivot, or a pivot whose
+    /// outcome stays unknown. It is retried until it succeeds or is [settled](Command::Settle). The saga's
+    /// other calls continue, except for the compensation of steps whose results this one has taken.
     Stuck {
         /// The call.
         key: Key,
@@ -118,26 +121,28 @@ pub enum Event {
     },
     /// A saga has ended, and the executor forgets it.
     ///
-    /// This event precedes the record that closes the saga. A driver that handles each event before it writes later records
-    /// or a checkpoint therefore sees it at least once, and possibly again after a crash. With a driver that writes in the background,
-    /// such as `quorate-host`, a crash can also lose it: there, store the results in a last step.
+    /// This event precedes the record that closes the saga. A driver that handles each event before it writes
+    /// later records or a checkpoint therefore sees it at least once, and possibly again after a crash. With
+    /// a driver that writes in the background, such as `quorate-host`, a crash can also lose it: there, store
+    /// the results in a last step.
     #[non_exhaustive]
     Ended {
         /// Its id.
         saga: Saga,
         /// The name of its plan.
         plan: &'static str,
-        /// What it was started with.
+        /// Its input.
         input: Bytes,
         /// The results of all steps, or why the saga was compensated.
         outcome: Outcome,
     },
-    /// A report is accepted, though a crash can repeat its call. Or a call is durably [settled](Command::Settle).
+    /// A report is accepted, though a crash can repeat its call. Or a call is durably
+    /// [settled](Command::Settle).
     Noted {
         /// The tag of the command.
         tag: Tag,
     },
-    /// The command had no effect.
+    /// The command was rejected and had no effect.
     Rejected {
         /// The tag of the command.
         tag: Tag,
@@ -154,7 +159,7 @@ pub struct Status {
     pub saga: Saga,
     /// The name of its plan.
     pub plan: &'static str,
-    /// What it was started with.
+    /// Its input.
     pub input: Bytes,
     /// The stage that is being run or compensated, from 0.
     pub stage: usize,

@@ -8,12 +8,13 @@ pub type Outcome = Result<Results, Failure>;
 
 /// Results by step: all those of a completed saga, or those that a step takes.
 ///
-/// A step that an operator has [settled](super::Command::Settle) has an empty result. For the typed results of a script, use
-/// `Script::result`.
+/// A step that an operator has [settled](super::Command::Settle) has an empty result. For the typed results
+/// of a script, use `Script::result`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Results {
     pub(crate) plan: &'static str,
-    /// Those of one name are adjacent and sorted by index. They are repeated if a step takes that name twice.
+    /// Entries with the same name are adjacent and sorted by index. They occur twice if a step takes that
+    /// name twice.
     pub(crate) entries: Vec<Entry>,
 }
 
@@ -25,7 +26,9 @@ pub(crate) struct Entry {
 }
 
 impl Results {
-    /// The result of the step with this name. Of several [indexed](crate::saga::Step::indexed) steps, that with the lowest index.
+    /// The result of the step with this name. For an [indexed](crate::saga::Step::indexed) step, that of the
+    /// lowest index.
+    #[doc(alias("lookup", "lookup_node_output"))]
     pub fn get(&self, step: &str) -> Option<&Bytes> {
         self.all(step).next().map(|(_, result)| result)
     }
@@ -48,8 +51,8 @@ impl Results {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum Failure {
-    /// A step reported [`Failed`](crate::saga::Report::Failed), or used up [`attempts_max`](crate::saga::Config::attempts_max).
-    /// If several did, this is the first.
+    /// A step reported [`Failed`](crate::saga::Report::Failed), or used up
+    /// [`attempts_max`](crate::saga::Config::attempts_max). If several did, this is the first.
     #[error("step {step}{} failed", suffix(*.index))]
     #[non_exhaustive]
     Step {
@@ -61,7 +64,8 @@ pub enum Failure {
     /// The saga was [cancelled](super::Command::Cancel).
     #[error("the saga was cancelled")]
     Cancelled,
-    /// The saga was cancelled or a step used up its attempts, and then the node restarted. The records do not tell the two apart.
+    /// The saga was cancelled or a step used up its attempts, and then the node restarted. The records do not
+    /// distinguish the two.
     #[error("the saga was cancelled or timed out before a restart")]
     Unrecorded,
 }

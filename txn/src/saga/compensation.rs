@@ -1,6 +1,6 @@
-//! The way back: the stages are undone in reverse order.
+//! Compensation, which runs the stages in reverse order.
 //!
-//! An undo that is stuck holds up only the steps whose results its step has taken.
+//! A stuck compensation blocks only those of the steps whose results its step has taken.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -14,9 +14,8 @@ use super::{
 };
 
 impl Open {
-    /// Calls the undos that are next. An undo that is stuck does not hold up the others, except those of steps whose results its step has
-    /// taken. Returns whether all is undone.
-    pub(super) fn undo_more(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
+    /// Calls the compensations that are due next. Returns whether all steps are compensated.
+    pub(super) fn compensate_next(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
         let shape = &self.shape;
         let (mut held, mut next, mut is_over) = (BTreeSet::<&str>::new(), Vec::new(), true);
         let (mut stage, mut highest) = (self.stage, 0);

@@ -1,11 +1,12 @@
-//! The places for calls that run at once. Steps share them fairly, so that one whose service hangs leaves some to the others.
+//! The slots for concurrent calls. Step names share them fairly, so that a service that hangs cannot starve
+//! the others.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
 #[derive(Clone, Debug, Default, Hash)]
-pub(super) struct Places {
+pub(super) struct Slots {
     taken: usize,
-    /// How many calls have ever waited.
+    /// The number of calls ever queued, which orders them by age.
     waited: u64,
     lines: BTreeMap<&'static str, Line>,
 }
@@ -14,11 +15,11 @@ pub(super) struct Places {
 #[derive(Clone, Debug, Default, Hash)]
 struct Line {
     taken: usize,
-    /// Oldest first: how many had waited before, the saga's number, and the step.
+    /// Oldest first: the ticket in the queue, the saga's number, and the step.
     waiting: VecDeque<(u64, u64, usize)>,
 }
 
-impl Places {
+impl Slots {
     pub(super) const fn taken(&self) -> usize {
         self.taken
     }
@@ -38,7 +39,7 @@ impl Places {
         self.lines.entry(name).or_default().waiting.push_back((self.waited, saga, step));
     }
 
-    /// The saga and the step whose turn it is: one of those with the fewest calls that run, and of these the oldest.
+    /// The next saga and step to run: the oldest call among the names with the fewest running calls.
     pub(super) fn next(&mut self) -> Option<(u64, usize)> {
         let lines = self.lines.values_mut().filter(|line| !line.waiting.is_empty());
         let line = lines.min_by_key(|line| (line.taken, line.waiting.front().map(|(nth, ..)| *nth)))?;
