@@ -19,7 +19,8 @@ fn serve(lab: &mut Lab<Commit>, seconds: u64) -> Vec<Outcome> {
                 applied.extend((id == DOWN).then_some(outcome));
                 lab.submit(id, Command::Done { txn });
             }
-            _ => {}
+            Event::Recovered { .. } | Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {
+            }
         }
     }
     applied
