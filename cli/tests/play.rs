@@ -52,7 +52,7 @@ fn the_page_shows_a_scene() {
     let (_server, address) = start();
     let scene = "show=raft,store;seed=34;at=900;450:write=2;600:crash=1";
     let page = visit("play", &format!("http://{address}/#{scene}")).expect("this test needs Chromium");
-    assert!(page.contains("n1 crashes. Its memory is lost, its disk is not."), "{page}");
+    assert!(page.contains("n1 crashes. It loses its memory, but keeps its disk."), "{page}");
     assert!(page.contains("n2, x = A") && page.contains("n1, down, term 1"), "{page}");
 }
 
@@ -75,6 +75,6 @@ fn the_simulator_replays_a_scene() {
     let leads =
         run.lines().filter(|line| line.contains("role: Leader,")).filter_map(|line| line.split(' ').nth(1));
     let led =
-        shown.iter().filter(|text| text.contains("it leads term")).filter_map(|text| text.split(' ').next());
+        shown.iter().filter(|text| text.contains("it is the leader")).filter_map(|text| text.split(' ').next());
     assert_eq!(leads.collect::<Vec<_>>(), led.collect::<Vec<_>>());
 }

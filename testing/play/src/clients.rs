@@ -1,4 +1,4 @@
-//! The clients of a register: what they want, what they hear, and which promise the answers keep.
+//! The clients of a register: their requests, the responses, and the consistency check of that history.
 
 use std::{collections::BTreeMap, fmt::Display};
 
@@ -15,13 +15,13 @@ use crate::{
 
 /// The key that all clients use.
 pub(crate) const KEY: &str = "x";
-/// What a show of a register offers.
+/// The requests of a register.
 pub(crate) const CALLS: &[&str] = &["write", "read"];
 
-/// What the process numbers of two clients of the same node differ by.
+/// The difference between the process numbers of consecutive clients of one node.
 const NEXT: u64 = 100;
 
-/// How long a verdict may take, in steps of the search.
+/// The search budget of a consistency check, in steps.
 const STEPS: u64 = 20_000;
 
 type Answers = History<Access<(), String>, RegisterRet<String>>;
@@ -30,13 +30,13 @@ type Answers = History<Access<(), String>, RegisterRet<String>>;
 pub(crate) struct Clients {
     writes: u32,
     waiting: BTreeMap<Tag, (NodeId, u64, Wish)>,
-    /// The process that calls each node: the next one, if the last one still waits or has got no answer.
+    /// The current client process of each node. A new one starts if the last is waiting or got no response.
     processes: BTreeMap<NodeId, u64>,
     history: HistoryBuilder<Access<(), String>, RegisterRet<String>>,
     ruling: Option<Ruling>,
 }
 
-/// What a client wants.
+/// A client's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Wish {
     Write(String),
@@ -44,7 +44,7 @@ pub(crate) enum Wish {
 }
 
 impl Clients {
-    /// A client calls a node.
+    /// Sends a client's request to the node.
     pub(crate) fn ask<M: Durable>(
         &mut self,
         call: &str,
@@ -58,7 +58,7 @@ impl Clients {
             context.say(News::Big, format_args!("A client asks {node} to write {value}."));
             (Wish::Write(value.clone()), Access::Write((), value))
         } else {
-            context.say(News::Big, format_args!("A client asks {node} for the value."));
+            context.say(News::Big, format_args!("A client asks {node} to read."));
             (Wish::Read, Access::Read(()))
         };
         let tag = context.submit(command(&wish));
@@ -70,12 +70,12 @@ impl Clients {
         drop(self.history.invoke(*process, op));
     }
 
-    /// What the client with this tag wants, if it still waits.
+    /// The pending request with this tag.
     pub(crate) fn wish(&self, tag: Tag) -> Option<&Wish> {
         self.waiting.get(&tag).map(|(_, _, wish)| wish)
     }
 
-    /// The same client asks for something else first.
+    /// Continues a request with another command.
     pub(crate) fn go_on<M: Durable>(&mut self, tag: Tag, command: M::Command, context: &mut Context<'_, M>) {
         let next = context.submit(command);
         if let Some(client) = self.waiting.remove(&tag) {
@@ -98,14 +98,14 @@ impl Clients {
         self.end(tag, Some(RegisterRet::Value(value)), context, News::Good, text);
     }
 
-    /// The client's call has no effect.
+    /// The request was rejected and has no effect.
     pub(crate) fn refused<M: Durable>(&mut self, tag: Tag, context: &mut Context<'_, M>, text: impl Display) {
         let Some((_, process, _)) = self.waiting.remove(&tag) else { return };
         _ = self.history.fail(process);
         context.say(News::Bad, text);
     }
 
-    /// A client gets no answer, or one that doesn't say whether its call had an effect.
+    /// The outcome of the request is unknown.
     pub(crate) fn unanswered<M: Durable>(
         &mut self,
         tag: Tag,
@@ -120,7 +120,7 @@ impl Clients {
         let of_node = self.waiting.iter().filter(|(_, (node, ..))| *node == context.node);
         for tag in of_node.map(|(tag, _)| *tag).collect::<Vec<_>>() {
             let text = format!(
-                "The client of {} gets no answer. It cannot know whether its call had an effect.",
+                "The client of {} gets no response, so the outcome of its request is unknown.",
                 context.node
             );
             self.unanswered(tag, context, text);
@@ -141,7 +141,7 @@ impl Clients {
             drop(self.history.ok(process, answer));
         } else {
             _ = self.history.info(process);
-            // Whoever gets no answer is gone, and the next client is another one.
+            // A process with an unknown outcome may not be used again.
             self.processes.entry(node).and_modify(|latest| *latest += u64::from(*latest == process) * NEXT);
         }
         let ruling = rule(&self.history.clone().finish());
@@ -158,14 +158,14 @@ fn letter(nth: u32) -> String {
     if nth < 26 { letter.to_string() } else { format!("{letter}{}", nth / 26) }
 }
 
-/// Which promise the answers keep, and the read that proves that they keep no stronger one.
+/// Finds the strongest consistency model that the history satisfies.
 fn rule(history: &Answers) -> Ruling {
     let register = Registers::new(String::new());
     let found = match Linearizer::new(&register, history, Options::default()).run(STEPS) {
         Verdict::Violation(found) => found,
         Verdict::Ok(_) => return Ruling { holds: "linearizable", proof: String::new() },
         Verdict::Unknown(_) => {
-            return Ruling { holds: "too many at once to be judged", proof: String::new() };
+            return Ruling { holds: "too concurrent to check", proof: String::new() };
         }
     };
     let sequencer = Sequencer::new(&register, history, Options::default());
@@ -174,20 +174,20 @@ fn rule(history: &Answers) -> Ruling {
         RegisterHistory::new(&register, history).is_ok_and(|it| it.check_causal(CausalModel::Causal).is_ok())
     };
     let holds = match () {
-        () if is_sequential => "sequentially consistent",
-        () if is_causal() => "causally consistent",
-        () => "eventually consistent",
+        () if is_sequential => "not linearizable, only sequentially consistent",
+        () if is_causal() => "not linearizable, only causally consistent",
+        () => "not linearizable, only eventually consistent",
     };
     Ruling { holds, proof: proof(history, found.op) }
 }
 
-/// Why no single copy could answer this read like that.
+/// Explains why this read is not linearizable.
 fn proof(history: &Answers, read: OpId) -> String {
     let Some(operation) = history.get(read) else { return String::new() };
     let node = NodeId(operation.process % NEXT);
     let Some(RegisterRet::Value(value)) = operation.ret() else { return String::new() };
     if value.contains(' ') {
-        return format!("{node} answered {value}: a single copy has one value.");
+        return format!("{node} returned {value}, but a register has one value.");
     }
     let before = history
         .operations()
@@ -198,5 +198,5 @@ fn proof(history: &Answers, read: OpId) -> String {
         .max_by_key(|other| other.returned());
     let Some(Access::Write((), newer)) = latest.map(|other| &other.op) else { return String::new() };
     let value = if value.is_empty() { "nothing" } else { value };
-    format!("{node} answered {value}, although a client had been told before that {newer} is written.")
+    format!("{node} returned {value} after the write of {newer} was acknowledged.")
 }

@@ -1,4 +1,4 @@
-//! A scene as a plan for `quorate sim`, which has a network, disks and timers of its own.
+//! Converts a scene to a fault schedule for `quorate sim`, which has its own network, disks and timers.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -19,10 +19,11 @@ pub(crate) struct Plan {
 
 /// The protocols that the simulator knows, by the name that both use.
 const MACHINES: &[&str] = &["raft"];
-/// Longer than any node of the simulator waits for a leader.
+/// Longer than any election timeout in the simulator.
 const PATIENCE: &str = "700ms";
 
-/// The plan in which people do the same, and in which the same nodes win elections. `None` if the simulator doesn't know the protocol.
+/// Returns a schedule with the same actions and election winners, or `None` if the simulator does not support
+/// the protocol.
 pub(crate) fn plan(name: &str, scene: &Scene, film: &Film) -> Option<Plan> {
     let machine = MACHINES.iter().find(|machine| **machine == name)?;
     let Scene { seed, nodes, until, .. } = scene;
@@ -34,7 +35,7 @@ pub(crate) fn plan(name: &str, scene: &Scene, film: &Film) -> Option<Plan> {
     Some(Plan { machine, text })
 }
 
-/// Who won elections, and when they first asked for votes.
+/// The election winners, each with the time at which it started to campaign.
 fn won(film: &Film) -> Vec<(u64, NodeId)> {
     let looks = (1..).map(NodeId).zip(&film.nodes);
     let mut roles: Vec<_> = looks
@@ -43,7 +44,7 @@ fn won(film: &Film) -> Vec<(u64, NodeId)> {
     roles.sort_unstable();
     let (mut won, mut asked) = (Vec::new(), BTreeMap::new());
     for (at, id, role) in roles {
-        if role == "candidate" {
+        if matches!(role, "pre-candidate" | "candidate") {
             asked.entry(id).or_insert(at);
         } else if let Some(first) = asked.get(&id).copied().filter(|_| role == "leader") {
             won.push((first, id));
@@ -53,7 +54,7 @@ fn won(film: &Film) -> Vec<(u64, NodeId)> {
     won
 }
 
-/// What the nth action is in a plan, in which each fault has a length.
+/// The schedule's lines for the nth action. In a schedule, each fault has a duration.
 fn lines(scene: &Scene, nth: usize) -> Vec<String> {
     let (begin, action) = &scene.actions[nth];
     let until = |ends: &dyn Fn(&Action) -> bool| {

@@ -1,4 +1,4 @@
-//! What a protocol shows of itself, and what people can ask it for.
+//! The interface between a protocol and the playground.
 
 use std::{collections::BTreeSet, fmt::Display, time::Duration};
 
@@ -6,16 +6,16 @@ use quorate_machine::{Durable, Lab, Machine, NodeId, Tag, Time};
 
 use crate::film::{Film, Kind, Label, Look, Mail, News, in_micros, micros};
 
-/// A protocol that can be on the stage: its machines, and the applications and clients beside them.
+/// A protocol in the playground: its state machine, and the application and clients around it.
 ///
-/// The machines are cloned at each step, so that a show can say what the step has changed.
+/// The state machine is cloned at each step, so that captions can describe what the step changed.
 pub(crate) trait Show: Default + 'static {
     type Machine: Durable + Clone;
 
     const TITLE: &'static str;
-    /// What this protocol promises, in one sentence.
+    /// The protocol's guarantee, in one sentence.
     const PROMISE: &'static str;
-    /// What people can ask a node for. The page has a button for each.
+    /// The requests that a user can send to a node. The page has a button for each.
     const CALLS: &'static [&'static str];
 
     /// `None` if these nodes cannot be a cluster.
@@ -24,21 +24,21 @@ pub(crate) trait Show: Default + 'static {
     /// A node has started, for the first time or again.
     fn start(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 
-    /// Somebody asks this node for one of the [`CALLS`](Self::CALLS).
+    /// A client sends one of the [`CALLS`](Self::CALLS) to this node.
     fn call(&mut self, call: &str, context: &mut Context<'_, Self::Machine>);
 
     /// The node's machine has emitted an event.
     fn event(&mut self, event: <Self::Machine as Machine>::Event, context: &mut Context<'_, Self::Machine>);
 
-    /// The node has crashed, and whoever waits for it gets no answer.
+    /// The node has crashed, so its pending requests get no response.
     fn crash(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 
-    /// What the node looks like.
+    /// The visible state of the node.
     fn look(&self, id: NodeId, machine: &Self::Machine) -> Look;
 
     fn label(message: &<Self::Machine as Machine>::Message) -> Label;
 
-    /// What a step has changed, in one sentence for each thing.
+    /// One caption for each change that a step has made.
     fn news(&self, _id: NodeId, _before: &Self::Machine, _after: &Self::Machine) -> Vec<(News, String)> {
         Vec::new()
     }
@@ -49,7 +49,7 @@ pub(crate) trait Show: Default + 'static {
     }
 }
 
-/// The nodes and what is between them.
+/// The nodes, the network and the recording.
 pub(crate) struct World<M: Durable> {
     pub(crate) lab: Lab<M>,
     pub(crate) ids: Vec<NodeId>,
@@ -58,7 +58,7 @@ pub(crate) struct World<M: Durable> {
     pub(crate) film: Film,
 }
 
-/// One node, for the applications and clients beside its machine.
+/// The application's access to one node.
 pub(crate) struct Context<'a, M: Durable> {
     pub(crate) node: NodeId,
     pub(crate) world: &'a mut World<M>,
@@ -73,12 +73,12 @@ impl<M: Durable> Context<'_, M> {
         self.world.lab.submit_after(span, self.node, command)
     }
 
-    /// Says something about this node.
+    /// Records a caption about this node.
     pub(crate) fn say(&mut self, news: News, text: impl Display) {
         self.world.film.say(self.now(), Some(self.node), news, text.to_string());
     }
 
-    /// Calls a service beside another node, which answers after this time. Returns whether it can.
+    /// Calls a service on another node, with this round-trip time. Returns whether the service is reachable.
     pub(crate) fn call(&mut self, service: NodeId, label: Label, takes: Duration) -> bool {
         let is_cut = self.world.cut.contains(&(self.node, service));
         let answers = service == self.node || (self.world.is_up(service) && !is_cut);
@@ -123,13 +123,13 @@ impl<M: Durable> World<M> {
         self.lab.node(id).is_some() && !self.lab.is_paused(id)
     }
 
-    /// How many nodes do.
+    /// The number of running nodes.
     pub(crate) fn up(&self) -> usize {
         self.ids.iter().filter(|id| self.is_up(**id)).count()
     }
 }
 
-/// Names as people list them.
+/// Joins names as in "a, b and c".
 pub(crate) fn listed<T: ToString>(names: impl IntoIterator<Item = T>) -> String {
     let names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
     match names.as_slice() {

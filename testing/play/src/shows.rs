@@ -1,8 +1,5 @@
-//! The protocols that can be on the stage, one file each.
-#![expect(
-    clippy::wildcard_enum_match_arm,
-    reason = "a show tells what matters to people, and leaves out the rest"
-)]
+//! The protocols of the playground, one file each.
+#![expect(clippy::wildcard_enum_match_arm, reason = "only some events get a caption")]
 
 mod clocks;
 mod commit;

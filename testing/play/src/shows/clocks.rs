@@ -1,4 +1,4 @@
-//! Vector clocks: what each message has seen, and which messages know nothing of each other.
+//! Vector clocks and causal broadcast.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,15 +16,15 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct Board {
     posts: u8,
-    /// What each node has read, in its order, with the clock of each post.
+    /// The posts that each node has delivered, in order, with their clocks.
     read: BTreeMap<NodeId, Vec<(String, VClock<Origin>)>>,
 }
 
 impl Show for Board {
     type Machine = Broadcast;
 
-    const TITLE: &'static str = "Vector clocks: what happened before what";
-    const PROMISE: &'static str = "An answer never arrives before its question. Posts that know nothing of each other may come in any order.";
+    const TITLE: &'static str = "Vector clocks: causal order";
+    const PROMISE: &'static str = "A reply is never delivered before the post that it answers. Concurrent posts may be delivered in any order.";
     const CALLS: &'static [&'static str] = &["post"];
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
@@ -36,7 +36,7 @@ impl Show for Board {
         let post = char::from(b'A' + self.posts % 26).to_string();
         self.posts += 1;
         let seen = context.machine().map(|machine| clock(machine.delivered())).unwrap_or_default();
-        context.say(News::Big, format_args!("{id} posts {post}, after it has seen {seen}."));
+        context.say(News::Big, format_args!("{id} posts {post}, having seen {seen}."));
         context.submit(Command::Broadcast(post.into()));
     }
 
@@ -50,9 +50,9 @@ impl Show for Board {
             };
             let (before, beside) = (of(Causality::After), of(Causality::Concurrent));
             if beside == "nothing" {
-                context.say(News::Small, format_args!("{id} shows {post}. It follows {before}."));
+                context.say(News::Small, format_args!("{id} delivers {post}, which follows {before}."));
             } else {
-                context.say(News::Big, format_args!("{id} shows {post}. It is concurrent with {beside}: its author had not seen that, nor the other way round."));
+                context.say(News::Big, format_args!("{id} delivers {post}. It is concurrent with {beside}: neither author had seen the other's post."));
             }
             read.push((post, at));
         }
@@ -66,7 +66,7 @@ impl Show for Board {
 
     fn label(message: &Message) -> Label {
         let (Message::Data { entries } | Message::Snapshot { entries, .. }) = message else {
-            return Label::new(Kind::Beat, "This is what I have seen.");
+            return Label::new(Kind::Beat, "Digest: the sender's vector clock.");
         };
         let posts: Vec<_> = entries.iter().map(name).collect();
         let seen = entries.first().map(|entry| clock(&entry.after)).unwrap_or_default();
@@ -81,14 +81,14 @@ fn name(entry: &Arc<Entry>) -> String {
     }
 }
 
-/// What the post had seen, and the post itself.
+/// The clock of the post's causes and the post itself.
 fn own_clock(entry: &Entry) -> VClock<Origin> {
     let mut clock = entry.after.clone();
     clock.observe(entry.dot);
     clock
 }
 
-/// A clock as people write it, without the nodes' births.
+/// Formats a clock without incarnation numbers.
 fn clock(clock: &VClock<Origin>) -> String {
     let counts: Vec<_> = clock.iter().map(|dot| format!("{}:{}", dot.actor.node, dot.counter)).collect();
     format!("{{{}}}", counts.join(", "))

@@ -1,4 +1,4 @@
-//! Two-phase commit: Anna's bank is n2, Ben's is n3, and any node can pay from one to the other.
+//! Two-phase commit (2PC). Anna's bank is n2, Ben's is n3, and any node can coordinate a transfer.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,24 +10,23 @@ use crate::{
     show::{Context, Show, text},
 };
 
-/// Who pays, who gets it, and how much.
+/// The change of each bank's balance.
 pub(super) const PAYMENT: [(NodeId, i64); 2] = [(NodeId(2), -30), (NodeId(3), 30)];
 pub(super) const BALANCE: i64 = 100;
 
-/// What the banks have on disks of their own.
+/// The banks' own durable state.
 #[derive(Default)]
 pub(crate) struct Banks {
     paid: BTreeMap<NodeId, i64>,
-    /// What is promised, and waits for the outcome.
+    /// The amounts of prepared transactions.
     held: BTreeMap<(NodeId, Txn), i64>,
 }
 
 impl Show for Banks {
     type Machine = Commit;
 
-    const TITLE: &'static str = "Two-phase commit: all or nothing";
-    const PROMISE: &'static str =
-        "Nobody sees half of a payment. While the coordinator is down, what is promised stays locked.";
+    const TITLE: &'static str = "Two-phase commit: atomic, but blocking";
+    const PROMISE: &'static str = "No client sees half a transfer. While the coordinator is down, prepared participants keep their locks.";
     const CALLS: &'static [&'static str] = &["pay"];
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
@@ -37,7 +36,8 @@ impl Show for Banks {
 
     fn call(&mut self, _: &str, context: &mut Context<'_, Commit>) {
         let id = context.node;
-        context.say(News::Big, format_args!("A client asks {id} to pay 30 from Anna at n2 to Ben at n3."));
+        context
+            .say(News::Big, format_args!("A client asks {id} to transfer 30 from Anna at n2 to Ben at n3."));
         let shares = PAYMENT.map(|(node, amount)| (node, amount.to_string().into()));
         context.submit(Command::Begin { shares: shares.into() });
     }
@@ -51,9 +51,7 @@ impl Show for Banks {
                 context.submit(Command::Vote { txn, vote: Vote::Yes });
                 context.say(
                     News::Big,
-                    format_args!(
-                        "{id} locks the account and promises: it can commit or abort, whatever happens."
-                    ),
+                    format_args!("Participant {id} prepares: it locks the account and votes yes."),
                 );
             }
             Event::Finish { txn, outcome } => {
@@ -64,18 +62,23 @@ impl Show for Banks {
                 context.submit(Command::Done { txn });
                 context.say(
                     News::Big,
-                    format_args!("{id} knows the outcome, {}, and unlocks the account.", word(outcome)),
+                    format_args!("{id} learns the decision, {}, and unlocks the account.", word(outcome)),
                 );
             }
             Event::Decided { outcome: Outcome::Commit, .. } => {
-                context.say(News::Good, format_args!("All have promised, so {id} decides to commit."));
+                context.say(
+                    News::Good,
+                    format_args!("All participants voted yes, so coordinator {id} decides to commit."),
+                );
             }
             Event::Decided { .. } => {
-                context
-                    .say(News::Bad, format_args!("Not all have promised in time, so {id} decides to abort."));
+                context.say(
+                    News::Bad,
+                    format_args!("Not all votes arrived in time, so coordinator {id} decides to abort."),
+                );
             }
             Event::Refused { refusal, .. } => {
-                context.say(News::Bad, format_args!("{id} refuses: {refusal}."));
+                context.say(News::Bad, format_args!("{id} rejects the request: {refusal}."));
             }
             Event::Recovered { .. } | Event::Noted { .. } => {}
         }
@@ -93,20 +96,20 @@ impl Show for Banks {
         match body {
             Body::Prepare { share, .. } => {
                 let amount = text(share);
-                let asks = format!("Can you book {amount}? Promise it, and wait.");
+                let asks = format!("Prepare to book {amount}.");
                 Label::data(&[amount], asks)
             }
-            Body::Voted(Vote::No) => Label::new(Kind::No, "No, I cannot."),
-            Body::Voted(_) => Label::new(Kind::Yes, "Yes, I promise."),
-            Body::Finish(outcome) => Label::new(Kind::Yes, format!("The outcome: {}.", word(*outcome))),
-            Body::Finished => Label::new(Kind::Yes, "Done."),
-            Body::Ask => Label::new(Kind::Ask, "What was the outcome?"),
-            Body::Withdraw => Label::new(Kind::No, "I take my promise back."),
+            Body::Voted(Vote::No) => Label::new(Kind::No, "Vote: no."),
+            Body::Voted(_) => Label::new(Kind::Yes, "Vote: yes."),
+            Body::Finish(outcome) => Label::new(Kind::Yes, format!("Decision: {}.", word(*outcome))),
+            Body::Finished => Label::new(Kind::Yes, "Decision acknowledged."),
+            Body::Ask => Label::new(Kind::Ask, "Request for the decision."),
+            Body::Withdraw => Label::new(Kind::No, "Request to withdraw the vote."),
         }
     }
 }
 
-/// Whose account a node has, and what is on it.
+/// The owner and balance of the node's account.
 pub(super) fn account(id: NodeId, paid: Option<&i64>) -> String {
     let balance = BALANCE + paid.copied().unwrap_or(0);
     match id.0 {

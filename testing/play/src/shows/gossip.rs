@@ -1,4 +1,4 @@
-//! Gossip: who is alive, and a rumour that reaches everybody.
+//! Gossip: failure detection (SWIM) and the dissemination of an update.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,18 +17,18 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct Group {
     rumours: u32,
-    /// Who has heard the latest rumour.
+    /// The nodes that have the latest update.
     heard: BTreeSet<NodeId>,
-    /// Who takes whom for gone.
+    /// For each node, the nodes that consider it dead.
     gone: BTreeMap<NodeId, BTreeSet<NodeId>>,
 }
 
 impl Show for Group {
     type Machine = Gossip;
 
-    const TITLE: &'static str = "Gossip: everybody hears of everything";
+    const TITLE: &'static str = "Gossip: dissemination and failure detection";
     const PROMISE: &'static str =
-        "Each node talks to a few others, so a thousand nodes cost each one no more than ten do.";
+        "Each node contacts only a few peers per round, however large the cluster is.";
     const CALLS: &'static [&'static str] = &["rumour"];
 
     fn config(id: NodeId, _: &[NodeId]) -> Option<Config> {
@@ -44,8 +44,8 @@ impl Show for Group {
     fn call(&mut self, _: &str, context: &mut Context<'_, Gossip>) {
         let id = context.node;
         self.heard = BTreeSet::from([id]);
-        context.say(News::Big, format_args!("{id} has news for everybody, and tells a few others."));
-        self.rumours += 1; // keys keep their latest value, and an equal one would be no news
+        context.say(News::Big, format_args!("{id} publishes an update and gossips it to a few peers."));
+        self.rumours += 1; // an unchanged value would not be disseminated
         context.submit(Command::Set { key: "news".into(), value: Some(self.rumours.to_string().into()) });
     }
 
@@ -55,7 +55,7 @@ impl Show for Group {
             Event::Set { .. } if self.heard.insert(id) && self.heard.len() == up => {
                 context.say(
                     News::Good,
-                    format_args!("{id} is the last one to hear the news: all {up} know it."),
+                    format_args!("{id} is the last to receive the update: all {up} nodes have it."),
                 );
             }
             Event::Gone { id: other, why: Why::Silent { by } } => {
@@ -64,16 +64,18 @@ impl Show for Group {
                 if is_first {
                     context.say(
                         News::Big,
-                        format_args!("{id} hears that {other} is gone: {by} has got no answer for too long. The word spreads."),
+                        format_args!(
+                            "{by} declares {other} dead: it was suspected and did not refute that in time."
+                        ),
                     );
                 } else if is_new && knows.len() + 1 == up {
-                    context.say(News::Big, format_args!("Now all others know that {other} is gone."));
+                    context.say(News::Big, format_args!("All other nodes now consider {other} dead."));
                 }
             }
             Event::Up(member) if self.gone.remove(&member.id).is_some() => {
                 context.say(
                     News::Big,
-                    format_args!("{id} hears from {} again, and spreads the word.", member.id),
+                    format_args!("{id} learns that {} is alive, and gossips that.", member.id),
                 );
             }
             _ => {}
@@ -87,17 +89,17 @@ impl Show for Group {
 
     fn label(message: &Message) -> Label {
         match &message.body {
-            Body::Ping(_) => Label::new(Kind::Ask, "Are you there?"),
-            Body::Pong(_) => Label::new(Kind::Yes, "I am."),
+            Body::Ping(_) => Label::new(Kind::Ask, "Probe (ping)."),
+            Body::Pong(_) => Label::new(Kind::Yes, "Probe acknowledged."),
             Body::Relay { target, .. } => {
-                Label::new(Kind::Ask, format!("{target} does not answer me. Can you reach it?"))
+                Label::new(Kind::Ask, format!("Request to probe {target} indirectly."))
             }
-            Body::Silent(_) => Label::new(Kind::No, "It does not answer me either."),
-            Body::Want { node, .. } => Label::new(Kind::Ask, format!("What is the news of {node}?")),
+            Body::Silent(_) => Label::new(Kind::No, "The indirect probe failed."),
+            Body::Want { node, .. } => Label::new(Kind::Ask, format!("Request for the updates of {node}.")),
             Body::Keys { node, entries, .. } if !entries.is_empty() => {
-                Label::data(&["A".to_owned()], format!("This is the news of {node}."))
+                Label::data(&["A".to_owned()], format!("The update of {node}."))
             }
-            _ => Label::new(Kind::Beat, "This is what I know about the others."),
+            _ => Label::new(Kind::Beat, "Membership gossip."),
         }
     }
 

@@ -1,4 +1,4 @@
-//! The log of `paxos`: who leads is whoever reaches a majority, however old its log is.
+//! Multi-Paxos: any node that reaches a majority can lead, even if its log is behind.
 
 use std::time::Duration;
 
@@ -21,9 +21,9 @@ pub(crate) struct Decisions {
 impl Show for Decisions {
     type Machine = Log;
 
-    const TITLE: &'static str = "Paxos: whoever reaches a majority can lead";
+    const TITLE: &'static str = "Multi-Paxos: any node with a quorum can lead";
     const PROMISE: &'static str =
-        "A new leader first asks a majority what they have accepted, so it needs no complete log of its own.";
+        "A new leader first fetches what a majority has accepted, so its own log may be behind.";
     const CALLS: &'static [&'static str] = CALLS;
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
@@ -43,22 +43,22 @@ impl Show for Decisions {
         let id = context.node;
         match event {
             Event::Proposed { tag, .. } => {
-                self.clients.written(tag, context, format!("{id} answers the write: done."));
+                self.clients.written(tag, context, format!("{id} acknowledges the write."));
             }
             Event::Readable { tag, .. } => {
                 let value = context.machine().and_then(latest).unwrap_or_default();
-                let said = if value.is_empty() { "nothing yet" } else { &value };
-                let text = format!("{id} answers the read: {said}. A majority has confirmed it.");
+                let said = if value.is_empty() { "nothing" } else { &value };
+                let text = format!("{id} returns {said}, after a majority confirmed the leader.");
                 self.clients.has_read(tag, value, context, text);
             }
             Event::Refused { tag, refusal, .. } => {
-                self.clients.refused(tag, context, format!("{id} refuses: {refusal}."));
+                self.clients.refused(tag, context, format!("{id} rejects the request: {refusal}."));
             }
             Event::Unknown { tag } => {
                 self.clients.unanswered(
                     tag,
                     context,
-                    format!("{id} cannot tell its client what became of the call: no majority answers."),
+                    format!("{id} reaches no majority in time: the outcome of the request is unknown."),
                 );
             }
             _ => {}
@@ -81,7 +81,8 @@ impl Show for Decisions {
         });
         let role = match role {
             Role::Leader => "leader",
-            Role::PreCandidate | Role::Candidate => "candidate",
+            Role::PreCandidate => "pre-candidate",
+            Role::Candidate => "candidate",
             Role::Follower => "follower",
         };
         Look::new(role, format!("ballot {ballot}"), cells)
@@ -89,27 +90,24 @@ impl Show for Decisions {
 
     fn label(Message { ballot, body, .. }: &Message) -> Label {
         let (kind, text) = match body {
-            Body::Ask => (Kind::Ask, "Would you follow me?".to_owned()),
-            Body::Answered { free: true } => (Kind::Yes, "Yes, I have no leader.".to_owned()),
-            Body::Answered { free: false } => (Kind::No, "No, I have a leader.".to_owned()),
-            Body::Prepare => (
-                Kind::Ask,
-                format!("Promise to ignore ballots below {ballot}, and tell me what you have accepted."),
-            ),
+            Body::Ask => (Kind::Ask, "Pre-vote request.".to_owned()),
+            Body::Answered { free: true } => (Kind::Yes, "Pre-vote granted.".to_owned()),
+            Body::Answered { free: false } => (Kind::No, "Pre-vote rejected: there is a leader.".to_owned()),
+            Body::Prepare => (Kind::Ask, format!("Prepare ballot {ballot} (phase 1).")),
             Body::Promised { last, .. } => {
-                (Kind::Yes, format!("I promise. I have accepted values up to {last}."))
+                (Kind::Yes, format!("Promise, with entries accepted up to {last}."))
             }
             Body::Accept { entries, .. } | Body::Fetched { entries, .. } | Body::Forward { entries, .. } => {
                 return Label::data(
                     &entries.iter().filter_map(value).collect::<Vec<_>>(),
-                    "Please accept this.",
+                    "Log entries to accept.",
                 );
             }
-            Body::Accepted { upto } => (Kind::Yes, format!("I have accepted all up to {upto}.")),
-            Body::Fetch { .. } => (Kind::Ask, "Send me what you have accepted and I have not.".to_owned()),
-            Body::AskRead { .. } => (Kind::Ask, "A client reads here. How far must my log be?".to_owned()),
-            Body::Nudge => (Kind::No, format!("There is ballot {ballot} already.")),
-            _ => (Kind::Beat, "I still lead.".to_owned()),
+            Body::Accepted { upto } => (Kind::Yes, format!("Accepted up to entry {upto}.")),
+            Body::Fetch { .. } => (Kind::Ask, "Request for missing entries.".to_owned()),
+            Body::AskRead { .. } => (Kind::Ask, "Request for a read index.".to_owned()),
+            Body::Nudge => (Kind::No, format!("Rejected: the current ballot is {ballot}.")),
+            _ => (Kind::Beat, "Heartbeat or acknowledgement.".to_owned()),
         };
         Label::new(kind, text)
     }
@@ -124,23 +122,23 @@ impl Show for Decisions {
                 is.ballot
             )),
             Role::Leader => Some(format!(
-                "A majority has answered {id}. It leads, and knows every value that may be decided."
+                "{id} has promises from a majority and becomes leader. It knows every value that may have been chosen."
             )),
-            Role::Follower if was.role == Role::Leader => Some(format!("{id} stops leading.")),
+            Role::Follower if was.role == Role::Leader => Some(format!("{id} steps down.")),
             Role::Follower | Role::PreCandidate => None,
         };
         news.extend(text.map(|text| (News::Big, text)));
         if is.delivered > was.delivered && is.role == Role::Leader {
             let new = after.entries().filter(|(index, _)| was.delivered < *index && *index <= is.delivered);
             news.extend(new.filter_map(|(_, entry)| {
-                Some((News::Big, format!("A majority has accepted {}: it is decided.", value(entry)?)))
+                Some((News::Big, format!("A majority has accepted {}: it is chosen.", value(entry)?)))
             }));
         }
         news
     }
 }
 
-/// The latest value that is decided, as far as this node knows.
+/// The latest chosen value, as far as this node knows.
 fn latest(log: &Log) -> Option<String> {
     let delivered: Index = log.status().delivered;
     log.entries().take_while(|(index, _)| *index <= delivered).filter_map(|(_, entry)| value(entry)).last()

@@ -1,4 +1,4 @@
-//! φ: how sure a node can be that another one is dead.
+//! The φ accrual failure detector.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::{
 };
 
 const BEAT: Duration = Duration::from_millis(100);
-/// The levels that are shown. The middle one means one mistake in a thousand.
+/// The reported thresholds. φ = 3 means one false positive in a thousand.
 const LEVELS: [f64; 6] = [0.5, 1.0, 2.0, 3.0, 5.0, 8.0];
 
 #[derive(Default)]
@@ -25,9 +25,8 @@ pub(crate) struct Watch;
 impl Show for Watch {
     type Machine = Monitor<Normal>;
 
-    const TITLE: &'static str = "φ: how unlikely is this silence?";
-    const PROMISE: &'static str =
-        "φ 1 is wrong once in 10 times, φ 3 once in 1,000. Each user of the detector chooses.";
+    const TITLE: &'static str = "φ accrual failure detector";
+    const PROMISE: &'static str = "φ rises while a heartbeat is overdue. By the model, a threshold of 1 gives one false positive in 10, and 3 gives one in 1,000.";
     const CALLS: &'static [&'static str] = &[];
 
     fn config(id: NodeId, _: &[NodeId]) -> Option<Config<Normal>> {
@@ -51,7 +50,7 @@ impl Show for Watch {
             Event::Reached { peer, level, silence } => {
                 let phi = LEVELS.get(usize::from(level)).copied().unwrap_or_default();
                 let silence = silence.as_millis();
-                let text = format!("{id} has not heard from {peer} for {silence} ms: φ is {phi}.");
+                let text = format!("{id} has had no heartbeat from {peer} for {silence} ms: φ is {phi}.");
                 context.say(if phi >= 1.0 { News::Big } else { News::Small }, text);
             }
             Event::Trusted { peer, silence, .. } => {
@@ -59,7 +58,7 @@ impl Show for Watch {
                 context.say(
                     News::Big,
                     format_args!(
-                        "{id} hears from {peer} again after {silence} ms. It was only late, and φ falls to 0."
+                        "{id} gets a heartbeat from {peer} after {silence} ms. It was only late, and φ falls to 0."
                     ),
                 );
             }
@@ -76,6 +75,6 @@ impl Show for Watch {
     }
 
     fn label(_: &Message) -> Label {
-        Label::new(Kind::Beat, "I am alive.")
+        Label::new(Kind::Beat, "Heartbeat.")
     }
 }

@@ -1,4 +1,4 @@
-//! Raft: roles, terms, the log, and why leaders come and go.
+//! Raft: leader election with pre-vote, and log replication.
 
 use std::time::Duration;
 
@@ -24,9 +24,9 @@ pub(crate) struct Log {
 impl Show for Log {
     type Machine = Raft;
 
-    const TITLE: &'static str = "Raft: consistent";
+    const TITLE: &'static str = "Raft: a linearizable replicated log";
     const PROMISE: &'static str =
-        "One log for all. A write counts once a majority has it on disk, so a minority has to wait.";
+        "A write is committed once a majority has it on disk, so a minority is unavailable.";
     const CALLS: &'static [&'static str] = CALLS;
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
@@ -45,30 +45,28 @@ impl Show for Log {
     fn event(&mut self, event: Event, context: &mut Context<'_, Raft>) {
         let id = context.node;
         let wish = |tag| match self.clients.wish(tag) {
-            Some(Wish::Write(value)) => format!("to write {value}"),
-            Some(Wish::Read) | None => "to read".to_owned(),
+            Some(Wish::Write(value)) => format!("the write of {value}"),
+            Some(Wish::Read) | None => "the read".to_owned(),
         };
         match event {
             Event::Proposed { tag, .. } => {
-                let text = format!("{id} answers the client that wanted {}: done.", wish(tag));
+                let text = format!("{id} acknowledges {}.", wish(tag));
                 self.clients.written(tag, context, text);
             }
             Event::Readable { tag, .. } => {
                 let value = context.machine().and_then(latest).unwrap_or_default();
-                let said = if value.is_empty() { "nothing yet" } else { &value };
-                let text = format!("{id} answers the read: {said}. A majority has confirmed the leader.");
+                let said = if value.is_empty() { "nothing" } else { &value };
+                let text = format!("{id} returns {said}, after a majority confirmed the leader.");
                 self.clients.has_read(tag, value, context, text);
             }
             Event::Refused { tag, refusal, command } => {
-                let effect = if command == Command::Read { "" } else { " It will never be written." };
-                let text = format!("{id} refuses {}: {refusal}.{effect}", wish(tag));
+                let effect = if command == Command::Read { "" } else { " It has no effect." };
+                let text = format!("{id} rejects {}: {refusal}.{effect}", wish(tag));
                 self.clients.refused(tag, context, text);
             }
             Event::Unknown { tag } => {
-                let text = format!(
-                    "{id} cannot tell its client whether it is going {}: no majority answers.",
-                    wish(tag)
-                );
+                let text =
+                    format!("{id} reaches no majority in time: the outcome of {} is unknown.", wish(tag));
                 self.clients.unanswered(tag, context, text);
             }
             Event::Committed { .. }
@@ -95,7 +93,8 @@ impl Show for Log {
         });
         let role = match role {
             Role::Leader => "leader",
-            Role::PreCandidate | Role::Candidate => "candidate",
+            Role::PreCandidate => "pre-candidate",
+            Role::Candidate => "candidate",
             Role::Follower => "follower",
         };
         Look::new(role, format!("term {term}"), cells)
@@ -103,31 +102,29 @@ impl Show for Log {
 
     fn label(Message { term, body }: &Message) -> Label {
         let (kind, text) = match body {
-            Body::PreVote { .. } => (Kind::Ask, "Would you vote for me?".to_owned()),
-            Body::PreVoted { granted: true, .. } => (Kind::Yes, "Yes, I would vote for you.".to_owned()),
-            Body::PreVoted { .. } => (Kind::No, "No, I would not vote for you.".to_owned()),
-            Body::Vote { .. } => (Kind::Ask, format!("Vote for me in term {term}!")),
-            Body::Voted { granted: true } => (Kind::Yes, format!("You have my vote in term {term}.")),
-            Body::Voted { .. } => (Kind::No, format!("I do not vote for you in term {term}.")),
+            Body::PreVote { .. } => (Kind::Ask, "Pre-vote request.".to_owned()),
+            Body::PreVoted { granted: true, .. } => (Kind::Yes, "Pre-vote granted.".to_owned()),
+            Body::PreVoted { .. } => (Kind::No, "Pre-vote rejected.".to_owned()),
+            Body::Vote { .. } => (Kind::Ask, format!("RequestVote for term {term}.")),
+            Body::Voted { granted: true } => (Kind::Yes, format!("Vote granted in term {term}.")),
+            Body::Voted { .. } => (Kind::No, format!("Vote rejected in term {term}.")),
             Body::Append { entries, .. } if !entries.is_empty() => {
                 let names: Vec<_> = entries.iter().map(name).collect();
-                return Label::data(&names, format!("Append to your log: {}", names.join(", ")));
+                return Label::data(&names, format!("AppendEntries: {}", names.join(", ")));
             }
-            Body::Append { .. } => (Kind::Beat, format!("I still lead term {term}.")),
-            Body::Appended { matched, .. } => {
-                (Kind::Yes, format!("My disk has your log up to entry {matched}."))
-            }
-            Body::Rejected { .. } => (Kind::No, "My log differs. Send me what comes before.".to_owned()),
-            Body::Commit { committed } => (Kind::Beat, format!("Final up to entry {committed}.")),
+            Body::Append { .. } => (Kind::Beat, format!("Heartbeat of term {term}.")),
+            Body::Appended { matched, .. } => (Kind::Yes, format!("The log matches up to entry {matched}.")),
+            Body::Rejected { .. } => (Kind::No, "AppendEntries rejected: the logs do not match.".to_owned()),
+            Body::Commit { committed } => (Kind::Beat, format!("Committed up to entry {committed}.")),
             Body::Forward { payloads, .. } => {
                 let names: Vec<_> = payloads.iter().map(|data| text(data)).collect();
-                return Label::data(&names, "A client wrote this here. You lead, so please append it.");
+                return Label::data(&names, "A write, forwarded to the leader.");
             }
-            Body::Forwarded { .. } => (Kind::Yes, "Your client's write is in my log.".to_owned()),
-            Body::AskRead { .. } => (Kind::Ask, "A client reads here. How far must my log be?".to_owned()),
-            Body::AnsweredRead { index, .. } => (Kind::Yes, format!("Up to entry {index}.")),
-            Body::Nudge => (Kind::No, format!("We are in term {term} already.")),
-            Body::Snapshot { .. } | Body::Received { .. } => (Kind::Beat, "A part of a snapshot.".to_owned()),
+            Body::Forwarded { .. } => (Kind::Yes, "The forwarded write is in the leader's log.".to_owned()),
+            Body::AskRead { .. } => (Kind::Ask, "ReadIndex request.".to_owned()),
+            Body::AnsweredRead { index, .. } => (Kind::Yes, format!("The read index is {index}.")),
+            Body::Nudge => (Kind::No, format!("Rejected: the current term is {term}.")),
+            Body::Snapshot { .. } | Body::Received { .. } => (Kind::Beat, "Snapshot transfer.".to_owned()),
         };
         Label::new(kind, text)
     }
@@ -139,56 +136,56 @@ impl Show for Log {
         if let Some(text) = new_role(&was, &is) {
             news.push((News::Big, text));
         } else if is.counters.elections > was.counters.elections {
-            news.push((
-                News::Small,
-                format!("{id} has not got the votes of a majority in time. It asks again."),
-            ));
+            news.push((News::Small, format!("{id} times out without a majority and tries again.")));
         } else if let Some(leader) = new_leader {
             news.push((News::Small, format!("{id} follows {leader}, the leader of term {}.", is.term)));
         }
         if is.counters.truncations > was.counters.truncations {
             let gone = before.entries().filter(|(index, entry)| after.term_at(*index) != Some(entry.term));
-            let drops =
-                |value| format!("{id} drops {value}, which was never final: only the leader's log counts.");
+            let drops = |value| {
+                format!("{id} discards the uncommitted entry {value}, which conflicts with the leader's log.")
+            };
             news.extend(values(gone).map(|value| (News::Big, drops(value))));
         }
         if is.delivered > was.delivered && is.role == Role::Leader {
             let new = after.entries().filter(|(index, _)| was.delivered < *index && *index <= is.delivered);
-            let is_final = |value| format!("A majority has {value} on disk: it is final.");
+            let is_final = |value| format!("A majority has {value} on disk: it is committed.");
             news.extend(values(new).map(|value| (News::Big, is_final(value))));
         }
         news
     }
 }
 
-/// Why the node has another role now.
+/// The caption for a change of role.
 fn new_role(was: &Status, is: &Status) -> Option<String> {
     let Status { id, term, .. } = is;
     Some(match (was.role, is.role) {
         (Role::Leader, Role::Follower) if is.counters.abdications > was.counters.abdications => {
-            format!(
-                "{id} hears from no majority any more. It stops leading: the others may have a new leader."
-            )
+            format!("{id} has lost contact with the majority and steps down (CheckQuorum).")
         }
-        (Role::Leader, Role::Follower) => format!("{id} hears of term {term}, so it stops leading."),
+        (Role::Leader, Role::Follower) => format!("{id} sees the higher term {term} and steps down."),
         (Role::Follower, Role::PreCandidate) => match was.leader {
             Some(leader) => {
-                format!("{id} has not heard from {leader} for too long. It asks who would vote for it.")
+                format!("{id} gets no heartbeat from {leader} and times out. It starts a pre-vote.")
             }
-            None => format!("{id} has waited long enough for a leader. It asks who would vote for it."),
+            None => format!(
+                "{id}'s election timeout expires. As a pre-candidate, it asks who would vote for it (pre-vote)."
+            ),
         },
         (Role::PreCandidate, Role::Candidate) => {
-            format!("A majority would vote for {id}. It begins term {term} and asks for real votes.")
+            format!("{id} wins the pre-vote. It becomes a candidate in term {term} and requests votes.")
         }
-        (Role::Candidate, Role::Leader) => format!("{id} has the votes of a majority: it leads term {term}."),
+        (Role::Candidate, Role::Leader) => {
+            format!("{id} has the votes of a majority: it is the leader of term {term}.")
+        }
         (Role::Candidate, Role::Follower) if is.leader.is_none() => {
-            format!("{id} has not got the votes of a majority. It waits for another random time.")
+            format!("{id} did not win a majority. It waits for a new random timeout.")
         }
         _ => return None,
     })
 }
 
-/// The latest value that is final on this node.
+/// The latest committed value on this node.
 fn latest(raft: &Raft) -> Option<String> {
     let delivered = raft.status().delivered;
     values(raft.entries().take_while(|(index, _)| *index <= delivered)).last()
@@ -199,7 +196,7 @@ fn values<'a>(entries: impl Iterator<Item = (Index, &'a Entry)>) -> impl Iterato
     entries.filter_map(|(_, entry)| entry.payload.data().map(|data| text(data)))
 }
 
-/// The value that an entry writes. A leader begins its term with an entry that has none: it gets the name of the term.
+/// The value that an entry writes. The no-op entry that starts a leader's term is named after the term.
 fn name(entry: &Entry) -> String {
     entry.payload.data().map_or_else(|| format!("t{}", entry.term), |data| text(data))
 }

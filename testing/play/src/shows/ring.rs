@@ -1,4 +1,4 @@
-//! A hash ring: which cache has a key, and what moves when caches come and go.
+//! Consistent hashing: which cache owns a key, and which keys move when a cache leaves or joins.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,18 +15,18 @@ use crate::{
     show::{Context, Show},
 };
 
-/// Who does not answer for so long is taken off the ring.
+/// A node that does not respond within this time is removed from the ring.
 const PATIENCE: Duration = Duration::from_millis(100);
 const KEYS: u32 = 8;
 
-/// One of several caches in front of a database. It asks the one that its ring names for a key.
+/// One of several caches in front of a database. It forwards each request to the owner of the key.
 #[derive(Clone)]
 pub(crate) struct Cache {
     id: NodeId,
     others: Vec<NodeId>,
     ring: Ring,
     kept: BTreeSet<char>,
-    /// The keys that it has asked others for, with the time at which it gives them up.
+    /// The forwarded requests, with their deadlines.
     asked: BTreeMap<char, (NodeId, Time)>,
     has_greeted: bool,
 }
@@ -141,8 +141,9 @@ pub(crate) struct Caches {
 impl Show for Caches {
     type Machine = Cache;
 
-    const TITLE: &'static str = "Hash ring: every node knows where a key is";
-    const PROMISE: &'static str = "When a cache is lost, only its keys move. All others stay where they are.";
+    const TITLE: &'static str = "Consistent hashing";
+    const PROMISE: &'static str =
+        "A key belongs to the next virtual node clockwise. When a cache fails, only its keys move.";
     const CALLS: &'static [&'static str] = &["get"];
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<(NodeId, Vec<NodeId>)> {
@@ -161,25 +162,25 @@ impl Show for Caches {
         let id = context.node;
         match event {
             Event::Has { key, on, was_kept: true } => {
-                context.say(News::Good, format_args!("{id} answers: {on} has {key} in its cache."));
+                context.say(News::Good, format_args!("Cache hit: {key} is on {on}."));
             }
             Event::Has { key, on, .. } => {
                 context.say(
                     News::Good,
-                    format_args!("{id} answers: {on} has loaded {key} from the database, and keeps it."),
+                    format_args!("Cache miss: {on} owns {key} and loads it from the database."),
                 );
             }
             Event::Lost(node) => {
                 context.say(
                     News::Big,
                     format_args!(
-                        "{node} does not answer, so {id} takes it off the ring. Its keys go to other nodes."
+                        "{node} does not respond, so {id} removes it from the ring. Only its keys move."
                     ),
                 );
             }
             Event::Joined(node) => context.say(
                 News::Small,
-                format_args!("{id} puts {node} on the ring again. Its old keys go back to it."),
+                format_args!("{id} adds {node} to the ring again, and its keys move back."),
             ),
         }
     }
@@ -191,9 +192,9 @@ impl Show for Caches {
 
     fn label(message: &Message) -> Label {
         match message {
-            Message::Hello => Label::new(Kind::Beat, "I am here."),
-            Message::Get(key) => Label::new(Kind::Ask, format!("The ring says that you have {key}.")),
-            Message::Got { key, .. } => Label::data(&[key.to_string()], format!("Here is {key}.")),
+            Message::Hello => Label::new(Kind::Beat, "The sender has started."),
+            Message::Get(key) => Label::new(Kind::Ask, format!("Request for {key}.")),
+            Message::Got { key, .. } => Label::data(&[key.to_string()], format!("The value of {key}.")),
         }
     }
 }

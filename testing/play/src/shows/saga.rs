@@ -1,4 +1,4 @@
-//! The same payment as a saga: each step takes effect at once, and is undone if a later one fails.
+//! The same transfer as a saga: each step commits immediately, and is compensated if a later one fails.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -12,20 +12,20 @@ use crate::{
     show::{Context, Show},
 };
 
-/// How long a bank takes to answer, with both ways.
+/// The round-trip time of a call to a bank.
 const CALL: Duration = Duration::from_millis(40);
 
 #[derive(Default)]
 pub(crate) struct Banks {
-    /// What each call has moved, by its key: a repeated call moves nothing again.
+    /// The amount that each call has booked, by idempotency key, so that a retry books nothing.
     moved: BTreeMap<Key, (NodeId, i64)>,
 }
 
 impl Show for Banks {
     type Machine = Sagas;
 
-    const TITLE: &'static str = "Saga: one step after the other";
-    const PROMISE: &'static str = "Nothing is ever locked. In between, people see half of a payment.";
+    const TITLE: &'static str = "Saga: no locks, but no isolation";
+    const PROMISE: &'static str = "Each step commits on its own, and is compensated if a later one fails. Clients can see half a transfer.";
     const CALLS: &'static [&'static str] = &["pay"];
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
@@ -41,7 +41,8 @@ impl Show for Banks {
 
     fn call(&mut self, _: &str, context: &mut Context<'_, Sagas>) {
         let id = context.node;
-        context.say(News::Big, format_args!("A client asks {id} to pay 30 from Anna at n2 to Ben at n3."));
+        context
+            .say(News::Big, format_args!("A client asks {id} to transfer 30 from Anna at n2 to Ben at n3."));
         context.submit(Command::Start { plan: "payment", input: Bytes::new() });
     }
 
@@ -50,17 +51,23 @@ impl Show for Banks {
         match event {
             Event::Run(Run { key, attempt, .. }) => self.run(key, attempt, context),
             Event::Ended { is_done: true, .. } => {
-                context.say(News::Good, format_args!("All steps are done, says {id}."));
+                context.say(
+                    News::Good,
+                    format_args!("Orchestrator {id} completes the saga: all steps are done."),
+                );
             }
             Event::Ended { .. } => {
                 context
-                    .say(News::Bad, format_args!("{id} has undone what was done: the payment has failed."));
+                    .say(News::Bad, format_args!("{id} has compensated the steps: the transfer has failed."));
             }
             Event::Stuck { .. } => {
-                context.say(News::Bad, format_args!("{id} cannot undo a step. A person has to look."));
+                context.say(
+                    News::Bad,
+                    format_args!("{id} cannot compensate a step. An operator must intervene."),
+                );
             }
             Event::Refused { refusal, .. } => {
-                context.say(News::Bad, format_args!("{id} refuses: {refusal}."));
+                context.say(News::Bad, format_args!("{id} rejects the request: {refusal}."));
             }
             Event::Started { .. } | Event::Noted { .. } => {}
         }
@@ -78,7 +85,7 @@ impl Show for Banks {
 }
 
 impl Banks {
-    /// Calls the bank of this step, which answers unless it is down or out of reach.
+    /// Calls the bank of this step, which answers unless it is down or unreachable.
     fn run(&mut self, key: Key, attempt: u32, context: &mut Context<'_, Sagas>) {
         let id = context.node;
         let Some((bank, amount)) = PAYMENT.get(key.step as usize).copied() else { return };
@@ -89,20 +96,23 @@ impl Banks {
             CALL,
         );
         if !answers {
-            context.say(News::Small, format_args!("{id} gets no answer from {bank}, and tries again."));
+            context.say(News::Small, format_args!("{id} gets no response from {bank} and will retry."));
             return;
         }
         let was_booked = self.moved.contains_key(&Key { undo: false, ..key });
         let how = if key.undo && !was_booked {
-            "has never booked it, so there is nothing to undo"
+            "never booked the step, so there is nothing to compensate"
         } else if self.moved.insert(key, (bank, amount)).is_some() {
-            "has done that call before, so it only answers again"
+            "recognizes the duplicate and only repeats its response"
         } else if key.undo {
-            "undoes it"
+            "compensates the step"
         } else {
-            "books it at once"
+            "commits immediately"
         };
-        context.say(News::Big, format_args!("{bank} is asked for {amount:+} (attempt {attempt}). It {how}."));
+        context.say(
+            News::Big,
+            format_args!("{bank} is asked to book {amount:+} (attempt {attempt}). It {how}."),
+        );
         context.submit_after(CALL, Command::Report { key, report: Report::Done(Bytes::new()) });
     }
 }

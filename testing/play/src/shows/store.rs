@@ -1,4 +1,4 @@
-//! The store of `replication`: the values of one key on each node.
+//! The leaderless store of `replication`: the values of one key on each replica.
 
 use std::time::Duration;
 
@@ -23,9 +23,9 @@ pub(crate) struct Copy {
 impl Show for Copy {
     type Machine = Store;
 
-    const TITLE: &'static str = "Replicated store: available";
+    const TITLE: &'static str = "Leaderless store: eventually consistent";
     const PROMISE: &'static str =
-        "Every node answers at once. Nodes that cannot reach each other may say different things.";
+        "Every replica responds immediately, so reads can be stale and writes can conflict.";
     const CALLS: &'static [&'static str] = CALLS;
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
@@ -51,7 +51,7 @@ impl Show for Copy {
                     );
                 }
                 let all = listed(values.iter().map(|value| text(value)));
-                let text = format!("{id} answers the read at once: {all}.");
+                let text = format!("{id} returns {all} from its own replica.");
                 self.clients.has_read(
                     tag,
                     if values.is_empty() { String::new() } else { all },
@@ -60,17 +60,18 @@ impl Show for Copy {
                 );
             }
             Event::Stored { tag, .. } => {
-                let text = format!("{id} answers the write at once: done. The others will hear of it.");
+                let text =
+                    format!("{id} acknowledges the write immediately, and replicates it in the background.");
                 self.clients.written(tag, context, text);
             }
             Event::Refused { tag, refusal, .. } => {
-                self.clients.refused(tag, context, format!("{id} refuses: {refusal}."));
+                self.clients.refused(tag, context, format!("{id} rejects the request: {refusal}."));
             }
             Event::Unknown { tag } => {
                 self.clients.unanswered(
                     tag,
                     context,
-                    format!("{id} cannot say whether the write is stored."),
+                    format!("{id} times out: the outcome of the write is unknown."),
                 );
             }
             Event::DiskLost | _ => {}
@@ -89,15 +90,15 @@ impl Show for Copy {
 
     fn label(message: &Message) -> Label {
         let changes = match message {
-            Message::Have { .. } => return Label::new(Kind::Yes, "My disk has it."),
-            Message::Ask { .. } => return Label::new(Kind::Ask, "Have I missed anything?"),
+            Message::Have { .. } => return Label::new(Kind::Yes, "Stored on disk."),
+            Message::Ask { .. } => return Label::new(Kind::Ask, "Anti-entropy: request for missed writes."),
             Message::Tell(changes) | Message::Answer { changes, .. } => changes,
         };
         let values: Vec<_> = changes.keys.iter().flat_map(|change| values(&change.versions)).collect();
         if values.is_empty() {
-            return Label::new(Kind::Yes, "You have missed nothing.");
+            return Label::new(Kind::Yes, "Anti-entropy: no missed writes.");
         }
-        Label::data(&values, format!("I have {}.", listed(&values)))
+        Label::data(&values, format!("Replicates {}.", listed(&values)))
     }
 
     fn news(&self, id: NodeId, before: &Store, after: &Store) -> Vec<(News, String)> {
@@ -105,12 +106,11 @@ impl Show for Copy {
         let all = listed(&is);
         let (news, text) = match (was.len(), is.len()) {
             _ if was == is => return Vec::new(),
-            (0 | 1, 2..) => (
-                News::Big,
-                format!("{id} has {all}, written without knowledge of each other. It keeps both."),
-            ),
+            (0 | 1, 2..) => {
+                (News::Big, format!("{id} has the concurrent writes {all}, and keeps them as siblings."))
+            }
             (2.., 1) => {
-                (News::Big, format!("{id} has {all}, whose writer had seen the others. It replaces them."))
+                (News::Big, format!("{id} replaces the siblings with {all}, whose writer had seen them."))
             }
             _ => (News::Small, format!("{id} has {all} on disk.")),
         };

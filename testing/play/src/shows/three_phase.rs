@@ -1,4 +1,5 @@
-//! Three-phase commit, as a warning: nobody waits for a coordinator that has crashed, but a cut makes both sides decide.
+//! Three-phase commit (3PC): it does not block when the coordinator crashes, but a partition breaks
+//! atomicity.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -22,8 +23,9 @@ pub(crate) struct Sites {
 impl Show for Sites {
     type Machine = Site;
 
-    const TITLE: &'static str = "Three-phase commit: never waits";
-    const PROMISE: &'static str = "Who does not answer counts as crashed, so the others go on. If a link is cut instead, they can decide differently.";
+    const TITLE: &'static str = "Three-phase commit: non-blocking, but unsafe";
+    const PROMISE: &'static str =
+        "A node that times out is treated as crashed. In a partition, the two sides can decide differently.";
     const CALLS: &'static [&'static str] = &["begin"];
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
@@ -55,35 +57,31 @@ impl Show for Sites {
             return context.say(News::Big, format_args!("{id} {does}."));
         }
         let (commit, abort) = (who(Outcome::Commit), who(Outcome::Abort));
-        context.say(
-            News::Bad,
-            format_args!(
-                "Half a transaction: committed by {commit}, aborted by {abort}. Nothing can mend that."
-            ),
-        );
+        context
+            .say(News::Bad, format_args!("Atomicity is violated: {commit} committed, but {abort} aborted."));
     }
 
     fn look(&self, _: NodeId, site: &Site) -> Look {
         let (role, caption) = match site.state() {
-            State::Initial => ("peer", "knows nothing yet"),
-            State::Waiting => ("waiting", "has voted yes"),
-            State::Prepared => ("waiting", "knows that all agree"),
-            State::Committed => ("leader", "has committed"),
-            State::Aborted => ("peer", "has aborted"),
+            State::Initial => ("peer", "initial"),
+            State::Waiting => ("waiting", "voted yes"),
+            State::Prepared => ("waiting", "pre-committed"),
+            State::Committed => ("committed", ""),
+            State::Aborted => ("aborted", ""),
         };
         Look::new(role, caption, [])
     }
 
     fn label(message: &Message) -> Label {
         let (kind, text) = match message {
-            Message::Prepare(_) => (Kind::Ask, "Can you commit?".to_owned()),
-            Message::Voted(true) => (Kind::Yes, "Yes.".to_owned()),
-            Message::Voted(false) => (Kind::No, "No.".to_owned()),
-            Message::Agreed => (Kind::Yes, "All have agreed.".to_owned()),
-            Message::Noted => (Kind::Yes, "I know that all have agreed.".to_owned()),
-            Message::Finish(outcome) => (Kind::Yes, format!("The outcome: {outcome:?}.").to_lowercase()),
-            Message::Ask { .. } => (Kind::Ask, "What do you know?".to_owned()),
-            Message::Knows(state) => (Kind::Yes, format!("I know this: {state:?}.").to_lowercase()),
+            Message::Prepare(_) => (Kind::Ask, "Vote request.".to_owned()),
+            Message::Voted(true) => (Kind::Yes, "Vote: yes.".to_owned()),
+            Message::Voted(false) => (Kind::No, "Vote: no.".to_owned()),
+            Message::Agreed => (Kind::Yes, "Pre-commit: all voted yes.".to_owned()),
+            Message::Noted => (Kind::Yes, "Pre-commit acknowledged.".to_owned()),
+            Message::Finish(outcome) => (Kind::Yes, format!("Decision: {outcome:?}.")),
+            Message::Ask { .. } => (Kind::Ask, "Termination protocol: state request.".to_owned()),
+            Message::Knows(state) => (Kind::Yes, format!("State: {state:?}.")),
         };
         Label::new(kind, text)
     }

@@ -1,6 +1,6 @@
 'use strict';
-// What `quorate play` asks its server, this page asks the same program, built for WASI: it reads a scene and writes its film.
-// `.ci/play` puts the program, compressed, into PROGRAM.
+// Replaces the server of `quorate play` with the same code built for WASI: it reads a scene and writes its
+// recording. `.ci/play` puts the compressed program into PROGRAM.
 
 const program = (async () => {
   const bytes = Uint8Array.from(atob(PROGRAM), letter => letter.charCodeAt(0));
@@ -11,9 +11,9 @@ const program = (async () => {
 /** Runs the program once, and returns what it writes. It gets no files, no clock and no arguments. */
 async function filmHere(scene) {
   let rest = new TextEncoder().encode(scene), memory;
-  const written = { 1: [], 2: [] }; // standard output, and the problem if there is one
+  const written = { 1: [], 2: [] }; // standard output, and standard error
   const answer = (at, number) => { new DataView(memory.buffer).setUint32(at, number, true); return 0; };
-  /** Does something with each buffer of a list, and answers how many bytes that were. */
+  /** Calls `use` on each buffer of an iovec list, and stores the total number of bytes. */
   const each = (use, list, length, total) => {
     let count = 0;
     for (let at = list; at < list + 8 * length; at += 8) {
@@ -32,9 +32,9 @@ async function filmHere(scene) {
     fd_write: (file, ...buffers) => each(buffer => { written[file].push(buffer.slice()); return buffer.length; }, ...buffers),
     environ_sizes_get: (count, size) => answer(count, 0) || answer(size, 0),
     environ_get: () => 0,
-    proc_exit: () => { throw new Error('The program has ended.'); }, // which is the only way out of it
+    proc_exit: () => { throw new Error('The program has exited.'); }, // the only way to unwind it
   };
-  const refused = () => 52; // the number of "not supported"
+  const refused = () => 52; // ENOSYS
   const imports = WebAssembly.Module.imports(await program).map(({ name }) => [name, system[name] ?? refused]);
   const { exports } = await WebAssembly.instantiate(await program, { wasi_snapshot_preview1: Object.fromEntries(imports) });
   memory = exports.memory;

@@ -6,10 +6,11 @@ use quorate_subjects::browse;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../target/play/quorate-play.html");
 
-/// Adds a script that says something in the page's title, and returns what the browser shows in the end.
+/// Adds a script that writes its result into the page's title, and returns the final HTML.
 fn page_that_says(name: &str, answer: &str) -> String {
     let page = fs::read_to_string(PAGE).expect("run .ci/play first");
-    // The browser's clock jumps from timer to timer, and does not wait while another thread compiles the program. So the timers take long.
+    // The browser's virtual clock jumps from timer to timer, and does not wait while another thread compiles
+    // the program. Slow timers hold it back.
     let script = format!(
         "const busy = setInterval(() => {{ for (let n = 0; n < 5e7; n++); }}, 10);
         {answer}.then(text => {{ document.title = text; clearInterval(busy); }});"
@@ -35,5 +36,5 @@ fn the_standalone_page_has_the_same_films_as_the_server() {
 #[ignore = "needs Chromium, and the page that .ci/play writes"]
 fn the_standalone_page_says_what_is_wrong_with_a_scene() {
     let page = page_that_says("play-problem", "film('nodes=x').catch(error => error.message)");
-    assert!(page.contains("<title>a scene cannot have the part \"nodes=x\"</title>"), "another problem");
+    assert!(page.contains("<title>invalid scene element \"nodes=x\"</title>"), "another problem");
 }

@@ -1,4 +1,4 @@
-//! Reads a scene, and writes its film. Built for WASI, it runs in the page that needs no server: see `.ci/play`.
+//! Reads a scene and writes its recording. Built for WASI, it runs in the standalone page: see `.ci/play`.
 
 use std::{
     io::{self, Write as _},

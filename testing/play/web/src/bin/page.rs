@@ -1,4 +1,5 @@
-//! Writes the page that needs no server. Standard input is the program `film` for WASI, compressed and in base64: see `.ci/play`.
+//! Writes the standalone page. Standard input is the WASI build of `film`, compressed and in base64: see
+//! `.ci/play`.
 
 use std::io::{self, Write as _};
 
