@@ -7,8 +7,12 @@
 mod edit;
 pub(crate) mod pending;
 mod plan;
+mod shard_map;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use quorate_hashring::Hashing;
@@ -16,6 +20,7 @@ use quorate_machine::NodeId;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::edit::{Directory, Edit};
+use self::shard_map::ShardMap;
 use crate::{
     Layout,
     id::{GroupId, Member},
@@ -35,20 +40,20 @@ pub(crate) struct Table {
     pub(crate) nodes: BTreeMap<NodeId, Listed>,
     /// The ids of removed nodes. They are never reused, since a node may have voted under them.
     pub(crate) removed: BTreeSet<NodeId>,
-    pub(crate) parts: BTreeMap<GroupId, Placement>,
+    pub(crate) parts: ShardMap<Placement>,
     /// The shards that have loaded their keys, by first key. Empty if keys are hashed.
-    pub(crate) ranges: BTreeMap<Bytes, GroupId>,
+    pub(crate) ranges: Arc<BTreeMap<Bytes, GroupId>>,
     /// The keys of the splits that are requested but not complete.
     splits: BTreeSet<Bytes>,
     /// The moves that have not started.
-    planned: BTreeMap<GroupId, Vec<NodeId>>,
+    planned: ShardMap<Vec<NodeId>>,
     /// The nodes that were unreachable for the leader when moves were last pending.
     silent: BTreeSet<NodeId>,
     /// Whether nodes or shards have changed since the latest plan.
     needs_plan: bool,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Listed {
     pub(crate) address: String,
     pub(crate) stage: Stage,
@@ -101,6 +106,13 @@ impl Table {
         self.stage_of(node) == Some(Stage::Drained) || self.removed.contains(&node)
     }
 
+    /// Whether more moves will follow, and only placements have changed since `old`.
+    pub(crate) fn continues_rebalancing(&self, old: &Self) -> bool {
+        !self.planned.is_empty()
+            && (&self.nodes, &self.removed) == (&old.nodes, &old.removed)
+            && self.ranges.len() == old.ranges.len()
+    }
+
     /// Whether all requested changes are complete.
     pub(crate) fn is_settled(&self) -> bool {
         self.layout.is_some()
@@ -143,6 +155,22 @@ impl Placement {
             let live = |copies: &[Member]| copies.iter().filter(|copy| !silent.contains(&copy.node)).count();
             live(&new) == new.len() && [&old, &self.target].iter().all(|it| 2 * live(it) > it.len())
         }
+    }
+
+    /// The nodes of the target, with outgoing replicas in place of those on unhealthy nodes. `None` if that
+    /// changes nothing.
+    fn reverted(&self, is_healthy: impl Fn(NodeId) -> bool) -> Option<Vec<NodeId>> {
+        let mut outgoing = self.outgoing.clone()?;
+        outgoing.sort_by_key(|copy| (!is_healthy(copy.node), copy.generation));
+        let mut outgoing = outgoing.into_iter().map(|copy| copy.node).peekable();
+        let replace = |copy: &Member| match (is_healthy(copy.node), copy.generation == self.generation) {
+            (true, _) => Some(copy.node),
+            (false, true) => outgoing.next(),
+            // An earlier move that was redirected may have added it.
+            (false, false) => outgoing.next_if(|node| is_healthy(*node)).or(Some(copy.node)),
+        };
+        let nodes: Vec<_> = self.target.iter().filter_map(replace).collect();
+        (!nodes.is_empty() && !self.is_on(&nodes)).then_some(nodes)
     }
 
     /// Starts a move, or redirects the one in progress. Reordering the same nodes only changes the preferred

@@ -42,11 +42,14 @@ pub(crate) struct Group {
     /// The size in bytes of the entries since the latest snapshot, and of that snapshot.
     log_bytes: usize,
     snapshot_bytes: usize,
+    /// Whether it waits for [`Command::Snapshot`].
+    wants_snapshot: bool,
     /// Set once this replica leads and has applied all entries of earlier terms.
     leader: Option<Box<Leader>>,
     /// Numbers the reads across terms, since Raft may still confirm a read of an earlier term.
     reads: u64,
     pace: Pace,
+    /// The placements of other shards in it may be older than on the node.
     view: Arc<View>,
 }
 
@@ -64,6 +67,8 @@ pub(crate) enum Command {
     View(Arc<View>),
     /// The response to [`Event::Untidy`]: the oldest pending request of each node.
     Forget(Vec<CallId>),
+    /// The response to [`Event::WantsSnapshot`]: it is this group's turn.
+    Snapshot,
 }
 
 pub(crate) enum Event {
@@ -73,6 +78,7 @@ pub(crate) enum Event {
     Untidy,
     /// A quorum has confirmed that this replica leads.
     Export(Export),
+    WantsSnapshot,
     Broken(Unreadable),
 }
 
@@ -97,6 +103,7 @@ impl Group {
             applied,
             log_bytes: 0,
             snapshot_bytes: 0,
+            wants_snapshot: false,
             leader: None,
             reads: 0,
             pace,
@@ -126,11 +133,12 @@ impl Group {
                 self.resume_for(&message);
                 self.feed(Input::Receive { from, message }, out)?;
             }
-            Input::Receive { message: Message::Rest(last), .. } => self.on_rest(last, out)?,
+            Input::Receive { message: Message::Rest(last), .. } => self.on_rest(last),
             Input::Persisted(ticket) => self.feed(Input::Persisted(ticket), out)?,
             Input::Submit { command: Command::Request(request), .. } => self.on_request(request, out)?,
             Input::Submit { command: Command::View(view), .. } => self.on_view(view),
             Input::Submit { command: Command::Forget(oldest), .. } => self.propose(&Entry::Forget(oldest)),
+            Input::Submit { command: Command::Snapshot, .. } => self.on_snapshot_turn(out)?,
             Input::Wake => {
                 self.wake_leader(out)?;
                 self.append_proposed();

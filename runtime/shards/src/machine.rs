@@ -6,6 +6,7 @@
 //! [`Event::Done`]. Connect to the nodes in [`Node::addresses`]. Messages and records take up to 3 MiB.
 
 mod calls;
+mod catch_up;
 mod command;
 mod config;
 mod copies;
@@ -17,6 +18,7 @@ mod peers;
 mod record;
 mod restore;
 mod route;
+mod snapshots;
 pub(crate) mod status;
 mod throttle;
 mod turns;

@@ -44,14 +44,17 @@ pub struct Settings {
     /// How many requests may be pending on this node, and in each shard that it leads. Requests for
     /// shards that have lost their majority get half of that. Default: 16,384.
     pub calls_max: usize,
-    /// Like `calls_max`, for the total size of the requests' keys, changes and queries. One request may exceed
-    /// it. Default: 256 MiB.
+    /// Like `calls_max`, for the total size of the requests' keys, changes and queries. One request may
+    /// exceed it. Default: 256 MiB.
     pub calls_bytes_max: usize,
     /// How many bytes of log a shard applies before its next snapshot, unless its last snapshot was larger.
     /// Default: 256 KiB.
     pub snapshot_log_bytes_min: usize,
     /// The size in bytes of the chunks in which a shard is sent when it moves or splits, up to 1 MiB.
     /// Default: 256 KiB.
+    ///
+    /// A node sends about 16 chunks at a time to another that is catching up. Lower this if the link takes
+    /// more than a fraction of `election_timeout` for them.
     #[doc(alias = "chunk_bytes")]
     pub piece_bytes: usize,
 }

@@ -1,22 +1,29 @@
-//! An idle group takes less than 10 kB. A program of its own, because it counts all allocations.
+//! What idle groups and moves cost in memory. A program of its own, because it counts all allocations.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod bank;
 mod lab;
 
-use std::alloc::System;
+use std::{alloc::System, sync::Mutex};
 
 use quorate_shards::{Layout, machine::NodeId};
 use quorate_sim::depth::is_full;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
-use crate::lab::{Cluster, transfer};
+use crate::{
+    bank::Bank,
+    lab::{Cluster, transfer},
+};
+
+/// The tests must not count each other's allocations.
+static ALONE: Mutex<()> = Mutex::new(());
 
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 #[test]
 fn an_idle_group_takes_less_than_10_kb_also_after_a_burst() {
+    let _alone = ALONE.lock();
     for (parts, calls) in if is_full() { [(1_000, 0), (20, 5_000)] } else { [(100, 0), (20, 200)] } {
         let mut cluster = Cluster::new(3, Layout::Hash(parts));
         let submit = |nth: u64| cluster.submit(1 + nth % 3, transfer(nth % 500, (nth * 7 + 1) % 500, 0));
@@ -32,4 +39,28 @@ fn an_idle_group_takes_less_than_10_kb_also_after_a_burst() {
         println!("{each} bytes for each of {parts} groups after {calls} transactions");
         assert!((1_000..10_000).contains(&each));
     }
+}
+
+/// The bytes that all nodes allocate per move, during the first moves to a new node.
+fn allocated_per_move(parts: u32) -> usize {
+    const MOVES: usize = 12;
+    let mut cluster = Cluster::new(3, Layout::Hash(parts));
+    cluster.add(1, 4);
+    let arrived = |cluster: &Cluster| (1..=parts).filter_map(|id| cluster.node(4).state::<Bank>(id)).count();
+    while arrived(&cluster) == 0 {
+        cluster.run(100);
+    }
+    let (before, region) = (arrived(&cluster), Region::new(ALLOCATOR));
+    while arrived(&cluster) < before + MOVES {
+        cluster.run(100);
+    }
+    region.change().bytes_allocated / (arrived(&cluster) - before)
+}
+
+#[test]
+fn the_cost_of_a_move_does_not_grow_with_the_number_of_shards() {
+    let _alone = ALONE.lock();
+    let [few, many] = [64, if is_full() { 2_000 } else { 400 }].map(allocated_per_move);
+    println!("{few} and {many} bytes per move");
+    assert!(many < few * 3 / 2);
 }

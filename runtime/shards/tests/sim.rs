@@ -1,25 +1,45 @@
 //! Requests, moves and splits under all faults of the simulator. `SHARDS_SEEDS=1000..9000` runs other plans.
 
+use std::ops::Range;
+
 use quorate_sim::{
     depth::{is_full, scaled},
     sweep,
 };
 
-use crate::cluster::{Cluster, plan};
+use crate::cluster::{Cluster, lasting, plan};
 
-#[test]
-fn calls_are_strictly_serializable_and_all_comes_to_rest() {
+/// The first half of the seeds runs without checkpoints, and the second half with them.
+fn halves(count: u64) -> [(Range<u64>, bool); 2] {
     #[expect(clippy::disallowed_methods, reason = "it only chooses the plans")]
-    let seeds = std::env::var("SHARDS_SEEDS").unwrap_or_else(|_| format!("0..{}", scaled(400)));
+    let seeds = std::env::var("SHARDS_SEEDS").unwrap_or_else(|_| format!("0..{}", scaled(count)));
     let (first, end) = seeds.split_once("..").unwrap();
     let (first, end): (u64, u64) = (first.parse().unwrap(), end.parse().unwrap());
     let middle = first.midpoint(end);
-    for (seeds, expects_checkpoints) in [(first..middle, false), (middle..end, true)] {
-        let tally = sweep(&Cluster { expects_checkpoints }, seeds, plan)
-            .unwrap_or_else(|failure| panic!("{failure}"));
+    [(first..middle, false), (middle..end, true)]
+}
+
+#[test]
+fn calls_are_strictly_serializable_and_all_comes_to_rest() {
+    for (seeds, expects_checkpoints) in halves(400) {
+        let cluster = Cluster { expects_checkpoints, has_lasting_faults: false };
+        let tally = sweep(&cluster, seeds, plan).unwrap_or_else(|failure| panic!("{failure}"));
         println!("{tally}");
         if is_full() {
             assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "no run has tested this");
         }
     }
+}
+
+#[test]
+fn healthy_shards_serve_during_lasting_faults() {
+    let mut failed = Vec::new();
+    for (seeds, expects_checkpoints) in halves(30) {
+        let cluster = Cluster { expects_checkpoints, has_lasting_faults: true };
+        let verdicts = seeds.map(|seed| (seed, quorate_sim::run(&cluster, &lasting::plan(seed)).verdict));
+        failed.extend(
+            verdicts.filter(|(_, it)| !it.is_passed()).map(|(seed, it)| format!("seed {seed}: {it}")),
+        );
+    }
+    assert!(failed.is_empty(), "{}", failed.join("\n"));
 }

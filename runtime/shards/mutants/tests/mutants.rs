@@ -12,6 +12,10 @@ mod bank;
 mod cluster;
 #[path = "../../tests/lab.rs"]
 mod lab;
+#[path = "../../tests/nodes.rs"]
+mod nodes;
+#[path = "../../tests/pacing.rs"]
+mod pacing;
 #[path = "../../tests/races.rs"]
 mod races;
 #[path = "../../tests/transactions.rs"]
@@ -19,7 +23,7 @@ mod transactions;
 
 use std::panic::catch_unwind;
 
-use cluster::{Cluster, plan};
+use cluster::{Cluster, lasting, plan};
 use quorate_shards::mutants::{self, plant};
 
 /// The tests that `mutants.toml` names.
@@ -31,7 +35,12 @@ fn every_mistake_is_caught() {
     for (mutant, _, ways) in mutants::ALL {
         for by in *ways {
             plant(mutant);
-            match if *by == "plans" { failing_plan() } else { failing_race(by) } {
+            let caught = match *by {
+                "plans" => failing_plan(false),
+                "lasting" => failing_plan(true),
+                test => failing_race(test),
+            };
+            match caught {
                 Some(how) => println!("| `{mutant}` | {how} |"),
                 None => escaped.push((mutant, by)),
             }
@@ -41,9 +50,12 @@ fn every_mistake_is_caught() {
 }
 
 /// The first plan that fails. It must pass without the mutant.
-fn failing_plan() -> Option<String> {
-    let verdict = |seed| quorate_sim::run(&Cluster { expects_checkpoints: false }, &plan(seed)).verdict;
-    let (seed, invariant) = (0..2_000).find_map(|seed| Some((seed, verdict(seed).invariant()?)))?;
+fn failing_plan(has_lasting_faults: bool) -> Option<String> {
+    let cluster = Cluster { expects_checkpoints: false, has_lasting_faults };
+    let (plan, seeds): (fn(u64) -> _, _) =
+        if has_lasting_faults { (lasting::plan, 100) } else { (plan, 2_000) };
+    let verdict = |seed| quorate_sim::run(&cluster, &plan(seed)).verdict;
+    let (seed, invariant) = (0..seeds).find_map(|seed| Some((seed, verdict(seed).invariant()?)))?;
     plant("");
     assert!(verdict(seed).is_passed(), "plan {seed} fails without a mutant");
     Some(format!("plan {seed}: {invariant}"))

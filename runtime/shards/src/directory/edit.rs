@@ -10,7 +10,7 @@ use quorate_machine::NodeId;
 use quorate_replica::{SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
 use serde::{Deserialize, Serialize};
 
-use super::{Listed, Placement, Stage, Table};
+use super::{Listed, Placement, ShardMap, Stage, Table};
 use crate::{
     Layout, Part,
     id::{GroupId, Member},
@@ -148,6 +148,7 @@ impl Table {
 
     fn edit(&mut self, edit: Edit) {
         self.version += 1;
+        let is_new_plan = matches!(edit, Edit::Plan { .. });
         match edit {
             Edit::Add(node, address) => {
                 let stage = self.stage_of(node).unwrap_or(Stage::Joining);
@@ -166,15 +167,17 @@ impl Table {
                 let listed = |(id, address)| (id, Listed { address, stage: Stage::Active });
                 self.nodes = nodes.into_iter().map(listed).collect();
                 self.parts = (1..).zip(parts.into_iter().map(|nodes| Placement::new(nodes, None))).collect();
-                self.ranges.extend((layout == Layout::Ranges).then_some((Bytes::new(), 1)));
+                Arc::make_mut(&mut self.ranges)
+                    .extend((layout == Layout::Ranges).then_some((Bytes::new(), 1)));
             }
             Edit::Plan { moves_max, moves, .. } => {
-                (self.planned, self.moves_max, self.needs_plan) = (moves, moves_max, false);
+                self.planned = moves.into_iter().collect();
+                (self.moves_max, self.needs_plan) = (moves_max, false);
             }
-            Edit::Moved { part, .. } => drop(self.parts.entry(part).and_modify(|it| it.outgoing = None)),
+            Edit::Moved { part, .. } => drop(self.parts.get_mut(part).and_then(|it| it.outgoing.take())),
             Edit::Loaded(part) => self.complete_split(part),
         }
-        self.begin_moves();
+        self.begin_moves(is_new_plan);
         self.begin_splits();
         self.mark_drained();
     }
@@ -185,34 +188,39 @@ impl Table {
     }
 
     fn complete_split(&mut self, part: GroupId) {
-        let Some((_, at)) = self.parts.get_mut(&part).and_then(|it| it.source.take()) else { return };
+        let Some((_, at)) = self.parts.get_mut(part).and_then(|it| it.source.take()) else { return };
         self.splits.remove(&at);
-        self.ranges.insert(at, part);
+        Arc::make_mut(&mut self.ranges).insert(at, part);
         self.drop_plan();
     }
 
     fn drop_plan(&mut self) {
-        self.planned.clear();
+        self.planned = ShardMap::default();
         self.needs_plan = true;
     }
 
     /// Moves that wait for an unreachable node do not count toward the limit, or they could block all others
     /// forever. A move in progress is redirected immediately.
-    fn begin_moves(&mut self) {
+    fn begin_moves(&mut self, is_new_plan: bool) {
         let moving = self.parts.values().filter(|part| part.is_advancing(&self.silent)).count();
         let mut room = (self.moves_max as usize).saturating_sub(moving);
-        self.planned.retain(|id, nodes| {
-            let Some(part) = self.parts.get_mut(id) else { return false };
-            let is_new = part.outgoing.is_none() && !part.is_on(nodes);
-            let mut aimed = part.clone();
-            aimed.aim(nodes);
-            let waits = is_new && (room == 0 || !aimed.is_advancing(&self.silent));
-            if !waits {
-                room -= usize::from(is_new);
-                *part = aimed;
+        for (&id, nodes) in self.planned.clone().iter() {
+            // Only a new plan has redirections and changes of the leader, which the limit does not apply to.
+            if room == 0 && !is_new_plan {
+                return;
             }
-            waits
-        });
+            if let Some(part) = self.parts.get(&id) {
+                let is_new = part.outgoing.is_none() && !part.is_on(nodes);
+                let mut aimed = part.clone();
+                aimed.aim(nodes);
+                if is_new && (room == 0 || !aimed.is_advancing(&self.silent)) {
+                    continue;
+                }
+                room -= usize::from(is_new);
+                self.parts.insert(id, aimed);
+            }
+            self.planned.remove(id);
+        }
     }
 
     /// A shard splits at one key at a time. The new shard starts on the same nodes, so a split waits until a
@@ -226,7 +234,8 @@ impl Table {
             let Some(part) = self.parts.get(&source) else { continue };
             if part.outgoing.is_none() && !splitting.contains(&source) {
                 let new = Placement::new(part.nodes().collect(), Some((source, at.clone())));
-                self.parts.insert(self.parts.keys().next_back().map_or(1, |last| last + 1), new);
+                let id = self.parts.iter().next_back().map_or(1, |(last, _)| last + 1);
+                self.parts.insert(id, new);
             }
         }
     }

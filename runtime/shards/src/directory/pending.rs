@@ -54,7 +54,7 @@ impl Table {
         let moves = self.parts.iter().filter_map(|(id, part)| {
             let mut part = part.clone();
             self.planned.get(id).into_iter().for_each(|nodes| part.aim(nodes));
-            let is_pending = part.outgoing.is_some() || self.planned.contains_key(id);
+            let is_pending = part.outgoing.is_some() || self.planned.get(id).is_some();
             is_pending.then(|| (*id, Needs::moving(&part, reaches), part))
         });
         let moves: Vec<_> = moves.collect();

@@ -28,10 +28,27 @@ impl Table {
         Some(Edit::Plan { version: self.version, moves_max, moves })
     }
 
-    /// The edit that lists the unreachable nodes, if they have changed while moves are pending.
+    /// The edit that lists the unreachable nodes, if they have changed while moves are pending or about to be
+    /// planned.
     pub(crate) fn note_silent(&self, is_silent: impl Fn(&NodeId) -> bool) -> Option<Edit> {
         let silent = self.nodes.keys().copied().filter(is_silent).collect();
-        (!self.planned.is_empty() && silent != self.silent).then_some(Edit::Silent(silent))
+        ((self.needs_plan || !self.planned.is_empty()) && silent != self.silent)
+            .then_some(Edit::Silent(silent))
+    }
+
+    /// A split waits for its shard's move. This edit reverts such moves to nodes that are not healthy, since
+    /// they might never complete. The plan after the split brings them back.
+    pub(crate) fn revert_blocking_moves(&self, is_healthy: impl Fn(NodeId) -> bool) -> Option<Edit> {
+        let splitting = self.splits.iter().filter_map(|at| self.part_of(at));
+        let reverted = |id| Some((id, self.parts.get(&id)?.reverted(&is_healthy)?));
+        let mut moves: BTreeMap<_, _> = splitting.filter_map(reverted).collect();
+        if moves.is_empty() {
+            return None;
+        }
+        for (id, nodes) in self.planned.iter() {
+            moves.entry(*id).or_insert_with(|| nodes.clone());
+        }
+        Some(Edit::Plan { version: self.version, moves_max: self.moves_max, moves })
     }
 
     fn as_slots(&self) -> Option<Slots> {

@@ -2,6 +2,8 @@
 //! desired state. It keeps no state for that, so its successor continues where it stopped, and a lost message
 //! is simply sent again.
 
+use std::mem;
+
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag, Time};
 use quorate_raft::Index;
@@ -31,13 +33,20 @@ pub(super) struct Schedule {
     /// The end of the log after the latest duties. The next duties wait until it is applied, so that none is
     /// proposed twice.
     done_upto: Index,
+    /// What was applied at the previous heartbeat. A follower that lacks it is too far behind to lead.
+    applied_before: Index,
     /// The earliest time for the next leadership transfer. Writes block during one, so attempts are rare.
     hands_over_at: Time,
 }
 
 impl Schedule {
     pub(super) fn new(now: Time, settings: &Settings) -> Self {
-        Self { due_at: now, done_upto: Index::ZERO, hands_over_at: now + settings.election_timeout }
+        Self {
+            due_at: now,
+            done_upto: Index::ZERO,
+            applied_before: Index::ZERO,
+            hands_over_at: now + settings.election_timeout,
+        }
     }
 }
 
@@ -48,12 +57,15 @@ impl Group {
         let now = self.pace.now();
         let Some(leader) = self.leader.as_mut().filter(|it| it.schedule.due_at <= now) else { return Ok(()) };
         leader.schedule.due_at = now + self.view.config.settings.heartbeat;
+        let applied_before = mem::replace(&mut leader.schedule.applied_before, self.applied);
+        leader.schedule.done_upto = leader.schedule.done_upto.max(applied_before);
         if self.applied < leader.schedule.done_upto || leader.has_proposed() || self.raft.is_handing_over() {
             return Ok(());
         }
         let duties = self.duties();
         if duties.is_empty() {
-            return self.rest_if_idle(out);
+            self.rest_if_idle(out);
+            return Ok(());
         }
         for duty in duties {
             self.perform(duty, out);
@@ -77,8 +89,10 @@ impl Group {
     fn plan_duty(&self, table: &Table) -> Option<Duty> {
         let config = &self.view.config;
         let address = |node: &NodeId| (*node, config.nodes.get(node).cloned().unwrap_or_default());
-        let edit = table.plan(&config.settings, &self.founders.iter().map(address).collect());
-        let edit = edit.or_else(|| table.note_silent(|node| !self.view.reaches(*node)))?;
+        let edit = table
+            .note_silent(|node| !self.view.reaches(*node))
+            .or_else(|| table.plan(&config.settings, &self.founders.iter().map(address).collect()))
+            .or_else(|| table.revert_blocking_moves(|node| self.view.is_healthy(node)))?;
         Some(Duty::Propose(Entry::Edit(encode(&edit))))
     }
 

@@ -8,7 +8,6 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_machine::Time;
 use quorate_raft::{Body, LogId, Role};
-use quorate_replica::Unreadable;
 
 use super::{Event, Group, Message, Out};
 use crate::{
@@ -68,27 +67,27 @@ impl Group {
     }
 
     /// Called at each heartbeat of a leader that has no duty.
-    pub(super) fn rest_if_idle(&mut self, out: &mut Out) -> Result<(), Unreadable> {
+    pub(super) fn rest_if_idle(&mut self, out: &mut Out) {
         let is_idle = self.is_idle() && (self.pace.idle_heartbeats == 0 || !self.say_over(out));
         let Some(leader) = self.leader.as_mut().filter(|_| is_idle) else {
             self.pace.resume();
-            return Ok(());
+            return;
         };
         self.pace.idle_heartbeats += 1;
         if self.pace.idle_heartbeats < IDLE_HEARTBEATS {
-            return Ok(());
+            return;
         }
         // The commit index reaches the disk only with the next entry. So the directory appends one, and a
         // node restarts with the complete table.
         if leader.shrink() && (self.id == DIRECTORY || self.content.sessions.are_large()) {
             out.emit(Event::Untidy);
-            return Ok(());
+            return;
         }
         for other in self.others() {
             out.send(other.in_raft(), Message::Rest(self.raft.status().last));
         }
         self.pace.halt();
-        self.shrink(out)
+        self.shrink();
     }
 
     fn is_idle(&self) -> bool {
@@ -101,14 +100,13 @@ impl Group {
             && self.raft.members().voters().has_quorum(|id| self.view.reaches(Member::from_raft(id).node))
     }
 
-    pub(super) fn on_rest(&mut self, last: LogId, out: &mut Out) -> Result<(), Unreadable> {
+    pub(super) fn on_rest(&mut self, last: LogId) {
         let status = self.raft.status();
         let has_all = (status.term, status.last, self.applied) == (last.term, last, last.index);
-        if has_all && status.role == Role::Follower && self.reaches_leader() {
+        if has_all && status.role == Role::Follower && self.reaches_leader() && !self.has_leader_restarted() {
             self.pace.halt();
-            self.shrink(out)?;
+            self.shrink();
         }
-        Ok(())
     }
 
     /// Heartbeats and their responses do not wake a replica: [`Message::Rest`] may overtake the last ones.
@@ -128,9 +126,17 @@ impl Group {
             // The leader's node has already been unresponsive for this long.
             self.pace.skip(self.view.config.settings.election_timeout);
             self.pace.resume();
+        } else if self.has_leader_restarted() {
+            self.pace.resume();
         } else if self.leader.is_some() && (!self.is_idle() || !self.duties().is_empty()) {
             self.pace.resume();
         }
+    }
+
+    /// A restart ends a leadership. If that node is still the preferred leader, it requests votes itself.
+    fn has_leader_restarted(&self) -> bool {
+        let leader = self.led_by();
+        leader.is_some_and(|node| self.view.has_restarted(node)) && leader != self.view.leader_of(self.id)
     }
 
     fn reaches_leader(&self) -> bool {

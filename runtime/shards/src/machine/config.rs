@@ -11,6 +11,10 @@ use crate::{
     state::{self, State},
 };
 
+/// What a group sends to one follower before it waits for an acknowledgement.
+pub(super) const INFLIGHT_MESSAGES_MAX: usize = 16;
+pub(super) const INFLIGHT_BYTES_MAX: usize = 2 * BYTES_MAX;
+
 /// The configuration of a [`Node`](super::Node).
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -78,8 +82,8 @@ impl Config {
             proposal_bytes_max: BYTES_MAX + (64 << 10),
             batch_bytes_max: BYTES_MAX + (128 << 10),
             snapshot_part_bytes_max: BYTES_MAX,
-            inflight_messages_max: 16,
-            inflight_bytes_max: 2 * BYTES_MAX,
+            inflight_messages_max: INFLIGHT_MESSAGES_MAX,
+            inflight_bytes_max: INFLIGHT_BYTES_MAX,
             log_keep_entries: 0,
             ..quorate_raft::Config::new(member.in_raft(), voters)
         })

@@ -22,16 +22,19 @@ impl Node {
         let Some(table) = table.filter(|table| table.version > self.view.table.version).cloned() else {
             return;
         };
+        let old = Arc::clone(&self.view.table);
         self.show(Arc::clone(&table), self.view.health.clone(), out);
-        for (group, part) in &table.parts {
+        for (group, part) in table.parts.changed_since(&old.parts) {
             self.place(*group, part, out);
         }
     }
 
-    /// Gives all groups a new view.
+    /// Gives a new view to the groups that it affects.
     pub(super) fn show(&mut self, table: Arc<Table>, health: Health, out: &mut OutboxOf<Self>) {
-        self.view = View::new(Arc::clone(&self.view.config), table, health);
-        for group in self.group_ids() {
+        let view = View::new(Arc::clone(&self.view.config), table, health);
+        let affected = view.affected_since(&self.view).unwrap_or_else(|| self.group_ids());
+        self.view = view;
+        for group in affected {
             self.submit(group, group::Command::View(Arc::clone(&self.view)), out);
         }
     }

@@ -22,6 +22,8 @@ pub(super) enum Body {
         to: NodeId,
         items: Vec<Item>,
     },
+    /// The response to a heartbeat of a removed node. Earlier versions cannot decode it, and drop it.
+    Removed,
 }
 
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]

@@ -15,16 +15,36 @@ use super::{
 };
 use crate::{id::CallId, request::BYTES_MAX, settings::NODES_MAX};
 
+/// For how many election timeouts after its restart a node leads only groups that no other node can lead.
+const PROBATION_TIMEOUTS: u32 = 3;
+
 #[derive(Clone)]
 pub(super) struct Peers {
     own: NodeId,
     pub(super) is_stopping: bool,
     /// Such a node reports itself as stopping, so that it leads nothing.
     pub(super) has_slow_disk: bool,
-    /// The latest heartbeat of each responsive node, and when it arrived.
-    heard: BTreeMap<NodeId, (Time, Heartbeat)>,
-    /// The next batch for each node, and its size.
-    unsent: BTreeMap<NodeId, (Vec<Item>, usize)>,
+    /// The responsive nodes.
+    heard: BTreeMap<NodeId, Heard>,
+    /// How often each known node has started, according to its heartbeats.
+    starts: BTreeMap<NodeId, u64>,
+    /// The nodes that have restarted recently, and when.
+    restarted: BTreeMap<NodeId, Time>,
+    unsent: BTreeMap<NodeId, Batch>,
+}
+
+/// A node's latest heartbeat.
+#[derive(Clone)]
+struct Heard {
+    at: Time,
+    heartbeat: Heartbeat,
+}
+
+/// The next message to a node.
+#[derive(Clone, Default)]
+struct Batch {
+    items: Vec<Item>,
+    bytes: usize,
 }
 
 impl Peers {
@@ -34,6 +54,8 @@ impl Peers {
             is_stopping: false,
             has_slow_disk: false,
             heard: BTreeMap::new(),
+            starts: BTreeMap::new(),
+            restarted: BTreeMap::new(),
             unsent: BTreeMap::new(),
         }
     }
@@ -44,17 +66,18 @@ impl Peers {
         Health {
             reachable: linked.chain([self.own]).collect(),
             stopping: stopping.chain((self.is_stopping || self.has_slow_disk).then_some(self.own)).collect(),
+            restarted: self.restarted.keys().copied().collect(),
         }
     }
 
     /// The nodes to which messages travel in both directions.
     fn links(&self) -> impl Iterator<Item = (NodeId, &Heartbeat)> {
-        let heard = self.heard.iter().map(|(node, (_, heartbeat))| (*node, heartbeat));
+        let heard = self.heard.iter().map(|(node, heard)| (*node, &heard.heartbeat));
         heard.filter(|(_, heartbeat)| heartbeat.hears.contains(&self.own))
     }
 
     pub(super) fn oldest_calls(&self) -> impl Iterator<Item = CallId> {
-        self.heard.values().filter_map(|(_, heartbeat)| heartbeat.oldest)
+        self.heard.values().filter_map(|heard| heard.heartbeat.oldest)
     }
 
     pub(super) fn has_unsent(&self) -> bool {
@@ -62,18 +85,40 @@ impl Peers {
     }
 
     pub(super) fn hear(&mut self, now: Time, from: NodeId, heartbeat: Heartbeat) {
-        if self.heard.len() < 2 * NODES_MAX || self.heard.contains_key(&from) {
-            self.heard.insert(from, (now, heartbeat));
+        if self.heard.len() >= 2 * NODES_MAX && !self.heard.contains_key(&from) {
+            return;
         }
+        // A node names no request until its start is on disk.
+        let start = heartbeat.oldest.map(|call| call.start);
+        if self.starts.get(&from).is_some_and(|known| start.is_none_or(|start| start > *known)) {
+            self.note_restart(now, from);
+        }
+        if let Some(start) = start.max(self.starts.get(&from).copied()) {
+            self.starts.insert(from, start);
+        }
+        self.heard.insert(from, Heard { at: now, heartbeat });
     }
 
-    pub(super) fn forget_silent(&mut self, now: Time, timeout: Duration) {
-        self.heard.retain(|_, (at, _)| now.since(*at) < timeout);
+    /// A node in a crash loop may never be unresponsive for long, but it loses all its leaderships at each
+    /// restart.
+    pub(super) fn note_restart(&mut self, now: Time, node: NodeId) {
+        self.restarted.insert(node, now);
+    }
+
+    pub(super) fn expire(&mut self, now: Time, election_timeout: Duration) {
+        self.heard.retain(|_, heard| now.since(heard.at) < election_timeout);
+        self.restarted.retain(|_, at| now.since(*at) < election_timeout * PROBATION_TIMEOUTS);
     }
 
     /// Sends heartbeats, also to nodes that send theirs but are not `known`: this node's table may be
     /// outdated.
-    pub(super) fn beat(&self, known: &BTreeSet<NodeId>, oldest: Option<CallId>, out: &mut OutboxOf<Node>) {
+    pub(super) fn beat(
+        &mut self,
+        known: &BTreeSet<NodeId>,
+        oldest: Option<CallId>,
+        out: &mut OutboxOf<Node>,
+    ) {
+        self.starts.retain(|node, _| known.contains(node));
         let (hears, links) =
             (self.heard.keys().copied().collect(), self.links().map(|(node, _)| node).collect());
         // Only a node's report about itself is relayed, so that it ends when that node restarts.
@@ -86,7 +131,7 @@ impl Peers {
     }
 
     pub(super) fn send(&mut self, to: NodeId, item: Item, out: &mut OutboxOf<Node>) {
-        let (items, bytes) = self.unsent.entry(to).or_default();
+        let Batch { items, bytes } = self.unsent.entry(to).or_default();
         *bytes += item.bytes_bound();
         items.push(item);
         if *bytes >= BYTES_MAX {
@@ -96,13 +141,15 @@ impl Peers {
 
     pub(super) fn flush(&mut self, out: &mut OutboxOf<Node>) {
         // An old log may name an earlier replica on this node.
-        for (to, (items, _)) in mem::take(&mut self.unsent).into_iter().filter(|(to, _)| *to != self.own) {
+        for (to, Batch { items, .. }) in
+            mem::take(&mut self.unsent).into_iter().filter(|(to, _)| *to != self.own)
+        {
             out.send(self.next_hop(to), Message(Body::Items { from: self.own, to, items }));
         }
     }
 
     fn next_hop(&self, to: NodeId) -> NodeId {
-        if self.heard.get(&to).is_some_and(|(_, heartbeat)| heartbeat.hears.contains(&self.own)) {
+        if self.heard.get(&to).is_some_and(|heard| heard.heartbeat.hears.contains(&self.own)) {
             return to;
         }
         self.links().find(|(_, heartbeat)| heartbeat.links.contains(&to)).map_or(to, |(node, _)| node)

@@ -35,22 +35,29 @@ pub(super) enum Stored {
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct Image {
     pub(super) starts: u64,
-    /// The generation, the initial members and the log of each replica.
-    pub(super) copies: BTreeMap<GroupId, (u32, Vec<NodeId>, quorate_raft::Image)>,
+    pub(super) copies: BTreeMap<GroupId, Replica>,
     /// The generation of the latest deleted replica of each group.
     pub(super) deleted: BTreeMap<GroupId, u32>,
+}
+
+#[derive(Clone, Debug, PartialEq, Hash)]
+pub(super) struct Replica {
+    pub(super) generation: u32,
+    pub(super) founders: Vec<NodeId>,
+    pub(super) log: quorate_raft::Image,
 }
 
 impl Image {
     pub(super) fn absorb(&mut self, Record(record): Record) -> Result<(), RecoverError> {
         match record {
             Stored::Raft(group, record) => {
-                let (_, _, log) = self.copies.get_mut(&group).ok_or(RecoverError::NoPart(group))?;
-                Raft::absorb(log, record)?;
+                let replica = self.copies.get_mut(&group).ok_or(RecoverError::NoPart(group))?;
+                Raft::absorb(&mut replica.log, record)?;
             }
             Stored::Started(starts) => self.starts = starts,
             Stored::Created { group, generation, founders } => {
-                self.copies.insert(group, (generation, founders, quorate_raft::Image::default()));
+                self.copies
+                    .insert(group, Replica { generation, founders, log: quorate_raft::Image::default() });
             }
             Stored::Deleted { group, generation } => {
                 self.copies.remove(&group);

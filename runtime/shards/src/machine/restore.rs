@@ -39,7 +39,7 @@ pub fn restore<S: Part>(
         records.map(Record).try_for_each(&mut write).map_err(BackupError::Write)
     };
     while let Some(Shard { id, state, end }) = backup.next_shard::<S>()? {
-        table.ranges.extend(end.clone().map(|end| (end, id + 1)));
+        Arc::make_mut(&mut table.ranges).extend(end.clone().map(|end| (end, id + 1)));
         if let Some(placement) = table.parts.get(&id).filter(|it| it.copy_on(config.id).is_some()) {
             write_group(id, placement.founders.clone(), Box::new(state) as Box<dyn State>, end)?;
         }
@@ -63,7 +63,7 @@ fn placed(layout: Layout, parts: u32, config: &Config) -> Table {
     }
     let mut table = Arc::unwrap_or_clone(directory.0);
     table.layout = Some(layout);
-    table.ranges.extend((layout == Layout::Ranges).then_some((Bytes::new(), 1)));
+    Arc::make_mut(&mut table.ranges).extend((layout == Layout::Ranges).then_some((Bytes::new(), 1)));
     table
 }
 
@@ -87,6 +87,6 @@ fn records(
 impl Image {
     /// The Raft log of each replica.
     pub(crate) fn into_logs(self) -> impl Iterator<Item = (GroupId, quorate_raft::Image)> {
-        self.copies.into_iter().map(|(group, (_, _, log))| (group, log))
+        self.copies.into_iter().map(|(group, replica)| (group, replica.log))
     }
 }

@@ -43,11 +43,13 @@ pub struct PartStatus {
     pub nodes: Vec<u64>,
     /// Whether it is moving.
     pub is_moving: bool,
-    /// Its leader. Only nodes with a replica know it; [`part_status`](crate::Shards::part_status) works on any.
+    /// Its leader. Only nodes with a replica know it; [`part_status`](crate::Shards::part_status) works on
+    /// any.
     pub leader: Option<u64>,
     /// The index of the last log entry that this node has applied; `None` if it has no replica.
     pub applied: Option<u64>,
-    /// The size of this node's replica: its latest snapshot and the log after it. `None` if it has no replica.
+    /// The size of this node's replica: its latest snapshot and the log after it. `None` if it has no
+    /// replica.
     pub bytes: Option<u64>,
     /// Whether this node's replica is quiescent: it is idle, and sends no messages.
     #[doc(alias = "is_quiescent")]
@@ -127,7 +129,7 @@ impl Node {
     }
 
     pub(crate) fn has_part(&self, part: u32) -> bool {
-        self.view.table.parts.contains_key(&part)
+        self.view.table.parts.get(&part).is_some()
     }
 
     pub(crate) fn has_range_at(&self, first: &[u8]) -> bool {
@@ -135,7 +137,7 @@ impl Node {
     }
 
     pub(crate) fn is_removed(&self) -> bool {
-        self.view.table.is_drained(self.id)
+        self.removal.is_notified || self.view.table.is_drained(self.id)
     }
 
     /// Whether the removal of a node is complete.

@@ -9,17 +9,20 @@ use quorate_machine::NodeId;
 
 use super::Config;
 use crate::{
-    directory::{Stage, Table},
+    directory::{Placement, Stage, Table},
     id::{DIRECTORY, GroupId},
 };
+
+/// All groups get a new view at least once in this many edits, which frees the old tables.
+const EDITS_PER_BROADCAST: u64 = 256;
 
 pub(crate) struct View {
     pub(crate) config: Arc<Config>,
     /// It may be outdated. After a restart it may be older than before.
     pub(crate) table: Arc<Table>,
     pub(super) health: Health,
-    /// The preferred leader of each group.
-    leaders: BTreeMap<GroupId, NodeId>,
+    /// The preferred leaders of the shards whose first node is not healthy.
+    substitutes: BTreeMap<GroupId, NodeId>,
 }
 
 #[derive(Clone, Default, PartialEq, Hash)]
@@ -27,43 +30,83 @@ pub(super) struct Health {
     /// This node, and those that it reaches directly or through one relay.
     pub(super) reachable: BTreeSet<NodeId>,
     pub(super) stopping: BTreeSet<NodeId>,
+    /// The nodes that have restarted recently, and may be in a crash loop.
+    pub(super) restarted: BTreeSet<NodeId>,
+}
+
+impl Health {
+    fn can_lead(&self, node: NodeId) -> bool {
+        self.reachable.contains(&node) && !self.stopping.contains(&node)
+    }
+
+    fn is_healthy(&self, node: NodeId) -> bool {
+        self.can_lead(node) && !self.restarted.contains(&node)
+    }
 }
 
 impl View {
     pub(super) fn new(config: Arc<Config>, table: Arc<Table>, health: Health) -> Arc<Self> {
-        let leaders =
-            leaders(&table, |node| health.reachable.contains(node) && !health.stopping.contains(node));
-        Arc::new(Self { config, table, health, leaders })
+        let substitutes = substitutes(&table, &health);
+        Arc::new(Self { config, table, health, substitutes })
+    }
+
+    /// The groups that need this view after `old`, or `None` for all. While the cluster rebalances, a shard
+    /// is not shown the moves of other shards.
+    pub(super) fn affected_since(&self, old: &Self) -> Option<Vec<GroupId>> {
+        let round = |view: &Self| view.table.version / EDITS_PER_BROADCAST;
+        let is_minor = self.table.continues_rebalancing(&old.table) && self.health == old.health;
+        (is_minor && round(self) == round(old)).then(|| {
+            let moved = self.table.parts.changed_since(&old.table.parts).map(|(id, _)| *id);
+            let led = self.substitutes.iter().filter(|(id, node)| old.substitutes.get(id) != Some(node));
+            moved.chain(led.map(|(id, _)| *id)).chain([DIRECTORY]).collect()
+        })
     }
 
     pub(crate) fn reaches(&self, node: NodeId) -> bool {
         self.health.reachable.contains(&node)
     }
 
+    pub(crate) fn is_healthy(&self, node: NodeId) -> bool {
+        self.health.is_healthy(node)
+    }
+
+    pub(crate) fn has_restarted(&self, node: NodeId) -> bool {
+        self.health.restarted.contains(&node)
+    }
+
     pub(crate) fn is_stopping(&self) -> bool {
         self.health.stopping.contains(&self.config.id)
     }
 
+    /// The preferred leader. A shard's is its first node, which the plan has balanced, if that is healthy.
+    /// Nodes that agree on the health of all nodes compute the same result without communication.
     pub(crate) fn leader_of(&self, group: GroupId) -> Option<NodeId> {
-        self.leaders.get(&group).copied()
+        if group == DIRECTORY {
+            let candidates = self.table.nodes_in(Stage::Active).filter(|node| self.health.can_lead(*node));
+            return candidates.min_by_key(|node| self.has_restarted(*node));
+        }
+        let first = self.table.parts.get(&group)?.nodes().next().filter(|node| self.is_healthy(*node));
+        first.or_else(|| self.substitutes.get(&group).copied())
     }
 }
 
-/// A shard's preferred leader is its first node, which the plan has balanced. If that node cannot lead, it is
-/// the one that leads the fewest shards. Nodes that agree on which nodes are alive compute the same result
-/// without communication.
-fn leaders(table: &Table, can_lead: impl Fn(&NodeId) -> bool) -> BTreeMap<GroupId, NodeId> {
-    let (mut leaders, mut counts) = (BTreeMap::new(), BTreeMap::<NodeId, usize>::new());
-    for choices in [1, usize::MAX] {
-        for (id, part) in &table.parts {
-            let best =
-                part.nodes().take(choices).filter(&can_lead).min_by_key(|node| counts.get(node).copied());
-            if let Some(node) = best.filter(|_| !leaders.contains_key(id)) {
-                leaders.insert(*id, node);
-                *counts.entry(node).or_default() += 1;
-            }
+/// Gives each shard whose first node is not healthy to the node that leads the fewest.
+fn substitutes(table: &Table, health: &Health) -> BTreeMap<GroupId, NodeId> {
+    if table.nodes.keys().all(|node| health.is_healthy(*node)) {
+        return BTreeMap::new();
+    }
+    let (mut counts, mut orphans) = (BTreeMap::<NodeId, usize>::new(), Vec::new());
+    for (id, part) in table.parts.iter() {
+        match part.nodes().next().filter(|node| health.is_healthy(*node)) {
+            Some(first) => *counts.entry(first).or_default() += 1,
+            None => orphans.push((*id, part)),
         }
     }
-    leaders.extend(table.nodes_in(Stage::Active).find(can_lead).map(|node| (DIRECTORY, node)));
-    leaders
+    let assign = |(id, part): (GroupId, &Placement)| {
+        let candidates = part.nodes().filter(|node| health.can_lead(*node));
+        let node = candidates.min_by_key(|node| (!health.is_healthy(*node), counts.get(node).copied()))?;
+        *counts.entry(node).or_default() += 1;
+        Some((id, node))
+    };
+    orphans.into_iter().filter_map(assign).collect()
 }

@@ -72,7 +72,13 @@ impl Callers {
 
     fn connect(&mut self, now: Time, node: &Node, commands: &mut Commands<Command>) {
         let listed = node.addresses().map(|(id, address)| (id, Bytes::from(address.to_owned())));
-        let members: BTreeMap<_, _> = listed.collect();
+        let mut members: BTreeMap<_, _> = listed.collect();
+        // A removed node stays connected until it has been notified, unless a member has taken its address.
+        for (id, address) in &self.members {
+            if node.is_gone(*id) && !node.has_notified(*id) && !members.values().any(|it| it == address) {
+                members.insert(*id, address.clone());
+            }
+        }
         if members != self.members {
             self.roster.follow(now, &members, true, commands);
             self.members = members;

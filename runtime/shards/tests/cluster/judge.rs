@@ -11,8 +11,8 @@ use quorate_sim::{Effect, Invariant, Kind, NodeId, Objection, StepKind, View, in
 
 use super::{
     Cluster,
+    lasting::KEYS,
     lists::{Lists, Values},
-    plans::KEYS,
     process::{Ops, begins_with},
 };
 
@@ -150,8 +150,14 @@ fn part_at_rest<'a>(part: &PartStatus, members: &[(u64, &'a Node)]) -> Result<&'
     let copy_on =
         |node: &Node| node.status().parts.into_iter().find(|it| it.id == part.id && it.applied.is_some());
     let copies: Vec<_> = members.iter().filter_map(|(id, node)| Some((*id, copy_on(node)?))).collect();
+    // Sizes may differ, since replicas take their snapshots at different times.
+    let first_as = |copy: &PartStatus| {
+        let mut first = copies[0].1.clone();
+        first.bytes = copy.bytes;
+        first
+    };
     let rests = |(id, copy): &(u64, PartStatus)| {
-        part.nodes.contains(id) && copy.is_resting && !copy.has_locks && *copy == copies[0].1
+        part.nodes.contains(id) && copy.is_resting && !copy.has_locks && *copy == first_as(copy)
     };
     let leader = members.iter().find(|(id, _)| copies.iter().all(|(_, copy)| copy.leader == Some(*id)));
     match leader.and_then(|(_, node)| node.state::<Lists>(part.id)) {

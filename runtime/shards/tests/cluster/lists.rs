@@ -3,14 +3,17 @@
 
 use std::{cell::Cell, collections::BTreeMap};
 
+use bytes::Bytes;
 use quorate_shards::{Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
 use serde::{Deserialize, Serialize};
 
-pub(crate) type Values = BTreeMap<u64, Vec<u8>>;
+pub(crate) type Values = BTreeMap<u64, Vec<u16>>;
 
 #[derive(Clone, Default)]
 pub(crate) struct Lists {
     pub(crate) values: Values,
+    /// Makes the state large, while requests and replies stay small.
+    ballast: BTreeMap<u64, Bytes>,
     /// Varies the bytes of snapshots, as the order of a `HashMap` would. It counts reads and snapshots, so it
     /// differs between replicas.
     mask: Cell<u8>,
@@ -19,12 +22,20 @@ pub(crate) struct Lists {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) enum Change {
     Look,
-    Append(u8),
+    Append(u16),
     /// Rejected if the length of the list is odd.
-    AppendToEven(u8),
+    AppendToEven(u16),
+    /// Stores this many bytes beside the list.
+    Fill(usize),
 }
 
 impl Lists {
+    /// The size of the data.
+    pub(crate) fn bytes(&self) -> usize {
+        let values = self.values.values().map(|list| size_of_val(&list[..]));
+        values.chain(self.ballast.values().map(Bytes::len)).sum()
+    }
+
     fn next_mask(&self) -> u8 {
         self.mask.replace(self.mask.get().wrapping_add(1))
     }
@@ -32,27 +43,30 @@ impl Lists {
 
 impl StateMachine for Lists {
     type Command = (u64, Change);
-    type Reply = Vec<u8>;
+    type Reply = Vec<u16>;
 
-    fn apply(&mut self, (key, change): (u64, Change)) -> Vec<u8> {
+    fn apply(&mut self, (key, change): (u64, Change)) -> Vec<u16> {
         assert!(self.check(&key, &change).is_ok(), "the key has changed since its check");
         let list = self.values.entry(key).or_default();
         if let Change::Append(value) | Change::AppendToEven(value) = change {
             assert!(!list.contains(&value), "a call is applied twice");
             list.push(value);
+        } else if let Change::Fill(bytes) = change {
+            self.ballast.insert(key, vec![0; bytes].into());
         }
         list.clone()
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         let mask = self.next_mask();
-        to.write(&(mask, masked(self.values.clone(), mask)));
+        to.write(&(mask, masked(self.values.clone(), mask), &self.ballast));
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        let mut read = (0, Values::new());
+        let mut read = (0, Values::new(), BTreeMap::new());
         from.read_into(&mut read)?;
-        self.values = masked(read.1, read.0);
+        let (mask, values, ballast) = read;
+        (self.values, self.ballast) = (masked(values, mask), ballast);
         Ok(())
     }
 }
@@ -61,9 +75,9 @@ impl Part for Lists {
     type Key = u64;
     type Change = Change;
     type Query = ();
-    type Answer = Vec<u8>;
+    type Answer = Vec<u16>;
 
-    fn read(&self, key: &u64, (): ()) -> Vec<u8> {
+    fn read(&self, key: &u64, (): ()) -> Vec<u16> {
         self.next_mask();
         self.values.get(key).cloned().unwrap_or_default()
     }
@@ -74,11 +88,12 @@ impl Part for Lists {
     }
 
     fn split_off(&mut self, at: &u64) -> Option<Self> {
-        Some(Self { values: self.values.split_off(at), mask: self.mask.clone() })
+        let (values, ballast) = (self.values.split_off(at), self.ballast.split_off(at));
+        Some(Self { values, ballast, mask: self.mask.clone() })
     }
 }
 
 fn masked(mut values: Values, mask: u8) -> Values {
-    values.values_mut().flatten().for_each(|value| *value ^= mask);
+    values.values_mut().flatten().for_each(|value| *value ^= u16::from(mask));
     values
 }

@@ -1,13 +1,14 @@
 //! Simulated clusters, for `sim.rs` and the mutants.
 
 mod judge;
+pub(crate) mod lasting;
 pub(crate) mod lists;
 mod marks;
 mod plans;
 mod process;
 
-use quorate_shards::machine::{Config, Event, Image, Record};
-use quorate_sim::{Invariant, Marks, NodeId, NodeSet, Plan, Rng, Step, Subject, Tag, View};
+use quorate_shards::machine::{Config, Event, Image, Message, Record};
+use quorate_sim::{Bandwidth, Invariant, Marks, NodeId, NodeSet, Plan, Rng, Step, Subject, Tag, View};
 
 pub(crate) use self::plans::plan;
 use self::{
@@ -20,6 +21,8 @@ pub(crate) struct Cluster {
     /// Whether nodes leave storing their snapshots to checkpoints. Then a checkpoint cannot be compared with
     /// the records.
     pub(crate) expects_checkpoints: bool,
+    /// Whether it runs the plans of [`lasting`].
+    pub(crate) has_lasting_faults: bool,
 }
 
 impl Subject for Cluster {
@@ -27,7 +30,8 @@ impl Subject for Cluster {
     type App = Clients;
 
     fn config(&self, id: NodeId, plan: &Plan, _: &Clients) -> Setup {
-        let Shape { founders, settings, has_broken_link } = Shape::of(plan.seed);
+        let Shape { founders, settings, has_broken_link } =
+            if self.has_lasting_faults { lasting::shape(plan.seed) } else { Shape::of(plan.seed) };
         let founders = u64::from(founders.min(plan.nodes));
         // A joining node knows only one member.
         let first = if id.0 <= founders { 1 } else { founders };
@@ -42,7 +46,7 @@ impl Subject for Cluster {
     }
 
     fn command(&self, number: u64, rng: &mut Rng) -> Wish {
-        Wish::numbered(number, rng)
+        if self.has_lasting_faults { lasting::wish(number, rng) } else { Wish::numbered(number, rng) }
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
@@ -51,6 +55,19 @@ impl Subject for Cluster {
 
     fn encode(&self, record: &Record) -> Option<Vec<u8>> {
         postcard::to_allocvec(record).ok()
+    }
+
+    fn bandwidth(&self, _: &Plan) -> Bandwidth {
+        let limited = Bandwidth::default().link(lasting::LINK_BYTES_PER_SECOND);
+        if self.has_lasting_faults {
+            limited.disk(lasting::DISK_BYTES_PER_SECOND)
+        } else {
+            Bandwidth::default()
+        }
+    }
+
+    fn message_bytes(&self, message: &Message) -> usize {
+        postcard::serialize_with_flavor(message, postcard::ser_flavors::Size::default()).unwrap()
     }
 
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
@@ -63,15 +80,20 @@ impl Subject for Cluster {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        judge::invariants()
+        let mut invariants = judge::invariants();
+        if self.has_lasting_faults {
+            invariants.extend(lasting::invariants());
+        }
+        invariants
     }
 
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
-        judge::values_at_rest(view).map(drop)
+        judge::values_at_rest(view)?;
+        if self.has_lasting_faults { lasting::stored_bytes_are_bounded(view) } else { Ok(()) }
     }
 
     fn marks(&self) -> &'static [&'static str] {
-        marks::ALL
+        if self.has_lasting_faults { &[] } else { marks::ALL }
     }
 
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {

@@ -36,6 +36,16 @@ pub(crate) struct Process {
     /// When it last sent more than a heartbeat, and whether that is long ago.
     talked_at: Time,
     pub(crate) is_quiet: bool,
+    pending: BTreeMap<Tag, (Wish, Time)>,
+    /// The requests that have failed in the latest step.
+    pub(crate) failures: Vec<Failure>,
+}
+
+#[derive(Clone)]
+pub(crate) struct Failure {
+    pub(crate) wish: Wish,
+    pub(crate) submitted_at: Time,
+    pub(crate) error: Error,
 }
 
 impl Machine for Process {
@@ -50,6 +60,7 @@ impl Machine for Process {
             Input::Receive { from, message } => self.node.step(now, Input::Receive { from, message }, out),
             Input::Persisted(ticket) => self.node.step(now, Input::Persisted(ticket), out),
             Input::Submit { tag, command } => {
+                self.pending.insert(tag, (command.clone(), now));
                 let command = match command {
                     Wish::Read(key) => Command::read::<Lists>(&key, &()),
                     Wish::Transact(changes) => Command::transact::<Lists>(changes),
@@ -70,7 +81,16 @@ impl Machine for Process {
                 self.deleted.extend(had.filter(|part| self.node.state::<Lists>(*part).is_none()));
             }
         }
-        let talks = |message| !begins_with(message, b"Message(Heartbeat");
+        self.failures.clear();
+        for effect in out.effects() {
+            let Effect::Emit(Event::Done { tag, result }) = effect else { continue };
+            if let (Some((wish, submitted_at)), Err(error)) = (self.pending.remove(tag), result) {
+                self.failures.push(Failure { wish, submitted_at, error: error.clone() });
+            }
+        }
+        let talks = |message| {
+            !begins_with(message, b"Message(Heartbeat") && !begins_with(message, b"Message(Removed")
+        };
         if out.effects().iter().any(|it| matches!(it, Effect::Send { message, .. } if talks(message))) {
             self.talked_at = now;
         }
@@ -106,6 +126,8 @@ impl Durable for Process {
             deleted: Vec::new(),
             talked_at: now,
             is_quiet: false,
+            pending: BTreeMap::new(),
+            failures: Vec::new(),
             deaf_to: setup.deaf_to,
             node,
         })
@@ -123,7 +145,7 @@ pub(crate) fn begins_with<const N: usize>(value: &dyn Debug, text: &[u8; N]) -> 
     start == *text
 }
 
-pub(crate) type Ops = Vec<ListOp<u64, u8>>;
+pub(crate) type Ops = Vec<ListOp<u64, u16>>;
 
 /// The pending requests of one node, each with whether it is retried until it succeeds.
 #[derive(Default)]

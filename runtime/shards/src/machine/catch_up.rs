@@ -1,0 +1,100 @@
+//! Limits how many groups send snapshots or old entries to one node at a time.
+//!
+//! Raft limits the bytes in flight for each group. When a node returns, all groups would use their windows
+//! concurrently, overflow the connection's queue, and delay the heartbeats on it. So a group first reserves
+//! its window. If too much is reserved, its data is dropped here, and Raft retries at a later heartbeat.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use quorate_machine::{NodeId, Time};
+use quorate_raft::{Body, Index};
+
+use super::config::{INFLIGHT_BYTES_MAX, INFLIGHT_MESSAGES_MAX};
+use crate::id::GroupId;
+
+#[derive(Clone, Default)]
+pub(super) struct CatchUp(BTreeMap<NodeId, Link>);
+
+#[derive(Clone, Default)]
+struct Link {
+    /// The groups that may send. A group stays after its reservation has ended, so that the entries after a
+    /// snapshot do not wait again.
+    admitted: BTreeMap<GroupId, Admission>,
+    /// The sum of their reservations, in bytes.
+    reserved: usize,
+}
+
+#[derive(Clone)]
+struct Admission {
+    reservation: Reservation,
+    sent_at: Time,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Reservation {
+    bytes: usize,
+    /// It ends when the follower has acknowledged this entry.
+    upto: Index,
+}
+
+impl CatchUp {
+    /// Whether this message of a group may be sent. A node is sent about one window of chunks at a time.
+    pub(super) fn admit(
+        &mut self,
+        now: Time,
+        to: NodeId,
+        group: GroupId,
+        body: &Body,
+        chunk_bytes: usize,
+    ) -> bool {
+        let Some(needed) = Reservation::for_message(body) else { return true };
+        let link = self.0.entry(to).or_default();
+        if link.reserved >= INFLIGHT_MESSAGES_MAX * chunk_bytes && !link.admitted.contains_key(&group) {
+            return false;
+        }
+        let new = Admission { reservation: Reservation::default(), sent_at: now };
+        let admission = link.admitted.entry(group).or_insert(new);
+        admission.sent_at = now;
+        if admission.reservation.bytes == 0 {
+            admission.reservation = needed;
+            link.reserved += needed.bytes;
+        }
+        true
+    }
+
+    pub(super) fn on_received(&mut self, from: NodeId, group: GroupId, body: &Body) {
+        let (Body::Appended { matched, .. }, Some(link)) = (body, self.0.get_mut(&from)) else { return };
+        if let Some(admission) = link.admitted.get_mut(&group).filter(|it| it.reservation.upto <= *matched) {
+            link.reserved -= std::mem::take(&mut admission.reservation.bytes);
+        }
+    }
+
+    /// Forgets the groups that have stopped sending: they are done, or have lost their leadership or their
+    /// follower.
+    pub(super) fn expire(&mut self, now: Time, timeout: Duration) {
+        self.0.retain(|_, link| {
+            link.admitted.retain(|_, admission| now.since(admission.sent_at) < timeout);
+            link.reserved = link.admitted.values().map(|admission| admission.reservation.bytes).sum();
+            !link.admitted.is_empty()
+        });
+    }
+}
+
+impl Reservation {
+    /// An estimate of what Raft sends after this message without waiting. `None` unless it has committed
+    /// data: new entries and heartbeats are never held back.
+    fn for_message(body: &Body) -> Option<Self> {
+        let window =
+            |messages: u64| usize::try_from(messages).unwrap_or(usize::MAX).min(INFLIGHT_MESSAGES_MAX);
+        if let Body::Snapshot { last, part, parts, bytes, .. } = body {
+            let chunks = parts.saturating_sub(*part).into();
+            return Some(Self { bytes: bytes.len() * window(chunks), upto: last.index });
+        }
+        let Body::Append { prev, entries, committed, .. } = body else { return None };
+        let (lag, count) = (committed.distance_from(prev.index), entries.len() as u64);
+        (1..=lag).contains(&count).then(|| {
+            let bytes = entries.bytes_bound() * window(lag.div_ceil(count));
+            Self { bytes: bytes.min(INFLIGHT_BYTES_MAX), upto: *committed }
+        })
+    }
+}

@@ -1,0 +1,154 @@
+//! Work that many shards want to do at the same time: snapshots, and catching up.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+    rc::Rc,
+    time::Duration,
+};
+
+use bytes::Bytes;
+use quorate_shards::{
+    Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    machine::{Command, Config, Event, Lab, Node, NodeId, Time},
+};
+
+thread_local! {
+    /// How many snapshots the state machines of this thread have written.
+    static SNAPSHOTS: Cell<u32> = const { Cell::new(0) };
+}
+
+#[derive(Clone, Default)]
+struct Blobs(BTreeMap<u64, Bytes>);
+
+impl StateMachine for Blobs {
+    type Command = (u64, Bytes);
+    type Reply = ();
+
+    fn apply(&mut self, (key, value): (u64, Bytes)) {
+        self.0.insert(key, value);
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        SNAPSHOTS.set(SNAPSHOTS.get() + 1);
+        to.write(&self.0);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
+impl Part for Blobs {
+    type Key = u64;
+    type Change = Bytes;
+    type Query = ();
+    type Answer = ();
+
+    fn read(&self, _: &u64, (): ()) {}
+}
+
+const SHARDS: u32 = 32;
+const CHUNK_BYTES: usize = 4_096;
+
+fn start(lab: &mut Lab<Node>, id: u64) {
+    let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
+    (config.settings.layout, config.settings.piece_bytes) = (Layout::Hash(SHARDS), CHUNK_BYTES);
+    lab.start(NodeId(id), config).unwrap();
+}
+
+fn cluster() -> Lab<Node> {
+    let mut lab = Lab::new();
+    (1..=3).for_each(|id| start(&mut lab, id));
+    lab.run(Duration::from_secs(6));
+    lab
+}
+
+fn put(lab: &mut Lab<Node>, key: u64, bytes: usize) {
+    lab.submit(NodeId(1), Command::write::<Blobs>(key, vec![7; bytes].into()));
+}
+
+fn wait_for_write(lab: &mut Lab<Node>) {
+    let event = lab.next_event(Duration::from_secs(20));
+    assert!(matches!(event, Some((_, Event::Done { result: Ok(_), .. }))), "{event:?}");
+}
+
+#[test]
+pub(crate) fn a_node_stays_responsive_while_all_its_shards_take_snapshots() {
+    const SNAPSHOT_TAKES: Duration = Duration::from_millis(100);
+    let mut lab = cluster();
+    (0..300).for_each(|key| put(&mut lab, key, 100));
+    (0..300).for_each(|_| wait_for_write(&mut lab));
+    SNAPSHOTS.take();
+
+    // A node does nothing else while it writes the snapshots of a step.
+    let (mut busy_until, mut total) = (BTreeMap::<NodeId, Time>::new(), 0);
+    for _ in 0..1_000 {
+        let end = lab.now() + Duration::from_millis(10);
+        while let Some(node) = lab.next_step(end) {
+            let snapshots = SNAPSHOTS.take();
+            assert!(snapshots <= 1, "{node} took {snapshots} snapshots in one step");
+            total += snapshots;
+            if snapshots > 0 {
+                lab.pause(node);
+                busy_until.insert(node, lab.now() + SNAPSHOT_TAKES * snapshots);
+            }
+        }
+        busy_until.iter().filter(|(_, until)| **until <= end).for_each(|(node, _)| lab.resume(*node));
+        busy_until.retain(|_, until| *until > end);
+        assert!((1..=3).all(|id| lab.node(NodeId(id)).unwrap().status().unreachable.is_empty()));
+    }
+    assert!(total >= 3 * SHARDS, "only {total} snapshots");
+}
+
+/// Node 3 returns after it has missed this many values, over links of 1 MB/s with a queue of half a second.
+/// With the default chunk size, that corresponds to 64 MB/s and the host's queue of 32 MiB.
+fn catch_up(lab: &mut Lab<Node>, keys: std::ops::Range<u64>) {
+    const VALUE_BYTES: usize = 2_000;
+    lab.crash(NodeId(3));
+    lab.run(Duration::from_secs(4));
+    for key in keys.clone() {
+        put(lab, key, VALUE_BYTES);
+        wait_for_write(lab);
+    }
+    lab.run(Duration::from_secs(2));
+
+    let (now, sent) = (Rc::new(Cell::new(lab.now())), Rc::new(Cell::new(0)));
+    let free_at = Rc::new(RefCell::new(BTreeMap::<NodeId, Time>::new()));
+    let (clock, count, links) = (Rc::clone(&now), Rc::clone(&sent), Rc::clone(&free_at));
+    lab.delay(move |from, to, message| {
+        if to != NodeId(3) {
+            return Duration::from_millis(1);
+        }
+        let bytes = postcard::to_allocvec(message).unwrap().len();
+        count.set(count.get() + bytes);
+        let mut links = links.borrow_mut();
+        let free_at = links.entry(from).or_insert(clock.get());
+        *free_at = clock.get().max(*free_at) + Duration::from_micros(bytes as u64);
+        free_at.since(clock.get())
+    });
+    start(lab, 3);
+    let held = |lab: &Lab<Node>| -> usize {
+        let states = (1..=SHARDS).filter_map(|shard| lab.node(NodeId(3)).unwrap().state::<Blobs>(shard));
+        states.map(|state| state.0.len()).sum()
+    };
+    let (began, mut queue_max) = (lab.now(), Duration::ZERO);
+    while (held(lab) as u64) < keys.end {
+        assert!(lab.now().since(began) < Duration::from_secs(15), "it has only {} values", held(lab));
+        now.set(lab.now());
+        lab.run(Duration::from_millis(2));
+        queue_max = free_at.borrow().values().map(|at| at.since(lab.now())).fold(queue_max, Duration::max);
+    }
+    let (sent, all) = (sent.get(), held(lab) * VALUE_BYTES);
+    println!("{sent} bytes for {all} in {:?}, queued for up to {queue_max:?}", lab.now().since(began));
+    assert!(queue_max < Duration::from_millis(500) && sent < all * 3 / 2);
+    lab.delay(|_, _, _| Duration::from_millis(1));
+    lab.run(Duration::from_secs(5));
+}
+
+#[test]
+pub(crate) fn a_returning_node_catches_up_without_flooding_its_links() {
+    let mut lab = cluster();
+    catch_up(&mut lab, 0..2_000); // from snapshots
+    catch_up(&mut lab, 2_000..2_700); // from logs
+}
