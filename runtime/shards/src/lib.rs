@@ -1,5 +1,5 @@
 #![forbid(unsafe_code)]
-// The first definition of a link counts: on docs.rs those of `links.md`, in the repository those of the README.
+// The first definition of a link wins, so `links.md` overrides the links of the README in rustdoc.
 #![doc = include_str!("links.md")]
 #![doc = include_str!("../README.md")]
 

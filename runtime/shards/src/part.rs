@@ -18,7 +18,8 @@ pub trait Part:
 {
     /// Determines the shard of a change or a query.
     type Key: Key;
-    /// What a write does to its key. It is stored in the log: see [`StateMachine::Command`] before you edit the type.
+    /// What a write does to its key. It is stored in the log: see [`StateMachine::Command`] before you edit
+    /// the type.
     type Change: Serialize + DeserializeOwned;
     /// What a read asks about its key. It is a value rather than a closure, because the shard may be on
     /// another node.

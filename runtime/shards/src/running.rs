@@ -106,7 +106,8 @@ impl<S: Part> Shards<S> {
     /// rebalanced onto it. This call does not wait for that; [`settled`](Self::settled) does.
     ///
     /// # Errors
-    /// [`Error::Rejected`] if the id was removed before, or the address is taken. After [`Error::Unknown`], call it again.
+    /// [`Error::Rejected`] if the id was removed before, or the address is taken. After [`Error::Unknown`],
+    /// call it again.
     pub async fn add(&self, id: u64, address: Address) -> Result<(), Error> {
         self.call(Command::add(NodeId(id), &address.to_string()), Error::Unknown).await.map(drop)
     }

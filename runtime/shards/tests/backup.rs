@@ -154,7 +154,7 @@ pub(crate) fn backups_during_transfers_splits_and_moves_keep_the_total() {
 
 /// Nothing but the comparison of the two rounds protects a backup that outlasts its pause.
 #[test]
-pub(crate) fn a_backup_that_outlasts_its_pause_fails_or_is_consistent() {
+pub(crate) fn a_backup_that_outlasts_its_pause_fails() {
     let mut cluster = Cluster::new(3, Layout::Hash(12));
     cluster.call(1, Command::transact::<Bank>((0..ACCOUNTS).map(|account| (account, FUNDS)))).unwrap();
     let in_shard = |part| (0..ACCOUNTS).find(|key| cluster.node(1).part_of(key) >= Some(part)).unwrap();
@@ -330,7 +330,7 @@ pub(crate) fn a_rescue_names_the_shards_that_have_lost_their_majority() {
     assert_eq!(balances(&file).get(&account), None);
 }
 
-/// Node 1 misses a split of shard 1 and the moves after it. Only its disk and one other are left.
+/// One replica of shard 1 has missed all splits. Only one or two disks are left.
 #[test]
 pub(crate) fn a_rescue_from_any_two_nodes_has_no_key_twice_and_reports_each_missing_one() {
     let mut cluster = Cluster::with(5, |settings| settings.layout = Layout::Ranges);

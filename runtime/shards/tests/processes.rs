@@ -1,4 +1,5 @@
-//! Processes are killed in the middle of transfers. This program is also the node: each one moves money from its own account to a shared one.
+//! Tests with real processes. This program is also the node. In the test of this file, nodes are killed while
+//! each transfers money from its own account to a shared one.
 #![allow(
     clippy::unwrap_used,
     clippy::print_stdout,
@@ -7,6 +8,9 @@
 )]
 
 mod bank;
+#[cfg(unix)]
+#[path = "processes/minority.rs"]
+mod minority;
 
 use std::{
     io::{BufRead as _, BufReader, Write as _},
@@ -29,12 +33,24 @@ fn main() -> ExitCode {
             node(id.parse().unwrap(), data, addresses);
             return ExitCode::SUCCESS;
         }
+        #[cfg(unix)]
+        if role == "--one-of-five" {
+            minority::node(id.parse().unwrap(), data, addresses);
+            return ExitCode::SUCCESS;
+        }
     }
-    let test = Trial::test("kills_lose_no_transfer_and_split_none", || {
-        kills_lose_no_transfer_and_split_none();
-        Ok(())
-    });
-    libtest_mimic::run(&Arguments::from_args(), vec![test]).exit_code()
+    let trial = |name: &str, test: fn()| {
+        Trial::test(name, move || {
+            test();
+            Ok(())
+        })
+    };
+    let tests = vec![
+        trial("kills_lose_no_transfer_and_split_none", kills_lose_no_transfer_and_split_none),
+        #[cfg(unix)]
+        trial("a_broken_minority_stops_no_healthy_shard", minority::a_broken_minority_stops_no_healthy_shard),
+    ];
+    libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
 }
 
 fn kills_lose_no_transfer_and_split_none() {

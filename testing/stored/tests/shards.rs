@@ -1,12 +1,12 @@
-//! Accounts in shards, by ranges and by hash. `1be35dc3/write.rs` wrote them.
+//! Accounts in shards, by ranges and by hash. The `write.rs` beside the data wrote them.
 
 use std::{collections::BTreeMap, path::Path};
 
 use quorate_shards::{
-    Config, Layout, Part, Shards, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    Backup, Config, Layout, Part, Shards, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
 };
 
-use crate::running::{addresses, copy, soon};
+use crate::running::{addresses, copy, path_of, soon};
 
 type Balances = BTreeMap<String, i64>;
 
@@ -123,4 +123,21 @@ async fn ranges_keep_their_accounts_and_bounds() {
 #[tokio::test]
 async fn keys_are_hashed_to_the_shards_that_have_them() {
     all_accounts_are_kept("hashes", [1, 2], Layout::Hash(4), &[("a", -30), ("z", 30)]).await;
+}
+
+#[tokio::test]
+async fn a_backup_restores_its_accounts_and_bounds() {
+    let (data, addresses) = (tempfile::tempdir().unwrap(), addresses([1, 2]));
+    let nodes = [1, 2].map(|id| {
+        let backup =
+            Backup::read_from(std::fs::File::open(path_of("dc8e27d7/shards.backup")).unwrap()).unwrap();
+        assert_eq!((backup.cluster(), backup.layout()), ("ranges", Layout::Ranges));
+        let nodes = addresses.iter().map(|(id, address)| (*id, address.as_str()));
+        let config = Config::new("restored", id, data.path().join(id.to_string()), nodes).unwrap();
+        Shards::start_from(backup, config).unwrap()
+    });
+    expect(&nodes[1], balances(&[("a", -30), ("z", 30)])).await;
+    let first_keys: Vec<_> = nodes[0].status().await.unwrap().parts.into_iter().map(|it| it.first).collect();
+    assert_eq!(first_keys, ["", "h", "q"].map(|key| Some(key.into())));
+    stop(&nodes).await;
 }

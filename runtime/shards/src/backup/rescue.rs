@@ -76,7 +76,8 @@ impl Rescue {
     /// write-ahead log (WAL) is left out, and logged as a warning.
     ///
     /// # Errors
-    /// If a node is running, a directory is corrupt or belongs to another cluster, or `S` cannot read a shard.
+    /// If a node is running, a directory is corrupt or belongs to another cluster, or `S` cannot read a
+    /// shard.
     pub fn from_directories<S: Part>(
         directories: impl IntoIterator<Item = impl AsRef<Path>>,
     ) -> Result<Self, BackupError> {
@@ -122,7 +123,8 @@ impl Rescue {
         logs.rescue::<S>(cluster.to_owned())
     }
 
-    /// The shards that may lack acknowledged writes. If there are none, the backup is complete and consistent.
+    /// The shards that may lack acknowledged writes. If there are none, the backup is complete and
+    /// consistent.
     pub fn losses(&self) -> &[Loss] {
         &self.losses
     }

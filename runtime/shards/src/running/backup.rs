@@ -19,7 +19,8 @@ use crate::{
 };
 
 impl<S: Part> Shards<S> {
-    /// Copies the state of one shard, and returns it with the id of the next shard. Writes continue meanwhile.
+    /// Copies the state of one shard, and returns it with the id of the next shard. Writes continue
+    /// meanwhile.
     ///
     /// The state includes every write and transaction that returned before this call. To scan all keys, start
     /// with shard 1 and follow the ids: that visits each key once, even during splits and moves, and visits
@@ -29,7 +30,8 @@ impl<S: Part> Shards<S> {
     /// in another. For a consistent view, read a [`backup`](Self::backup).
     ///
     /// ```no_run
-    /// # async fn scan<S: quorate_shards::Part>(shards: quorate_shards::Shards<S>) -> Result<(), quorate_shards::Error> {
+    /// # use quorate_shards::{Error, Part, Shards};
+    /// # async fn scan<S: Part>(shards: Shards<S>) -> Result<(), Error> {
     /// let mut next = Some(1);
     /// while let Some(part) = next {
     ///     let state: S;
@@ -60,8 +62,9 @@ impl<S: Part> Shards<S> {
     /// Splits and moves may be in progress. All shards must be available.
     ///
     /// Writes pause until running transactions have finished and each leader has cloned its shards, for at
-    /// most half of [`call_timeout`](crate::Settings::call_timeout). Reads continue. The leaders keep the clones
-    /// in memory while this node streams them to `to`, which blocks the calling task. Sync the file afterwards.
+    /// most half of [`call_timeout`](crate::Settings::call_timeout). Reads continue. The leaders keep the
+    /// clones in memory while this node streams them to `to`, which blocks the calling task. Sync the file
+    /// afterwards.
     ///
     /// ```no_run
     /// # use quorate_shards::{Backup, Config, Part, Shards, block_on};
@@ -96,8 +99,8 @@ impl<S: Part> Shards<S> {
     /// differ from that of the old cluster. The layout comes from the backup.
     ///
     /// Once this has returned a node, use [`start`](Self::start). After an error or a crash, call this again;
-    /// [`BackupError::NotNew`] then means that the restore was complete. If you restore one backup twice, give
-    /// each cluster its own name.
+    /// [`BackupError::NotNew`] then means that the restore was complete. If you restore one backup twice,
+    /// give each cluster its own name.
     ///
     /// # Errors
     /// [`StartError::Backup`], and those of [`start`](Self::start). Existing data is never overwritten.

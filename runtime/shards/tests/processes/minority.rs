@@ -1,0 +1,187 @@
+//! Five processes keep serving while one is in a crash loop, one is frozen, and both at the same time.
+
+use std::{
+    io::{BufRead as _, BufReader, Lines, Write as _},
+    net::TcpListener,
+    path::Path,
+    process::{Child, ChildStdout, Command, Stdio},
+    sync::mpsc::{self, TryRecvError},
+    thread,
+    time::Duration,
+};
+
+use quorate_shards::{Backup, Config, Layout, PartStatus, Shards, Status, block_on};
+use quorate_sim::depth::is_full;
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::bank::Bank;
+
+/// The test uses the lower half of the accounts. The upper half is for the background load, whose locks may
+/// be held for as long as another of its shards is unavailable.
+const ACCOUNTS: u64 = 64;
+const FUNDS: i64 = 1_000_000;
+const FROZEN: u64 = 4;
+const CRASHING: u64 = 5;
+
+struct Process {
+    child: Child,
+    output: Lines<BufReader<ChildStdout>>,
+}
+
+impl Process {
+    fn start(id: u64, data: &Path, addresses: &[String]) -> Self {
+        let mut command = Command::new(std::env::current_exe().unwrap());
+        command.args(["--one-of-five", &id.to_string()]).arg(data.join(id.to_string())).args(addresses);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        Self { output: BufReader::new(child.stdout.take().unwrap()).lines(), child }
+    }
+
+    #[track_caller]
+    fn ask(&mut self, request: &str) -> i64 {
+        writeln!(self.child.stdin.as_mut().unwrap(), "{request}").unwrap();
+        self.output.next().expect("the node has failed").unwrap().parse().unwrap()
+    }
+
+    fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.child), signal).unwrap();
+    }
+}
+
+/// A frozen process would not exit at the end of its input.
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.child.kill(); // fails if it has exited
+        self.child.wait().unwrap();
+    }
+}
+
+pub(crate) fn a_broken_minority_stops_no_healthy_shard() {
+    let data = tempfile::tempdir().unwrap();
+    let listeners = [(); 5].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let addresses = listeners.map(|listener| listener.local_addr().unwrap().to_string());
+    let start = |id| Process::start(id, data.path(), &addresses);
+    let [one, two, three, mut frozen, mut crashing] = [1, 2, 3, FROZEN, CRASHING].map(start);
+    let mut healthy = [one, two, three];
+    let total = FUNDS * i64::try_from(ACCOUNTS).unwrap();
+    assert_eq!(healthy[0].ask("fund"), total);
+    let mut received = 0;
+    // Each of these fails if any call does.
+    let mut serve = |healthy: &mut [Process; 3], request| {
+        for node in healthy.iter_mut().take(if is_full() { 3 } else { 1 }) {
+            received += node.ask(request);
+        }
+    };
+
+    crashing.ask("lead quiescent shards");
+    crashing = during_crash_loop(crashing, &start, || {
+        serve(&mut healthy, "use all shards");
+        healthy[1].ask("start load");
+        assert_eq!(healthy[2].ask("sum"), total);
+    });
+
+    frozen.ask("lead shards");
+    frozen.ask("start load");
+    crashing.ask("connect");
+    frozen.signal(Signal::STOP);
+    serve(&mut healthy, "use all shards");
+    assert_eq!(healthy[2].ask("sum"), total);
+
+    crashing = during_crash_loop(crashing, &start, || serve(&mut healthy, "use healthy shards"));
+
+    frozen.signal(Signal::CONT);
+    assert_eq!(frozen.ask("sum"), total);
+    assert_eq!(crashing.ask("read the first account"), FUNDS + received);
+    assert_eq!(crashing.ask("sum of a backup"), total);
+}
+
+/// Each run of the node lasts until it has exchanged heartbeats, so its peers keep seeing it alive.
+fn during_crash_loop(
+    node: Process,
+    start: &(impl Fn(u64) -> Process + Sync),
+    work: impl FnOnce(),
+) -> Process {
+    drop(node);
+    thread::scope(|scope| {
+        let (working, work_ended) = mpsc::channel::<()>();
+        let crashes = scope.spawn(move || {
+            for run in 1.. {
+                let mut node = start(CRASHING);
+                node.ask("connect");
+                if run > 2 && work_ended.try_recv() == Err(TryRecvError::Disconnected) {
+                    return node;
+                }
+            }
+            unreachable!()
+        });
+        work();
+        drop(working);
+        crashes.join().unwrap()
+    })
+}
+
+/// Answers each line of its input with a number. Exits at the end of the input, and if a call fails.
+pub(crate) fn node(id: u64, data: &str, addresses: &[String]) {
+    let mut config = Config::new("bank", id, data, (1..).zip(addresses.iter().map(String::as_str))).unwrap();
+    config.settings.layout = Layout::Hash(10);
+    config.settings.call_timeout = Duration::from_secs(120);
+    let node = Shards::<Bank>::start(config).unwrap();
+    let sum = |amount| block_on(node.transact((0..ACCOUNTS).map(|it| (it, amount)))).unwrap().iter().sum();
+    let led = |status: &Status| -> Vec<_> {
+        status.parts.iter().filter(|it| it.leader == Some(id)).cloned().collect()
+    };
+    for line in std::io::stdin().lines() {
+        let answer: i64 = match &*line.unwrap() {
+            "fund" => sum(FUNDS),
+            "sum" => sum(0),
+            "sum of a backup" => sum_of_a_backup(&node),
+            "read the first account" => block_on(node.read(0, ())).unwrap(),
+            "connect" => wait(&node, |status| status.nodes.len() == 5 && status.unreachable.len() <= 1),
+            "lead shards" => wait(&node, |status| !led(status).is_empty()),
+            "lead quiescent shards" => wait(&node, |status| led(status).iter().any(|part| part.is_resting)),
+            "use all shards" => collect(&node, |_| true),
+            "use healthy shards" => {
+                collect(&node, |part| ![FROZEN, CRASHING].iter().all(|it| part.nodes.contains(it)))
+            }
+            "start load" => start_load(node.clone()),
+            other => unreachable!("{other}"),
+        };
+        println!("{answer}");
+    }
+}
+
+fn wait(node: &Shards<Bank>, holds: impl Fn(&Status) -> bool) -> i64 {
+    assert!((0..2_000_000).any(|_| holds(&block_on(node.status()).unwrap())), "this never happened");
+    0
+}
+
+/// Transfers 1 from each of the chosen shards to the first account, and returns how much that was. If the
+/// first account's shard is not chosen, the money goes to another one, and this returns 0.
+fn collect(node: &Shards<Bank>, is_chosen: impl Fn(&PartStatus) -> bool) -> i64 {
+    let parts = block_on(node.status()).unwrap().parts;
+    let account_in =
+        |part: &PartStatus| (0..ACCOUNTS / 2).find(|it| block_on(node.part_of(*it)) == Ok(part.id));
+    let mut accounts: Vec<_> = parts.iter().filter(|part| is_chosen(part)).filter_map(account_in).collect();
+    accounts.sort_unstable();
+    assert!(accounts.len() >= 4, "{parts:?}");
+    for &from in &accounts[1..] {
+        block_on(node.transact([(from, -1), (accounts[0], 1)])).unwrap();
+    }
+    if accounts[0] == 0 { i64::try_from(accounts.len() - 1).unwrap() } else { 0 }
+}
+
+fn start_load(node: Shards<Bank>) -> i64 {
+    thread::spawn(move || {
+        let half = ACCOUNTS / 2;
+        for from in (0..half).cycle() {
+            let _ = block_on(node.transact([(half + from, -1), (half + (from + 7) % half, 1)])); // may time out
+        }
+    });
+    0
+}
+
+fn sum_of_a_backup(node: &Shards<Bank>) -> i64 {
+    let mut file = Vec::new();
+    block_on(node.backup(&mut file)).unwrap();
+    let mut backup = Backup::read_from(&file[..]).unwrap();
+    std::iter::from_fn(|| backup.next_part::<Bank>().unwrap()).flat_map(|shard| shard.0.into_values()).sum()
+}
