@@ -59,17 +59,17 @@ impl<S: Part> Shards<S> {
         if quorate_journal::restore::is_interrupted(&config.data) {
             return Err(BackupError::Interrupted { path: config.data }.into());
         }
-        Self::start_after(config, |_, _| Ok(()))
+        Self::start_after(&config, |_, _| Ok(()))
     }
 
     /// Calls `prepare` once the configuration is known to be valid, before the data directory is opened.
     fn start_after(
-        config: Config,
+        config: &Config,
         prepare: impl FnOnce(&Config, &machine::Config) -> Result<(), BackupError>,
     ) -> Result<Self, StartError> {
         let (id, cluster) = (config.id, config.cluster.as_str().into());
         let start::Started { handle, host, ended } =
-            start::start(&config, machine::Config::new::<S>(id, []), Box::new(prepare))?;
+            start::start(config, machine::Config::new::<S>(id, []), Box::new(prepare))?;
         Ok(Self { id: id.0, cluster, handle, host, backups: Arc::default(), ended, part: PhantomData })
     }
 

@@ -252,7 +252,9 @@ fn an_unavailable_shard_fails_the_backup_and_pauses_nothing() {
     let mut cluster = bank(Layout::Hash(4), 0);
     let lost = cluster.status(1).parts[0].nodes[..2].to_vec();
     let on = (1..=5).find(|id| !lost.contains(id)).unwrap();
-    lost.iter().for_each(|id| cluster.lab.crash(NodeId(*id)));
+    for id in &lost {
+        cluster.lab.crash(NodeId(*id));
+    }
     let mut batches = 0;
     let error = backup_with(&mut cluster, on, |_, _| batches += 1).unwrap_err();
     assert!(error.to_string().starts_with("shard 1 cannot be copied: the shard is unavailable"), "{error}");

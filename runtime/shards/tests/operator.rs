@@ -6,7 +6,6 @@ use std::{
     net::TcpListener,
     path::Path,
     sync::{
-        Mutex,
         atomic::{AtomicBool, Ordering},
         mpsc,
     },
@@ -251,7 +250,9 @@ fn the_status_names_the_nodes_that_a_split_or_the_bootstrap_waits_for() {
     cluster.settle(1);
     let mut lost = cluster.status(1).parts[0].nodes[..2].to_vec();
     lost.sort_unstable();
-    lost.iter().for_each(|id| cluster.lab.crash(NodeId(*id)));
+    for id in &lost {
+        cluster.lab.crash(NodeId(*id));
+    }
     let on = (1..=5).find(|id| !lost.contains(id)).unwrap();
     cluster.call(on, Command::split::<Bank>(&7)).unwrap();
     cluster.run(3_000);
@@ -276,7 +277,7 @@ impl std::io::Write for Lines {
 #[test]
 fn every_node_reports_sizes_leaders_metrics_and_blocked_changes() {
     let (log, lines) = mpsc::channel();
-    tracing_subscriber::fmt().with_ansi(false).with_writer(Mutex::new(Lines(log))).init();
+    tracing_subscriber::fmt().with_ansi(false).with_writer(move || Lines(log.clone())).init();
     let data = tempfile::tempdir().unwrap();
     let nodes = configs::<2>(data.path()).map(|mut config| {
         config.settings.copies = 1;

@@ -45,9 +45,9 @@ struct Needs {
 
 impl Table {
     /// `listed` are the nodes of the configuration, which count until the cluster is bootstrapped.
-    pub(crate) fn pending(&self, listed: Vec<NodeId>, reaches: &dyn Fn(NodeId) -> bool) -> Vec<Pending> {
+    pub(crate) fn pending(&self, listed: &[NodeId], reaches: &dyn Fn(NodeId) -> bool) -> Vec<Pending> {
         if self.layout.is_none() {
-            return vec![Needs::quorum(&listed, reaches).of(Operation::Bootstrap)];
+            return vec![Needs::quorum(listed, reaches).of(Operation::Bootstrap)];
         }
         let voters = self.nodes.iter().filter(|(_, it)| it.stage != Stage::Joining).map(|(node, _)| *node);
         let directory = Needs::quorum(&voters.collect::<Vec<_>>(), reaches);

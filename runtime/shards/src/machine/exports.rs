@@ -140,11 +140,11 @@ impl Node {
             let is_write = matches!(request, Request::Write(_) | Request::Transact(_)) && part != DIRECTORY;
             return is_write && self.exports.backups.values().any(pauses);
         };
-        if node != self.id {
-            self.peers.send(node, Item::Request { group: part, hops: 1, request: request.clone() }, out);
-        } else {
+        if node == self.id {
             let outcome = self.exports.act(now, part, session, action, self.view.config.settings.piece_bytes);
             self.reply(call, Answer::Outcome(0, outcome), out);
+        } else {
+            self.peers.send(node, Item::Request { group: part, hops: 1, request: request.clone() }, out);
         }
         true
     }

@@ -36,7 +36,7 @@ pub fn restore<S: Part>(
     let mut table = placed(backup.layout(), parts, config);
     let mut write_group = |group, founders, state, end| {
         let records = records(group, founders, state, end, config).map_err(BackupError::state::<S>(group))?;
-        records.map(Record).try_for_each(&mut write).map_err(BackupError::Write)
+        records.into_iter().map(Record).try_for_each(&mut write).map_err(BackupError::Write)
     };
     while let Some(Shard { id, state, end }) = backup.next_shard::<S>()? {
         Arc::make_mut(&mut table.ranges).extend(end.clone().map(|end| (end, id + 1)));
@@ -73,7 +73,7 @@ fn records(
     state: Box<dyn State>,
     end: Option<Bytes>,
     config: &Config,
-) -> Result<impl Iterator<Item = Stored>, Unreadable> {
+) -> Result<Vec<Stored>, Unreadable> {
     let mut content = Content::new(state);
     content.range.restore_up_to(end);
     let all = content.snapshot()?;
@@ -81,7 +81,7 @@ fn records(
     let vote = quorate_raft::Record::Vote { term: FIRST.term, vote: None };
     let log =
         [vote].into_iter().chain(snapshot_records(FIRST, chunks)).map(move |it| Stored::Raft(group, it));
-    Ok([Stored::Created { group, generation: 0, founders }].into_iter().chain(log))
+    Ok([Stored::Created { group, generation: 0, founders }].into_iter().chain(log).collect())
 }
 
 impl Image {

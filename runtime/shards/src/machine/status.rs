@@ -88,7 +88,7 @@ impl Node {
                 .collect(),
             parts: parts.collect(),
             is_settled: self.is_settled(),
-            pending: table.pending(self.expected().into_iter().collect(), &|node| self.view.reaches(node)),
+            pending: table.pending(&Vec::from_iter(self.expected()), &|node| self.view.reaches(node)),
             waiting: self.calls.len(),
         }
     }

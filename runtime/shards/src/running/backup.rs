@@ -105,8 +105,9 @@ impl<S: Part> Shards<S> {
     /// # Errors
     /// [`StartError::Backup`], and those of [`start`](Self::start). Existing data is never overwritten.
     #[doc(alias = "restore")]
+    #[allow(clippy::needless_pass_by_value, reason = "the same signature as `start`")]
     pub fn start_from(backup: Backup<impl Read>, config: Config) -> Result<Self, StartError> {
-        Self::start_after(config, |config, machine| write_directory::<S>(backup, config, machine))
+        Self::start_after(&config, |config, machine| write_directory::<S>(backup, config, machine))
     }
 
     pub(super) async fn describe(&self, part: u32, query: Query) -> Result<Description, Error> {
