@@ -252,7 +252,7 @@ fn a_member_is_added_and_removed() {
     let mut cluster = Cluster::start(3, 4);
     let listed = eventually("a leader in the list", || {
         let listed = stdout(&cluster.member("list"));
-        listed.contains("member, leads").then_some(listed)
+        listed.contains("member, leader").then_some(listed)
     });
     assert_eq!(listed.lines().count(), 4, "{listed}");
 

@@ -210,7 +210,7 @@ fn mistakes_are_told_with_their_place() {
         (&["read", file, "--interval", "0ms"], "the first interval must be above zero"),
         (&["read", file, "--every", "0ms"], "--every must be greater than zero"),
         (&["read", "/nowhere/beats"], &format!("/nowhere/beats: {NOT_FOUND}")),
-        (&["ping", "udp:127.0.0.1:0", "--interval", "0ms"], "must be greater than zero"),
+        (&["ping", "udp:127.0.0.1:0", "--interval", "0ms"], "above zero"),
     ] {
         let told = output(&[&["phi"], arguments].concat());
         assert_eq!(told.status.code(), Some(3), "{arguments:?}: {}", stderr(&told));

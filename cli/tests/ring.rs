@@ -102,7 +102,7 @@ fn a_plan_tells_what_moves_and_in_which_waves() {
     );
     assert!(told.contains("wave 1\n  copy slot "), "{told}");
     let rest = said(&["plan", &before, &after, "--by", "mod-n", "--keys", "10000"]);
-    assert!(rest.contains("of 10,000 keys move; 25.00 % have to"), "{rest}");
+    assert!(rest.contains("of 10,000 keys move; the minimum for a perfect balance is 25.00 %"), "{rest}");
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn what_cannot_be_done_is_told_with_its_line() {
         assert!(stderr(&output).contains(told), "{arguments:?}: {}", stderr(&output));
     };
     let twice = lists.list("twice.txt", "a\nb\na\n");
-    refused(&["place", &twice, "key"], "line 3: the node \"a\" is in line 1 already");
+    refused(&["place", &twice, "key"], "line 3: the node \"a\" is already in line 1");
     let zero = lists.list("zero.toml", "[[node]]\nname = \"a\"\nweight = 0\n");
     refused(&["place", &zero, "key"], "line 3: a weight must be at least 1");
     let list = lists.list("two.txt", "a weight=2\nb\n");

@@ -247,7 +247,7 @@ fn a_folder_of_another_cluster_is_refused_and_left_alone() {
 fn other_members_are_refused_and_the_data_is_kept() {
     let (_folder, data) = used_folder();
     let output = refused(&data, free_ports(1), &["--peer", "2=7102"]);
-    assert_explains(&output, "belongs to a cluster of the nodes 1, not 1, 2", "give --peer 1=ADDRESS;");
+    assert_explains(&output, "belongs to a cluster of the nodes 1, not 1, 2", "pass --peer 1=ADDRESS;");
 
     let port = free_ports(1);
     let (client, peer) = (port.to_string(), format!("1={}", port + 100));

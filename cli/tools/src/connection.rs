@@ -104,10 +104,10 @@ impl Connection {
         let (reader, writer) = split(stream);
         let reader = RespReader::new(reader, RespConfig::default());
         let mut connection = Self { reader, writer: RespWriter::new(BufWriter::new(writer)), patience };
-        if let Some(password) = &pass.password {
-            if let Reply::Error(line) = connection.call(&["AUTH", password]).await? {
-                return Err(CallError::Refused(line));
-            }
+        if let Some(password) = &pass.password
+            && let Reply::Error(line) = connection.call(&["AUTH", password]).await?
+        {
+            return Err(CallError::Refused(line));
         }
         Ok(connection)
     }

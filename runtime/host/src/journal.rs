@@ -46,7 +46,7 @@ fn record(report: &Report<'_>, metrics: &Metrics, tell: &watch::Sender<()>) {
         }
         Report::Failed(error) => tracing::error!(%error, "cannot write the write-ahead log"),
         Report::NotCut(error) => {
-            tracing::warn!(%error, "cannot truncate the unsynced tail of the write-ahead log")
+            tracing::warn!(%error, "cannot truncate the unsynced tail of the write-ahead log");
         }
         _ => {}
     }

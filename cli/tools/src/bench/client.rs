@@ -82,10 +82,10 @@ impl BenchClient {
         let load = Arc::clone(&self.load);
         let Some(address) = load.addresses.get(self.turn % load.addresses.len()) else { return Ok(()) };
         let mut connection = Connection::open(address, &load.pass, load.patience).await?;
-        if load.readonly {
-            if let Reply::Error(line) = connection.call(&["READONLY"]).await? {
-                return Err(CallError::Refused(line));
-            }
+        if load.readonly
+            && let Reply::Error(line) = connection.call(&["READONLY"]).await?
+        {
+            return Err(CallError::Refused(line));
         }
         while Instant::now() < load.end {
             let requests: Vec<_> = (0..load.pipeline).map(|_| load.request(&mut self.rng)).collect();

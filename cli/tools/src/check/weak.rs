@@ -153,10 +153,10 @@ impl Registered<'_> {
     fn sequential(&self) -> Result<Told, String> {
         // These models imply the place of each write, and are checked without a search.
         for model in [CausalModel::CausalMemory, CausalModel::CausalConvergent] {
-            if let Ok(history) = RegisterHistory::new(&self.spec, &self.assembled.history) {
-                if let Err(bad) = history.check_causal(model) {
-                    return Ok((Verdict::False, Some(self.lines(&bad.to_string()))));
-                }
+            if let Ok(history) = RegisterHistory::new(&self.spec, &self.assembled.history)
+                && let Err(bad) = history.check_causal(model)
+            {
+                return Ok((Verdict::False, Some(self.lines(&bad.to_string()))));
             }
         }
         let options = Options::default();
