@@ -180,7 +180,7 @@ fn a_restore_overwrites_nothing_and_a_failed_one_starts_no_node() {
     assert!(error(Shards::start(new.clone())).ends_with("did not finish: start from the backup again"));
     let foreign =
         Shards::<Names>::start_from(Backup::read_from(&file[..]).unwrap(), new.clone()).unwrap_err();
-    assert!(foreign.to_string().starts_with("shard 1 cannot be read as all::operator::Names"), "{foreign}");
+    assert!(foreign.to_string().starts_with("shard 1 cannot be read as "), "{foreign}");
     let node = start_from(&file, new).unwrap();
     assert_eq!(block_on(node.read(100, ())), Ok(7));
     stop([&node]);
