@@ -35,7 +35,7 @@ pub(crate) async fn ask(address: &str, pass: &Pass, patience: Duration) -> Resul
     if let Reply::Error(line) = reply {
         return Err(line);
     }
-    let text = reply.into_text().ok_or("it does not answer INFO")?;
+    let text = reply.into_text().ok_or("it sent an unexpected reply to INFO")?;
     parse(&text).ok_or_else(|| "it is not a quorate node".to_owned())
 }
 

@@ -74,7 +74,9 @@ fn the_simulator_replays_a_scene() {
     // `#17 n1 <- n2 … emit Role { role: Leader, …`
     let leads =
         run.lines().filter(|line| line.contains("role: Leader,")).filter_map(|line| line.split(' ').nth(1));
-    let led =
-        shown.iter().filter(|text| text.contains("it is the leader")).filter_map(|text| text.split(' ').next());
+    let led = shown
+        .iter()
+        .filter(|text| text.contains("it is the leader"))
+        .filter_map(|text| text.split(' ').next());
     assert_eq!(leads.collect::<Vec<_>>(), led.collect::<Vec<_>>());
 }

@@ -53,7 +53,7 @@ pub(crate) enum Support {
     #[default]
     Nothing,
     Changes,
-    /// Also those with learners. The first releases with membership changes treat learners as removed nodes.
+    /// Also entries with learners. A node that supports only `Changes` treats learners as removed nodes.
     Learners,
 }
 

@@ -19,7 +19,7 @@ fn shop(lab: &mut Lab<Store>, node: u64, article: Option<&str>) {
     let Some(Event::Got { values, seen, .. }) =
         call(lab, node, Command::Get { key: key.clone(), copies, seen: Seen::default() })
     else {
-        return println!("node {node} does not answer");
+        return println!("node {node} does not respond");
     };
     let mut carts = BTreeSet::new();
     for cart in &values {
@@ -49,7 +49,7 @@ fn main() -> Result<(), RecoverError> {
     shop(&mut lab, 1, Some("milk"));
     lab.run(Duration::from_secs(1));
 
-    println!("\nnode 1 is cut off from the others");
+    println!("\nnode 1 is partitioned from the others");
     lab.lose(|from, to, _| from == NodeId(1) || to == NodeId(1));
     shop(&mut lab, 1, Some("bread"));
     shop(&mut lab, 3, Some("eggs"));

@@ -11,10 +11,10 @@ pub(super) struct Stats {
     operations: u64,
     returned: u64,
     failed: u64,
-    /// Operations without an end, or whose outcome is unknown.
+    /// Operations without a completion, or whose outcome is unknown.
     pending: u64,
     processes: usize,
-    /// The most operations open at once. Pending ones stay open.
+    /// The maximum number of concurrent operations. Pending ones stay open.
     open_max: usize,
     /// The same without the pending ones.
     concurrent_max: usize,

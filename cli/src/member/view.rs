@@ -72,7 +72,7 @@ impl View {
         others.map(|Member { id, address, .. }| format!("node {id} ({address})")).collect()
     }
 
-    /// What a change in progress waits for. A new member should have answered by now if this `is_late`.
+    /// What a change in progress waits for. With `is_late`, a joining node should have responded.
     pub(super) fn waits_for(&self, is_late: bool) -> String {
         match self.members.iter().find(|member| member.state == "joining") {
             Some(Member { id, log: None, address, .. }) if self.leads && is_late => {

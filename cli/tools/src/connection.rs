@@ -134,7 +134,7 @@ impl Connection {
         within(patience, called).await
     }
 
-    /// Sends several commands at once, and passes each reply to `told` when it arrives.
+    /// Pipelines several commands, and passes each reply to `told` when it arrives.
     pub async fn pipeline<W: AsRef<[u8]>>(
         &mut self,
         commands: &[Vec<W>],

@@ -28,7 +28,7 @@ impl StateMachine for Counter {
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let [id, certificates, addresses @ ..] = &arguments[..] else {
-        return Err("usage: machines NUMBER CERTIFICATES ADDRESS [ADDRESS…]".into());
+        return Err("usage: machines ID CERTIFICATES ADDRESS [ADDRESS…]".into());
     };
     let (id, nodes) = (id.parse()?, (1..).zip(addresses.iter().map(String::as_str)));
     let mut config = Config::new("quorate", id, format!("counter-{id}"), nodes)?;

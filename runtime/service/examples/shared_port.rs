@@ -126,7 +126,7 @@ pub(crate) fn loopback_address(config: &Config) -> Result<SocketAddr, &'static s
 async fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let [id, certificates, addresses @ ..] = &arguments[..] else {
-        return Err("usage: shared_port NUMBER CERTIFICATES ADDRESS [ADDRESS…]".into());
+        return Err("usage: shared_port ID CERTIFICATES ADDRESS [ADDRESS…]".into());
     };
     let (id, nodes) = (id.parse()?, (1..).zip(addresses.iter().map(String::as_str)));
     let config = Config::new("quorate", id, format!("quorate-data/shared-port-{id}"), nodes)?;

@@ -10,7 +10,7 @@ use crate::node::{Counter, cluster};
 
 type Counters = Node<Sessions<Counter>>;
 
-/// Written by 1be35dc3 after one plain write of 12.
+/// Written by an earlier release after one plain write of 12.
 const RELEASED_BACKUP: &[u8] = b"quorate backup 1\n\x01\n\x00\x00\x00\xff4R@\xde)\x84c\x06source\x01\x02\x01\
     \x01\x14\x00\x00\x00=\x16\xce?\x7f\x17v\xf0\x03\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x18";
 
@@ -112,7 +112,7 @@ fn a_node_that_joins_a_restored_cluster_keeps_its_clients_apart_too() {
     }
 }
 
-/// Nodes of 1be35dc3 may be restored from the same file, and apply the same log.
+/// Nodes of an earlier release may be restored from the same file, and apply the same log.
 #[test]
 fn a_released_backup_gives_the_released_ids_and_loses_no_write() {
     let folder = tempfile::tempdir().unwrap();

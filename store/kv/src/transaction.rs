@@ -12,7 +12,7 @@ use crate::{operation::Operation, query::Query};
 pub struct Transaction {
     /// The watched keys, with the versions that they must still have. Otherwise nothing is done.
     pub unchanged: Vec<(Bytes, Version)>,
-    /// What is done, in order.
+    /// The steps, in order.
     pub steps: Vec<Step>,
 }
 

@@ -33,7 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("{explanation}");
     let small = Minimizer::default().minimize(&spec, &history, &found);
     let kept: Vec<_> = small.kept.iter().map(ToString::to_string).collect();
-    println!("enough to see it: {}", kept.join(", "));
+    println!("minimal violation: {}", kept.join(", "));
     #[cfg(feature = "pages")]
     if let Some(file) = std::env::args().nth(1) {
         std::fs::write(file, explanation.page("a stale read"))?;

@@ -1,4 +1,4 @@
-//! A list on three leaderless replicas, written by `replication/examples/list.rs`.
+//! A list on three leaderless replicas, written by `examples/list.rs`.
 
 use std::path::Path;
 

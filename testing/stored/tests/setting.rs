@@ -1,4 +1,4 @@
-//! Paxos registers, written by `paxos/examples/setting.rs`.
+//! Paxos registers, written by `examples/setting.rs`.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! A transaction over two databases, written by `txn/examples/postgres.rs`. It was decided while the second
+//! A transaction over two databases, written by `examples/postgres.rs`. It was decided while the second
 //! participant was down, and then the other nodes were killed.
 
 use std::path::Path;

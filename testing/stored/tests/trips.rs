@@ -1,4 +1,4 @@
-//! A saga that was killed after its first step, written by `txn/examples/trip.rs`.
+//! A saga that was killed after its first step, written by `examples/trip.rs`.
 
 use std::path::Path;
 

@@ -25,7 +25,7 @@ const ROOM_COUNTS: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub(crate) struct Disk {
     folder: PathBuf,
-    /// What the log takes at most, whatever the store has.
+    /// The maximum disk space of the log, regardless of the size of the store.
     log_bytes_max: u64,
     /// The length of a short file of the journal, which is written again when the node starts.
     file_bytes: u64,

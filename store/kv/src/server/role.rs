@@ -11,7 +11,7 @@ use quorate_raft::Role;
 use super::{Shared, members};
 use crate::{core::Core, reply::Reply};
 
-/// What clients and monitors ask about replication. Offsets are indices of the log.
+/// The replication state, for clients and monitoring. Offsets are indices of the log.
 #[derive(Debug)]
 pub(super) struct Replication {
     leads: bool,

@@ -39,7 +39,7 @@ impl Step {
 }
 
 impl Session {
-    /// What the node's own state must include for a read. `None` if all nodes are to be asked.
+    /// What the node's own state must include for a read. `None` for a linearizable read.
     pub(super) fn reads_here(&self) -> Option<Seen> {
         self.reads_here.then_some(self.seen)
     }

@@ -39,7 +39,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     );
     match env::args().nth(1) {
         Some(folder) => etcd(Path::new(&folder))?,
-        None => say("| etcd logs | skipped: no folder is given | | | | | |"),
+        None => say("| etcd logs | skipped: no directory was given | | | | | |"),
     }
     for (processes, calls) in [(3, 10), (3, 20), (3, 30)] {
         let history = WrongRead::new(processes, calls, 1);

@@ -14,6 +14,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     let contest = contests().into_iter().map(|make| make()).find(|contest| contest.what == *what);
     let mut contest = contest.ok_or("no such work")?;
     let entrant = contest.entrants.iter_mut().find(|entrant| entrant.name == name);
-    entrant.ok_or("nobody of that name does it")?.take_turn(times.parse()?);
+    entrant.ok_or("no entrant of that name runs it")?.take_turn(times.parse()?);
     Ok(())
 }

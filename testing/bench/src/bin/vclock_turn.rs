@@ -14,6 +14,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     let contest = contests.iter_mut().find(|contest| contest.what == *what);
     let entrant =
         contest.and_then(|contest| contest.entrants.iter_mut().find(|entrant| entrant.name == name));
-    entrant.ok_or("no such work, or nobody of that name does it")?.take_turn(times.parse()?);
+    entrant.ok_or("unknown workload or entrant")?.take_turn(times.parse()?);
     Ok(())
 }

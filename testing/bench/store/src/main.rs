@@ -54,7 +54,7 @@ struct Options {
     /// The length of a turn
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     seconds: u16,
-    /// Where the engines keep their data, in new folders that are removed at the end
+    /// Where the engines keep their data, in new directories that are removed at the end
     #[arg(long, default_value = "target")]
     folder: PathBuf,
     /// Also write the results to this file, with each turn
@@ -80,7 +80,7 @@ async fn main() -> ExitCode {
 
 async fn measure(options: Options) -> Result<(), Problem> {
     let folder = new_folder(&options.folder)
-        .map_err(|error| format!("no folder can be created in {}: {error}", options.folder.display()))?;
+        .map_err(|error| format!("cannot create a directory in {}: {error}", options.folder.display()))?;
     let mut clusters = Vec::new();
     let programs = options.engines.into_iter().map(|engine| (engine, engine.program()));
     for (engine, program) in programs.chain(options.before.map(|program| (Engine::Before, program))) {

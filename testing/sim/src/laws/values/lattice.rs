@@ -10,7 +10,7 @@ pub trait Lattice: Ordered {
     fn join(&self, a: &Self::Value, b: &Self::Value) -> Self::Value;
 }
 
-/// A lattice in which any two values also have a greatest lower bound. This is what both of them contain.
+/// A lattice in which any two values also have a greatest lower bound. That is their intersection.
 pub trait Meet: Lattice {
     /// The largest value that is at most `a` and at most `b`.
     fn meet(&self, a: &Self::Value, b: &Self::Value) -> Self::Value;
