@@ -78,6 +78,12 @@ pub(crate) enum Answer {
     Again,
 }
 
+impl Answer {
+    /// Not an outcome, but a notice that the call needs a key whose lock may be held for long. Version 0.1.0
+    /// ignores this impossible position, whereas a new variant would make it drop the whole message.
+    pub(crate) const STALE_LOCK: Self = Self::Outcome(KEYS_MAX, Err(Error::Unavailable));
+}
+
 impl Request {
     /// The call that waits for a response.
     pub(crate) fn call(&self) -> Option<CallId> {

@@ -42,7 +42,8 @@ pub struct Settings {
     /// How long a node retries a request before it gives up. Default: 10 s.
     pub call_timeout: Duration,
     /// How many requests may be pending on this node, and in each shard that it leads. Requests for
-    /// shards that have lost their majority get half of that. Default: 16,384.
+    /// shards that have lost their majority, and for keys that stay locked, get half of that.
+    /// Default: 16,384.
     pub calls_max: usize,
     /// Like `calls_max`, for the total size of the requests' keys, changes and queries. One request may
     /// exceed it. Default: 256 MiB.

@@ -112,9 +112,10 @@ pub(crate) fn a_transaction_with_an_unavailable_shard_locks_nothing() {
     assert_eq!(cluster.result(tag), Ok(vec![0, 0]));
 }
 
-#[test]
-pub(crate) fn a_stale_lock_closes_no_other_key() {
-    let mut cluster = Cluster::new(5, Layout::Ranges);
+/// Key 1,900 stays locked, because the shard below 1,000 has lost its majority. The shards from 1,000 and from
+/// 5,000 work. Also returns a node that runs, and those that do not.
+fn with_a_stale_lock() -> (Cluster, u64, Vec<u64>) {
+    let mut cluster = Cluster::with(5, |it| (it.layout, it.calls_max) = (Layout::Ranges, 10));
     split(&mut cluster, 1_000);
     cluster.run(5_000);
     let (lower, upper) = (shard_of(&cluster, 1, 0).nodes, shard_of(&cluster, 1, 1_000).nodes);
@@ -131,7 +132,24 @@ pub(crate) fn a_stale_lock_closes_no_other_key() {
     step_until(&mut cluster, |it| shard_of(it, node, 1_900).has_locks);
     lost.iter().for_each(|lost| cluster.lab.crash(NodeId(*lost)));
     cluster.run(5_000);
+    (cluster, node, lost)
+}
 
+#[test]
+pub(crate) fn calls_for_a_stale_lock_leave_capacity_to_the_others() {
+    let (mut cluster, node, _) = with_a_stale_lock();
+    let blocked =
+        [Command::read::<Bank>(&1_900, &()), Command::write::<Bank>(1_900, 0), transfer(5_000, 1_900, 0)];
+    for command in blocked.iter().flat_map(|command| [command; 10]) {
+        cluster.submit(node, command.clone());
+        cluster.run(250);
+        assert_eq!(cluster.read(node, 1_600), Ok(0));
+    }
+}
+
+#[test]
+pub(crate) fn a_stale_lock_closes_no_other_key() {
+    let (mut cluster, node, lost) = with_a_stale_lock();
     // Both a split and a write of two keys wait for the lock.
     cluster.call(node, Command::split::<Bank>(&1_500)).unwrap();
     cluster.submit(node, transfer(1_600, 1_900, 0));

@@ -23,6 +23,10 @@ impl Locks {
         self.keys.contains_key(key)
     }
 
+    pub(crate) fn holder(&self, key: &Bytes) -> Option<Txn> {
+        self.keys.get(key).copied()
+    }
+
     /// The transactions that hold a lock on this key or a later one.
     pub(crate) fn holders_from(&self, key: &Bytes) -> impl Iterator<Item = Txn> {
         self.keys.range::<Bytes, _>(key..).map(|(_, txn)| *txn)

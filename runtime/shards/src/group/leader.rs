@@ -150,6 +150,9 @@ impl Group {
     }
 
     pub(super) fn on_applied(&mut self, applied: Applied, out: &mut Out) -> Result<(), Unreadable> {
+        if let (Some(_), Applied::Judged { share, verdict: Verdict::Locked, .. }) = (&self.leader, &applied) {
+            self.report_stale_lock(share.call, share.keys(), out);
+        }
         let Some(work) = self.work() else { return Ok(()) };
         match applied {
             Applied::Outcome { call, index, outcome } => {
@@ -195,6 +198,7 @@ impl Group {
 
     /// A read of a locked key waits, because the transaction may already be visible in another shard.
     pub(super) fn read(&mut self, read: Read, out: &mut Out) {
+        self.report_stale_lock(read.call, [&read.key].into_iter(), out);
         if !self.content.range.has(&read.key) {
             self.answer(read.call, Answer::Again, out);
         } else if !self.content.locks.has(&read.key) {

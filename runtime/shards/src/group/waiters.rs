@@ -18,11 +18,11 @@ use quorate_machine::Time;
 use quorate_replica::Unreadable;
 use quorate_txn::commit::{Txn, Vote};
 
-use super::{Group, Out};
+use super::{Event, Group, Out};
 use crate::{
     content::{Entry, Fetch},
     id::CallId,
-    request::{Change, Rank, Read, Share},
+    request::{Answer, Change, Rank, Read, Share},
 };
 
 #[derive(Clone, Default, Hash)]
@@ -128,6 +128,18 @@ impl Group {
         };
         work.lock_times.split.as_ref().is_some_and(split_reserves)
             || work.waiters.writes.iter().any(write_reserves)
+    }
+
+    /// Notifies the node of a call that needs a stale lock, so that such calls do not fill that node.
+    pub(super) fn report_stale_lock<'a>(
+        &self,
+        call: CallId,
+        mut keys: impl Iterator<Item = &'a Bytes>,
+        out: &mut Out,
+    ) {
+        if keys.any(|key| self.content.locks.holder(key).is_some_and(|txn| self.is_stale(txn))) {
+            out.emit(Event::Answer(call, Answer::STALE_LOCK));
+        }
     }
 
     fn needs_stale_lock(&self, share: &Share) -> bool {

@@ -50,7 +50,9 @@ struct Waiting {
     attempts: u32,
     /// Whether it was asked to retry, and has not done so yet.
     is_refused: bool,
-    /// Whether one of its shards had no reachable majority when it was last due.
+    /// Whether a leader has reported that it needs a stale lock.
+    needs_stale_lock: bool,
+    /// Whether it needed a stale lock or an unavailable shard when it was last due.
     is_stalled: bool,
     bytes: usize,
     due_at: Time,
@@ -105,6 +107,7 @@ impl Calls {
             call,
             attempts: 0,
             is_refused: false,
+            needs_stale_lock: false,
             is_stalled: false,
             bytes,
             due_at: now,
@@ -134,8 +137,9 @@ impl Calls {
                 continue;
             }
             let request = oldest.and_then(|oldest| waiting.request(number, oldest, &view.table));
-            let is_stalled = knows_health
+            let is_unavailable = knows_health
                 && request.as_ref().is_some_and(|(group, it)| needs_unavailable_shard(*group, it, view));
+            let is_stalled = is_unavailable || waiting.needs_stale_lock;
             match (waiting.is_stalled, is_stalled) {
                 // The other half of the limits is for the shards that work.
                 (false, true) if self.stalled.is_half_of(settings) => {
@@ -147,20 +151,20 @@ impl Calls {
                 (false, false) | (true, true) => {}
             }
             waiting.is_stalled = is_stalled;
-            if !is_stalled && waiting.is_refused && self.turns.must_wait(number, &waiting.call) {
+            if !is_unavailable && waiting.is_refused && self.turns.must_wait(number, &waiting.call) {
                 waiting.due_at = waiting.ends_at;
                 self.agenda.add(waiting.due_at, number);
                 continue;
             }
             // A transaction that cannot commit would only lock keys in its other shards.
-            let request = request.filter(|(_, it)| !(is_stalled && matches!(it, Request::Transact(_))));
+            let request = request.filter(|(_, it)| !(is_unavailable && matches!(it, Request::Transact(_))));
             waiting.attempts = waiting.attempts.saturating_add(request.is_some().into());
-            let heartbeats = if is_stalled { u32::MAX } else { waiting.attempts.saturating_add(1) };
+            let heartbeats = if is_unavailable { u32::MAX } else { waiting.attempts.saturating_add(1) };
             let pause = heartbeat.saturating_mul(heartbeats).min(election_timeout / 2);
             waiting.due_at = waiting.ends_at.min(now + pause);
             self.agenda.add(waiting.due_at, number);
             // Without a response, a shard may be down, and other calls must not wait for that.
-            if !mem::take(&mut waiting.is_refused) || is_stalled {
+            if !mem::take(&mut waiting.is_refused) || is_unavailable {
                 self.end_turn(now, number);
             }
             if request.is_some() {
@@ -180,6 +184,7 @@ impl Calls {
         let is_own = (call.node, Some(call.start)) == (self.node, self.start);
         let Some(waiting) = self.waiting.get_mut(&call.number).filter(|_| is_own) else { return };
         match answer {
+            _ if answer == Answer::STALE_LOCK => waiting.needs_stale_lock = true,
             Answer::Outcome(index, outcome) if !waiting.is_ahead_of(&view.table, &outcome) => {
                 if let Some(result) = waiting.complete(index, outcome) {
                     out.emit(Event::Done { tag: waiting.tag, result });
