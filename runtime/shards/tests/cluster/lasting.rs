@@ -19,6 +19,7 @@ use super::{
     lists::{Change, Lists},
     plans::{Shape, Wish, ms, pick},
     process::Failure,
+    two_down,
 };
 
 pub(super) const KEYS: u64 = 48;
@@ -172,7 +173,13 @@ pub(crate) fn plan(seed: u64) -> Plan {
 }
 
 pub(super) fn invariants() -> Vec<Box<dyn Invariant<Cluster>>> {
-    vec![healthy_shards_serve(), splits_complete()]
+    let down = |seed| Scenario::of(seed).broken.try_into().ok();
+    vec![
+        healthy_shards_serve(),
+        splits_complete(),
+        two_down::hopeless_transactions_are_not_sent(down, at(GRACE_ENDS)..at(LOAD_ENDS)),
+        two_down::participants_may_forget(down, at(GRACE_ENDS)..at(LOAD_ENDS)),
+    ]
 }
 
 fn healthy_shards_serve() -> Box<dyn Invariant<Cluster>> {

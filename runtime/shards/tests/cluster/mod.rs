@@ -6,6 +6,7 @@ pub(crate) mod lists;
 mod marks;
 mod plans;
 mod process;
+mod two_down;
 
 use quorate_shards::machine::{Config, Event, Image, Message, Record};
 use quorate_sim::{Bandwidth, Invariant, Marks, NodeId, NodeSet, Plan, Rng, Step, Subject, Tag, View};
