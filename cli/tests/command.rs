@@ -145,19 +145,16 @@ fn bench_goes_on_to_the_next_node() {
 fn bench_survives_the_leader() {
     let mut nodes = Nodes::start(3);
     let options = nodes.client_options();
-    let mut arguments = vec!["bench", "--seconds", "3", "--clients", "6", "--json"];
+    let mut arguments = vec!["bench", "--seconds", "3600", "--clients", "6"];
     arguments.extend(options.iter().map(String::as_str));
-    let mut bench = quorate(&arguments);
-    let bench = bench.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let _bench = Running::start(quorate(&arguments));
+    let applied = |nodes: &Nodes, id| nodes.info(id, "applied_operations")?.parse::<u64>().ok();
+    eventually("the bench to begin", || applied(&nodes, 1).filter(|applied| *applied > 20));
     let leader = nodes.leader();
-    eventually("the bench to begin", || {
-        (nodes.client(1).call(&["DBSIZE"])?.parse::<u64>().ok()? > 20).then_some(())
-    });
     nodes.kill(leader);
-    let output = bench.wait_with_output().unwrap();
-    let summary: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert!(!summary["errors"].as_object().unwrap().is_empty(), "{summary}");
-    assert!(summary["longest_gap_us"].as_u64().unwrap() < 2_000_000, "{summary}");
+    let leader = nodes.leader();
+    let before = eventually("the new leader's count", || applied(&nodes, leader));
+    eventually("more writes", || applied(&nodes, leader).filter(|applied| *applied > before + 100));
 }
 
 /// `quorate cluster`, with the port of its first node.

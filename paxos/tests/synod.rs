@@ -111,5 +111,6 @@ pub(crate) fn at_most_one_value_is_chosen() {
         }
     }
     println!("{} states", seen.len());
+    assert!(!outcomes.is_empty(), "no value is ever chosen");
     assert!(!depth::is_full() || outcomes == ["blue", "red"].into(), "only {outcomes:?} are ever chosen");
 }

@@ -52,16 +52,21 @@ fn round_trips<T: Value>(value: T) {
     through_json(&Untagged::<T>::First(value));
 }
 
-fn clocks_round_trip<A: Value + Ord>(actors: [A; 2]) {
+/// All maps by actor share one implementation, so a clock stands for them with most types of actors.
+fn clock_round_trips<A: Value + Ord>(actors: [A; 2]) {
+    round_trips(VClock::<A>::new());
+    round_trips(actors.into_iter().zip([1, u64::MAX]).collect::<VClock<A>>());
+}
+
+fn all_maps_round_trip<A: Value + Ord>(actors: [A; 2]) {
+    clock_round_trips(actors.clone());
     let clock: VClock<A> = actors.iter().cloned().zip([1, u64::MAX]).collect();
     let dots = actors.clone().map(|actor| Dot::new(actor, 3).unwrap());
     let mut siblings = Siblings::new();
     for actor in actors {
         siblings.update(&VClock::new(), actor, "a value".to_owned()).unwrap();
     }
-    round_trips(VClock::<A>::new());
-    round_trips(clock.clone().truncate_lossy(1, |dot| dot.counter));
-    round_trips(clock);
+    round_trips(clock.truncate_lossy(1, |dot| dot.counter));
     round_trips(CausalContext::from_iter(dots));
     round_trips(siblings);
 }
@@ -75,27 +80,27 @@ enum Site {
 
 #[test]
 fn actors_that_are_keys_of_json_objects() {
-    clocks_round_trip([9_u64, u64::MAX]);
-    clocks_round_trip([-3_i8, 10]);
-    clocks_round_trip([9_u128, u128::MAX]);
-    clocks_round_trip([NodeId(9), NodeId(10)]);
-    clocks_round_trip([false, true]);
-    clocks_round_trip(['1', 'a']);
-    clocks_round_trip(["007".to_owned(), "7".to_owned()]);
-    clocks_round_trip([Ipv4Addr::LOCALHOST, Ipv4Addr::BROADCAST]);
-    clocks_round_trip([Site::Cloud, Site::Office]);
+    clock_round_trips([9_u64, u64::MAX]);
+    clock_round_trips([-3_i8, 10]);
+    clock_round_trips([9_u128, u128::MAX]);
+    all_maps_round_trip([NodeId(9), NodeId(10)]);
+    clock_round_trips([false, true]);
+    clock_round_trips(['1', 'a']);
+    clock_round_trips(["007".to_owned(), "7".to_owned()]);
+    clock_round_trips([Ipv4Addr::LOCALHOST, Ipv4Addr::BROADCAST]);
+    clock_round_trips([Site::Cloud, Site::Office]);
 }
 
 #[test]
 fn actors_that_are_no_keys_of_json_objects() {
-    clocks_round_trip([("a".to_owned(), 2_u32), ("a".to_owned(), 10)]);
-    clocks_round_trip([[1_u8; 16], [2; 16]]);
-    clocks_round_trip([None, Some(7_u8)]);
-    clocks_round_trip([Some(NodeId(9)), Some(NodeId(10))]);
+    clock_round_trips([("a".to_owned(), 2_u32), ("a".to_owned(), 10)]);
+    clock_round_trips([[1_u8; 16], [2; 16]]);
+    clock_round_trips([None, Some(7_u8)]);
+    clock_round_trips([Some(NodeId(9)), Some(NodeId(10))]);
     let earlier = serde_json::from_str::<VClock<Option<NodeId>>>(r#"{"9":1}"#);
     assert_eq!(earlier.unwrap(), VClock::from([(Some(NodeId(9)), 1)]), "as version 0.1.0 wrote it");
-    clocks_round_trip([Site::Cloud, Site::Device(7)]);
-    clocks_round_trip([1, 2].map(|birth| Origin { node: NodeId(1), birth }));
+    clock_round_trips([Site::Cloud, Site::Device(7)]);
+    all_maps_round_trip([1, 2].map(|birth| Origin { node: NodeId(1), birth }));
 }
 
 #[test]

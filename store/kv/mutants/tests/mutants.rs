@@ -36,8 +36,16 @@ use quorate_kv::mutants;
 /// The tests that `mutants.toml` names.
 const TESTS: &[(&str, fn())] = quorate_kv::named_tests!();
 
+const NEEDS_ROOT: &str = "disk::a_node_with_a_full_disk_reads_and_deletes_and_can_be_started";
+
+#[test]
+fn every_mutant_is_caught() {
+    mutants::assert_caught_by(TESTS, &[], |test| test != NEEDS_ROOT);
+}
+
 #[test]
 #[ignore = "needs root, to mount a small file system"]
-fn every_mutant_is_caught() {
-    mutants::assert_caught(TESTS, &[]);
+fn the_mutants_of_a_full_disk_are_caught() {
+    assert!(TESTS.iter().any(|(test, _)| *test == NEEDS_ROOT));
+    mutants::assert_caught_by(TESTS, &[], |test| test == NEEDS_ROOT);
 }

@@ -41,6 +41,14 @@ fn broken<D: Domain>(domain: &D, seed: u64) -> Option<HistoryOf<D>> {
     check(&domain.spec(), &history).is_violation().then_some(history)
 }
 
+/// Histories that are not linearizable. The quick tier takes the first few.
+fn violations<D: Domain>(name: &str, domain: &D) -> Vec<HistoryOf<D>> {
+    let most = if depth::is_full() { usize::MAX } else { 3 };
+    let found: Vec<_> = (0..HISTORIES).filter_map(|seed| broken(domain, seed)).take(most).collect();
+    assert!(!found.is_empty() || name == "mutex", "{name}");
+    found
+}
+
 fn small<D: Domain>(
     domain: &D,
     history: &HistoryOf<D>,
@@ -63,8 +71,8 @@ fn small<D: Domain>(
 #[test]
 fn without_any_one_operation_it_is_linearizable() {
     fn one<D: Domain>(name: &str, domain: &D) {
-        let (mut before, mut after, mut violations) = (0, 0, 0);
-        for history in (0..depth::scaled(HISTORIES)).filter_map(|seed| broken(domain, seed)) {
+        let (mut before, mut after) = (0, 0);
+        for history in violations(name, domain) {
             let minimizer = Minimizer { keep: Keep::Violation, ..Minimizer::default() };
             let small = small(domain, &history, minimizer);
             assert!(small.is_minimal);
@@ -76,10 +84,8 @@ fn without_any_one_operation_it_is_linearizable() {
             }
             before += history.operations().len();
             after += small.kept.len();
-            violations += 1;
         }
-        println!("{name}: {violations} violations, {before} operations to {after}");
-        assert!(!depth::is_full() || violations > 0 || name == "mutex", "{name}");
+        println!("{name}: {before} operations to {after}");
     }
     for_every_domain!(one);
 }
@@ -111,7 +117,7 @@ impl<S: Nondeterministic> Nondeterministic for Doubtful<S> {
 fn the_evidence_is_enough_and_all_of_it_is_needed() {
     fn one<D: Domain>(name: &str, domain: &D) {
         let (mut before, mut after) = (0, 0);
-        for history in (0..depth::scaled(HISTORIES)).filter_map(|seed| broken(domain, seed)) {
+        for history in violations(name, domain) {
             let small = small(domain, &history, Minimizer::default());
             assert!(small.is_minimal);
             assert!(!oracle(&domain.spec(), &small.history), "{history:?}");
