@@ -31,7 +31,7 @@ impl<A> Retirement<A> {
 pub enum NotRetired {
     /// The clock has seen fewer events of the actor than the proof states, perhaps none. It is older than the
     /// retirement.
-    #[error("the clock has seen only {seen} of the actor's {last} events")]
+    #[error("the clock has seen {seen} of the actor's {last} events")]
     Earlier {
         /// The number of events that the clock has seen.
         seen: u64,
@@ -73,7 +73,7 @@ impl<A: Ord> VClock<A> {
     /// Puts back the entry that [`retire`](Self::retire) has removed.
     ///
     /// # Errors
-    /// If the clock has an entry for the actor.
+    /// If the clock has an entry for the actor, even one that equals the proof.
     pub fn reinstate(&mut self, proof: &Retirement<A>) -> Result<(), NotRetired>
     where
         A: Clone,
