@@ -150,7 +150,7 @@ impl Content {
             Entry::Load(piece) => self.load(&piece, done)?,
             Entry::Release(new) => dropped = self.range.release(new),
             Entry::Forget(oldest) => {
-                dropped = oldest.into_iter().map(|call| self.sessions.forget_before(call)).sum()
+                dropped = oldest.into_iter().map(|call| self.sessions.forget_before(call)).sum();
             }
         }
         self.cut_when_unlocked()?;

@@ -130,7 +130,9 @@ fn with_a_stale_lock() -> (Cluster, u64, Vec<u64>) {
     // The lower shard coordinates a transfer, and loses its majority after the upper one has voted.
     cluster.submit(node, transfer(0, 1_900, 0));
     step_until(&mut cluster, |it| shard_of(it, node, 1_900).has_locks);
-    lost.iter().for_each(|lost| cluster.lab.crash(NodeId(*lost)));
+    for id in &lost {
+        cluster.lab.crash(NodeId(*id));
+    }
     cluster.run(5_000);
     (cluster, node, lost)
 }
@@ -158,7 +160,9 @@ pub(crate) fn a_stale_lock_closes_no_other_key() {
     assert_eq!(cluster.write(node, 1_600, 5), Ok(5));
     assert_eq!(cluster.call(node, transfer(1_600, 5_000, 2)), Ok(vec![3, 2]));
 
-    lost.iter().for_each(|lost| cluster.start(*lost));
+    for id in lost {
+        cluster.start(id);
+    }
     cluster.settle(node);
     assert_eq!(cluster.read(node, 1_600), Ok(3));
 }

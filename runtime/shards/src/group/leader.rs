@@ -159,13 +159,13 @@ impl Group {
                 out.emit(Event::Answer(call, Answer::Outcome(index, outcome)));
             }
             Applied::Judged { txn: Some(txn), share, verdict } => {
-                self.on_lock_applied(txn, share, verdict, out)?
+                self.on_lock_applied(txn, share, verdict, out)?;
             }
             Applied::Judged { txn: None, share, verdict: Verdict::Locked } => {
-                work.waiters.push_write(None, share)
+                work.waiters.push_write(None, share);
             }
             Applied::Judged { txn: None, share, verdict: Verdict::Elsewhere } => {
-                self.answer(share.call, Answer::Again, out)
+                self.answer(share.call, Answer::Again, out);
             }
             Applied::Judged { txn: None, share, verdict: Verdict::Granted | Verdict::Over } => {
                 work.calls.remove(&share.call);

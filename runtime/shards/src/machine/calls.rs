@@ -269,10 +269,8 @@ fn needs_unavailable_shard(group: GroupId, request: &Request, view: &View) -> bo
                 <= shard.target.len().min(before)
         })
     };
-    match request {
-        Request::Transact(shares) => shares.iter().any(|(group, _)| is_unavailable(*group)),
-        _ => is_unavailable(group),
-    }
+    let Request::Transact(shares) = request else { return is_unavailable(group) };
+    shares.iter().any(|(group, _)| is_unavailable(*group))
 }
 
 impl Waiting {
