@@ -1,5 +1,6 @@
 //! What idle groups and moves cost in memory. A program of its own, because it counts all allocations.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
+#![allow(clippy::disallowed_types, reason = "a lock keeps the tests apart")]
 
 mod bank;
 mod lab;

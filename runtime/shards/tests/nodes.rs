@@ -14,7 +14,7 @@ pub(crate) fn quiescent_shards_replace_a_leader_in_a_crash_loop() {
     cluster.settle(1);
     cluster.run(10_000);
     let led = cluster.status(4).parts.into_iter().find(|shard| shard.leader == Some(4) && shard.is_resting);
-    let key = (0..).find(|key| cluster.node(4).part_of(key) == led.as_ref().map(|it| it.id)).unwrap();
+    let key = (0..1_000).find(|key| cluster.node(4).part_of(key) == led.as_ref().map(|it| it.id)).unwrap();
     let mut writes = Vec::new();
     for round in 0..40 {
         cluster.lab.crash(NodeId(4));

@@ -1,4 +1,5 @@
 //! Work that many shards want to do at the same time: snapshots, and catching up.
+#![allow(clippy::disallowed_types, reason = "a test shares the state of its links with the lab")]
 
 use std::{
     cell::{Cell, RefCell},
@@ -140,8 +141,8 @@ fn catch_up(lab: &mut Lab<Node>, keys: std::ops::Range<u64>) {
         queue_max = free_at.borrow().values().map(|at| at.since(lab.now())).fold(queue_max, Duration::max);
     }
     let (sent, all) = (sent.get(), held(lab) * VALUE_BYTES);
-    println!("{sent} bytes for {all} in {:?}, queued for up to {queue_max:?}", lab.now().since(began));
-    assert!(queue_max < Duration::from_millis(500) && sent < all * 3 / 2);
+    assert!(queue_max < Duration::from_millis(500), "messages were queued for {queue_max:?}");
+    assert!(sent < all * 3 / 2, "{sent} bytes were sent for {all}");
     lab.delay(|_, _, _| Duration::from_millis(1));
     lab.run(Duration::from_secs(5));
 }

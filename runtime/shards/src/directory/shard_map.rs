@@ -18,6 +18,7 @@ pub(crate) struct ShardMap<V> {
 }
 
 impl<V> ShardMap<V> {
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "the signature of the standard maps")]
     pub(crate) fn get(&self, id: &GroupId) -> Option<&V> {
         self.pages.get(&(id / PAGE_SHARDS))?.get(id)
     }

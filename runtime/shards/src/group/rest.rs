@@ -126,9 +126,9 @@ impl Group {
             // The leader's node has already been unresponsive for this long.
             self.pace.skip(self.view.config.settings.election_timeout);
             self.pace.resume();
-        } else if self.has_leader_restarted() {
-            self.pace.resume();
-        } else if self.leader.is_some() && (!self.is_idle() || !self.duties().is_empty()) {
+        } else if self.has_leader_restarted()
+            || (self.leader.is_some() && (!self.is_idle() || !self.duties().is_empty()))
+        {
             self.pace.resume();
         }
     }

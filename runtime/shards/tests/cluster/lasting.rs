@@ -150,7 +150,9 @@ pub(crate) fn plan(seed: u64) -> Plan {
     };
     (0..KEYS).for_each(|key| add(rng, 4_000 + 20 * key, FILL + key));
     if scenario.has_ranges {
-        [12, 24, 36].into_iter().for_each(|key| add(rng, 6_000, SPLIT + key));
+        for key in [12, 24, 36] {
+            add(rng, 6_000, SPLIT + key);
+        }
         for (nth, first) in (0..).zip([0, 12, 24, 36]) {
             let key = first + 1 + rng.below(11);
             add(rng, GRACE_ENDS - 3_000 + 1_500 * nth, SPLIT + key);
