@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, fmt::Display};
 
 use quorate_consistency::{
-    CausalModel, History, HistoryBuilder, Linearizer, OpId, Options, RegisterHistory, Sequencer, Verdict,
+    CausalModel, History, HistoryBuilder, Linearizer, Operation, Options, RegisterHistory, Sequencer,
+    Verdict,
     spec::{Access, RegisterRet, Registers},
 };
 use quorate_machine::{Durable, NodeId, Tag};
@@ -136,7 +137,6 @@ impl Clients {
         text: impl Display,
     ) {
         let Some((node, process, _)) = self.waiting.remove(&tag) else { return };
-        context.say(news, text);
         if let Some(answer) = answer {
             drop(self.history.ok(process, answer));
         } else {
@@ -144,7 +144,13 @@ impl Clients {
             // A process with an unknown outcome may not be used again.
             self.processes.entry(node).and_modify(|latest| *latest += u64::from(*latest == process) * NEXT);
         }
-        let ruling = rule(&self.history.clone().finish());
+        let history = self.history.clone().finish();
+        let request = history.operations().iter().rfind(|operation| operation.process == process);
+        match request.and_then(|request| anomaly(&history, request)) {
+            Some((name, _)) => context.say(News::Bad, format_args!("{name}, not linearizable: {text}")),
+            None => context.say(news, text),
+        }
+        let ruling = rule(&history);
         if self.ruling.as_ref() != Some(&ruling) {
             context.world.film.rulings.push((crate::film::micros(context.now()), ruling.clone()));
             self.ruling = Some(ruling);
@@ -153,7 +159,7 @@ impl Clients {
 }
 
 /// The name of a value: A to Z, then A1 and so on.
-fn letter(nth: u32) -> String {
+pub(crate) fn letter(nth: u32) -> String {
     let letter = char::from_u32(u32::from('A') + nth % 26).unwrap_or('A');
     if nth < 26 { letter.to_string() } else { format!("{letter}{}", nth / 26) }
 }
@@ -178,25 +184,31 @@ fn rule(history: &Answers) -> Ruling {
         () if is_causal() => "not linearizable, only causally consistent",
         () => "not linearizable, only eventually consistent",
     };
-    Ruling { holds, proof: proof(history, found.op) }
+    let anomaly = history.get(found.op).and_then(|read| anomaly(history, read));
+    Ruling { holds, proof: anomaly.map(|(_, proof)| proof).unwrap_or_default() }
 }
 
-/// Explains why this read is not linearizable.
-fn proof(history: &Answers, read: OpId) -> String {
-    let Some(operation) = history.get(read) else { return String::new() };
-    let node = NodeId(operation.process % NEXT);
-    let Some(RegisterRet::Value(value)) = operation.ret() else { return String::new() };
+/// If this is a read that no linearizable register could serve, the name of the anomaly and an explanation.
+fn anomaly(
+    history: &Answers,
+    read: &Operation<Access<(), String>, RegisterRet<String>>,
+) -> Option<(&'static str, String)> {
+    let node = NodeId(read.process % NEXT);
+    let Some(RegisterRet::Value(value)) = read.ret() else { return None };
     if value.contains(' ') {
-        return format!("{node} returned {value}, but a register has one value.");
+        return Some(("Conflict", format!("{node} returned {value}, but a register has one value.")));
     }
-    let before = history
-        .operations()
-        .iter()
-        .filter(|other| other.returned().is_some_and(|at| at < operation.called()));
-    let latest = before
-        .filter(|other| matches!(&other.op, Access::Write((), written) if written != value))
-        .max_by_key(|other| other.returned());
-    let Some(Access::Write((), newer)) = latest.map(|other| &other.op) else { return String::new() };
+    let writes = history.operations().iter().filter_map(|operation| {
+        let Access::Write((), written) = &operation.op else { return None };
+        operation.ret().map(|_| (operation, written))
+    });
+    // The initial value precedes all writes. A write without a response may take effect at any time.
+    let source =
+        writes.clone().find(|(_, written)| *written == value).and_then(|(write, _)| write.returned());
+    let (_, newer) = writes
+        .filter(|(write, _)| value.is_empty() || source.is_some_and(|at| at < write.called()))
+        .filter(|(write, _)| write.returned().is_some_and(|at| at < read.called()))
+        .max_by_key(|(write, _)| write.returned())?;
     let value = if value.is_empty() { "nothing" } else { value };
-    format!("{node} returned {value} after the write of {newer} was acknowledged.")
+    Some(("Stale read", format!("{node} returned {value} after the write of {newer} was acknowledged.")))
 }

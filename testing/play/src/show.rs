@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, fmt::Display, time::Duration};
 
 use quorate_machine::{Durable, Lab, Machine, NodeId, Tag, Time};
 
-use crate::film::{Film, Kind, Label, Look, Mail, News, in_micros, micros};
+use crate::{
+    figure::Figure,
+    film::{Film, Kind, Label, Look, Mail, News, in_micros, micros},
+};
 
 /// A protocol in the playground: its state machine, and the application and clients around it.
 ///
@@ -32,6 +35,14 @@ pub(crate) trait Show: Default + 'static {
 
     /// The node has crashed, so its pending requests get no response.
     fn crash(&mut self, _context: &mut Context<'_, Self::Machine>) {}
+
+    /// The node has taken a step, and its events have been handled.
+    fn observe(&mut self, _context: &mut Context<'_, Self::Machine>) {}
+
+    /// The protocol's diagram, at the end of the recording.
+    fn figure(self, _nodes: &[NodeId], _end: Time) -> Option<Figure> {
+        None
+    }
 
     /// The visible state of the node.
     fn look(&self, id: NodeId, machine: &Self::Machine) -> Look;

@@ -2,22 +2,29 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use quorate_machine::NodeId;
+use quorate_machine::{NodeId, Time};
 use quorate_vclock::{
     Causality, VClock,
     broadcast::{Broadcast, Command, Config, Content, Entry, Event, Message, Origin},
 };
 
 use crate::{
-    film::{Cell, Kind, Label, Look, News, Safety},
+    clients::letter,
+    figure::{Figure, Mark, Step},
+    film::{Cell, Kind, Label, Look, News, Safety, micros},
     show::{Context, Show, listed, text},
 };
 
+/// Longer than a message takes to arrive and be stored, in microseconds.
+const RECENT: u64 = 100_000;
+
 #[derive(Default)]
 pub(crate) struct Board {
-    posts: u8,
-    /// The posts that each node has delivered, in order, with their clocks.
-    read: BTreeMap<NodeId, Vec<(String, VClock<Origin>)>>,
+    posts: u32,
+    /// The posts that each node has delivered, in order.
+    delivered: BTreeMap<NodeId, Vec<String>>,
+    clocks: BTreeMap<String, VClock<Origin>>,
+    marks: Vec<Mark>,
 }
 
 impl Show for Board {
@@ -32,36 +39,75 @@ impl Show for Board {
     }
 
     fn call(&mut self, _: &str, context: &mut Context<'_, Broadcast>) {
-        let id = context.node;
-        let post = char::from(b'A' + self.posts % 26).to_string();
+        context.submit(Command::Broadcast(letter(self.posts).into()));
         self.posts += 1;
-        let seen = context.machine().map(|machine| clock(machine.delivered())).unwrap_or_default();
-        context.say(News::Big, format_args!("{id} posts {post}, having seen {seen}."));
-        context.submit(Command::Broadcast(post.into()));
     }
 
     fn event(&mut self, event: Event, context: &mut Context<'_, Broadcast>) {
         let Event::Delivered { entries, .. } = event else { return };
-        let (id, read) = (context.node, self.read.entry(context.node).or_default());
+        let id = context.node;
         for entry in entries {
-            let (post, at) = (name(&entry), own_clock(&entry));
-            let of = |wanted| {
-                listed(read.iter().filter(|(_, other)| at.compare(other) == wanted).map(|(post, _)| post))
-            };
-            let (before, beside) = (of(Causality::After), of(Causality::Concurrent));
-            if beside == "nothing" {
-                context.say(News::Small, format_args!("{id} delivers {post}, which follows {before}."));
-            } else {
-                context.say(News::Big, format_args!("{id} delivers {post}. It is concurrent with {beside}: neither author had seen the other's post."));
+            let (post, clock) = (name(&entry), own_clock(&entry));
+            if self.has_delivered(id, &post) {
+                continue; // replayed after a restart
             }
-            read.push((post, at));
+            let concurrent: Vec<_> = self
+                .related(&clock, Causality::Concurrent)
+                .filter(|other| self.has_delivered(id, other))
+                .collect();
+            let stamp = vector(&clock, context.world.ids.iter().copied());
+            let is_author = entry.dot.actor.node == id;
+            let (news, text) = if is_author {
+                (News::Big, format!("{id} posts {post} with the clock {stamp}."))
+            } else if !concurrent.is_empty() {
+                let others = listed(concurrent);
+                (News::Big, format!("{id} delivers {post} {stamp}, which is concurrent with {others}."))
+            } else if self.has_held(id, &post) {
+                (News::Good, format!("{id} now has all causes of {post}, and delivers it."))
+            } else {
+                (News::Big, format!("{id} delivers {post} {stamp}."))
+            };
+            context.say(news, text);
+            self.mark(context, if is_author { Step::Post } else { Step::Deliver }, &post, stamp);
+            self.delivered.entry(id).or_default().push(post.clone());
+            self.clocks.insert(post, clock);
         }
     }
 
+    /// Reports the posts that have arrived, but wait for their causes.
+    fn observe(&mut self, context: &mut Context<'_, Broadcast>) {
+        if context.machine().is_none_or(|machine| machine.waiting() == 0) {
+            return;
+        }
+        let (id, now) = (context.node, micros(context.now()));
+        let recent = context.world.film.mail.iter().rev().take_while(|mail| mail.sent + RECENT > now);
+        let arrived = recent.filter(|mail| mail.to == id.0 && !mail.is_lost && mail.arrives <= now);
+        let posts: Vec<_> =
+            arrived.flat_map(|mail| mail.label.values.split(' ')).map(str::to_owned).collect();
+        for post in &posts {
+            let Some(clock) = self.clocks.get(post).filter(|_| !self.has_held(id, post)) else { continue };
+            let causes = self.related(clock, Causality::After);
+            let missing: Vec<_> =
+                causes.filter(|cause| !self.has_delivered(id, cause) && !posts.contains(cause)).collect();
+            if !missing.is_empty() {
+                let (stamp, missing) = (vector(clock, context.world.ids.iter().copied()), listed(missing));
+                context.say(
+                    News::Big,
+                    format_args!("{id} holds back {post} {stamp}: it has not received {missing}."),
+                );
+                self.mark(context, Step::Hold, post, stamp);
+            }
+        }
+    }
+
+    fn figure(self, _: &[NodeId], _: Time) -> Option<Figure> {
+        Some(Figure::Clocks { marks: self.marks })
+    }
+
     fn look(&self, id: NodeId, machine: &Broadcast) -> Look {
-        let read = self.read.get(&id).into_iter().flatten();
-        let cells = read.map(|(post, _)| Cell { text: post.clone(), safety: Safety::Disk });
-        Look::new("peer", clock(machine.delivered()), cells)
+        let posts = self.delivered.get(&id).into_iter().flatten();
+        let cells = posts.map(|post| Cell { text: post.clone(), safety: Safety::Disk });
+        Look::new("peer", vector(machine.delivered(), machine.members().iter()), cells)
     }
 
     fn label(message: &Message) -> Label {
@@ -69,8 +115,27 @@ impl Show for Board {
             return Label::new(Kind::Beat, "Digest: the sender's vector clock.");
         };
         let posts: Vec<_> = entries.iter().map(name).collect();
-        let seen = entries.first().map(|entry| clock(&entry.after)).unwrap_or_default();
-        Label::data(&posts, format!("{}, written after {seen}.", posts.join(", ")))
+        Label::data(&posts, format!("Carries {}.", listed(&posts)))
+    }
+}
+
+impl Board {
+    /// The posts to which `clock` has this relation.
+    fn related(&self, clock: &VClock<Origin>, relation: Causality) -> impl Iterator<Item = &String> {
+        self.clocks.iter().filter(move |(_, other)| clock.compare(other) == relation).map(|(post, _)| post)
+    }
+
+    fn has_delivered(&self, id: NodeId, post: &String) -> bool {
+        self.delivered.get(&id).is_some_and(|posts| posts.contains(post))
+    }
+
+    fn has_held(&self, id: NodeId, post: &str) -> bool {
+        self.marks.iter().any(|mark| mark.node == id.0 && mark.step == Step::Hold && mark.post == post)
+    }
+
+    fn mark(&mut self, context: &Context<'_, Broadcast>, step: Step, post: &str, clock: String) {
+        let (at, node) = (micros(context.now()), context.node.0);
+        self.marks.push(Mark { at, node, step, post: post.to_owned(), clock });
     }
 }
 
@@ -88,8 +153,9 @@ fn own_clock(entry: &Entry) -> VClock<Origin> {
     clock
 }
 
-/// Formats a clock without incarnation numbers.
-fn clock(clock: &VClock<Origin>) -> String {
-    let counts: Vec<_> = clock.iter().map(|dot| format!("{}:{}", dot.actor.node, dot.counter)).collect();
-    format!("{{{}}}", counts.join(", "))
+/// Formats a clock with one counter for each node, as in `[1,0,2]`.
+fn vector(clock: &VClock<Origin>, nodes: impl Iterator<Item = NodeId>) -> String {
+    let count =
+        |id| clock.iter().filter(|dot| dot.actor.node == id).map(|dot| dot.counter.get()).sum::<u64>();
+    format!("[{}]", nodes.map(|id| count(id).to_string()).collect::<Vec<_>>().join(","))
 }

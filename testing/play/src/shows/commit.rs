@@ -20,6 +20,7 @@ pub(crate) struct Banks {
     paid: BTreeMap<NodeId, i64>,
     /// The amounts of prepared transactions.
     held: BTreeMap<(NodeId, Txn), i64>,
+    coordinator: Option<NodeId>,
 }
 
 impl Show for Banks {
@@ -38,6 +39,7 @@ impl Show for Banks {
         let id = context.node;
         context
             .say(News::Big, format_args!("A client asks {id} to transfer 30 from Anna at n2 to Ben at n3."));
+        self.coordinator = Some(id);
         let shares = PAYMENT.map(|(node, amount)| (node, amount.to_string().into()));
         context.submit(Command::Begin { shares: shares.into() });
     }
@@ -88,8 +90,9 @@ impl Show for Banks {
         let locked = self.held.iter().filter(|((node, _), _)| *node == id).map(|(_, amount)| *amount);
         let cells: Vec<_> =
             locked.map(|amount| Cell { text: format!("{amount:+}"), safety: Safety::Disk }).collect();
-        let role = if cells.is_empty() { "peer" } else { "waiting" };
-        Look::new(role, account(id, self.paid.get(&id)), cells)
+        let role = if cells.is_empty() { "peer" } else { "locked" };
+        let other = if self.coordinator == Some(id) { "coordinator" } else { "" };
+        Look::new(role, account(id, self.paid.get(&id)).unwrap_or_else(|| other.to_owned()), cells)
     }
 
     fn label(Message { body, .. }: &Message) -> Label {
@@ -110,12 +113,12 @@ impl Show for Banks {
 }
 
 /// The owner and balance of the node's account.
-pub(super) fn account(id: NodeId, paid: Option<&i64>) -> String {
+pub(super) fn account(id: NodeId, paid: Option<&i64>) -> Option<String> {
     let balance = BALANCE + paid.copied().unwrap_or(0);
     match id.0 {
-        2 => format!("Anna has {balance}"),
-        3 => format!("Ben has {balance}"),
-        _ => String::new(),
+        2 => Some(format!("Anna has {balance}")),
+        3 => Some(format!("Ben has {balance}")),
+        _ => None,
     }
 }
 

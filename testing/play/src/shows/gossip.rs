@@ -7,10 +7,11 @@ use std::{
 };
 
 use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Why};
-use quorate_machine::NodeId;
+use quorate_machine::{NodeId, Time};
 
 use crate::{
-    film::{Cell, Kind, Label, Look, News, Safety},
+    figure::Figure,
+    film::{Kind, Label, Look, News},
     show::{Context, Show},
 };
 
@@ -19,6 +20,8 @@ pub(crate) struct Group {
     rumours: u32,
     /// The nodes that have the latest update.
     heard: BTreeSet<NodeId>,
+    /// The nodes that currently suspect a peer.
+    suspecting: BTreeSet<NodeId>,
     /// For each node, the nodes that consider it dead.
     gone: BTreeMap<NodeId, BTreeSet<NodeId>>,
 }
@@ -52,15 +55,22 @@ impl Show for Group {
     fn event(&mut self, event: Event, context: &mut Context<'_, Gossip>) {
         let (id, up) = (context.node, context.world.up());
         match event {
-            Event::Set { .. } if self.heard.insert(id) && self.heard.len() == up => {
-                context.say(
-                    News::Good,
-                    format_args!("{id} is the last to receive the update: all {up} nodes have it."),
-                );
+            Event::Set { .. } if self.heard.insert(id) => {
+                let count = self.heard.len();
+                if count == up {
+                    let text = format!("{id} is the last to receive the update: all {up} nodes have it.");
+                    context.say(News::Good, text);
+                } else {
+                    let news = if count == up / 2 { News::Big } else { News::Small };
+                    context
+                        .say(news, format_args!("{id} receives the update: {count} of {up} nodes have it."));
+                }
             }
             Event::Gone { id: other, why: Why::Silent { by } } => {
                 let knows = self.gone.entry(other).or_default();
                 let (is_new, is_first) = (knows.insert(id), knows.len() == 1);
+                let others = up - usize::from(context.world.is_up(other));
+                let mut context = context.world.context(other);
                 if is_first {
                     context.say(
                         News::Big,
@@ -68,12 +78,12 @@ impl Show for Group {
                             "{by} declares {other} dead: it was suspected and did not refute that in time."
                         ),
                     );
-                } else if is_new && knows.len() + 1 == up {
+                } else if is_new && knows.len() == others {
                     context.say(News::Big, format_args!("All other nodes now consider {other} dead."));
                 }
             }
             Event::Up(member) if self.gone.remove(&member.id).is_some() => {
-                context.say(
+                context.world.context(member.id).say(
                     News::Big,
                     format_args!("{id} learns that {} is alive, and gossips that.", member.id),
                 );
@@ -82,9 +92,29 @@ impl Show for Group {
         }
     }
 
+    /// Reports the first node that has a suspicion. The others learn of it by gossip.
+    fn observe(&mut self, context: &mut Context<'_, Gossip>) {
+        let id = context.node;
+        if context.machine().is_none_or(|gossip| gossip.summary().suspects == 0) {
+            self.suspecting.remove(&id);
+        } else if self.suspecting.insert(id) && self.suspecting.len() == 1 {
+            let text = format!("{id} suspects a peer that answers neither direct nor indirect probes.");
+            context.say(News::Big, text);
+        }
+    }
+
+    fn crash(&mut self, context: &mut Context<'_, Gossip>) {
+        self.suspecting.remove(&context.node);
+    }
+
+    fn figure(self, _: &[NodeId], _: Time) -> Option<Figure> {
+        Some(Figure::Gossip)
+    }
+
     fn look(&self, id: NodeId, gossip: &Gossip) -> Look {
-        let news = self.heard.contains(&id).then(|| Cell { text: "A".to_owned(), safety: Safety::Memory });
-        Look::new("peer", format!("{} alive", 1 + gossip.members().count()), news)
+        let role = if self.heard.contains(&id) { "updated" } else { "peer" };
+        let alive = 1 + gossip.members().count();
+        Look { alive: Some(alive), ..Look::new(role, format!("sees {alive} alive"), []) }
     }
 
     fn label(message: &Message) -> Label {

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::NodeId;
+use quorate_machine::{NodeId, Time};
 use quorate_paxos::log::{Body, Command, Config, Entry, Event, Index, Log, Message, Role, Status};
 use quorate_quorum::Voters;
 
 use crate::{
     clients::{CALLS, Clients, Wish},
+    figure::{CELLS_MAX, Figure},
     film::{Cell, Kind, Label, Look, News, Safety},
     show::{Context, Show, text},
 };
@@ -69,15 +70,21 @@ impl Show for Decisions {
         self.clients.crash(context);
     }
 
+    fn figure(self, _: &[NodeId], _: Time) -> Option<Figure> {
+        Some(Figure::Logs)
+    }
+
     fn look(&self, _: NodeId, log: &Log) -> Look {
         let Status { role, ballot, delivered, durable, .. } = log.status();
-        let cells = log.entries().filter_map(|(index, entry)| {
+        let hidden = log.entries().count().saturating_sub(CELLS_MAX);
+        let first = log.entries().nth(hidden).map_or(1, |(index, _)| index.0);
+        let cells = log.entries().skip(hidden).map(|(index, entry)| {
             let safety = match index {
                 _ if index <= delivered => Safety::Final,
                 _ if index <= durable => Safety::Disk,
                 _ => Safety::Memory,
             };
-            Some(Cell { text: text(entry.payload.data()?), safety })
+            Cell { text: value(entry).unwrap_or_else(|| "–".to_owned()), safety }
         });
         let role = match role {
             Role::Leader => "leader",
@@ -85,7 +92,7 @@ impl Show for Decisions {
             Role::Candidate => "candidate",
             Role::Follower => "follower",
         };
-        Look::new(role, format!("ballot {ballot}"), cells)
+        Look { first: Some(first), ..Look::new(role, format!("ballot {ballot}"), cells) }
     }
 
     fn label(Message { ballot, body, .. }: &Message) -> Label {
@@ -97,6 +104,7 @@ impl Show for Decisions {
             Body::Promised { last, .. } => {
                 (Kind::Yes, format!("Promise, with entries accepted up to {last}."))
             }
+            Body::Accept { entries, .. } if entries.is_empty() => (Kind::Beat, "Heartbeat.".to_owned()),
             Body::Accept { entries, .. } | Body::Fetched { entries, .. } | Body::Forward { entries, .. } => {
                 return Label::data(
                     &entries.iter().filter_map(value).collect::<Vec<_>>(),
@@ -107,7 +115,7 @@ impl Show for Decisions {
             Body::Fetch { .. } => (Kind::Ask, "Request for missing entries.".to_owned()),
             Body::AskRead { .. } => (Kind::Ask, "Request for a read index.".to_owned()),
             Body::Nudge => (Kind::No, format!("Rejected: the current ballot is {ballot}.")),
-            _ => (Kind::Beat, "Heartbeat or acknowledgement.".to_owned()),
+            _ => (Kind::Beat, "Progress of the log.".to_owned()),
         };
         Label::new(kind, text)
     }

@@ -1,8 +1,8 @@
 //! The φ accrual failure detector.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
-use quorate_machine::NodeId;
+use quorate_machine::{NodeId, Time};
 use quorate_phi_detector::{
     Threshold,
     memory::Window,
@@ -11,16 +11,41 @@ use quorate_phi_detector::{
 };
 
 use crate::{
-    film::{Cell, Kind, Label, Look, News, Safety},
+    figure::Figure,
+    film::{Kind, Label, Look, News, micros},
     show::{Context, Show},
 };
 
 const BEAT: Duration = Duration::from_millis(100);
-/// The reported thresholds. φ = 3 means one false positive in a thousand.
-const LEVELS: [f64; 6] = [0.5, 1.0, 2.0, 3.0, 5.0, 8.0];
+/// The reported thresholds.
+const LEVELS: [f64; 3] = [1.0, 3.0, 8.0];
+/// The node whose φ is plotted.
+const OBSERVER: NodeId = NodeId(1);
+const CURVES_MAX: usize = 4;
+const SAMPLE_EVERY: Duration = Duration::from_millis(4);
+/// The top of the plot.
+const PHI_MAX: f64 = 10.0;
 
 #[derive(Default)]
-pub(crate) struct Watch;
+pub(crate) struct Watch {
+    /// The observer after its latest step, and the time of the next sample. `None` while it is down.
+    observer: Option<(Monitor<Normal>, Time)>,
+    curves: BTreeMap<u64, Vec<(u64, f64)>>,
+}
+
+impl Watch {
+    /// Extends the curves up to this time.
+    fn sample(&mut self, until: Time) {
+        let Some((monitor, at)) = &mut self.observer else { return };
+        while *at < until {
+            for peer in monitor.peers().map(|status| status.peer).take(CURVES_MAX) {
+                let phi = monitor.phi(peer, *at).unwrap_or_default().min(PHI_MAX);
+                self.curves.entry(peer.0).or_default().push((micros(*at), (phi * 100.0).round() / 100.0));
+            }
+            *at = *at + SAMPLE_EVERY;
+        }
+    }
+}
 
 impl Show for Watch {
     type Machine = Monitor<Normal>;
@@ -50,28 +75,44 @@ impl Show for Watch {
             Event::Reached { peer, level, silence } => {
                 let phi = LEVELS.get(usize::from(level)).copied().unwrap_or_default();
                 let silence = silence.as_millis();
-                let text = format!("{id} has had no heartbeat from {peer} for {silence} ms: φ is {phi}.");
-                context.say(if phi >= 1.0 { News::Big } else { News::Small }, text);
+                let text =
+                    format!("{id} has had no heartbeat from {peer} for {silence} ms: φ reaches {phi}.");
+                context.say(if id == OBSERVER { News::Big } else { News::Small }, text);
             }
             Event::Trusted { peer, silence, .. } => {
                 let silence = silence.as_millis();
                 context.say(
-                    News::Big,
-                    format_args!(
-                        "{id} gets a heartbeat from {peer} after {silence} ms. It was only late, and φ falls to 0."
-                    ),
+                    if id == OBSERVER { News::Big } else { News::Small },
+                    format_args!("{id} gets a heartbeat from {peer} after {silence} ms. φ falls back to 0."),
                 );
             }
             _ => {}
         }
     }
 
+    fn observe(&mut self, context: &mut Context<'_, Self::Machine>) {
+        if context.node == OBSERVER {
+            self.sample(context.now());
+            let next = self.observer.as_ref().map_or(context.now(), |(_, next)| *next);
+            self.observer = context.machine().map(|monitor| (monitor.clone(), next));
+        }
+    }
+
+    fn crash(&mut self, context: &mut Context<'_, Self::Machine>) {
+        self.observe(context);
+    }
+
+    fn figure(mut self, _: &[NodeId], end: Time) -> Option<Figure> {
+        self.sample(end);
+        let curves = self.curves.into_iter().collect();
+        Some(Figure::Phi { observer: OBSERVER.0, thresholds: &LEVELS, top: PHI_MAX, curves })
+    }
+
     fn look(&self, _: NodeId, monitor: &Self::Machine) -> Look {
-        let suspects = monitor.peers().filter_map(|peer| {
-            let phi = LEVELS.get(usize::from(peer.level?))?;
-            Some(Cell { text: format!("{} φ{phi}", peer.peer), safety: Safety::Memory })
-        });
-        Look::new("peer", "", suspects)
+        let worst = monitor.peers().filter_map(|status| Some((status.level?, status.peer))).max();
+        let caption =
+            worst.and_then(|(level, peer)| Some(format!("{peer}: φ ≥ {}", LEVELS.get(usize::from(level))?)));
+        Look::new("peer", caption.unwrap_or_default(), [])
     }
 
     fn label(_: &Message) -> Label {

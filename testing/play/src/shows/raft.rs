@@ -3,18 +3,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::NodeId;
+use quorate_machine::{NodeId, Time};
 use quorate_quorum::Voters;
 use quorate_raft::{Body, Command, Config, Entry, Event, Index, Message, Raft, Role, Status};
 
 use crate::{
     clients::{CALLS, Clients, Wish},
+    figure::{CELLS_MAX, Figure},
     film::{Cell, Kind, Label, Look, News, Safety},
     show::{Context, Show, text},
 };
-
-/// How many entries of a log there is room for.
-const CELLS_MAX: u64 = 7;
 
 #[derive(Default)]
 pub(crate) struct Log {
@@ -80,10 +78,15 @@ impl Show for Log {
         self.clients.crash(context);
     }
 
+    fn figure(self, _: &[NodeId], _: Time) -> Option<Figure> {
+        Some(Figure::Logs)
+    }
+
     fn look(&self, _: NodeId, raft: &Raft) -> Look {
-        let Status { role, term, delivered, durable, last, .. } = raft.status();
-        let shown = raft.entries().filter(|(index, _)| last.index.distance_from(*index) < CELLS_MAX);
-        let cells = shown.map(|(index, entry)| {
+        let Status { role, term, delivered, durable, .. } = raft.status();
+        let hidden = raft.entries().count().saturating_sub(CELLS_MAX);
+        let first = raft.entries().nth(hidden).map_or(1, |(index, _)| index.0);
+        let cells = raft.entries().skip(hidden).map(|(index, entry)| {
             let safety = match index {
                 _ if index <= delivered => Safety::Final,
                 _ if index <= durable => Safety::Disk,
@@ -97,7 +100,7 @@ impl Show for Log {
             Role::Candidate => "candidate",
             Role::Follower => "follower",
         };
-        Look::new(role, format!("term {term}"), cells)
+        Look { first: Some(first), ..Look::new(role, format!("term {term}"), cells) }
     }
 
     fn label(Message { term, body }: &Message) -> Label {

@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     convert::Infallible,
     hash::{Hash as _, Hasher},
+    num::NonZeroU32,
     time::Duration,
 };
 
@@ -11,13 +12,34 @@ use quorate_hashring::{Hashing, Place as _, Ring};
 use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 
 use crate::{
-    film::{Cell, Kind, Label, Look, News, Safety},
-    show::{Context, Show},
+    figure::Figure,
+    film::{Kind, Label, Look, News},
+    show::{Context, Show, listed},
 };
 
 /// A node that does not respond within this time is removed from the ring.
 const PATIENCE: Duration = Duration::from_millis(100);
-const KEYS: u32 = 8;
+const KEYS: [char; 8] = ['A', 'B', 'C', 'D', 'E', 'F', 'G', 'H'];
+/// Virtual nodes per cache: few enough to draw. A real ring has [`Ring::TOKENS`].
+const TOKENS: NonZeroU32 = NonZeroU32::new(4).unwrap();
+
+fn ring(nodes: &[NodeId]) -> Ring {
+    let mut ring = Ring::new(Hashing::default(), TOKENS);
+    for node in nodes {
+        _ = ring.add_node(node.to_string());
+    }
+    ring
+}
+
+/// The bytes that are hashed for a key.
+fn page(key: char) -> String {
+    format!("page {key}")
+}
+
+/// The number in a name such as `n1`.
+fn number(name: &str) -> Option<u64> {
+    name.strip_prefix('n')?.parse().ok()
+}
 
 /// One of several caches in front of a database. It forwards each request to the owner of the key.
 #[derive(Clone)]
@@ -39,18 +61,32 @@ pub(crate) enum Message {
 }
 
 pub(crate) enum Event {
-    Has { key: char, on: NodeId, was_kept: bool },
-    Lost(NodeId),
-    Joined(NodeId),
+    Has {
+        key: char,
+        on: NodeId,
+        was_kept: bool,
+    },
+    /// A node has left the ring, and these keys have moved.
+    Lost(NodeId, String),
+    Joined(NodeId, String),
 }
 
 impl Cache {
+    fn owner(&self, key: char) -> NodeId {
+        self.ring.node_for(page(key)).and_then(number).map_or(self.id, NodeId)
+    }
+
+    /// Changes the ring. If that succeeds, describes the keys that have moved.
+    fn change(&mut self, change: impl FnOnce(&mut Ring) -> bool) -> Option<String> {
+        let before = KEYS.map(|key| (key, self.owner(key)));
+        change(&mut self.ring).then(|| {
+            let moved = before.into_iter().filter(|(key, owner)| self.owner(*key) != *owner);
+            listed(moved.map(|(key, _)| format!("{key} to {}", self.owner(key))))
+        })
+    }
+
     fn get(&mut self, now: Time, key: char, out: &mut OutboxOf<Self>) {
-        let on = self
-            .ring
-            .node_for(format!("page {key}"))
-            .and_then(|name| name[1..].parse().ok())
-            .map_or(self.id, NodeId);
+        let on = self.owner(key);
         if on == self.id {
             let was_kept = !self.kept.insert(key);
             return out.emit(Event::Has { key, on, was_kept });
@@ -70,8 +106,8 @@ impl Machine for Cache {
         match input {
             Input::Submit { tag: Tag(_), command: key } => self.get(now, key, out),
             Input::Receive { from, message } => {
-                if self.ring.add_node(from.to_string()).is_ok() {
-                    out.emit(Event::Joined(from));
+                if let Some(moved) = self.change(|ring| ring.add_node(from.to_string()).is_ok()) {
+                    out.emit(Event::Joined(from, moved));
                 }
                 match message {
                     Message::Hello => {}
@@ -93,8 +129,8 @@ impl Machine for Cache {
                     self.asked.iter().find(|(_, (_, until))| *until <= now).map(|(key, (on, _))| (*key, *on));
                 let Some((key, on)) = late else { return };
                 self.asked.remove(&key);
-                if self.ring.remove_node(&on.to_string()).is_ok() {
-                    out.emit(Event::Lost(on));
+                if let Some(moved) = self.change(|ring| ring.remove_node(&on.to_string()).is_ok()) {
+                    out.emit(Event::Lost(on, moved));
                 }
                 self.get(now, key, out);
             }
@@ -122,10 +158,7 @@ impl Durable for Cache {
     }
 
     fn recover((id, nodes): Self::Config, (): (), _: u64, _: Time) -> Result<Self, Infallible> {
-        let mut ring = Ring::new(Hashing::default(), Ring::TOKENS);
-        for node in &nodes {
-            _ = ring.add_node(node.to_string());
-        }
+        let ring = ring(&nodes);
         let others = nodes.into_iter().filter(|other| *other != id).collect();
         Ok(Self { id, others, ring, kept: BTreeSet::new(), asked: BTreeMap::new(), has_greeted: false })
     }
@@ -135,7 +168,7 @@ impl Durable for Cache {
 
 #[derive(Default)]
 pub(crate) struct Caches {
-    asked: u32,
+    asked: usize,
 }
 
 impl Show for Caches {
@@ -152,7 +185,7 @@ impl Show for Caches {
 
     fn call(&mut self, _: &str, context: &mut Context<'_, Cache>) {
         let id = context.node;
-        let key = char::from_u32(u32::from('A') + self.asked % KEYS).unwrap_or('A');
+        let key = KEYS[self.asked % KEYS.len()];
         self.asked += 1;
         context.say(News::Big, format_args!("A client asks {id} for {key}."));
         context.submit(key);
@@ -170,24 +203,33 @@ impl Show for Caches {
                     format_args!("Cache miss: {on} owns {key} and loads it from the database."),
                 );
             }
-            Event::Lost(node) => {
+            Event::Lost(node, moved) => context.say(
+                News::Big,
+                format_args!(
+                    "{node} does not respond, so {id} removes it from the ring. Keys that move: {moved}."
+                ),
+            ),
+            Event::Joined(node, moved) => {
                 context.say(
                     News::Big,
-                    format_args!(
-                        "{node} does not respond, so {id} removes it from the ring. Only its keys move."
-                    ),
+                    format_args!("{id} adds {node} to the ring again. Keys that move: {moved}."),
                 );
             }
-            Event::Joined(node) => context.say(
-                News::Small,
-                format_args!("{id} adds {node} to the ring again, and its keys move back."),
-            ),
         }
     }
 
+    fn figure(self, nodes: &[NodeId], _: Time) -> Option<Figure> {
+        let ring = ring(nodes);
+        let owner = |index| ring.nodes().get(index).and_then(|node| number(node.name()));
+        let tokens = ring.tokens().filter_map(|(token, index)| Some((token >> 32, owner(index)?))).collect();
+        let keys = KEYS.map(|key| (ring.hash(page(key).as_bytes()).get() >> 32, key)).into();
+        Some(Figure::Ring { tokens, keys })
+    }
+
     fn look(&self, _: NodeId, cache: &Cache) -> Look {
-        let kept = cache.kept.iter().map(|key| Cell { text: key.to_string(), safety: Safety::Memory });
-        Look::new("peer", format!("ring of {}", cache.ring.nodes().len()), kept)
+        let members = cache.ring.nodes().iter().filter_map(|(_, node)| number(node.name())).collect();
+        let kept: Vec<_> = cache.kept.iter().map(char::to_string).collect();
+        Look { members, ..Look::new("peer", kept.join(" "), []) }
     }
 
     fn label(message: &Message) -> Label {

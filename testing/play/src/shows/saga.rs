@@ -19,6 +19,7 @@ const CALL: Duration = Duration::from_millis(40);
 pub(crate) struct Banks {
     /// The amount that each call has booked, by idempotency key, so that a retry books nothing.
     moved: BTreeMap<Key, (NodeId, i64)>,
+    orchestrator: Option<NodeId>,
 }
 
 impl Show for Banks {
@@ -43,6 +44,7 @@ impl Show for Banks {
         let id = context.node;
         context
             .say(News::Big, format_args!("A client asks {id} to transfer 30 from Anna at n2 to Ben at n3."));
+        self.orchestrator = Some(id);
         context.submit(Command::Start { plan: "payment", input: Bytes::new() });
     }
 
@@ -75,7 +77,8 @@ impl Show for Banks {
 
     fn look(&self, id: NodeId, _: &Sagas) -> Look {
         let paid = self.moved.values().filter(|(node, _)| *node == id).map(|(_, amount)| amount).sum();
-        Look::new("peer", account(id, Some(&paid)), [])
+        let other = if self.orchestrator == Some(id) { "orchestrator" } else { "" };
+        Look::new("peer", account(id, Some(&paid)).unwrap_or_else(|| other.to_owned()), [])
     }
 
     /// Sagas call services; their machines send nothing.

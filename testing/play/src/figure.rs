@@ -1,0 +1,45 @@
+//! The data of the diagram that the page draws beside a protocol's network.
+
+use serde::Serialize;
+
+/// How many entries at the end of a log the page can show.
+pub(crate) const CELLS_MAX: usize = 8;
+
+#[derive(Debug, Serialize)]
+#[serde(tag = "kind", rename_all = "lowercase")]
+pub(crate) enum Figure {
+    /// A table of the nodes' logs.
+    Logs,
+    /// A plot of how many nodes have the update, and how many consider all nodes alive.
+    Gossip,
+    /// The hash ring. Positions are the upper 32 bits of hashes.
+    Ring {
+        /// The virtual nodes in ring order, with their owners.
+        tokens: Vec<(u64, u64)>,
+        keys: Vec<(u64, char)>,
+    },
+    /// A space-time diagram.
+    Clocks { marks: Vec<Mark> },
+    /// A plot of one node's φ for each of its peers over time.
+    Phi { observer: u64, thresholds: &'static [f64], top: f64, curves: Vec<(u64, Vec<(u64, f64)>)> },
+}
+
+/// An event in a space-time diagram.
+#[derive(Debug, Serialize)]
+pub(crate) struct Mark {
+    pub(crate) at: u64,
+    pub(crate) node: u64,
+    pub(crate) step: Step,
+    pub(crate) post: String,
+    /// The post's vector clock.
+    pub(crate) clock: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Step {
+    Post,
+    /// The post has arrived before one of its causes.
+    Hold,
+    Deliver,
+}

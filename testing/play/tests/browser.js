@@ -1,0 +1,91 @@
+// Runs in the page, which was opened at #crash, and posts the problems that it finds to the parent frame.
+'use strict';
+const problems = new Set();
+const check = (holds, problem) => holds || problems.add(`${location.hash}: ${problem}`);
+const every = (selector, root = document) => [...root.querySelectorAll(selector)].filter(element => element.getClientRects().length);
+const box = element => element.getBoundingClientRect();
+const isInside = (inner, outer) =>
+  inner.left >= outer.left - 1 && inner.right <= outer.right + 1 && inner.top >= outer.top - 1 && inner.bottom <= outer.bottom + 1;
+const overlap = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+/** Returns whether the page has handled the key, so that the browser would not. */
+const press = key => !document.activeElement.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true, cancelable: true }));
+
+function checkControls() {
+  for (const control of every(':is(header, footer) :is(button, select, input), #note')) {
+    const { x, y, width, height } = box(control);
+    const isOnTop = control.contains(document.elementFromPoint(x + width / 2, y + height / 2));
+    check(isOnTop && isInside(box(control), new DOMRect(0, 0, innerWidth, innerHeight)), `${control.id || control.textContent} is out of view`);
+  }
+  const main = document.querySelector('main');
+  check(main.scrollWidth <= main.clientWidth, 'the page scrolls sideways');
+  check($('note').scrollHeight <= $('note').clientHeight + 1, 'the note is cut off');
+}
+
+function checkLabels() {
+  for (const network of every('.network svg')) {
+    const points = every('.link', network).flatMap(link => Array.from({ length: 21 }, (_, nth) => {
+      const { x, y } = link.getPointAtLength(link.getTotalLength() * nth / 20).matrixTransform(link.getScreenCTM());
+      return new DOMRect(x, y, 1, 1);
+    }));
+    const obstacles = [...points, ...every('.mail', network).map(box)];
+    for (const label of every('.label', network)) {
+      const bounds = box(label);
+      check(isInside(bounds, box(network)), `"${label.textContent}" is cut off`);
+      check(!obstacles.some(other => overlap(bounds, other)), `a link or message crosses "${label.textContent}"`);
+      check(!label.textContent.trim().endsWith(','), `"${label.textContent}" ends in a comma`);
+    }
+  }
+  for (const table of every('table')) check(isInside(box(table), box(table.parentNode)), 'a log is cut off');
+}
+
+async function checkLesson({ stops: expected }, nth) {
+  await begin(nth);
+  for (const { note, caption } of expected) {
+    advance(LENGTH);
+    check(!playing && $('note').textContent.endsWith(note), `no pause at "${caption}"`);
+    check(every('.caption').some(shown => shown.textContent.includes(caption)), `"${caption}" is not shown`);
+    checkControls();
+    checkLabels();
+    $('play').click();
+  }
+  check($('about').textContent.startsWith(lesson.about), 'the explanation is gone');
+  $('help').click();
+  check(every('#legend li').length && box($('legend')).height > innerHeight / 2, 'the legend is not shown');
+  checkControls();
+  $('help').click();
+}
+
+function checkKeys() {
+  check(playing && press(' ') && !playing && location.hash === '#crash', 'Space does not pause');
+  for (const control of every('button, select, input, .events, .node')) {
+    control.dispatchEvent(new PointerEvent('pointerdown', { bubbles: true }));
+    control.focus();
+    const [wasPlaying, node] = [playing, chosen];
+    check(press(' ') && playing !== wasPlaying && press('ArrowDown') && chosen !== node, `keys differ after a click on ${control.id}`);
+  }
+  press('Tab');
+  $('power').focus();
+  check(!press(' '), 'Space does not activate a button that was reached with Tab');
+}
+
+async function checkUrls() {
+  for (const [fragment, reason] of [['nonsense', 'no lesson "nonsense"'], ['seed=%', 'malformed'], ['nodes=%3Cb%3Ex', '"nodes=<b>x"']]) {
+    history.replaceState(null, '', `#${fragment}`);
+    await start();
+    check($('note').textContent.includes(reason) && !every('.node').length, 'no error');
+    check(every('#stages a').length === LESSONS.length, 'no list of lessons');
+    checkControls();
+  }
+}
+
+addEventListener('load', async () => {
+  try {
+    await start();
+    checkKeys();
+    for (const [nth, lesson] of LESSONS.entries()) await checkLesson(lesson, nth);
+    await checkUrls();
+  } catch (error) {
+    problems.add(error.stack);
+  }
+  parent.postMessage(`${innerWidth}x${innerHeight}: ${[...problems].join('\n') || 'no problems'}`, '*');
+});
