@@ -68,6 +68,16 @@ function checkKeys() {
   check(!press(' '), 'Space does not activate a button that was reached with Tab');
 }
 
+async function checkAutoplay() {
+  await begin(0);
+  advance(LENGTH);
+  tick(lastFrame + 60000);
+  check(!playing, 'a key moment ends without the reader');
+  $('autoplay').click();
+  tick(lastFrame + 16);
+  check(playing, 'autoplay does not continue');
+}
+
 async function checkUrls() {
   for (const [fragment, reason] of [['nonsense', 'no lesson "nonsense"'], ['seed=%', 'malformed'], ['nodes=%3Cb%3Ex', '"nodes=<b>x"']]) {
     history.replaceState(null, '', `#${fragment}`);
@@ -83,6 +93,7 @@ addEventListener('load', async () => {
     await start();
     checkKeys();
     for (const [nth, lesson] of LESSONS.entries()) await checkLesson(lesson, nth);
+    await checkAutoplay();
     await checkUrls();
   } catch (error) {
     problems.add(error.stack);

@@ -138,7 +138,8 @@ function phi({ figure: { observer, thresholds, top, curves } }) {
 
 function gossip({ nodes }) {
   const span = 6500, times = Array.from({ length: span / 50 + 1 }, (_, nth) => Math.max(0, now - 50 * nth));
-  const count = holds => times.map(at => [Math.floor(at * 1000), nodes.filter(track => holds(lookOf(track, at))).length]);
+  const tracks = nodes.map(({ looks }) => ({ looks: looks.filter(([, { role }]) => role !== 'frozen') })); // it keeps its state
+  const count = holds => times.map(at => [Math.floor(at * 1000), tracks.filter(track => holds(lookOf(track, at))).length]);
   return plot('Number of nodes over time', span, nodes.length, [
     ['have the update', 'var(--green)', count(({ role }) => role === 'updated')],
     [`see all ${nodes.length} alive`, 'var(--blue)', count(({ alive }) => alive === nodes.length)],

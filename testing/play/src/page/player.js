@@ -105,9 +105,9 @@ function index() {
     if (event) stops.push({ protocol, event, note });
   }
   $('when').max = end;
-  const tick = (at, className) => write('i', { className, style: `left: ${100 * at / end}%` });
-  $('ticks').replaceChildren(...events.map(({ at }) => tick(at / 1000, '')),
-    ...scene.actions.map(([at]) => tick(at, 'action')), ...stops.map(({ event }) => tick(event.at / 1000, 'key')));
+  const mark = (at, className) => write('i', { className, style: `left: ${100 * at / end}%` });
+  $('ticks').replaceChildren(...events.map(({ at }) => mark(at / 1000, '')),
+    ...scene.actions.map(([at]) => mark(at, 'action')), ...stops.map(({ event }) => mark(event.at / 1000, 'key')));
 }
 
 // ---- Showing the current time.
@@ -169,6 +169,12 @@ function speak(at) {
 
 let lastFrame = 0;
 function frame(at) {
+  tick(at);
+  requestAnimationFrame(frame);
+}
+
+/** Does what is due at this real time. */
+function tick(at) {
   const passed = Math.min(at - lastFrame, 100);
   lastFrame = at;
   if (stop && $('autoplay').checked && at > resumeAt) pause(false);
@@ -177,7 +183,6 @@ function frame(at) {
     advance(passed * $('speed').value / 1000 * ($('hurry').checked && !isBusy ? 8 : 1));
   }
   speak(at);
-  requestAnimationFrame(frame);
 }
 
 /** Plays this much simulated time, or up to the next key moment. */

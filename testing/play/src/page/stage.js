@@ -38,6 +38,7 @@ class Stage {
     for (let a = 1; a <= size; a++) for (let b = a + 1; b <= size; b++) lines.append(this.link(a, b));
     for (let id = 1; id <= size; id++) svg.append(this.node(id));
     this.flying = layer();
+    if (size > MANY) lines.after(this.flying); // messages between neighbours would hide their names
     this.caption = write('p', { className: 'caption' });
     this.status = write('p', { className: 'status' });
     this.figure = write('div', { className: 'figure', hidden: !figure });
@@ -138,7 +139,7 @@ class Stage {
       // Each direction keeps to its right.
       const [x, y] = [x1 + (x2 - x1) * at - (y2 - y1) / length * 6, y1 + (y2 - y1) * at + (x2 - x1) / length * 6];
       const group = this.mail.get(message);
-      group.setAttribute('transform', `translate(${x} ${y})`);
+      group.setAttribute('transform', `translate(${x} ${y}) scale(${this.size > MANY ? .7 : 1})`);
       group.setAttribute('opacity', message.is_lost && progress > .5 ? 2 - 2 * progress : 1);
     }
   }
