@@ -37,6 +37,7 @@ pub enum BackupError {
     PartlyRead,
     /// A shard cannot be decoded, usually because it is of another type.
     #[error("shard {part} cannot be read as {state}: {why}")]
+    #[non_exhaustive]
     State {
         /// The id of the shard.
         part: u32,
@@ -47,6 +48,7 @@ pub enum BackupError {
     },
     /// A shard could not be copied, because it is unavailable or a node has restarted. Retry the backup.
     #[error("shard {part} cannot be copied: {source}")]
+    #[non_exhaustive]
     Node {
         /// The id of the shard.
         part: u32,
@@ -55,6 +57,7 @@ pub enum BackupError {
     },
     /// A shard was still changing when the pause of writes ended.
     #[error("shard {part} was still changing after half of call_timeout; retry, or raise call_timeout")]
+    #[non_exhaustive]
     Changing {
         /// The id of the shard.
         part: u32,
@@ -65,27 +68,48 @@ pub enum BackupError {
          start the node in {} without the backup, or choose another directory",
         path.display()
     )]
+    #[non_exhaustive]
     NotNew {
         /// The data directory.
         path: PathBuf,
     },
+    /// The configuration for [`machine::restore`](crate::machine::restore) is not valid. Nothing was written.
+    #[error(transparent)]
+    Config(RecoverError),
     /// An earlier restore into the data directory did not finish.
     #[error("the restore into {} did not finish: start from the backup again", path.display())]
+    #[non_exhaustive]
     Interrupted {
         /// The data directory.
         path: PathBuf,
     },
     /// A directory for a rescue is empty or does not exist.
     #[error("{} is not the data directory of a node", path.display())]
+    #[non_exhaustive]
     NoNode {
         /// The directory.
         path: PathBuf,
     },
     /// The directories for a rescue belong to different clusters.
     #[error("{} belongs to another cluster than the data directories before it", path.display())]
+    #[non_exhaustive]
     OtherCluster {
         /// The first directory that differs.
         path: PathBuf,
+    },
+    /// A directory for a rescue is not the one with which its node took part in the cluster.
+    #[error(
+        "{} is not the data directory that {} knows for that node; leave out every directory that has \
+         replaced a lost one, or belongs to another cluster",
+        path.display(),
+        peer.display()
+    )]
+    #[non_exhaustive]
+    OtherDirectory {
+        /// The directory.
+        path: PathBuf,
+        /// The directory of a peer that has stored another directory id for the node.
+        peer: PathBuf,
     },
     /// None of the nodes for a rescue has ever been part of a running cluster.
     #[error("there is nothing to rescue: none of these nodes has received the cluster's directory")]

@@ -29,6 +29,6 @@ pub use crate::{
     error::{Broken, Error},
     machine::status::{PartStatus, Status},
     part::{Key, Part},
-    running::{Config, Ended, Shards, StartError},
+    running::{Config, Ended, PartCopy, Shards, StartError},
     settings::{Layout, Settings},
 };

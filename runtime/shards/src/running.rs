@@ -23,6 +23,7 @@ use tokio::sync::{Mutex, oneshot, watch};
 
 use self::callers::Callers;
 pub use self::{
+    backup::PartCopy,
     config::Config,
     start::{Ended, StartError},
 };

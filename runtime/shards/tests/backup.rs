@@ -16,6 +16,8 @@ use crate::{
 
 const ACCOUNTS: u64 = 24;
 const FUNDS: i64 = 1_000;
+/// The number of the batch of commands that follows the start of the pause, if there are few shards.
+const SECOND_ROUND: usize = 3;
 
 type Balances = BTreeMap<u64, i64>;
 
@@ -157,18 +159,16 @@ pub(crate) fn backups_during_transfers_splits_and_moves_keep_the_total() {
 pub(crate) fn a_backup_that_outlasts_its_pause_fails() {
     let mut cluster = Cluster::new(3, Layout::Hash(12));
     cluster.call(1, Command::transact::<Bank>((0..ACCOUNTS).map(|account| (account, FUNDS)))).unwrap();
-    let in_shard = |part| (0..ACCOUNTS).find(|key| cluster.node(1).part_of(key) >= Some(part)).unwrap();
-    let last = in_shard(9);
-    let first = (0..ACCOUNTS).find(|key| cluster.node(1).part_of(key) < Some(9)).unwrap();
-    // The shards after the eighth are cloned in a batch of their own.
-    let result = backup_with(&mut cluster, 1, |cluster, batch| {
-        if batch.len() == 4 {
+    let mut batches = 0;
+    let result = backup_with(&mut cluster, 1, |cluster, _| {
+        batches += 1;
+        if batches == SECOND_ROUND {
             cluster.run(5_000);
-            cluster.call(2, transfer(first, last, 1)).unwrap();
+            cluster.call(2, transfer(0, 1, 1)).unwrap();
         }
     });
     assert!(matches!(result, Err(BackupError::Changing { .. })), "{result:?}");
-    assert_eq!(assert_whole(&backup(&mut cluster, 1).unwrap())[&last], FUNDS + 1);
+    assert_eq!(assert_whole(&backup(&mut cluster, 1).unwrap())[&1], FUNDS + 1);
 }
 
 /// The transaction is applied in one shard and locked in the other, and neither log grows for a while.
@@ -202,7 +202,10 @@ pub(crate) fn a_deposed_leader_gives_no_stale_backup() {
     assert_eq!(cluster.write(old % 3 + 1, 0, 5), Ok(5));
     cluster.lab.resume(NodeId(old));
     let result = backup(&mut cluster, old);
-    assert!(matches!(result, Err(BackupError::Node { part: 1, source: Error::Unavailable })), "{result:?}");
+    assert!(
+        matches!(result, Err(BackupError::Node { part: 1, source: Error::Unavailable, .. })),
+        "{result:?}"
+    );
 }
 
 #[test]
@@ -226,11 +229,25 @@ fn writes_continue_while_a_backup_is_fetched_even_if_leaders_change() {
 
 #[test]
 fn writes_resume_if_the_node_that_takes_a_backup_crashes() {
+    writes_resume_after(|cluster| cluster.lab.crash(NodeId(1)));
+}
+
+/// Its peers never see it as unreachable.
+#[test]
+fn writes_resume_if_the_node_that_takes_a_backup_restarts() {
+    writes_resume_after(|cluster| {
+        cluster.lab.crash(NodeId(1));
+        cluster.start(1);
+    });
+}
+
+fn writes_resume_after(fault: fn(&mut Cluster)) {
     let (mut cluster, mut batches) = (bank(Layout::Hash(4), 0), 0);
     let status = cluster.status(1);
     let execute = |commands: Vec<Command>| {
         batches += 1;
-        let tags = commands.into_iter().filter(|_| batches <= 2).map(|command| cluster.submit(1, command));
+        let tags =
+            commands.into_iter().filter(|_| batches < SECOND_ROUND).map(|command| cluster.submit(1, command));
         let count = tags.count();
         let mut next = || match cluster.lab.next_event(ms(10_000)) {
             Some((_, Event::Done { result, .. })) => result,
@@ -241,10 +258,66 @@ fn writes_resume_if_the_node_that_takes_a_backup_crashes() {
     block_on(machine::backup("bank", 7, &status, execute, Vec::new())).unwrap_err();
     let tag = cluster.submit(2, Command::transact::<Bank>((0..ACCOUNTS).map(|account| (account, 1))));
     assert_eq!(cluster.lab.next_event(ms(1_000)), None, "writes are not paused");
-    cluster.lab.crash(NodeId(1));
+    fault(&mut cluster);
     let start = cluster.lab.now();
     cluster.result(tag).unwrap();
     assert!(cluster.lab.now().since(start) < ms(3_500), "the pause ran into its time limit");
+}
+
+#[test]
+fn writes_resume_on_a_node_that_led_only_during_a_part_of_the_backup() {
+    let (mut cluster, mut batches) = (Cluster::new(3, Layout::Hash(3)), 0);
+    cluster.lab.lose(|from, to, _| from.0 == 2 || to.0 == 2);
+    cluster.run(3_000);
+    assert_eq!(cluster.status(1).unreachable, [2]);
+    let file = backup_with(&mut cluster, 1, |cluster, _| {
+        batches += 1;
+        if batches == 1 {
+            cluster.lab.lose(|_, _, _| false);
+            cluster.run(8_000);
+            assert_eq!(cluster.led_by(2), 1);
+        } else if batches == SECOND_ROUND {
+            cluster.lab.node_mut(NodeId(2)).unwrap().hand_over();
+            cluster.run(1_500);
+            assert_eq!(cluster.led_by(2), 0);
+        }
+    });
+    file.unwrap();
+    let start = cluster.lab.now();
+    assert_eq!(cluster.write(2, 0, 1), Ok(1));
+    assert!(cluster.lab.now().since(start) < ms(1_000), "node 2 was still paused");
+}
+
+#[test]
+fn many_small_shards_are_captured_within_the_pause() {
+    let mut cluster = Cluster::with(3, |it| (it.layout, it.call_timeout) = (Layout::Hash(128), ms(4_000)));
+    cluster.lab.delay(|_, _, _| ms(40));
+    for account in 0..40 {
+        cluster.lab.submit_after(ms(100 * account), NodeId(2), Command::write::<Bank>(account, 1));
+    }
+    assert_eq!(shards_of(&backup(&mut cluster, 1).unwrap()).unwrap().len(), 128);
+}
+
+#[test]
+fn a_restore_rejects_an_invalid_configuration() {
+    let file = backup(&mut Cluster::new(1, Layout::Hash(1)), 1).unwrap();
+    let edits: [fn(&mut Config); 4] = [
+        |it| it.id = NodeId(2),
+        |it| it.nodes.clear(),
+        |it| it.settings.copies = 0,
+        |it| it.settings.piece_bytes = 0,
+    ];
+    for edit in edits {
+        let mut config = Config::new::<Bank>(NodeId(1), [NodeId(1)]);
+        edit(&mut config);
+        let mut records = 0;
+        let count = |_| {
+            records += 1;
+            Ok(())
+        };
+        let result = machine::restore::<Bank>(Backup::read_from(&file[..]).unwrap(), &config, count);
+        assert!(result.is_err() && records == 0, "{config:?}");
+    }
 }
 
 #[test]

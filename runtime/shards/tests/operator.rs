@@ -3,12 +3,15 @@
 use std::{
     collections::BTreeMap,
     fs,
+    future::poll_fn,
     net::TcpListener,
     path::Path,
     sync::{
+        Arc, LazyLock,
         atomic::{AtomicBool, Ordering},
         mpsc,
     },
+    task::Poll,
     time::Duration,
 };
 
@@ -60,9 +63,11 @@ fn backup(node: &Shards<Bank>) -> Vec<u8> {
 fn scan(node: &Shards<Bank>) -> Vec<(u64, i64)> {
     let (mut all, mut next) = (Vec::new(), Some(1));
     while let Some(part) = next {
-        let state;
-        (state, next) = block_on(node.read_part(part)).unwrap();
-        all.extend(state.0);
+        let copy = block_on(node.read_part(part)).unwrap();
+        let after_last = copy.state.0.keys().last().map(|last| (last + 1).to_be_bytes().to_vec());
+        assert_eq!(copy.end, after_last.filter(|_| copy.next.is_some()));
+        all.extend(copy.state.0);
+        next = copy.next;
     }
     all
 }
@@ -121,6 +126,79 @@ fn a_busy_cluster_is_scanned_backed_up_and_rescued() {
     let rescued = start(config);
     assert_eq!(scan(&rescued), last);
     stop([&rescued]);
+}
+
+/// Node 2 was restarted after it lost its disk. The new directory has the same node id and cluster id.
+#[test]
+fn a_rescue_rejects_a_directory_that_has_replaced_a_lost_one() {
+    let data = tempfile::tempdir().unwrap();
+    let free = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let addresses = free.map(|listener| listener.local_addr().unwrap().to_string());
+    let config = |disk: &str, id| config(&data.path().join(disk), id, &addresses);
+    let old = [1, 2].map(|id| start(config("old", id)));
+    block_on(old[0].write(0, 1)).unwrap();
+    stop(&old);
+    stop([&start(config("new", 2))]);
+    let rescue = |names: [&str; 2]| Rescue::from_directories::<Bank>(names.map(|it| data.path().join(it)));
+    assert_eq!(rescue(["old/1", "old/2"]).unwrap().losses(), []);
+    for names in [["old/1", "new/2"], ["new/2", "old/1"]] {
+        let error = rescue(names).unwrap_err().to_string();
+        assert!(error.starts_with(data.path().join("new/2").to_str().unwrap()), "{error}");
+    }
+}
+
+/// Each clone of a [`Counted`] holds a reference.
+static CLONES: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
+
+#[derive(Default)]
+struct Counted {
+    _clone: Option<Arc<()>>,
+}
+
+impl Clone for Counted {
+    fn clone(&self) -> Self {
+        Self { _clone: Some(Arc::clone(&CLONES)) }
+    }
+}
+
+impl StateMachine for Counted {
+    type Command = (u64, ());
+    type Reply = ();
+
+    fn apply(&mut self, _: (u64, ())) {}
+    fn snapshot(&mut self, _: &mut SnapshotWriter) {}
+    fn restore(&mut self, _: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        Ok(())
+    }
+}
+
+impl Part for Counted {
+    type Key = u64;
+    type Change = ();
+    type Query = ();
+    type Answer = ();
+
+    fn read(&self, _: &u64, (): ()) {}
+}
+
+/// The request that frees the clones also ends the pause.
+#[test]
+fn a_backup_ends_when_its_future_is_dropped() {
+    let data = tempfile::tempdir().unwrap();
+    let [config] = configs(data.path());
+    let node = Shards::<Counted>::start(config).unwrap();
+    let has_clones = || Arc::strong_count(&CLONES) > 1;
+    let drop_midway = || {
+        let mut backup = Box::pin(node.backup(std::io::sink()));
+        block_on(poll_fn(|cx| {
+            if has_clones() { Poll::Ready(true) } else { backup.as_mut().poll(cx).map(|_| false) }
+        }))
+    };
+    assert!((0..100).any(|_| drop_midway()), "every backup completed");
+    assert!((0..1_000).any(|_| block_on(node.read(0, ())).is_ok() && !has_clones()), "the clone was kept");
+    block_on(node.write(0, ())).unwrap();
+    block_on(node.backup(std::io::sink())).unwrap();
+    block_on(node.stop()).unwrap();
 }
 
 #[derive(Clone, Default)]

@@ -3,8 +3,8 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, fs,
-    io::Write,
-    path::Path,
+    io::{self, Write},
+    path::{Path, PathBuf},
 };
 
 use bytes::Bytes;
@@ -35,10 +35,14 @@ use crate::{
 /// then [write](Self::write_to) a backup and [start a new cluster](crate::Shards::start_from) from it. All
 /// data is held in memory.
 ///
+/// **Pass only the directories as the nodes have left them.** An older copy, such as a file system snapshot,
+/// cannot be told from a current one, and hides losses.
+///
 /// - A shard that is not among the losses has all its acknowledged writes. A transaction that uses only such
 ///   shards is applied completely or not at all.
 /// - **A shard among the losses can lack acknowledged writes**, including its branch of a transaction that
-///   the other shards have applied.
+///   the other shards have applied. If it coordinated a transaction, that may also be applied in only some
+///   of the other shards.
 #[doc(alias("force_new_cluster", "unsafe_recovery"))]
 pub struct Rescue {
     cluster: String,
@@ -76,12 +80,12 @@ impl Rescue {
     /// write-ahead log (WAL) is left out, and logged as a warning.
     ///
     /// # Errors
-    /// If a node is running, a directory is corrupt or belongs to another cluster, or `S` cannot read a
-    /// shard.
+    /// If a node is running, `S` cannot read a shard, or a directory is corrupt, belongs to another cluster
+    /// or has replaced a lost one.
     pub fn from_directories<S: Part>(
         directories: impl IntoIterator<Item = impl AsRef<Path>>,
     ) -> Result<Self, BackupError> {
-        let (mut logs, mut cluster, mut locks) = (Logs::default(), None, Vec::new());
+        let (mut logs, mut cluster, mut folders) = (Logs::default(), None, Vec::new());
         for directory in directories {
             let path = directory.as_ref().to_owned();
             let folder = ReadOnlyFolder::open(&path)?;
@@ -99,8 +103,9 @@ impl Rescue {
                 tracing::warn!("{dropped}");
             }
             logs.add(folder.identity().node, image);
-            locks.push(folder);
+            folders.push((path, folder));
         }
+        check_directory_ids(&folders)?;
         let rescue = logs.rescue::<S>(cluster.ok_or(BackupError::NoCluster)?.0)?;
         for loss in &rescue.losses {
             tracing::warn!(shard = loss.part, "{loss}");
@@ -108,7 +113,8 @@ impl Rescue {
         Ok(rescue)
     }
 
-    /// The same for nodes that run on your own driver.
+    /// The same for nodes that run on your own driver. You must ensure that the images are of one cluster,
+    /// and that none has replaced a lost one.
     ///
     /// # Errors
     /// If `S` cannot read a shard, or no node has been part of a cluster.
@@ -176,6 +182,26 @@ impl Rescue {
         }
         if covered.is_some() { self.push::<S>(None, None) } else { Ok(()) }
     }
+}
+
+/// A node that was restarted with an empty directory has its old node id and cluster id, but has forgotten
+/// what it acknowledged. Only its peers can tell: they have stored its directory's `ID` in their `PEERS`.
+fn check_directory_ids(folders: &[(PathBuf, ReadOnlyFolder)]) -> Result<(), BackupError> {
+    // Directories of early versions lack both files.
+    let read = |path: &Path, name| match fs::read_to_string(path.join(name)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        text => text.map_err(BackupError::Io),
+    };
+    for (path, folder) in folders {
+        let (node, id) = (format!("{} ", folder.identity().node.0), read(path, "ID")?);
+        for (peer, _) in folders {
+            if read(peer, "PEERS")?.lines().filter_map(|it| it.strip_prefix(&node)).any(|it| it != id.trim())
+            {
+                return Err(BackupError::OtherDirectory { path: path.clone(), peer: peer.clone() });
+            }
+        }
+    }
+    Ok(())
 }
 
 struct Found {

@@ -209,7 +209,11 @@ impl Node {
     pub(super) fn expire_exports(&mut self, now: Time) {
         let timeout = self.view.config.settings.call_timeout;
         self.exports.reads.retain(|_, read| now.since(read.used_at) < timeout);
-        self.exports.backups.retain(|_, backup| now.since(backup.used_at) < BACKUP_IDLE_MAX);
+        self.exports.backups.retain(|node, Backup { session, used_at, .. }| {
+            let has_restarted =
+                self.peers.oldest_calls().any(|it| it.node == *node && it.start > session.start);
+            !has_restarted && now.since(*used_at) < BACKUP_IDLE_MAX
+        });
     }
 
     fn reply(&mut self, call: CallId, answer: Answer, out: &mut OutboxOf<Self>) {

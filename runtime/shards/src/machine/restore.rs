@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_raft::{Index, LogId, Term};
 use quorate_replica::{StateMachine, Unreadable, snapshot_records};
 
-use super::{Config, Image, Record, record::Stored};
+use super::{Config, Image, Record, RecoverError, record::Stored};
 use crate::{
     Backup, BackupError, Layout, Part, Settings,
     backup::Shard,
@@ -26,12 +26,19 @@ const FIRST: LogId = LogId { term: Term(1), index: Index(1) };
 /// Nodes with different fingerprints, and the nodes of the old cluster, must never exchange messages.
 ///
 /// # Errors
-/// If the backup cannot be read, or was partly read before, or `write` fails.
+/// If `config` is not valid for an initial member, the backup cannot be read or was partly read before, or
+/// `write` fails.
 pub fn restore<S: Part>(
     mut backup: Backup<impl Read>,
     config: &Config,
     mut write: impl FnMut(Record) -> std::io::Result<()>,
 ) -> Result<Vec<u8>, BackupError> {
+    config.validate().map_err(BackupError::Config)?;
+    if !config.nodes.contains_key(&config.id) {
+        return Err(BackupError::Config(RecoverError::Config(
+            "only an initial member can start from a backup",
+        )));
+    }
     let parts = backup.unread_parts().ok_or(BackupError::PartlyRead)?;
     let mut table = placed(backup.layout(), parts, config);
     let mut write_group = |group, founders, state, end| {

@@ -6,25 +6,38 @@ use std::{
     sync::Arc,
 };
 
-use quorate_host::{Durable as _, Folder, Identity, Postcard, Ticket, Time, begin_from};
+use quorate_host::{Durable as _, Folder, Identity, Postcard, Tag, Ticket, Time, begin_from};
 use quorate_journal::{Journal, restore};
 
 use super::{Config, Shards, StartError, only, random};
 use crate::{
     Backup, BackupError, Error, Part,
-    backup::take::Fetch,
+    backup::take::{Fetch, cancellable_backup},
     export::{Action, Description, Query, Step},
     machine::{self, Command, Node, Reply},
     state::decode_state,
 };
 
+/// A copy of one shard, from [`Shards::read_part`].
+#[doc(alias = "ShardCopy")]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PartCopy<S> {
+    /// The shard's state.
+    pub state: S,
+    /// The bytes of the first key after its range. `None` for the last range, and if keys are hashed.
+    pub end: Option<Vec<u8>>,
+    /// The id of the next shard of a scan. `None` for the last one.
+    pub next: Option<u32>,
+}
+
 impl<S: Part> Shards<S> {
-    /// Copies the state of one shard, and returns it with the id of the next shard. Writes continue
-    /// meanwhile.
+    /// Copies the state of one shard. Writes continue meanwhile.
     ///
     /// The state includes every write and transaction that returned before this call. To scan all keys, start
-    /// with shard 1 and follow the ids: that visits each key once, even during splits and moves, and visits
-    /// ranges in key order. [`part_of`](Self::part_of) gives the shard at which a range scan starts.
+    /// with shard 1 and follow [`PartCopy::next`]: that visits each key once, even during splits and moves,
+    /// and visits ranges in key order. A range scan starts at the shard that [`part_of`](Self::part_of)
+    /// gives, and stops once [`PartCopy::end`] is past its last key.
     ///
     /// **Each shard is read at a different moment**, so a scan can see a transaction in one shard and miss it
     /// in another. For a consistent view, read a [`backup`](Self::backup).
@@ -34,8 +47,9 @@ impl<S: Part> Shards<S> {
     /// # async fn scan<S: Part>(shards: Shards<S>) -> Result<(), Error> {
     /// let mut next = Some(1);
     /// while let Some(part) = next {
-    ///     let state: S;
-    ///     (state, next) = shards.read_part(part).await?;
+    ///     let copy = shards.read_part(part).await?;
+    ///     let state: S = copy.state;
+    ///     next = copy.next;
     /// }
     /// # Ok(())
     /// # }
@@ -45,7 +59,7 @@ impl<S: Part> Shards<S> {
     /// [`Error::Unavailable`] if the shard has no leader, or is splitting for longer than the call timeout.
     /// [`Error::Invalid`] if there is no such shard.
     #[doc(alias("scan", "export", "read_shard"))]
-    pub async fn read_part(&self, part: u32) -> Result<(S, Option<u32>), Error> {
+    pub async fn read_part(&self, part: u32) -> Result<PartCopy<S>, Error> {
         let copy = self.describe(part, Query::Copy).await?;
         let (mut fetch, mut bytes) = (Fetch::new(part, copy.call, &copy), Vec::new());
         while let Some(chunk) = fetch.next(&mut |commands| self.call_all(commands)).await? {
@@ -53,7 +67,8 @@ impl<S: Part> Shards<S> {
         }
         // If this fails, the copy expires.
         let _ = self.call(fetch.command(Action::EndRead), Error::Stopped).await;
-        Ok((decode_state(&bytes).map_err(|why| Error::NoReply(why.to_string()))?, copy.next))
+        let state = decode_state(&bytes).map_err(|why| Error::NoReply(why.to_string()))?;
+        Ok(PartCopy { state, end: copy.end.map(Vec::from), next: copy.next })
     }
 
     /// Writes a backup of the whole cluster: the state of all shards **at one moment** during this call.
@@ -64,7 +79,7 @@ impl<S: Part> Shards<S> {
     /// Writes pause until running transactions have finished and each leader has cloned its shards, for at
     /// most half of [`call_timeout`](crate::Settings::call_timeout). Reads continue. The leaders keep the
     /// clones in memory while this node streams them to `to`, which blocks the calling task. Sync the file
-    /// afterwards.
+    /// afterwards. Dropping the future cancels the backup.
     ///
     /// ```no_run
     /// # use quorate_shards::{Backup, Config, Part, Shards, block_on};
@@ -84,7 +99,10 @@ impl<S: Part> Shards<S> {
     pub async fn backup(&self, to: impl Write) -> Result<(), BackupError> {
         let _only_one = self.backups.lock().await;
         let status = self.status_with(1).await.map_err(|source| BackupError::Node { part: 1, source })?;
-        let result = machine::backup(&self.cluster, random(), &status, |it| self.call_all(it), to).await;
+        // No caller has tag 0, so the result is dropped. A node that has stopped cannot end its backup.
+        let on_cancel = |command| _ = self.handle.answer(Tag(0), command);
+        let execute = |commands| self.call_all(commands);
+        let result = cancellable_backup(&self.cluster, random(), &status, execute, on_cancel, to).await;
         match &result {
             Ok(()) => tracing::info!(node = self.id, "backup written"),
             Err(error) => tracing::warn!(node = self.id, %error, "backup failed"),
