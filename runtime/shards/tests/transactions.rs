@@ -112,9 +112,8 @@ pub(crate) fn a_transaction_with_an_unavailable_shard_locks_nothing() {
     assert_eq!(cluster.result(tag), Ok(vec![0, 0]));
 }
 
-/// Key 1,900 stays locked, because the shard below 1,000 has lost its majority. The shards from 1,000 and from
-/// 5,000 work. Also returns a node that runs, and those that do not.
-fn with_a_stale_lock() -> (Cluster, u64, Vec<u64>) {
+/// Shards from 0, 1,000 and 5,000. Also returns two nodes that only the first shard needs, and another node.
+fn three_ranges() -> (Cluster, u64, Vec<u64>) {
     let mut cluster = Cluster::with(5, |it| (it.layout, it.calls_max) = (Layout::Ranges, 10));
     split(&mut cluster, 1_000);
     cluster.run(5_000);
@@ -126,13 +125,22 @@ fn with_a_stale_lock() -> (Cluster, u64, Vec<u64>) {
     cluster.run(5_000);
     let is_spared = |key| shard_of(&cluster, 1, key).nodes.iter().filter(|it| lost.contains(it)).count() < 2;
     assert_eq!([0, 1_000, 5_000].map(is_spared), [false, true, true]);
+    (cluster, node, lost)
+}
 
-    // The lower shard coordinates a transfer, and loses its majority after the upper one has voted.
+/// Key 1,900 has just been locked, and stays so: its coordinator, the first shard, has lost its majority.
+fn with_a_lost_coordinator() -> (Cluster, u64, Vec<u64>) {
+    let (mut cluster, node, lost) = three_ranges();
     cluster.submit(node, transfer(0, 1_900, 0));
     step_until(&mut cluster, |it| shard_of(it, node, 1_900).has_locks);
     for id in &lost {
         cluster.lab.crash(NodeId(*id));
     }
+    (cluster, node, lost)
+}
+
+fn with_a_stale_lock() -> (Cluster, u64, Vec<u64>) {
+    let (mut cluster, node, lost) = with_a_lost_coordinator();
     cluster.run(5_000);
     (cluster, node, lost)
 }
@@ -147,6 +155,77 @@ pub(crate) fn calls_for_a_stale_lock_leave_capacity_to_the_others() {
         cluster.run(250);
         assert_eq!(cluster.read(node, 1_600), Ok(0));
     }
+}
+
+#[test]
+pub(crate) fn calls_from_before_a_lock_was_stale_leave_capacity_to_the_others() {
+    for blocked in [Command::read::<Bank>(&1_900, &()), Command::write::<Bank>(1_900, 0)] {
+        let (mut cluster, node, _) = with_a_lost_coordinator();
+        for _ in 0..10 {
+            cluster.submit(node, blocked.clone());
+        }
+        cluster.run(3_000);
+        assert_eq!(cluster.read(node, 1_600), Ok(0));
+    }
+}
+
+#[test]
+pub(crate) fn a_call_for_a_stale_lock_delays_no_transaction_on_its_other_keys() {
+    let (mut cluster, node, _) = with_a_stale_lock();
+    cluster.submit(node, transfer(5_000, 1_900, 0));
+    cluster.run(500);
+    let waiting = cluster.status(node).waiting;
+    // These two conflict, so one is queued for its retry.
+    let tags = [0, 1].map(|_| cluster.submit(node, transfer(5_000, 1_600, 0)));
+    cluster.run(2_000);
+    assert_eq!(cluster.status(node).waiting, waiting);
+    assert_eq!(tags.map(|tag| cluster.result(tag)), [Ok(vec![0, 0]), Ok(vec![0, 0])]);
+}
+
+#[test]
+fn reads_of_a_stale_lock_add_no_messages_to_other_transactions() {
+    let (mut cluster, node, _) = with_a_stale_lock();
+    let shard = shard_of(&cluster, node, 1_900);
+    let follower = shard.nodes.into_iter().find(|it| Some(*it) != shard.leader).unwrap();
+    let notices = Rc::new(Cell::new(0));
+    let count = Rc::clone(&notices);
+    cluster.lab.delay(move |_, _, message| {
+        count.set(count.get() + format!("{message:?}").matches("Err(Unavailable)").count());
+        Duration::from_millis(1)
+    });
+    cluster.submit(follower, Command::read::<Bank>(&1_900, &()));
+    cluster.run(50);
+    for _ in 0..20 {
+        cluster.call(node, transfer(1_600, 5_000, 0)).unwrap();
+    }
+    assert!((1..5).contains(&notices.get()), "{} notices for one read", notices.get());
+}
+
+#[test]
+pub(crate) fn a_waiting_transaction_without_a_coordinator_blocks_no_split() {
+    let (mut cluster, node, lost) = three_ranges();
+    let other = shard_of(&cluster, node, 1_000).nodes[1];
+    for _ in 0..5 {
+        cluster.call(node, transfer(0, 1_900, 0)).unwrap(); // so that the calls of `other` rank higher
+    }
+    // The first shard starts two transactions, and decides neither. The second waits for the first.
+    for id in &lost {
+        cluster.lab.delay_disk(NodeId(*id), Duration::from_secs(60));
+    }
+    for (on, command) in [(node, transfer(0, 1_900, 0)), (other, audit([1, 1_900, 3_000]))] {
+        cluster.submit(on, command);
+        cluster.run(20);
+    }
+    for id in lost {
+        cluster.lab.crash(NodeId(id));
+    }
+    cluster.run(5_000);
+
+    cluster.call(node, Command::split::<Bank>(&2_500)).unwrap();
+    cluster.run(5_000);
+    assert!(shard_of(&cluster, node, 1_900).has_locks);
+    assert_eq!(cluster.call(node, transfer(2_600, 5_000, 0)), Ok(vec![0, 0]));
+    assert_ne!(cluster.node(node).part_of(&1_900_u64), cluster.node(node).part_of(&2_600_u64));
 }
 
 #[test]

@@ -103,6 +103,12 @@ impl Group {
             self.confirm_export(export);
             return Ok(());
         }
+        // Also for a retransmission, since the lock may have become stale meanwhile.
+        match &request {
+            Request::Read(read) => self.report_stale_lock(read.call, [&read.key].into_iter(), out),
+            Request::Write(share) => self.report_stale_lock(share.call, share.keys(), out),
+            _ => {}
+        }
         let settings @ &Settings { piece_bytes, .. } = &self.view.config.settings;
         let Some(work) = self.leader.as_mut().map(|leader| &mut leader.work) else { return Ok(()) };
         // While Raft accepts no entries, no new work starts.
@@ -118,7 +124,7 @@ impl Group {
             Request::Commit(from, message) => self.on_commit_message(from, message, out)?,
             Request::Over(from, below) => self.on_over(from, below, out)?,
             Request::Report(edit) if self.id == DIRECTORY => self.propose(&Entry::Edit(edit)),
-            Request::Fetch(fetch) if self.content.range.has(&fetch.at) => self.cut_or_reserve(fetch),
+            Request::Fetch(fetch) if self.content.range.has(&fetch.at) => self.cut_or_reserve(fetch, out)?,
             Request::Fetch(fetch) => {
                 if let Some(piece) = self.content.range.piece(&fetch, piece_bytes) {
                     out.emit(Event::Request(fetch.new, Request::Load(piece)));
@@ -150,7 +156,7 @@ impl Group {
     }
 
     pub(super) fn on_applied(&mut self, applied: Applied, out: &mut Out) -> Result<(), Unreadable> {
-        if let (Some(_), Applied::Judged { share, verdict: Verdict::Locked, .. }) = (&self.leader, &applied) {
+        if let Applied::Judged { txn: Some(_), share, verdict: Verdict::Locked } = &applied {
             self.report_stale_lock(share.call, share.keys(), out);
         }
         let Some(work) = self.work() else { return Ok(()) };
@@ -198,7 +204,6 @@ impl Group {
 
     /// A read of a locked key waits, because the transaction may already be visible in another shard.
     pub(super) fn read(&mut self, read: Read, out: &mut Out) {
-        self.report_stale_lock(read.call, [&read.key].into_iter(), out);
         if !self.content.range.has(&read.key) {
             self.answer(read.call, Answer::Again, out);
         } else if !self.content.locks.has(&read.key) {

@@ -137,7 +137,8 @@ impl Group {
         mut keys: impl Iterator<Item = &'a Bytes>,
         out: &mut Out,
     ) {
-        if keys.any(|key| self.content.locks.holder(key).is_some_and(|txn| self.is_stale(txn))) {
+        let is_stale = |key| self.content.locks.holder(key).is_some_and(|txn| self.is_stale(txn));
+        if self.leader.is_some() && keys.any(is_stale) {
             out.emit(Event::Answer(call, Answer::STALE_LOCK));
         }
     }
@@ -154,22 +155,29 @@ impl Group {
 
     /// A cut closes the new range until all its locks are released, which can take as long as another shard is
     /// down. So it is proposed only when no key there is locked, or about to be.
-    pub(super) fn cut_or_reserve(&mut self, fetch: Fetch) {
+    pub(super) fn cut_or_reserve(&mut self, fetch: Fetch, out: &mut Out) -> Result<(), Unreadable> {
         let Fetch { new, at, .. } = fetch;
         let expires_at = self.pace.now() + self.view.config.settings.election_timeout;
         let is_locked = self.content.locks.has_any_from(&at);
-        let Some(work) = self.work() else { return };
+        let Some(work) = self.work() else { return Ok(()) };
         if is_locked || work.transactions.as_ref().is_some_and(|it| it.are_locking_from(&at)) {
             work.lock_times.split = Some(PendingSplit { first_key: at, expires_at });
-        } else {
-            self.propose(&Entry::Cut(new, at));
+            // Aborts the transactions that wait in the range. Their coordinator may be down.
+            return self.retry_waiters(out);
         }
+        self.propose(&Entry::Cut(new, at));
+        Ok(())
     }
 
     /// Retries the waiting requests after a transaction has released its locks.
     pub(super) fn on_unlocked(&mut self, txn: Txn, out: &mut Out) -> Result<(), Unreadable> {
         let Some(work) = self.work() else { return Ok(()) };
         work.lock_times.granted_at.remove(&txn);
+        self.retry_waiters(out)
+    }
+
+    fn retry_waiters(&mut self, out: &mut Out) -> Result<(), Unreadable> {
+        let Some(work) = self.work() else { return Ok(()) };
         let Waiters { reads, mut writes, .. } = mem::take(&mut work.waiters);
         for read in reads {
             self.read(read, out);

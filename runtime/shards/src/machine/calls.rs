@@ -29,7 +29,8 @@ pub(super) struct Calls {
     next: u64,
     waiting: BTreeMap<u64, Waiting>,
     agenda: Agenda<u64>,
-    turns: Turns,
+    /// Two queues, indexed by [`Waiting::queue`].
+    turns: [Turns; 2],
     rng: Rng,
     /// The load of all pending calls, and of those that are stalled.
     pending: Load,
@@ -68,7 +69,7 @@ impl Calls {
             next: 0,
             waiting: BTreeMap::new(),
             agenda: Agenda::new(),
-            turns: Turns::default(),
+            turns: Default::default(),
             rng,
             pending: Load::default(),
             stalled: Load::default(),
@@ -151,7 +152,8 @@ impl Calls {
                 (false, false) | (true, true) => {}
             }
             waiting.is_stalled = is_stalled;
-            if !is_unavailable && waiting.is_refused && self.turns.must_wait(number, &waiting.call) {
+            let turns = &self.turns[waiting.queue()];
+            if !is_unavailable && waiting.is_refused && turns.must_wait(number, &waiting.call) {
                 waiting.due_at = waiting.ends_at;
                 self.agenda.add(waiting.due_at, number);
                 continue;
@@ -184,7 +186,7 @@ impl Calls {
         let is_own = (call.node, Some(call.start)) == (self.node, self.start);
         let Some(waiting) = self.waiting.get_mut(&call.number).filter(|_| is_own) else { return };
         match answer {
-            _ if answer == Answer::STALE_LOCK => waiting.needs_stale_lock = true,
+            _ if answer == Answer::STALE_LOCK => self.on_stale_lock(now, call.number),
             Answer::Outcome(index, outcome) if !waiting.is_ahead_of(&view.table, &outcome) => {
                 if let Some(result) = waiting.complete(index, outcome) {
                     out.emit(Event::Done { tag: waiting.tag, result });
@@ -196,10 +198,24 @@ impl Calls {
             Answer::Outcome(..) | Answer::Again => {
                 let pause = view.config.settings.heartbeat / 64 * (1 << waiting.attempts.min(8));
                 waiting.is_refused = true;
-                self.turns.join(call.number, &waiting.call);
+                self.turns[waiting.queue()].join(call.number, &waiting.call);
                 let at = now + self.rng.span(pause / 4..pause);
                 self.hasten(at, call.number);
             }
+        }
+    }
+
+    /// Moves a call to the queue of those that need a stale lock.
+    fn on_stale_lock(&mut self, now: Time, number: u64) {
+        if self.waiting.get(&number).is_some_and(|it| it.needs_stale_lock) {
+            return;
+        }
+        self.end_turn(now, number);
+        let Some(waiting) = self.waiting.get_mut(&number) else { return };
+        waiting.needs_stale_lock = true;
+        if waiting.is_refused {
+            self.turns[waiting.queue()].join(number, &waiting.call);
+            self.hasten(now, number);
         }
     }
 
@@ -215,7 +231,7 @@ impl Calls {
 
     fn end_turn(&mut self, now: Time, number: u64) {
         let Some(waiting) = self.waiting.get(&number) else { return };
-        for next in self.turns.leave(number, &waiting.call) {
+        for next in self.turns[waiting.queue()].leave(number, &waiting.call) {
             self.hasten(now, next);
         }
     }
@@ -274,6 +290,12 @@ fn needs_unavailable_shard(group: GroupId, request: &Request, view: &View) -> bo
 }
 
 impl Waiting {
+    /// Calls that need a stale lock have their own queue. They may retry until they time out, and other calls
+    /// on their keys must not wait for that.
+    fn queue(&self) -> usize {
+        usize::from(self.needs_stale_lock)
+    }
+
     /// Looks up the shards for each attempt, since ranges split. `None` while this node has no table.
     fn request(&self, number: u64, oldest: CallId, table: &Table) -> Option<(GroupId, Request)> {
         table.layout?;
