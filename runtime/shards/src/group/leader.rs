@@ -104,10 +104,10 @@ impl Group {
             return Ok(());
         }
         // Also for a retransmission, since the lock may have become stale meanwhile.
-        match &request {
-            Request::Read(read) => self.report_stale_lock(read.call, [&read.key].into_iter(), out),
-            Request::Write(share) => self.report_stale_lock(share.call, share.keys(), out),
-            _ => {}
+        if let Request::Read(read) = &request {
+            self.report_stale_lock(read.call, [&read.key].into_iter(), out);
+        } else if let Request::Write(share) = &request {
+            self.report_stale_lock(share.call, share.keys(), out);
         }
         let settings @ &Settings { piece_bytes, .. } = &self.view.config.settings;
         let Some(work) = self.leader.as_mut().map(|leader| &mut leader.work) else { return Ok(()) };
