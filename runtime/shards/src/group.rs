@@ -89,8 +89,10 @@ impl Group {
         let member = Member::from_raft(raft.status().id);
         let state = if id == DIRECTORY { state::empty::<Directory>() } else { (view.config.empty)() };
         let mut pace = Pace::new(now);
-        if founders.first() == Some(&member.in_raft()) {
-            pace.skip(view.config.settings.election_timeout); // the preferred leader times out first
+        // The preferred leader times out first, but not after a restart: in a crash loop, it would win every
+        // election.
+        if founders.first() == Some(&member.in_raft()) && !view.has_restarted(member.node) {
+            pace.skip(view.config.settings.election_timeout);
         }
         let (raft, content) = (Box::new(raft), Box::new(Content::new(state)));
         let applied = Index::ZERO;

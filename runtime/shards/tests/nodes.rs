@@ -31,6 +31,19 @@ pub(crate) fn quiescent_shards_replace_a_leader_in_a_crash_loop() {
 }
 
 #[test]
+pub(crate) fn the_first_founder_of_a_shard_stops_winning_elections_in_a_crash_loop() {
+    let mut cluster = Cluster::new(3, Layout::Hash(24));
+    for round in 0..16 {
+        cluster.lab.crash(NodeId(3));
+        cluster.run(20);
+        cluster.start(3);
+        cluster.run(780);
+        assert!(round < 4 || cluster.led_by(3) == 0, "it leads after {round} restarts");
+    }
+    assert_eq!(cluster.led_by(1) + cluster.led_by(2), 24);
+}
+
+#[test]
 pub(crate) fn a_new_shard_is_found_although_its_preferred_leader_does_not_know_it() {
     let mut cluster = Cluster::new(5, Layout::Ranges);
     let nodes = cluster.status(1).parts.remove(0).nodes;

@@ -153,3 +153,39 @@ pub(crate) fn a_returning_node_catches_up_without_flooding_its_links() {
     catch_up(&mut lab, 0..2_000); // from snapshots
     catch_up(&mut lab, 2_000..2_700); // from logs
 }
+
+/// Node 3 is so far away that it always lags in a busy shard, which therefore always has a reservation.
+#[test]
+pub(crate) fn a_busy_shard_does_not_keep_the_others_from_catching_up() {
+    const KEYS: u64 = 200;
+    let mut lab = Lab::new();
+    let start = |lab: &mut Lab<Node>, id| {
+        let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
+        (config.settings.layout, config.settings.piece_bytes) = (Layout::Hash(9), 256);
+        config.settings.snapshot_log_bytes_min = 64 << 20;
+        lab.start(NodeId(id), config).unwrap();
+    };
+    (1..=3).for_each(|id| start(&mut lab, id));
+    lab.run(Duration::from_secs(6));
+    let shards = lab.node(NodeId(1)).unwrap().status().parts;
+    let led = shards.iter().find(|shard| shard.nodes[0] == 1).map(|shard| shard.id);
+    let busy = (0..KEYS).find(|key| lab.node(NodeId(1)).unwrap().part_of(key) == led).unwrap();
+    let load = |lab: &mut Lab<Node>, millis: u64| {
+        for _ in 0..millis / 5 {
+            put(lab, busy, 8_000);
+            lab.run(Duration::from_millis(5));
+        }
+    };
+    lab.delay(|_, to, _| Duration::from_millis(if to == NodeId(3) { 203 } else { 1 }));
+    load(&mut lab, 1_000);
+
+    // A short loss of messages leaves node 3 behind in all shards.
+    lab.lose(|_, to, _| to == NodeId(3));
+    (0..KEYS).for_each(|key| put(&mut lab, key, 100));
+    load(&mut lab, 100);
+    lab.lose(|_, _, _| false);
+    (0..KEYS).for_each(|key| put(&mut lab, key, 100));
+    load(&mut lab, 5_000);
+    let states = (1..=9).filter_map(|shard| lab.node(NodeId(3)).unwrap().state::<Blobs>(shard));
+    assert_eq!(states.map(|state| state.0.len() as u64).sum::<u64>(), KEYS);
+}

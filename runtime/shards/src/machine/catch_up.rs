@@ -22,12 +22,16 @@ struct Link {
     admitted: BTreeMap<GroupId, Admission>,
     /// The sum of their reservations, in bytes.
     reserved: usize,
+    /// How many of them still hold their first reservation. Busy groups can renew theirs forever, so another
+    /// group is always admitted if this is zero.
+    newcomers: usize,
 }
 
 #[derive(Clone)]
 struct Admission {
     reservation: Reservation,
     sent_at: Time,
+    is_newcomer: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -49,10 +53,13 @@ impl CatchUp {
     ) -> bool {
         let Some(needed) = Reservation::for_message(body) else { return true };
         let link = self.0.entry(to).or_default();
-        if link.reserved >= INFLIGHT_MESSAGES_MAX * chunk_bytes && !link.admitted.contains_key(&group) {
-            return false;
+        if !link.admitted.contains_key(&group) {
+            if link.reserved >= INFLIGHT_MESSAGES_MAX * chunk_bytes && link.newcomers > 0 {
+                return false;
+            }
+            link.newcomers += 1;
         }
-        let new = Admission { reservation: Reservation::default(), sent_at: now };
+        let new = Admission { reservation: Reservation::default(), sent_at: now, is_newcomer: true };
         let admission = link.admitted.entry(group).or_insert(new);
         admission.sent_at = now;
         if admission.reservation.bytes == 0 {
@@ -66,6 +73,7 @@ impl CatchUp {
         let (Body::Appended { matched, .. }, Some(link)) = (body, self.0.get_mut(&from)) else { return };
         if let Some(admission) = link.admitted.get_mut(&group).filter(|it| it.reservation.upto <= *matched) {
             link.reserved -= std::mem::take(&mut admission.reservation.bytes);
+            link.newcomers -= usize::from(std::mem::take(&mut admission.is_newcomer));
         }
     }
 
@@ -75,6 +83,7 @@ impl CatchUp {
         self.0.retain(|_, link| {
             link.admitted.retain(|_, admission| now.since(admission.sent_at) < timeout);
             link.reserved = link.admitted.values().map(|admission| admission.reservation.bytes).sum();
+            link.newcomers = link.admitted.values().filter(|admission| admission.is_newcomer).count();
             !link.admitted.is_empty()
         });
     }

@@ -4,7 +4,7 @@
 //! The faults are part of the plan. The simulator's endurance phase would only demand that some request
 //! succeeds.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use quorate_shards::{
     Error, Layout, Settings,
@@ -53,6 +53,9 @@ enum Broken {
     CrashLoop,
     /// Two nodes are down, so some shards have no majority.
     TwoDown,
+    /// The node gets no messages of the directory, so its table stays old. Unlike a node with a hung disk, it
+    /// reports no fault, and remains the preferred leader of shards that it does not know.
+    OldTable,
 }
 
 /// What depends only on the seed.
@@ -64,12 +67,13 @@ struct Scenario {
 
 impl Scenario {
     fn of(seed: u64) -> Self {
-        use Broken::{CrashLoop, Down, HungDisk, SlowDisk, TwoDown};
+        use Broken::{CrashLoop, Down, HungDisk, OldTable, SlowDisk, TwoDown};
         let rng = &mut Rng::new(seed).fork(102);
-        let fault = [Down, CrashLoop, TwoDown, HungDisk, SlowDisk][usize::try_from(seed % 5).unwrap()];
+        let faults = [Down, CrashLoop, TwoDown, HungDisk, SlowDisk, OldTable];
+        let fault = faults[usize::try_from(seed % 6).unwrap()];
         let mut broken = vec![1 + rng.below(5)];
         broken.extend((fault == TwoDown).then_some(1 + (broken[0] + rng.below(4)) % 5));
-        Self { fault, broken, has_ranges: seed % 3 != 2 }
+        Self { fault, broken, has_ranges: fault == OldTable || (seed + seed / 6) % 3 != 2 }
     }
 
     fn faults(&self, rng: &mut Rng) -> Vec<(Trigger, Fault)> {
@@ -83,6 +87,7 @@ impl Scenario {
                 Broken::SlowDisk => {
                     add(FAULT_BEGINS, Fault::Slow { who, by: ms(1_000 + rng.below(1_500)), span });
                 }
+                Broken::OldTable => {} // see `misses_directory`
                 Broken::CrashLoop => {
                     let (period, down) = (pick(rng, &[400, 600, 800, 1_700]), ms(pick(rng, &[5, 20, 300])));
                     (FAULT_BEGINS..FAULT_ENDS).step_by(period).for_each(|millis| add(millis, crash(down)));
@@ -119,6 +124,12 @@ pub(super) fn shape(seed: u64) -> Shape {
     Shape { founders: 5, settings, has_broken_link: false }
 }
 
+/// When this node gets no messages of the directory. The simulator cannot tell them from others.
+pub(super) fn misses_directory(seed: u64, node: NodeId) -> Option<Range<Time>> {
+    let Scenario { fault, broken, .. } = Scenario::of(seed);
+    (fault == Broken::OldTable && broken.contains(&node.0)).then(|| at(FAULT_BEGINS)..at(FAULT_ENDS))
+}
+
 pub(super) fn wish(number: u64, rng: &mut Rng) -> Wish {
     let argument = number % 1_000;
     let append = Change::Append(argument.try_into().unwrap());
@@ -153,9 +164,11 @@ pub(crate) fn plan(seed: u64) -> Plan {
         for key in [12, 24, 36] {
             add(rng, 6_000, SPLIT + key);
         }
-        for (nth, first) in (0..).zip([0, 12, 24, 36]) {
-            let key = first + 1 + rng.below(11);
-            add(rng, GRACE_ENDS - 3_000 + 1_500 * nth, SPLIT + key);
+        // Each split starts moves, also to the broken node. Those are mostly of the oldest shards, so
+        // these split three times, from the top down.
+        for nth in 0..12 {
+            let key = 12 * (nth % 4) + 9 - 4 * (nth / 4) + rng.below(3);
+            add(rng, GRACE_ENDS - 3_000 + 1_200 * nth, SPLIT + key);
         }
     }
     // A fault finds the shards either quiescent, or in the middle of transactions.
@@ -215,7 +228,7 @@ fn splits_complete() -> Box<dyn Invariant<Cluster>> {
         let shards = &process.status.parts;
         let done =
             shards.iter().filter(|shard| shard.first.as_ref().is_some_and(|it| !it.is_empty())).count();
-        if done < wanted && fault != Broken::TwoDown {
+        if done < wanted && !matches!(fault, Broken::TwoDown | Broken::OldTable) {
             return Err(format!("{done} of {wanted} splits, with {broken:?} {fault:?}: {shards:?}"));
         }
         Ok(())

@@ -39,7 +39,8 @@ impl Subject for Cluster {
         let mut config = Config::new::<Lists>(id, (first..=founders).map(NodeId));
         config.settings = settings;
         let deaf_to = (has_broken_link && id.0 == 1).then_some(NodeId(2));
-        Setup { config, expects_checkpoints: self.expects_checkpoints, deaf_to }
+        let misses_directory = lasting::misses_directory(plan.seed, id).filter(|_| self.has_lasting_faults);
+        Setup { config, expects_checkpoints: self.expects_checkpoints, deaf_to, misses_directory }
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Clients {

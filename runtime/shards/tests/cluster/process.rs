@@ -1,6 +1,6 @@
 //! A node as a host drives it, and its clients.
 
-use std::{collections::BTreeMap, fmt::Debug, hash::Hasher, io::Write as _, mem, time::Duration};
+use std::{collections::BTreeMap, fmt::Debug, hash::Hasher, io::Write as _, mem, ops::Range, time::Duration};
 
 use quorate_consistency::txn::ListOp;
 use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
@@ -21,6 +21,8 @@ pub(crate) struct Setup {
     pub(crate) expects_checkpoints: bool,
     /// A node whose messages never arrive here. The simulator's own partitions end with the safety phase.
     pub(crate) deaf_to: Option<NodeId>,
+    /// When the messages of the directory's group do not arrive here.
+    pub(crate) misses_directory: Option<Range<Time>>,
 }
 
 /// Accepts commands that a trace can show, and calls the methods that the simulator does not know.
@@ -28,6 +30,7 @@ pub(crate) struct Setup {
 pub(crate) struct Process {
     pub(crate) node: Node,
     deaf_to: Option<NodeId>,
+    misses_directory: Option<Range<Time>>,
     /// The status after the latest wake, and after the one before.
     pub(crate) status: Status,
     pub(crate) before: Status,
@@ -57,6 +60,9 @@ impl Machine for Process {
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match input {
             Input::Receive { from, .. } if self.deaf_to == Some(from) => {}
+            Input::Receive { message, .. }
+                if self.misses_directory.as_ref().is_some_and(|span| span.contains(&now))
+                    && format!("{message:?}").contains("Group { group: 0,") => {}
             Input::Receive { from, message } => self.node.step(now, Input::Receive { from, message }, out),
             Input::Persisted(ticket) => self.node.step(now, Input::Persisted(ticket), out),
             Input::Submit { tag, command } => {
@@ -129,6 +135,7 @@ impl Durable for Process {
             pending: BTreeMap::new(),
             failures: Vec::new(),
             deaf_to: setup.deaf_to,
+            misses_directory: setup.misses_directory,
             node,
         })
     }
