@@ -60,7 +60,7 @@ fn clock_round_trips<A: Value + Ord>(actors: [A; 2]) {
 
 fn all_maps_round_trip<A: Value + Ord>(actors: [A; 2]) {
     clock_round_trips(actors.clone());
-    let clock: VClock<A> = actors.iter().cloned().zip([1, u64::MAX]).collect();
+    let mut clock: VClock<A> = actors.iter().cloned().zip([1, u64::MAX]).collect();
     let dots = actors.clone().map(|actor| Dot::new(actor, 3).unwrap());
     let mut siblings = Siblings::new();
     for actor in actors {
