@@ -147,7 +147,7 @@ fn a_browser_follows_addresses_clicks_and_keys() {
     says("asked", "Write(2) → Written");
     says("asked", "in the ordernumber 3 before it1 after it2");
     says("asked", "|#operation=2|false");
-    says("why", "there are 2 situations");
+    says("why", "lead to 2 possible states");
     says("why", "Read cannot return Value(1): the object holds 30");
     says("why", "Write(1000000) leads to 1000000");
     says("why", "||true");
@@ -157,6 +157,6 @@ fn a_browser_follows_addresses_clicks_and_keys() {
     says("culprit", "cannot be linearized");
     says("culprit", "the object holds 1000000");
     says("last", "|#operation=62|");
-    says("again", "there are 2 situations");
+    says("again", "lead to 2 possible states");
     says("chart", "scrolled true");
 }
