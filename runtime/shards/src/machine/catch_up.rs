@@ -24,14 +24,14 @@ struct Link {
     reserved: usize,
     /// How many of them still hold their first reservation. Busy groups can renew theirs forever, so another
     /// group is always admitted if this is zero.
-    newcomers: usize,
+    new_groups: usize,
 }
 
 #[derive(Clone)]
 struct Admission {
     reservation: Reservation,
     sent_at: Time,
-    is_newcomer: bool,
+    is_new: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -54,12 +54,12 @@ impl CatchUp {
         let Some(needed) = Reservation::for_message(body) else { return true };
         let link = self.0.entry(to).or_default();
         if !link.admitted.contains_key(&group) {
-            if link.reserved >= INFLIGHT_MESSAGES_MAX * chunk_bytes && link.newcomers > 0 {
+            if link.reserved >= INFLIGHT_MESSAGES_MAX * chunk_bytes && link.new_groups > 0 {
                 return false;
             }
-            link.newcomers += 1;
+            link.new_groups += 1;
         }
-        let new = Admission { reservation: Reservation::default(), sent_at: now, is_newcomer: true };
+        let new = Admission { reservation: Reservation::default(), sent_at: now, is_new: true };
         let admission = link.admitted.entry(group).or_insert(new);
         admission.sent_at = now;
         if admission.reservation.bytes == 0 {
@@ -73,7 +73,7 @@ impl CatchUp {
         let (Body::Appended { matched, .. }, Some(link)) = (body, self.0.get_mut(&from)) else { return };
         if let Some(admission) = link.admitted.get_mut(&group).filter(|it| it.reservation.upto <= *matched) {
             link.reserved -= std::mem::take(&mut admission.reservation.bytes);
-            link.newcomers -= usize::from(std::mem::take(&mut admission.is_newcomer));
+            link.new_groups -= usize::from(std::mem::take(&mut admission.is_new));
         }
     }
 
@@ -83,7 +83,7 @@ impl CatchUp {
         self.0.retain(|_, link| {
             link.admitted.retain(|_, admission| now.since(admission.sent_at) < timeout);
             link.reserved = link.admitted.values().map(|admission| admission.reservation.bytes).sum();
-            link.newcomers = link.admitted.values().filter(|admission| admission.is_newcomer).count();
+            link.new_groups = link.admitted.values().filter(|admission| admission.is_new).count();
             !link.admitted.is_empty()
         });
     }
