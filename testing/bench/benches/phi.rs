@@ -1,7 +1,0 @@
-//! Compares failure detectors.
-
-mod common;
-
-fn main() {
-    common::measure("phi", quorate_bench::phi::TABLES);
-}

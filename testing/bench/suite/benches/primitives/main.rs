@@ -1,0 +1,3 @@
+//! Criterion benchmarks of every primitive.
+
+fn main() {}
