@@ -12,6 +12,7 @@
 //! was aborted (C. Mohan, B. Lindsay, R. Obermarck, *Transaction Management in the R\* Distributed Database
 //! Management System*, 1986).
 
+mod builder;
 mod config;
 mod coordinator;
 mod event;
@@ -24,6 +25,7 @@ mod task;
 mod watermarks;
 
 pub use self::{
+    builder::Builder,
     config::{Config, ConfigError},
     event::{Command, Event, Refusal},
     message::{Body, Message, Outcome, Txn, Vote},

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use quorate_machine::{Durable, Lab, NodeId};
-use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Vote};
+use quorate_txn::commit::{Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Vote};
 
 const COORDINATOR: NodeId = NodeId(1);
 const HEALTHY: NodeId = NodeId(2);
@@ -32,10 +32,8 @@ fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) {
 }
 
 fn start_coordinator(lab: &mut Lab<Commit>, is_cooperative: bool) {
-    lab.start(COORDINATOR, Config::new(COORDINATOR)).expect("the journal can be read");
-    if !is_cooperative {
-        lab.node_mut(COORDINATOR).expect("it runs").disable_cooperative_termination();
-    }
+    let builder = Builder::new(Config::new(COORDINATOR)).cooperative_termination(is_cooperative);
+    lab.start_with(COORDINATOR, |image, _, now| builder.start(image, now)).expect("the journal can be read");
 }
 
 /// `DOWN` votes yes and misses the outcome. Then 200 transactions run without it, across a restart of the

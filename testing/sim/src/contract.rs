@@ -7,15 +7,8 @@ use quorate_machine::{Durable, Machine, NodeId, Tag, Time};
 use crate::{explore::Breach, journal::fold_of_checkpoint};
 
 /// A machine must recover from whatever a crash leaves of its records.
-pub(crate) fn recover<M: Durable<Error: Debug>>(
-    id: NodeId,
-    config: M::Config,
-    image: &M::Image,
-    seed: u64,
-    now: Time,
-) -> Result<M, Breach> {
-    M::recover(config, image.clone(), seed, now)
-        .map_err(|error| Breach::new("every image recovers", format!("{id} cannot recover: {error:?}")))
+pub(crate) fn recovers<M>(id: NodeId, built: Result<M, impl Debug>) -> Result<M, Breach> {
+    built.map_err(|error| Breach::new("every image recovers", format!("{id} cannot recover: {error:?}")))
 }
 
 /// Right after recovery, a machine's checkpoint must fold to the image that it came from.

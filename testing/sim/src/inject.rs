@@ -27,10 +27,10 @@ impl<S: Subject> World<'_, S> {
         let whose = (node.id, node.incarnation);
         self.recorder.step(self.now, self.events, whose, || Fed::Started);
         self.in_machine = true;
-        let recovered =
-            contract::recover(node.id, config, node.disk.image(), seed, local).and_then(|machine| {
-                contract::recovery_equals_the_fold(node.id, node.machine.insert(machine), node.disk.image())
-            });
+        let built = self.subject.build_machine(self.plan, config, node.disk.image().clone(), seed, local);
+        let recovered = contract::recovers(node.id, built).and_then(|machine| {
+            contract::recovery_equals_the_fold(node.id, node.machine.insert(machine), node.disk.image())
+        });
         self.in_machine = false;
         recovered.map_err(|breach| self.breached(breach))?;
         if self.nodes[at].incarnation > 0 {

@@ -34,6 +34,22 @@ pub trait Subject: Sync + Sized {
     /// The configuration of node `id`, for its first start and for every restart.
     fn config(&self, id: NodeId, plan: &Plan, app: &Self::App) -> ConfigOf<Self>;
 
+    /// Creates a node's state machine at each start in a simulation or an exploration, by default with
+    /// [`Durable::recover`]. Override it to use another constructor, such as a builder's.
+    ///
+    /// # Errors
+    /// If the state machine rejects the configuration or the image, which fails the run.
+    fn build_machine(
+        &self,
+        _plan: &Plan,
+        config: ConfigOf<Self>,
+        image: ImageOf<Self>,
+        seed: u64,
+        now: Time,
+    ) -> Result<Self::Machine, <Self::Machine as Durable>::Error> {
+        Self::Machine::recover(config, image, seed, now)
+    }
+
     /// Creates the application of node `id`. It survives restarts of the state machine.
     fn app(&self, id: NodeId, plan: &Plan) -> Self::App;
 

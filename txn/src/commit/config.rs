@@ -3,7 +3,8 @@ use core::time::Duration;
 use quorate_machine::NodeId;
 use thiserror::Error;
 
-/// The settings of one node. With the feature `serde`, all fields but `id` are optional.
+/// The settings of one node. With the feature `serde`, all fields but `id` are optional. A
+/// [`Builder`](super::Builder) has further settings.
 ///
 /// ```
 /// use std::time::Duration;

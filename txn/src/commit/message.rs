@@ -69,8 +69,8 @@ pub enum Vote {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Message {
     /// A watermark: the receiver may forget the sender's transactions with lower numbers. They have ended
-    /// everywhere or, [without cooperative termination](super::Commit::disable_cooperative_termination), on
-    /// the receiver.
+    /// everywhere or, [without cooperative termination](super::Builder::cooperative_termination), on the
+    /// receiver.
     pub oldest: u64,
     /// The transaction that the message is about.
     pub txn: Txn,

@@ -183,19 +183,6 @@ impl Commit {
         self.forget_at = 1;
     }
 
-    /// Makes the participants of the transactions that this node begins from now on ask only this node for
-    /// the outcome, not each other. Call it after each start. Other nodes need not do the same, and can run
-    /// any version.
-    ///
-    /// Use it if the coordinator is replicated, or if participants can be down for long:
-    ///
-    /// - A participant that is down no longer makes the others remember every later transaction of this node.
-    /// - A delayed transaction costs messages in proportion to its participants, not to their square.
-    /// - In return, a participant that is in doubt stays so until it reaches this node.
-    pub const fn disable_cooperative_termination(&mut self) {
-        self.is_cooperative = false;
-    }
-
     /// Event counts since this node started.
     pub fn counters(&self) -> Counters {
         *self.counters

@@ -19,7 +19,7 @@ pub enum Record {
         /// Its number.
         number: u64,
         /// The participants that must be notified. The last one is listed twice if the transaction runs
-        /// [without cooperative termination](super::Commit::disable_cooperative_termination).
+        /// [without cooperative termination](super::Builder::cooperative_termination).
         participants: Vec<NodeId>,
     },
     /// As coordinator: all participants of a committed transaction have finished.

@@ -9,7 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use quorate_machine::{
-    Durable as _, Effect, EffectOf, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
+    Effect, EffectOf, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
 };
 use quorate_replica::Unreadable;
 use quorate_txn::commit::{self, Command, Commit, Outcome, Txn, Vote};
@@ -217,11 +217,12 @@ impl Group {
                 share_bytes_max: 2 * BYTES_MAX,
                 ..commit::Config::new(NodeId(self.id.into()))
             };
-            let mut commit = Commit::recover(config, self.content.commits.clone(), 0, self.pace.now())
+            // Otherwise a shard that is down would make the others remember all later transactions.
+            let mut commit = commit::Builder::new(config)
+                .cooperative_termination(false)
+                .start(self.content.commits.clone(), self.pace.now())
                 .map_err(|why| Unreadable::because(format!("two-phase commit cannot be recovered: {why}")))?;
             commit.forget_at_once();
-            // Otherwise a shard that is down would make the others remember all later transactions.
-            commit.disable_cooperative_termination();
             *transactions = Some(Box::new(Transactions {
                 commit,
                 out: Outbox::new(),

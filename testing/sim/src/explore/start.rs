@@ -114,7 +114,8 @@ impl<S: Explored> Stage<'_, S> {
     ) -> Result<S::Machine, Breach> {
         let seed = self.rng.fork(draws::MACHINES).fork(place(id) as u64).fork(incarnation).draw();
         let config = self.subject.config(id, &self.plan, app);
-        let machine: S::Machine = contract::recover(id, config, &**image, seed, now)?;
+        let built = self.subject.build_machine(&self.plan, config, (**image).clone(), seed, now);
+        let machine = contract::recovers(id, built)?;
         contract::recovery_equals_the_fold(id, &machine, image)?;
         Ok(machine)
     }

@@ -10,7 +10,9 @@ use quorate_sim::{
     Answers, App, Bounds, Fault, Invariant, Marks, NodeSet, Plan, Portrait, Step, StepKind, Subject, Trigger,
     View, generate,
 };
-use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Record, Txn, Vote};
+use quorate_txn::commit::{
+    Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Record, RecoverError, Txn, Vote,
+};
 
 /// The initial balance of each account.
 const INITIAL: i64 = 100;
@@ -35,6 +37,19 @@ impl Subject for Transfers {
             _ => 100,
         };
         Config { vote_timeout, resend_after, open_max, ..Config::new(id) }
+    }
+
+    /// In a third of the plans, each start draws whether the node uses cooperative termination.
+    fn build_machine(
+        &self,
+        plan: &Plan,
+        config: Config,
+        image: Image,
+        seed: u64,
+        now: Time,
+    ) -> Result<Commit, RecoverError> {
+        let is_cooperative = plan.seed % 3 > 0 || Rng::new(seed).below(3) == 0;
+        Builder::new(config).cooperative_termination(is_cooperative).start(image, now)
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Account {
@@ -108,6 +123,10 @@ impl Subject for Transfers {
                         marks.hit(OUTLIVED);
                     }
                 }
+                Effect::Persist { record: Record::Committed { participants, .. }, .. } if matches!(participants[..], [.., before, last] if before == last) =>
+                {
+                    marks.hit(NOT_COOPERATIVE);
+                }
                 Effect::Send { message: Message { body: Body::Voted(Vote::ReadOnly), .. }, .. }
                     if matches!(step.kind, StepKind::Receive(_)) =>
                 {
@@ -166,8 +185,19 @@ const FORGOTTEN: &str = "ended transactions were forgotten";
 const OUTLIVED: &str = "a promise was kept when all others had forgotten it";
 const READS_AGAIN: &str = "a request came again after a vote to read only";
 const TOLD_BY_OTHERS: &str = "a participant heard of an abort from another one";
-const MARKS: &[&str] =
-    &[COMMITTED, ABORTED, IN_DOUBT, LATE, ABORTED_ALONE, FORGOTTEN, OUTLIVED, READS_AGAIN, TOLD_BY_OTHERS];
+const NOT_COOPERATIVE: &str = "a transaction was committed without cooperative termination";
+const MARKS: &[&str] = &[
+    COMMITTED,
+    ABORTED,
+    IN_DOUBT,
+    LATE,
+    ABORTED_ALONE,
+    FORGOTTEN,
+    OUTLIVED,
+    READS_AGAIN,
+    TOLD_BY_OTHERS,
+    NOT_COOPERATIVE,
+];
 
 const fn event<M, R>(effect: &Effect<M, R, Event>) -> Option<&Event> {
     if let Effect::Emit(event) = effect { Some(event) } else { None }

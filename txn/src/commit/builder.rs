@@ -1,0 +1,52 @@
+use quorate_machine::{Durable, Time};
+
+use super::{Commit, Config, Image, RecoverError};
+
+/// A [`Config`] with further settings. [`start`](Self::start) takes the place of
+/// [`Commit::recover`](Durable::recover).
+///
+/// ```
+/// use quorate_txn::{NodeId, Time, commit::{Builder, Config, Image}};
+///
+/// let builder = Builder::new(Config::new(NodeId(1))).cooperative_termination(false);
+/// let node = builder.start(Image::default(), Time::ZERO)?;
+/// assert_eq!(node.open(), 0);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[must_use]
+pub struct Builder {
+    config: Config,
+    is_cooperative: bool,
+}
+
+impl Builder {
+    /// This configuration, with the defaults of the other settings.
+    pub const fn new(config: Config) -> Self {
+        Self { config, is_cooperative: true }
+    }
+
+    /// Whether the participants of this node's transactions may ask each other for the outcome. Default:
+    /// `true`. The setting may change at a restart, and other nodes can have any setting and version.
+    ///
+    /// Turn it off if the coordinator is replicated, or if participants can be down for long:
+    ///
+    /// - A participant that is down no longer makes the others remember every later transaction of this node.
+    /// - A delayed transaction costs messages in proportion to its participants, not to their square.
+    /// - In return, a participant that is in doubt stays so until it reaches this node.
+    pub const fn cooperative_termination(mut self, is_enabled: bool) -> Self {
+        self.is_cooperative = is_enabled;
+        self
+    }
+
+    /// Starts the node from the image of its WAL. Only a node that has never run may start from an empty
+    /// image.
+    ///
+    /// # Errors
+    /// If the configuration is invalid.
+    pub fn start(self, image: Image, now: Time) -> Result<Commit, RecoverError> {
+        let mut node = Commit::recover(self.config, image, 0, now)?;
+        node.is_cooperative = self.is_cooperative;
+        Ok(node)
+    }
+}
