@@ -201,9 +201,14 @@ pub const LESSONS: &[Lesson] = &[
                 "The leader has crashed. n2 and n3 have B but reach no majority; n4 reaches a majority but lacks B.",
             ),
             stop(
+                0,
+                "rejects the pre-vote of n4",
+                "Raft's election restriction: a node that has B never votes for one that lacks it, because B would be lost.",
+            ),
+            stop(
                 1,
                 "n4 has promises",
-                "Paxos elects n4, which has fetched B. In Raft, n2 and n3 reject n4's pre-votes because its log is behind.",
+                "Paxos has no such restriction. n4 has fetched B from the majority that promised, and now leads.",
             ),
             stop(1, "A majority has accepted C", "Paxos accepts writes again."),
             stop(
@@ -274,9 +279,9 @@ pub const LESSONS: &[Lesson] = &[
     Lesson {
         name: "gossip",
         title: "Gossip (SWIM)",
-        about: "n4 gossips an update to a few peers, which pass it on. Later n9 freezes: its probes fail, so it is suspected and then declared dead.",
+        about: "n4 gossips an update to a few peers, which pass it on. Later n9 freezes: it answers no probes, so it is suspected and then declared dead.",
         page: "gossip.md",
-        scene: "show=gossip;nodes=30;seed=1;until=8500;at=1950;2000:rumour=4;3000:freeze=9;8000:restart=9",
+        scene: "show=gossip;nodes=30;seed=1;until=8500;at=1950;2000:update=4;3000:freeze=9;8000:restart=9",
         stops: &[
             stop(
                 0,
@@ -291,7 +296,7 @@ pub const LESSONS: &[Lesson] = &[
             stop(
                 0,
                 "suspects a peer",
-                "The frozen n9 is only a suspect so far. It has a few seconds to refute the suspicion.",
+                "The frozen n9 is only suspected so far. The suspicion spreads by gossip, and n9 has a few seconds to refute it.",
             ),
             stop(
                 0,
@@ -320,7 +325,7 @@ pub const LESSONS: &[Lesson] = &[
             stop(
                 0,
                 "removes it from the ring",
-                "Only n3's arcs (thick) change owner. With more virtual nodes, they would spread evenly over the other caches.",
+                "Only n3's arcs (thick) change owner. Because of the virtual nodes, its keys spread over several caches.",
             ),
             stop(
                 0,
@@ -351,7 +356,7 @@ pub const LESSONS: &[Lesson] = &[
             stop(
                 0,
                 "n3 delivers C",
-                "Neither [2,1,0] nor [1,1,1] includes the other, so C and D are concurrent. Nodes may deliver them in either order.",
+                "[2,1,0] and [1,1,1] are each greater in one entry, so C and D are concurrent. Nodes may deliver them in either order.",
             ),
         ],
     },

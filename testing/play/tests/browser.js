@@ -8,7 +8,7 @@ const isInside = (inner, outer) =>
   inner.left >= outer.left - 1 && inner.right <= outer.right + 1 && inner.top >= outer.top - 1 && inner.bottom <= outer.bottom + 1;
 const overlap = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
 /** Returns whether the page has handled the key, so that the browser would not. */
-const press = key => !document.activeElement.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true, cancelable: true }));
+const press = (key, repeat) => !document.activeElement.dispatchEvent(new KeyboardEvent('keydown', { key, repeat, bubbles: true, cancelable: true }));
 
 function checkControls() {
   for (const control of every(':is(header, footer) :is(button, select, input), #note')) {
@@ -66,6 +66,27 @@ function checkKeys() {
   press('Tab');
   $('power').focus();
   check(!press(' '), 'Space does not activate a button that was reached with Tab');
+  const actions = scene.actions.length;
+  check(press('w', true) && scene.actions.length === actions, 'a key that is held down repeats its action');
+  const tabStops = () => every('.node').filter(node => node.tabIndex === 0);
+  check(tabStops().length === 1 && tabStops()[0].matches('.chosen'), 'Tab passes through other nodes than the selected one');
+  tabStops()[0].focus();
+  press('ArrowDown');
+  check(document.activeElement.matches('.chosen'), 'the focus does not follow the selection');
+  scene.actions = Array(ACTIONS_MAX).fill([0, 'read', '1']);
+  press('w');
+  check(location.hash === '#crash' && $('note').textContent.includes('at most'), 'one action too many makes the URL invalid');
+}
+
+async function checkGossip() {
+  await begin(LESSONS.findIndex(({ name }) => name === 'gossip'));
+  check($('calls').textContent === 'Update U', 'no button for an update');
+  jump(after(stops[0].event.at));
+  check(every('.trail').length > 0, 'no update shows its sender');
+  jump(after(stops[2].event.at));
+  check(every('.node.frozen').length === 1 && every('.node.updated').length === 30, 'the frozen node has lost its colour');
+  const names = every('.figure .tag').map(box);
+  check(names.every((name, nth) => isInside(name, box(every('.figure svg')[0])) && !(nth && overlap(name, names[nth - 1]))), 'the curves’ names overlap');
 }
 
 async function checkAutoplay() {
@@ -79,7 +100,8 @@ async function checkAutoplay() {
 }
 
 async function checkUrls() {
-  for (const [fragment, reason] of [['nonsense', 'no lesson "nonsense"'], ['seed=%', 'malformed'], ['nodes=%3Cb%3Ex', '"nodes=<b>x"']]) {
+  for (const [fragment, reason] of [['nonsense', 'no lesson "nonsense"'], ['seed=%', 'malformed'], ['nodes=%3Cb%3Ex', '"nodes=<b>x"'],
+    ['9:crash=5;nodes=3', '"9:crash=5"']]) {
     history.replaceState(null, '', `#${fragment}`);
     await start();
     check($('note').textContent.includes(reason) && !every('.node').length, 'no error');
@@ -93,6 +115,7 @@ addEventListener('load', async () => {
     await start();
     checkKeys();
     for (const [nth, lesson] of LESSONS.entries()) await checkLesson(lesson, nth);
+    await checkGossip();
     await checkAutoplay();
     await checkUrls();
   } catch (error) {

@@ -7,20 +7,23 @@ use quorate_subjects::browse;
 
 const SIZES: [(u32, u32); 3] = [(1366, 700), (1440, 790), (390, 664)];
 
-/// The page with `browser.js`, and with a stub of the server that knows the lessons and one invalid scene.
+/// The page with `browser.js`, and with a stub of the server that knows the lessons and two invalid scenes.
 fn page_with_checks() -> String {
     let record = |scene: &str| film(&scene.parse().expect("a scene"));
     let films: BTreeMap<_, _> = LESSONS.iter().map(|lesson| (lesson.name, record(lesson.scene))).collect();
-    let error = "nodes=<b>x".parse::<Scene>().expect_err("an invalid scene").to_string();
+    let error = |scene: &str| scene.parse::<Scene>().expect_err("an invalid scene").to_string();
+    let (markup, absent_node) = (error("nodes=<b>x"), error("nodes=3;9:crash=5"));
     let stub = format!(
         "<script>const FILMS = {};
         async function filmHere(text) {{
-          if (text.includes('<b>')) throw new Error({error:?});
+          if (text.includes('<b>')) throw new Error({markup:?});
+          if (/nodes=3.*9:crash=5/.test(text)) throw new Error({absent_node:?});
           return FILMS[LESSONS[latest].name];
         }}</script><script>",
         serde_json::to_string(&films).expect("JSON")
     );
     let checks = format!("<script>{}</script></body>", include_str!("browser.js"));
+    assert!(page().contains(&format!("const ACTIONS_MAX = {};", Scene::ACTIONS_MAX)));
     page().replacen("<script>", &stub, 1).replace("</body>", &checks)
 }
 

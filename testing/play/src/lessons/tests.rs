@@ -131,6 +131,7 @@ fn only_paxos_elects_a_node_whose_log_is_behind() {
     assert!(raft.leaders(crash).is_empty());
     let rejections = raft.mail.iter().filter(|mail| mail.to == 4 && mail.label.text == "Pre-vote rejected.");
     assert_eq!(rejections.map(|mail| mail.from).collect::<BTreeSet<_>>(), [2, 3].into());
+    assert!(raft.when("rejects the pre-vote of n4, whose log is behind") < paxos.when("n4 has promises"));
     assert!(!paxos.lacks(4, paxos.when("n4 has promises"), "B"));
     assert!(paxos.look(4, END).role == "leader" && paxos.has(4, END, "C", Safety::Final));
 }
@@ -162,6 +163,8 @@ fn gossip_reaches_all_nodes_and_suspects_before_it_declares_dead() {
     let count = |at, alive| (1..=30).filter(|node| gossip.look(*node, at).alive == Some(alive)).count();
     let suspected = gossip.when("suspects");
     assert!(gossip.when("n9 freezes") < suspected);
+    let suspecting = |at| (1..=30).filter(|node| gossip.look(*node, at).suspects).count();
+    assert_eq!([suspected - 1, gossip.when("declares n9 dead") - 1].map(suspecting), [0, 29]);
     assert_eq!((count(suspected, 30), count(gossip.when("now consider n9 dead"), 29)), (30, 29));
 }
 
@@ -179,7 +182,10 @@ fn only_the_keys_of_the_crashed_cache_move() {
         assert!(caches.when(&format!("n{before} owns {key}")) < caches.when("n3 crashes"), "drawn as it is");
         assert_eq!((before != during, after), (before == 3, before), "{key}");
     }
-    assert!(keys.iter().any(|(position, _)| owner(*position, 0) == 3));
+    let moved = keys.iter().filter(|(position, _)| owner(*position, 0) == 3);
+    let heirs: BTreeSet<_> = moved.map(|(position, _)| owner(*position, removed)).collect();
+    assert!(heirs.len() > 1, "virtual nodes spread the keys");
+    assert!(tokens.windows(2).all(|pair| pair[1].0 - pair[0].0 > (1 << 32) / 72), "no dot hides another");
 }
 
 #[test]

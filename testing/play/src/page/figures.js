@@ -118,9 +118,10 @@ function plot(name, span, top, curves, thresholds = []) {
   const [width, height] = PHONE.matches ? diagramSize() : [560, 280];
   const from = Math.max(Math.min(scene.at, now), now - span);
   const x = at => 34 + (width - 44) * (at - from) / span, y = value => height - 24 - (height - 56) * value / top;
+  const lengths = curves.map(([label]) => label.length + 4), sum = numbers => numbers.reduce((a, b) => a + b, 0);
   const paths = curves.flatMap(([label, stroke, points], nth) => {
     const shown = points.filter(([at]) => from <= at / 1000 && at / 1000 <= now + 4); // up to the next sample
-    const left = 34 + (width - 44) * nth / curves.length;
+    const left = 4 + (width - 4) * sum(lengths.slice(0, nth)) / sum(lengths);
     return [draw('polyline', { points: shown.map(([at, value]) => `${x(at / 1000)},${y(value)}`).join(' '), stroke, class: 'curve' }),
       draw('path', { d: `M${left} 12h14`, stroke, class: 'curve' }), text(left + 18, 12, label, 'tag start')];
   });
@@ -137,11 +138,12 @@ function phi({ figure: { observer, thresholds, top, curves } }) {
 }
 
 function gossip({ nodes }) {
-  const span = 6500, times = Array.from({ length: span / 50 + 1 }, (_, nth) => Math.max(0, now - 50 * nth));
-  const tracks = nodes.map(({ looks }) => ({ looks: looks.filter(([, { role }]) => role !== 'frozen') })); // it keeps its state
-  const count = holds => times.map(at => [Math.floor(at * 1000), tracks.filter(track => holds(lookOf(track, at))).length]);
+  // Samples at fixed times, so that the past does not change while it plays.
+  const span = 6500, times = Array.from({ length: span / 50 + 1 }, (_, nth) => Math.max(0, Math.min(now, 50 * (Math.ceil(now / 50) - nth))));
+  const count = holds => times.map(at => [Math.floor(at * 1000), nodes.filter(track => holds(stateOf(track, at))).length]);
   return plot('Number of nodes over time', span, nodes.length, [
     ['have the update', 'var(--green)', count(({ role }) => role === 'updated')],
+    ['suspect a peer', 'var(--orange)', count(({ suspects }) => suspects)],
     [`see all ${nodes.length} alive`, 'var(--blue)', count(({ alive }) => alive === nodes.length)],
   ]);
 }

@@ -32,8 +32,8 @@ async function load(until) {
     show();
   } catch (error) {
     if (request !== requests) return;
-    pause();
-    setNote(`Error: ${error.message}.`, 'error');
+    if (stages.length) fail(error.message);
+    else reject(error.message);
   }
   isLoading = false;
 }
@@ -64,9 +64,13 @@ async function openScene(fragment) {
   await load(Math.max(now, ...scene.actions.map(([at]) => at)) + 2000);
 }
 
-function reject(reason) {
+function fail(reason) {
   pause();
   setNote(`Error: ${reason}.`, 'error');
+}
+
+function reject(reason) {
+  fail(reason);
   const links = LESSONS.map(({ name, title }) => write('li', {}, write('a', { href: `#${name}` }, title)));
   $('about').textContent = 'This URL cannot be opened. Choose a lesson:';
   $('stages').replaceChildren(write('ul', {}, ...links));
@@ -245,8 +249,9 @@ function skip(forward) {
 
 /** Adds an action at the current time, and removes the later ones. */
 function act(name, value) {
-  const at = Math.ceil(now);
-  scene.actions = [...scene.actions.filter(([time]) => time <= at), [at, name, String(value)]];
+  const at = Math.ceil(now), earlier = scene.actions.filter(([time]) => time <= at);
+  if (earlier.length >= ACTIONS_MAX) { fail(`a scene has at most ${ACTIONS_MAX} actions. Rewind, or start another one`); return; }
+  scene.actions = [...earlier, [at, name, String(value)]];
   branch();
 }
 
@@ -266,6 +271,7 @@ const cutOff = few => few.length < scene.nodes && act('cut', `${few.join('.')}-$
 function choose(id) {
   chosen = id;
   show();
+  document.activeElement.closest('.network')?.querySelector('.chosen').focus();
 }
 
 function begin(nth) {
@@ -322,7 +328,9 @@ document.addEventListener('pointerdown', () => { hasTabbed = false; });
 document.addEventListener('keydown', event => {
   hasTabbed ||= event.key === 'Tab';
   const run = shortcut(event);
-  if (run) { event.preventDefault(); run(); }
+  if (!run) return;
+  event.preventDefault();
+  if (!event.repeat || event.key.startsWith('Arrow')) run();
 });
 // Some browsers click the focused button when Space is released.
 document.addEventListener('keyup', event => { if (event.key === ' ' && shortcut(event)) event.preventDefault(); });

@@ -3,6 +3,7 @@
 const LESSONS = /* lessons */ [];
 /** The maximum duration of a scene. Times are in milliseconds, except in recordings, which use microseconds. */
 const LENGTH = 60000;
+const ACTIONS_MAX = 200;
 
 let scene = parse('');
 /** One recording for each protocol, the time at which they end, and the time that is shown. */
@@ -50,6 +51,8 @@ const after = at => (at + .5) / 1000;
 /** Of a list of [time, value], the entry that holds at this time. */
 const current = (items, at = now) => items.findLast(([from]) => from <= at * 1000);
 const lookOf = (track, at = now) => current(track.looks, at)?.[1] ?? { role: 'down', caption: '', cells: [] };
+/** Like `lookOf`, but a frozen node has the state in which it froze. */
+const stateOf = ({ looks }, at = now) => looks.findLast(([from, { role }]) => from <= at * 1000 && role !== 'frozen')?.[1] ?? {};
 
 /** The links that are cut now, such as "1-3". */
 function cuts() {

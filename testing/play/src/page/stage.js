@@ -62,10 +62,9 @@ class Stage {
     const [[x, y], r] = [this.places[id - 1], this.radius];
     const timer = draw('circle', { r: r + 5, class: 'timer', pathLength: 100, transform: 'rotate(-90)' });
     const [name, sign, labels, title] = [text(0, 0, `n${id}`, 'name'), text(0, 12, '', 'sign'), draw('g', {}), draw('title', {})];
-    const group = draw('g', { transform: `translate(${x} ${y})`, tabindex: 0, role: 'button' },
+    const group = draw('g', { transform: `translate(${x} ${y})`, role: 'button' },
       draw('circle', { r: r + (this.size > MANY ? 6 : 10), class: 'halo' }), draw('circle', { r, class: 'body' }), timer, name, sign, labels, title);
     group.addEventListener('click', () => choose(id));
-    group.addEventListener('focus', () => choose(id));
     this.nodes.push({ group, timer, name, sign, labels, title });
     return group;
   }
@@ -103,8 +102,10 @@ class Stage {
 
   showNode(node, id, track) {
     const look = lookOf(track);
-    node.group.setAttribute('class', `node ${look.role} ${id === chosen ? 'chosen' : ''} ${id === this.about ? 'said' : ''}`);
+    const kept = look.role === 'frozen' && stateOf(track).role === 'updated' ? 'updated' : '';
+    node.group.setAttribute('class', `node ${look.role} ${kept} ${id === chosen ? 'chosen' : ''} ${id === this.about ? 'said' : ''}`);
     node.group.setAttribute('aria-pressed', id === chosen);
+    node.group.setAttribute('tabindex', id === chosen ? 0 : -1);
     const [from, due] = current(track.timers) ?? [0, 0];
     const left = due > now * 1000 ? (due - now * 1000) / (due - from) : 0;
     node.timer.setAttribute('stroke-dasharray', `${100 * left} 100`);
@@ -138,8 +139,9 @@ class Stage {
       const at = (edge + (length - 2 * edge) * (message.is_lost ? Math.min(progress, .5) : progress)) / length;
       // Each direction keeps to its right.
       const [x, y] = [x1 + (x2 - x1) * at - (y2 - y1) / length * 6, y1 + (y2 - y1) * at + (x2 - x1) / length * 6];
-      const group = this.mail.get(message);
-      group.setAttribute('transform', `translate(${x} ${y}) scale(${this.size > MANY ? .7 : 1})`);
+      const group = this.mail.get(message), scale = this.size > MANY ? .7 : 1;
+      group.setAttribute('transform', `translate(${x} ${y}) scale(${scale})`);
+      group.querySelector('.trail')?.setAttribute('d', `M0 0L${(x1 - x) / scale} ${(y1 - y) / scale}`);
       group.setAttribute('opacity', message.is_lost && progress > .5 ? 2 - 2 * progress : 1);
     }
   }
@@ -147,6 +149,8 @@ class Stage {
   message(message) {
     const group = drawMessage(message), description = `n${message.from} to n${message.to}: ${message.text}`;
     group.append(draw('title', {}, description));
+    // Without links, only a trail shows who sent it.
+    if (this.size > MANY && message.kind === 'data') group.prepend(draw('path', { class: 'trail' }));
     group.addEventListener('pointerdown', () => { pause(); setNote(description, 'key'); });
     return group;
   }
@@ -188,8 +192,8 @@ function drawLegend() {
     [node('said'), 'Subject of the caption'], [group('chosen', text(0, 0, 'n1', 'name')), 'Selected: the buttons act on it'],
   ]);
   fill('message-symbols', [
-    [drawMessage({ kind: 'ask' }), 'Request'], [drawMessage({ kind: 'yes' }), 'Vote, acknowledgement or decision'],
-    [drawMessage({ kind: 'no' }), 'Rejection'], [drawMessage({ kind: 'beat' }), 'Heartbeat or background traffic'],
+    [drawMessage({ kind: 'ask' }), 'Request'], [drawMessage({ kind: 'yes' }), 'Vote, acknowledgement or commit'],
+    [drawMessage({ kind: 'no' }), 'Rejection or abort'], [drawMessage({ kind: 'beat' }), 'Heartbeat or background traffic'],
     [drawMessage({ kind: 'data', values: 'A' }), 'Carries the value A'], [drawMessage({ kind: 'ask', is_lost: true }), 'Will be lost'],
     [group('cut', line(-20, 0, 20, 0, 'link'), text(0, 0, '✕', 'cross')), 'Cut link'],
     [side('majority'), 'Majority side of a partition'], [side('minority'), 'Side without a majority'],
@@ -199,6 +203,7 @@ function drawLegend() {
   fill('figure-symbols', [
     ...Object.entries(SAFETY).map(([safety, meaning]) => [cell(safety, 'A'), `Log entry, ${meaning}`]),
     [cell('disk', 't2'), 'No-op entry of term 2 (– in Paxos)'],
+    [text(0, 0, '2.4'), 'Paxos ballot: round 2, proposed by n4'],
     [draw('circle', { r: 6, fill: colour(1) }), 'Virtual node, in its cache’s colour'],
     [group('', draw('rect', { x: -10, y: -10, width: 20, height: 20, rx: 3, fill: colour(1) }), text(0, 0, 'A', 'inverse')), 'Key, in its owner’s colour'],
     [draw('path', { d: 'M-16 0H16', class: 'arc moved', stroke: colour(1) }), 'Arc that has changed owner'],

@@ -104,7 +104,7 @@ impl Show for Banks {
             }
             Body::Voted(Vote::No) => Label::new(Kind::No, "Vote: no."),
             Body::Voted(_) => Label::new(Kind::Yes, "Vote: yes."),
-            Body::Finish(outcome) => Label::new(Kind::Yes, format!("Decision: {}.", word(*outcome))),
+            Body::Finish(outcome) => decision(*outcome),
             Body::Finished => Label::new(Kind::Yes, "Decision acknowledged."),
             Body::Ask => Label::new(Kind::Ask, "Request for the decision."),
             Body::Withdraw => Label::new(Kind::No, "Request to withdraw the vote."),
@@ -120,6 +120,12 @@ pub(super) fn account(id: NodeId, paid: Option<&i64>) -> Option<String> {
         3 => Some(format!("Ben has {balance}")),
         _ => None,
     }
+}
+
+/// The message that announces an outcome.
+pub(super) fn decision(outcome: Outcome) -> Label {
+    let kind = if outcome == Outcome::Commit { Kind::Yes } else { Kind::No };
+    Label::new(kind, format!("Decision: {}.", word(outcome)))
 }
 
 const fn word(outcome: Outcome) -> &'static str {

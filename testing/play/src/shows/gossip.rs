@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
 use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Why};
 use quorate_machine::{NodeId, Time};
 
@@ -17,13 +18,21 @@ use crate::{
 
 #[derive(Default)]
 pub(crate) struct Group {
-    rumours: u32,
-    /// The nodes that have the latest update.
-    heard: BTreeSet<NodeId>,
+    updates: u32,
+    /// The publisher and value of the latest update.
+    latest: Option<(NodeId, Bytes)>,
     /// The nodes that currently suspect a peer.
     suspecting: BTreeSet<NodeId>,
     /// For each node, the nodes that consider it dead.
     gone: BTreeMap<NodeId, BTreeSet<NodeId>>,
+}
+
+impl Group {
+    fn has_update(&self, gossip: &Gossip) -> bool {
+        self.latest
+            .as_ref()
+            .is_some_and(|(node, latest)| gossip.published(*node).any(|(_, value)| value == latest))
+    }
 }
 
 impl Show for Group {
@@ -32,7 +41,7 @@ impl Show for Group {
     const TITLE: &'static str = "Gossip: dissemination and failure detection";
     const PROMISE: &'static str =
         "Each node contacts only a few peers per round, however large the cluster is.";
-    const CALLS: &'static [&'static str] = &["rumour"];
+    const CALLS: &'static [&'static str] = &["update"];
 
     fn config(id: NodeId, _: &[NodeId]) -> Option<Config> {
         let probe_every = Duration::from_millis(500);
@@ -41,22 +50,29 @@ impl Show for Group {
     }
 
     fn start(&mut self, context: &mut Context<'_, Gossip>) {
-        context.submit(Command::Join(vec!["1".into(), "2".into()]));
+        let seeds = context.world.ids.iter().take(2).map(|id| id.0.to_string().into()).collect();
+        context.submit(Command::Join(seeds));
     }
 
     fn call(&mut self, _: &str, context: &mut Context<'_, Gossip>) {
         let id = context.node;
-        self.heard = BTreeSet::from([id]);
         context.say(News::Big, format_args!("{id} publishes an update and gossips it to a few peers."));
-        self.rumours += 1; // an unchanged value would not be disseminated
-        context.submit(Command::Set { key: "news".into(), value: Some(self.rumours.to_string().into()) });
+        self.updates += 1; // an unchanged value would not be disseminated
+        let value = Bytes::from(self.updates.to_string());
+        self.latest = Some((id, value.clone()));
+        context.submit(Command::Set { key: "news".into(), value: Some(value) });
     }
 
     fn event(&mut self, event: Event, context: &mut Context<'_, Gossip>) {
         let (id, up) = (context.node, context.world.up());
         match event {
-            Event::Set { .. } if self.heard.insert(id) => {
-                let count = self.heard.len();
+            Event::Set { node, value: Some(value), .. }
+                if node != id && self.latest == Some((node, value.clone())) =>
+            {
+                let world = &*context.world;
+                let running =
+                    world.ids.iter().filter(|id| world.is_up(**id)).filter_map(|id| world.lab.node(*id));
+                let count = running.filter(|gossip| self.has_update(gossip)).count();
                 if count == up {
                     let text = format!("{id} is the last to receive the update: all {up} nodes have it.");
                     context.say(News::Good, text);
@@ -111,10 +127,11 @@ impl Show for Group {
         Some(Figure::Gossip)
     }
 
-    fn look(&self, id: NodeId, gossip: &Gossip) -> Look {
-        let role = if self.heard.contains(&id) { "updated" } else { "peer" };
+    fn look(&self, _: NodeId, gossip: &Gossip) -> Look {
+        let role = if self.has_update(gossip) { "updated" } else { "peer" };
         let alive = 1 + gossip.members().count();
-        Look { alive: Some(alive), ..Look::new(role, format!("sees {alive} alive"), []) }
+        let suspects = gossip.summary().suspects > 0;
+        Look { alive: Some(alive), suspects, ..Look::new(role, format!("sees {alive} alive"), []) }
     }
 
     fn label(message: &Message) -> Label {

@@ -59,7 +59,7 @@ impl Show for Decisions {
                 self.clients.unanswered(
                     tag,
                     context,
-                    format!("{id} reaches no majority in time: the outcome of the request is unknown."),
+                    format!("{id} times out: the outcome of the request is unknown."),
                 );
             }
             _ => {}
@@ -106,10 +106,12 @@ impl Show for Decisions {
             }
             Body::Accept { entries, .. } if entries.is_empty() => (Kind::Beat, "Heartbeat.".to_owned()),
             Body::Accept { entries, .. } | Body::Fetched { entries, .. } | Body::Forward { entries, .. } => {
-                return Label::data(
-                    &entries.iter().filter_map(value).collect::<Vec<_>>(),
-                    "Log entries to accept.",
-                );
+                let text = match body {
+                    Body::Fetched { .. } => "The missing entries.",
+                    Body::Forward { .. } => "A write, forwarded to the leader.",
+                    _ => "Accept these entries (phase 2).",
+                };
+                return Label::data(&entries.iter().filter_map(value).collect::<Vec<_>>(), text);
             }
             Body::Accepted { upto } => (Kind::Yes, format!("Accepted up to entry {upto}.")),
             Body::Fetch { .. } => (Kind::Ask, "Request for missing entries.".to_owned()),

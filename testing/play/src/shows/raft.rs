@@ -14,9 +14,13 @@ use crate::{
     show::{Context, Show, text},
 };
 
+const PRE_VOTE_REJECTED: &str = "Pre-vote rejected.";
+
 #[derive(Default)]
 pub(crate) struct Log {
     clients: Clients,
+    /// The number of recorded messages that `observe` has seen.
+    observed: usize,
 }
 
 impl Show for Log {
@@ -63,14 +67,26 @@ impl Show for Log {
                 self.clients.refused(tag, context, text);
             }
             Event::Unknown { tag } => {
-                let text =
-                    format!("{id} reaches no majority in time: the outcome of {} is unknown.", wish(tag));
+                let text = format!("{id} times out: the outcome of {} is unknown.", wish(tag));
                 self.clients.unanswered(tag, context, text);
             }
             Event::Committed { .. }
             | Event::Restore { .. }
             | Event::Compacted { .. }
             | Event::Role { .. } => {}
+        }
+    }
+
+    /// Reports the election restriction: no node votes for one whose log is less up to date.
+    fn observe(&mut self, context: &mut Context<'_, Raft>) {
+        let (id, world) = (context.node, &*context.world);
+        let last = |id| world.lab.node(id)?.entries().last().map(|(index, entry)| (entry.term, index));
+        let sent = world.film.mail.iter().skip(self.observed);
+        let rejected = sent.filter(|mail| mail.label.text == PRE_VOTE_REJECTED).map(|mail| NodeId(mail.to));
+        let behind: Vec<_> = rejected.filter(|to| world.is_up(*to) && last(*to) < last(id)).collect();
+        self.observed = world.film.mail.len();
+        for to in behind {
+            context.say(News::Small, format_args!("{id} rejects the pre-vote of {to}, whose log is behind."));
         }
     }
 
@@ -107,7 +123,7 @@ impl Show for Log {
         let (kind, text) = match body {
             Body::PreVote { .. } => (Kind::Ask, "Pre-vote request.".to_owned()),
             Body::PreVoted { granted: true, .. } => (Kind::Yes, "Pre-vote granted.".to_owned()),
-            Body::PreVoted { .. } => (Kind::No, "Pre-vote rejected.".to_owned()),
+            Body::PreVoted { .. } => (Kind::No, PRE_VOTE_REJECTED.to_owned()),
             Body::Vote { .. } => (Kind::Ask, format!("RequestVote for term {term}.")),
             Body::Voted { granted: true } => (Kind::Yes, format!("Vote granted in term {term}.")),
             Body::Voted { .. } => (Kind::No, format!("Vote rejected in term {term}.")),

@@ -22,9 +22,11 @@ const PATIENCE: Duration = Duration::from_millis(100);
 const KEYS: [char; 8] = ['A', 'B', 'C', 'D', 'E', 'F', 'G', 'H'];
 /// Virtual nodes per cache: few enough to draw. A real ring has [`Ring::TOKENS`].
 const TOKENS: NonZeroU32 = NonZeroU32::new(4).unwrap();
+/// The key is chosen so that the virtual nodes of five caches do not overlap in the drawing.
+const HASHING: Hashing = Hashing::keyed([380_373, 0]);
 
 fn ring(nodes: &[NodeId]) -> Ring {
-    let mut ring = Ring::new(Hashing::default(), TOKENS);
+    let mut ring = Ring::new(HASHING, TOKENS);
     for node in nodes {
         _ = ring.add_node(node.to_string());
     }

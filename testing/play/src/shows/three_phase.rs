@@ -10,6 +10,7 @@ use quorate_txn::{
     three_phase::{Command, Config, Event, Message, Site, State},
 };
 
+use super::commit::decision;
 use crate::{
     film::{Kind, Label, Look, News},
     show::{Context, Show, listed},
@@ -79,7 +80,7 @@ impl Show for Sites {
             Message::Voted(false) => (Kind::No, "Vote: no.".to_owned()),
             Message::Agreed => (Kind::Yes, "Pre-commit: all voted yes.".to_owned()),
             Message::Noted => (Kind::Yes, "Pre-commit acknowledged.".to_owned()),
-            Message::Finish(outcome) => (Kind::Yes, format!("Decision: {outcome:?}.")),
+            Message::Finish(outcome) => return decision(*outcome),
             Message::Ask { .. } => (Kind::Ask, "Termination protocol: state request.".to_owned()),
             Message::Knows(state) => (Kind::Yes, format!("State: {state:?}.")),
         };
