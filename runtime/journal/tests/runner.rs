@@ -82,22 +82,26 @@ fn checkpoints_replace_the_journal_and_lose_nothing() {
     let holder = tempfile::tempdir().unwrap();
     let (data, limits) = (holder.path().join("data"), checkpoints_from(300));
     let mut node = open(&data, &limits);
-    let (mut copies, mut files_max) = (0, 0);
-    for number in 1..=100 {
-        write(&mut node, number).unwrap();
-        let copy = holder.path().join(format!("copy-{number}"));
-        // If a checkpoint is published while files are copied, the copy mixes two moments and does not count.
+    let (mut written, mut copies, mut files_max) = (0, 0, 0);
+    // No file is begun while a checkpoint is written, so a slow disk takes more writes.
+    while written < 100 || copies <= 10 || files_max <= 2 {
+        assert!(
+            written < 5_000,
+            "{copies} copies show a single moment, with up to {files_max} journal files"
+        );
+        written += 1;
+        write(&mut node, written).unwrap();
+        let copy = tempfile::tempdir().unwrap();
+        let copy = copy.path().join("data");
         if copy_all(&data, &copy).is_ok() {
             copies += 1;
             files_max = files_max.max(journals(&copy));
-            assert_eq!(numbers(&mut open(&copy, &limits), number), (1..=number).collect::<Vec<_>>());
+            assert_eq!(numbers(&mut open(&copy, &limits), written), (1..=written).collect::<Vec<_>>());
         }
     }
-    assert!(copies > 10, "only {copies} copies show a single moment");
-    assert!(files_max > 2, "a journal that is long, but shorter than its checkpoint, has one file");
     drop(node);
     assert!(!data.join("journal-0").exists(), "no checkpoint has replaced the first journal");
-    assert_eq!(numbers(&mut open(&data, &limits), 100), (1..=100).collect::<Vec<_>>());
+    assert_eq!(numbers(&mut open(&data, &limits), written), (1..=written).collect::<Vec<_>>());
 }
 
 fn journals(folder: &Path) -> usize {
@@ -105,20 +109,19 @@ fn journals(folder: &Path) -> usize {
     names.filter(|name| name.to_string_lossy().starts_with("journal-")).count()
 }
 
+/// Fails if a file was created, deleted or published meanwhile: the copy would mix two moments.
 fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
+    let moment = || -> io::Result<_> {
+        let names = fs::read_dir(from)?.map(|entry| Ok(entry?.file_name()));
+        Ok((names.collect::<io::Result<BTreeSet<_>>>()?, fs::read(from.join("CURRENT"))?))
+    };
     fs::create_dir(to)?;
-    let marker = fs::read(from.join("CURRENT"))?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        // Windows does not let others read a locked file.
-        if entry.file_name() != "LOCK" {
-            fs::copy(entry.path(), to.join(entry.file_name()))?;
-        }
+    let before = moment()?;
+    // Windows does not let others read a locked file.
+    for name in before.0.iter().filter(|name| *name != "LOCK") {
+        fs::copy(from.join(name), to.join(name))?;
     }
-    if fs::read(from.join("CURRENT"))? == marker && fs::read(to.join("CURRENT"))? == marker {
-        return Ok(());
-    }
-    Err(io::ErrorKind::Interrupted.into())
+    if moment()? == before { Ok(()) } else { Err(io::ErrorKind::Interrupted.into()) }
 }
 
 /// The file that the next checkpoint writes is a link to a device that is always full.
