@@ -19,6 +19,8 @@ pub struct Store<E: LogEntry> {
     /// In order and without gaps. The first batch may begin at or before the base.
     batches: Vec<Stored<E>>,
     batch_bytes: usize,
+    /// The size of all batches that were compacted. It wraps around.
+    compacted_bytes: usize,
     /// The newest entries of a leader, until [`seal`](Self::seal) makes a batch of them. They have no record
     /// yet.
     fresh: Vec<E>,
@@ -47,6 +49,8 @@ struct Key<E: LogEntry> {
 struct Stored<E: LogEntry> {
     first: E::Index,
     last: E::Index,
+    /// The size of all batches before it, including the compacted ones. It wraps around.
+    offset: usize,
     entries: Batch<E>,
 }
 
@@ -60,6 +64,7 @@ impl<E: LogEntry> Store<E> {
             last_term_from: index,
             batches: Vec::new(),
             batch_bytes: 0,
+            compacted_bytes: 0,
             fresh: Vec::new(),
             fresh_bytes: 0,
             members_at: E::Index::default(),
@@ -108,7 +113,12 @@ impl<E: LogEntry> Store<E> {
         if index >= self.last.index {
             return 0;
         }
-        self.entries_from(index.max(self.base.index).next()).map(E::bytes_bound).sum()
+        let first = index.max(self.base.index).next();
+        let (begin, entries, offset) = match self.batches.get(self.place_of(first)) {
+            Some(batch) => (batch.first, &*batch.entries, batch.offset.wrapping_sub(self.compacted_bytes)),
+            None => (self.last_sealed().next(), &*self.fresh, self.batch_bytes),
+        };
+        self.bytes() - offset - entries.iter().take(count(begin, first)).map(E::bytes_bound).sum::<usize>()
     }
 
     /// The value of [`bytes`](Self::bytes) without the entries after `index`.
@@ -259,8 +269,9 @@ impl<E: LogEntry> Store<E> {
 
     #[inline]
     fn store(&mut self, first: E::Index, last: E::Index, entries: Batch<E>) {
+        let offset = self.compacted_bytes.wrapping_add(self.batch_bytes);
         self.batch_bytes += entries.bytes_bound();
-        self.batches.push(Stored { first, last, entries });
+        self.batches.push(Stored { first, last, offset, entries });
     }
 
     /// Removes the entries from `first` on.
@@ -281,7 +292,9 @@ impl<E: LogEntry> Store<E> {
     pub fn compact(&mut self, upto: E::Index) {
         let Some(term) = self.term_at(upto) else { return };
         let dropped = self.batches.drain(..self.place_of(upto.next()));
-        self.batch_bytes -= dropped.map(|batch| batch.entries.bytes_bound()).sum::<usize>();
+        let bytes = dropped.map(|batch| batch.entries.bytes_bound()).sum::<usize>();
+        self.batch_bytes -= bytes;
+        self.compacted_bytes = self.compacted_bytes.wrapping_add(bytes);
         self.base = Key { term, index: upto };
     }
 
@@ -436,7 +449,10 @@ mod tests {
                 && (0..log.last_index() + 2).all(|index| log.term_at(index) == expected(index))
                 && (log.base(), log.last().0) == ((terms[0], base), terms[entries.len()])
                 && *log.slice(base + 1, u64::MAX) == entries[..entries.len().min(5)]
-                && log.bytes_after(base) == entries.iter().map(u8::bytes_bound).sum::<usize>()
+                && (0..=entries.len()).all(|nth| {
+                    log.bytes_after(base + nth as u64)
+                        == entries[nth..].iter().map(u8::bytes_bound).sum::<usize>()
+                })
                 && log.bytes() == log.batches.iter().map(|batch| batch.entries.bytes_bound()).sum::<usize>()
         })
     }
@@ -447,6 +463,13 @@ mod tests {
             .rng(Gen::from_size_and_seed(60, 7))
             .tests(quorate_sim::depth::scaled(4_000))
             .quickcheck(equals_a_list as fn(Vec<(u8, u8, u16)>) -> bool);
+    }
+
+    #[test]
+    fn the_size_after_an_index_includes_fresh_entries() {
+        let mut log = Store::new((0, 0), [1_u8, 2], Limits { entries: 5, bytes: usize::MAX });
+        log.push_all([4, 4].into_iter());
+        assert_eq!([0, 1, 2, 3, 4].map(|index| log.bytes_after(index)), [11, 10, 8, 4, 0]);
     }
 
     #[test]
