@@ -11,6 +11,7 @@ impl Raft {
     /// Whether the log is full, and this node has rejected a proposal or ignored entries for that reason.
     /// Only log compaction frees space: pass the application's state to
     /// [`Command::Compact`](crate::Command::Compact) once it has applied everything that was delivered.
+    #[inline]
     pub fn needs_snapshot(&self) -> bool {
         // A leader waits until all of its log is delivered, so that one snapshot can include all.
         let waits = matches!(self.state, State::Leader(_)) && self.delivered < self.log.last_index();
@@ -36,6 +37,7 @@ impl Raft {
     /// Reports that this node needs its leader's snapshot, but the snapshot exceeds `snapshot_parts_max` ×
     /// `snapshot_part_bytes_max`. The result has the size so far and the limit. The node receives no further
     /// entries until it is restarted with higher limits.
+    #[inline]
     pub fn refuses_snapshot(&self) -> Option<Refusal> {
         let (_, held) = self.partial.as_ref().filter(|_| self.leader.is_some())?;
         let (bytes, max) =

@@ -112,6 +112,7 @@ impl Roster {
     }
 
     /// Whether the entry with the current members may still be replaced, or a change is in progress.
+    #[inline]
     pub(crate) fn is_unsettled(&self, committed: Index) -> bool {
         self.is_open && (self.current.at() > committed || self.current.are_changing())
     }

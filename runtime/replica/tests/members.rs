@@ -132,3 +132,20 @@ pub(crate) fn a_learner_that_moves_stays_one() {
     lab.run(Duration::from_secs(1));
     assert_eq!(lab.node(leader).unwrap().raft().members().target(), IDS);
 }
+
+/// The follower gets the entry of its change only when the others have committed it.
+#[test]
+fn a_follower_that_lags_reports_the_members_before_the_outcome_of_its_change() {
+    let (mut lab, _, follower) = three();
+    lab.lose(move |_, to, message| to == follower && matches!(message.body, Body::Append { .. }));
+    let change = Change { add: vec![(NodeId(4), "four".into())], remove: vec![] };
+    let added = lab.submit(follower, Command::Change(change));
+    lab.run(Duration::from_millis(100));
+    lab.lose(|_, _, _| false);
+    lab.run(Duration::from_secs(1));
+    let events: Vec<_> = lab.take_events().into_iter().filter(|(id, _)| *id == follower).collect();
+    let done = events.iter().position(|(_, event)| matches!(event, Event::Done { tag } if *tag == added));
+    let is_changing =
+        |(_, event): &(_, Event<_, _>)| matches!(event, Event::Members { are_settled: false, .. });
+    assert!(events[..done.unwrap()].iter().any(is_changing));
+}

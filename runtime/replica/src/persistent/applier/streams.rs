@@ -106,7 +106,7 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
             self.install(staged)?;
         }
         self.apply(&received.entries)?;
-        self.outcomes.push_back(Outcome::Applied { progress: self.progress(), reply: None });
+        self.outcomes.push_back(Outcome::Applied { progress: self.progress(), reply: None, has_more: false });
         self.report(Report::Consumed { bytes: chunk.len() as u64 });
         Ok(())
     }

@@ -1,0 +1,110 @@
+//! The content of a log entry: a command, and where its caller waits for the reply. It has the encoding of
+//! `(origin, number, command)` in postcard.
+
+use bytes::Bytes;
+use serde::{Serialize, de::DeserializeOwned};
+
+/// The most bytes that a `u64` takes as a varint.
+const VARINT_BYTES_MAX: usize = 10;
+
+/// The random id of one run of a node. Entries are only compared with it, so it is also kept encoded:
+/// decoding it would take longer than all else that a node does with a short entry.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Origin {
+    pub(crate) id: u64,
+    bytes: [u8; VARINT_BYTES_MAX],
+    len: u8,
+}
+
+/// A decoded entry.
+pub(crate) struct Signed<C> {
+    /// The command's tag, if the reader has proposed it.
+    pub(crate) number: Option<u64>,
+    pub(crate) command: C,
+}
+
+impl Origin {
+    pub(crate) fn new(id: u64) -> Self {
+        let mut bytes = [0; VARINT_BYTES_MAX];
+        let len = postcard::to_slice(&id, &mut bytes).map_or(0, |used| used.len());
+        Self { id, bytes, len: u8::try_from(len).unwrap_or_default() }
+    }
+
+    #[inline]
+    fn encoded(&self) -> &[u8] {
+        &self.bytes[..self.len.into()]
+    }
+
+    /// The entry for a command of this origin.
+    pub(crate) fn sign(&self, number: u64, command: &impl Serialize) -> postcard::Result<Bytes> {
+        // Most commands are short. They take one allocation, without spare capacity that would stay in the log.
+        let (mut buffer, len) = ([0; 256], usize::from(self.len));
+        buffer[..VARINT_BYTES_MAX].copy_from_slice(&self.bytes);
+        match postcard::to_slice(&(number, command), &mut buffer[len..]).map(|used| used.len()) {
+            Ok(used) => Ok(Bytes::copy_from_slice(&buffer[..len + used])),
+            Err(_) => postcard::to_allocvec(&(self.id, number, command)).map(Bytes::from),
+        }
+    }
+}
+
+/// Decodes an entry. `None` unless it is exactly one command of this type.
+#[inline]
+pub(crate) fn read_signed<C: DeserializeOwned>(payload: &[u8], reader: Option<&Origin>) -> Option<Signed<C>> {
+    let (number, rest) = match reader.and_then(|origin| payload.strip_prefix(origin.encoded())) {
+        Some(rest) => postcard::take_from_bytes(rest).map(|(number, rest)| (Some(number), rest)).ok()?,
+        None => (None, skip_varint(skip_varint(payload)?)?),
+    };
+    let (command, rest) = postcard::take_from_bytes(rest).ok()?;
+    rest.is_empty().then_some(Signed { number, command })
+}
+
+/// What follows a varint. Only its last byte is below 128, and a tenth byte holds one bit.
+#[inline]
+fn skip_varint(bytes: &[u8]) -> Option<&[u8]> {
+    const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
+    // Nearly every origin is longer than eight bytes.
+    let is_long = bytes.first_chunk().is_some_and(|word| u64::from_le_bytes(*word) & HIGH_BITS == HIGH_BITS);
+    let last =
+        (if is_long { 8 } else { 0 }..bytes.len().min(VARINT_BYTES_MAX)).find(|nth| bytes[*nth] < 0x80)?;
+    (last + 1 < VARINT_BYTES_MAX || bytes[last] <= 1).then(|| &bytes[last + 1..])
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::{string::String, vec};
+
+    use quorate_machine::Rng;
+
+    use super::*;
+
+    #[test]
+    fn an_entry_is_a_tuple_in_postcard() {
+        let mut rng = Rng::new(1);
+        for length in 0..300 {
+            let [id, number] = [(); 2].map(|()| rng.draw() >> (rng.draw() % 64));
+            let (origin, command) = (Origin::new(id), "c".repeat(length));
+            let entry = origin.sign(number, &command).unwrap();
+            assert_eq!(entry, postcard::to_allocvec(&(id, number, &command)).unwrap());
+            for (reader, own) in
+                [(Some(origin), Some(number)), (Some(Origin::new(id ^ 1)), None), (None, None)]
+            {
+                let signed = read_signed::<String>(&entry, reader.as_ref()).unwrap();
+                assert_eq!((signed.number, &signed.command), (own, &command));
+            }
+        }
+    }
+
+    #[test]
+    fn what_postcard_rejects_is_rejected() {
+        for (continued, last, after) in (0..12).flat_map(|n| (0..12).map(move |it| (n, it % 4, it / 4))) {
+            let varint = [vec![0xff; continued], vec![last]].concat();
+            for header in [[&varint[..], &[1]].concat(), [&[1], &varint[..]].concat()] {
+                let entry = [header, vec![7; after.into()]].concat();
+                let is_valid = matches!(postcard::take_from_bytes::<(u64, u64, u8)>(&entry), Ok((_, [])));
+                for reader in [None, Some(Origin::new(1))] {
+                    assert_eq!(read_signed::<u8>(&entry, reader.as_ref()).is_some(), is_valid, "{entry:?}");
+                }
+            }
+        }
+    }
+}
