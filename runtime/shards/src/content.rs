@@ -133,10 +133,10 @@ impl Content {
         let mut dropped = 0;
         match entry {
             Entry::Write(share) => {
-                let verdict = self.judge(&share, done)?;
-                if verdict == Verdict::Granted {
-                    self.change(&share, done)?;
-                }
+                let verdict = match self.judge(&share, done) {
+                    Verdict::Granted => self.write(&share, done)?,
+                    refusal @ (Verdict::Over | Verdict::Elsewhere | Verdict::Locked) => refusal,
+                };
                 done.push(Applied::Judged { txn: None, share, verdict });
             }
             Entry::Lock(txn, share) => self.lock(txn, share, done)?,
@@ -164,37 +164,63 @@ impl Content {
         self.cut_when_unlocked()
     }
 
-    fn judge(&mut self, share: &Share, done: &mut Vec<Applied>) -> Result<Verdict, Unreadable> {
+    fn judge(&mut self, share: &Share, done: &mut Vec<Applied>) -> Verdict {
         let call = share.call;
         self.sessions.forget_before(CallId { number: share.oldest, ..call });
         // 1. A call is applied once, however often it is sent.
         if self.sessions.is_forgotten(call) || self.repeat_outcomes(share, done) {
-            return Ok(Verdict::Over);
+            return Verdict::Over;
         }
         // 2. Only one shard changes a key.
         if !share.keys().all(|key| self.range.has(key)) {
-            return Ok(Verdict::Elsewhere);
+            return Verdict::Elsewhere;
         }
         // 3. Nothing changes a key between a transaction's check and its end.
         if self.locks.holders(share).next().is_some() {
-            return Ok(Verdict::Locked);
+            return Verdict::Locked;
         }
-        // 4. A rejection is final: a retry must not apply a call that was reported as rejected.
+        Verdict::Granted
+    }
+
+    /// Asks the state machine whether it accepts all changes.
+    fn check(&mut self, share: &Share, done: &mut Vec<Applied>) -> Result<Verdict, Unreadable> {
         for Change { index, key, encoded } in &share.changes {
             if let Err(reason) = self.state.check(key, encoded)? {
-                self.conclude(call, *index, Err(Error::Rejected { index: *index, reason }), done);
-                return Ok(Verdict::Over);
+                return Ok(self.reject(share.call, *index, reason, done));
             }
         }
         Ok(Verdict::Granted)
+    }
+
+    /// A rejection is final: a retry must not apply a call that was reported as rejected.
+    fn reject(&mut self, call: CallId, index: usize, reason: String, done: &mut Vec<Applied>) -> Verdict {
+        self.conclude(call, index, Err(Error::Rejected { index, reason }), done);
+        Verdict::Over
+    }
+
+    /// Applies all changes if the state machine accepts them all.
+    fn write(&mut self, share: &Share, done: &mut Vec<Applied>) -> Result<Verdict, Unreadable> {
+        if let [Change { index, key, encoded }] = &share.changes[..] {
+            match self.state.check_and_apply(key, encoded)? {
+                Ok(outcome) => self.conclude(share.call, *index, outcome, done),
+                Err(reason) => return Ok(self.reject(share.call, *index, reason, done)),
+            }
+            return Ok(Verdict::Granted);
+        }
+        let verdict = self.check(share, done)?;
+        if verdict == Verdict::Granted {
+            self.change(share, done)?;
+        }
+        Ok(verdict)
     }
 
     /// Reports the stored outcomes of this call again. Returns whether there are any.
     fn repeat_outcomes(&self, share: &Share, done: &mut Vec<Applied>) -> bool {
         let before = done.len();
         for Change { index, .. } in &share.changes {
-            let known = self.sessions.outcome(share.call, *index).cloned();
-            done.extend(known.map(|outcome| Applied::Outcome { call: share.call, index: *index, outcome }));
+            if let Some(outcome) = self.sessions.outcome(share.call, *index) {
+                done.push(Applied::Outcome { call: share.call, index: *index, outcome: outcome.clone() });
+            }
         }
         done.len() > before
     }
@@ -213,7 +239,10 @@ impl Content {
     }
 
     fn lock(&mut self, txn: Txn, share: Share, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
-        let verdict = self.judge(&share, done)?;
+        let verdict = match self.judge(&share, done) {
+            Verdict::Granted => self.check(&share, done)?,
+            refusal @ (Verdict::Over | Verdict::Elsewhere | Verdict::Locked) => refusal,
+        };
         if verdict == Verdict::Granted {
             self.locks.lock(txn, share.clone());
         }

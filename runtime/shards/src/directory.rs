@@ -11,6 +11,7 @@ mod shard_map;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Bound,
     sync::Arc,
 };
 
@@ -86,10 +87,13 @@ pub(crate) struct Placement {
 }
 
 impl Table {
-    pub(crate) fn part_of(&self, key: &Bytes) -> Option<GroupId> {
+    pub(crate) fn part_of(&self, key: &[u8]) -> Option<GroupId> {
         match self.layout? {
             Layout::Hash(parts) => Some(HASHING.key(key).scaled(parts) + 1),
-            Layout::Ranges => self.ranges.range::<Bytes, _>(..=key).next_back().map(|(_, part)| *part),
+            Layout::Ranges => {
+                let mut up_to_key = self.ranges.range::<[u8], _>((Bound::Unbounded, Bound::Included(key)));
+                up_to_key.next_back().map(|(_, part)| *part)
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! One replica of one Raft group: Raft, the replicated state, and the leader's work. A node runs thousands of
 //! these in a `Fleet`.
 
+mod call_set;
 mod commit;
 mod duties;
 mod export;

@@ -13,9 +13,11 @@ mod id;
 pub mod machine;
 pub mod operations;
 mod part;
+mod queue_map;
 mod request;
 mod running;
 mod settings;
+mod small_bytes;
 mod state;
 
 // Types of the public interface, so that users depend on this crate alone.

@@ -21,6 +21,7 @@ mod route;
 mod snapshots;
 pub(crate) mod status;
 mod throttle;
+mod timers;
 mod turns;
 pub(crate) mod view;
 

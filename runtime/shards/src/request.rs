@@ -12,6 +12,7 @@ use crate::{
     content::{Fetch, Piece},
     export::Export,
     id::{CallId, GroupId},
+    small_bytes::SmallBytes,
 };
 
 /// The largest call or reply, in bytes.
@@ -20,7 +21,7 @@ pub(crate) const BYTES_MAX: usize = 1 << 20;
 pub(crate) const KEYS_MAX: usize = 1024;
 
 /// The encoded reply to one change or query.
-pub(crate) type Outcome = Result<Bytes, Error>;
+pub(crate) type Outcome = Result<SmallBytes, Error>;
 
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(crate) enum Request {
@@ -47,8 +48,8 @@ pub(crate) enum Request {
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub(crate) struct Read {
     pub(crate) call: CallId,
-    pub(crate) key: Bytes,
-    pub(crate) query: Bytes,
+    pub(crate) key: SmallBytes,
+    pub(crate) query: SmallBytes,
 }
 
 /// The changes of a call that are in one shard.
@@ -66,8 +67,8 @@ pub(crate) struct Share {
 pub(crate) struct Change {
     /// The position in its call.
     pub(crate) index: usize,
-    pub(crate) key: Bytes,
-    pub(crate) encoded: Bytes,
+    pub(crate) key: SmallBytes,
+    pub(crate) encoded: SmallBytes,
 }
 
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
@@ -109,7 +110,7 @@ pub(crate) struct Rank {
 }
 
 impl Change {
-    pub(crate) const fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.key.len() + self.encoded.len()
     }
 }
@@ -120,7 +121,7 @@ impl Share {
         Rank { attempt: self.attempt, age: Reverse((self.call.number, self.call)) }
     }
 
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &SmallBytes> {
         self.changes.iter().map(|change| &change.key)
     }
 }

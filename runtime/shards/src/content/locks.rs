@@ -1,17 +1,16 @@
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Bound};
 
-use bytes::Bytes;
 use quorate_txn::commit::Txn;
 use serde::{Deserialize, Serialize};
 
-use crate::request::Share;
+use crate::{request::Share, small_bytes::SmallBytes};
 
 /// The transactions that have passed their check in a shard and have not ended there.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Locks {
     shares: BTreeMap<Txn, Share>,
     /// The holder of each locked key.
-    keys: BTreeMap<Bytes, Txn>,
+    keys: BTreeMap<SmallBytes, Txn>,
 }
 
 impl Locks {
@@ -19,21 +18,21 @@ impl Locks {
         self.shares.is_empty()
     }
 
-    pub(crate) fn has(&self, key: &Bytes) -> bool {
+    pub(crate) fn has(&self, key: &[u8]) -> bool {
         self.keys.contains_key(key)
     }
 
-    pub(crate) fn holder(&self, key: &Bytes) -> Option<Txn> {
+    pub(crate) fn holder(&self, key: &[u8]) -> Option<Txn> {
         self.keys.get(key).copied()
     }
 
     /// The transactions that hold a lock on this key or a later one.
-    pub(crate) fn holders_from(&self, key: &Bytes) -> impl Iterator<Item = Txn> {
-        self.keys.range::<Bytes, _>(key..).map(|(_, txn)| *txn)
+    pub(crate) fn holders_from(&self, key: &[u8]) -> impl Iterator<Item = Txn> {
+        self.keys.range::<[u8], _>((Bound::Included(key), Bound::Unbounded)).map(|(_, txn)| *txn)
     }
 
-    pub(crate) fn has_any_from(&self, key: &Bytes) -> bool {
-        self.keys.last_key_value().is_some_and(|(last, _)| last >= key)
+    pub(crate) fn has_any_from(&self, key: &[u8]) -> bool {
+        self.keys.last_key_value().is_some_and(|(last, _)| **last >= *key)
     }
 
     /// The transactions that hold a lock on one of this share's keys.

@@ -87,8 +87,8 @@ impl Range {
         (self.end, self.is_loaded) = (end, true);
     }
 
-    pub(crate) fn has(&self, key: &Bytes) -> bool {
-        self.end.as_ref().is_none_or(|end| key < end)
+    pub(crate) fn has(&self, key: &[u8]) -> bool {
+        self.end.as_deref().is_none_or(|end| key < end)
     }
 
     /// The new shards for which data is set aside.
@@ -207,7 +207,7 @@ mod tests {
     fn a_cut_waits_for_the_locks_in_its_range() -> Result<(), Unreadable> {
         let txn = Txn { node: NodeId(1), number: 1 };
         let call = CallId { node: NodeId(1), start: 1, number: 0 };
-        let changes = vec![Change { index: 0, key: "b".into(), encoded: Bytes::new() }];
+        let changes = vec![Change { index: 0, key: b"b".to_vec().into(), encoded: Bytes::new().into() }];
         let mut content = Content::new(empty::<Nothing>());
         for (entry, outgoing) in [
             (Entry::Lock(txn, Share { call, oldest: 0, attempt: 0, changes }), 0),

@@ -7,7 +7,6 @@ use std::{
     hash::Hasher,
 };
 
-use bytes::Bytes;
 use quorate_machine::{
     Effect, EffectOf, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
 };
@@ -19,6 +18,7 @@ use crate::{
     content::{Entry, Verdict},
     id::{CallId, GroupId},
     request::{Answer, BYTES_MAX, Request, Share},
+    small_bytes::SmallBytes,
     state::{decode, encode},
 };
 
@@ -29,7 +29,7 @@ pub(super) struct Transactions {
     /// One for each record that is not applied yet.
     tickets: VecDeque<Option<Ticket>>,
     /// The transactions that wait for this shard's vote, each with its last key here.
-    asked: BTreeMap<Txn, Bytes>,
+    asked: BTreeMap<Txn, SmallBytes>,
     /// The calls that this shard coordinates.
     calls: BTreeMap<Tag, CallId>,
     /// The participants of these calls.
@@ -47,8 +47,8 @@ impl Transactions {
     }
 
     /// Whether a transaction may be about to lock this key or a later one.
-    pub(super) fn are_locking_from(&self, key: &Bytes) -> bool {
-        self.asked.values().any(|last| last >= key)
+    pub(super) fn are_locking_from(&self, key: &[u8]) -> bool {
+        self.asked.values().any(|last| **last >= *key)
     }
 
     pub(super) fn digest(&self, hasher: &mut dyn Hasher) {
@@ -194,7 +194,9 @@ impl Group {
             Effect::Emit(commit::Event::Finish { txn, .. }) => return Ok(Some(Command::Done { txn })),
             // The participants send the replies.
             Effect::Emit(commit::Event::Decided { tag, outcome: Outcome::Commit, .. }) => {
-                transactions.calls.remove(&tag).map(|call| work.calls.remove(&call));
+                if let Some(call) = transactions.calls.remove(&tag) {
+                    work.calls.remove(call);
+                }
             }
             Effect::Emit(commit::Event::Decided { tag, .. } | commit::Event::Refused { tag, .. }) => {
                 if let Some(call) = transactions.calls.remove(&tag) {

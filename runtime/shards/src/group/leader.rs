@@ -1,7 +1,7 @@
 //! How a leader serves requests. All its state for them is dropped when its term ends.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, VecDeque},
     hash::{Hash, Hasher},
     mem,
 };
@@ -12,6 +12,7 @@ use quorate_replica::Unreadable;
 
 use super::{
     Event, Group, Out,
+    call_set::CallSet,
     commit::Transactions,
     duties::Schedule,
     waiters::{LockTimes, Waiters},
@@ -34,7 +35,7 @@ pub(super) struct Leader {
 #[derive(Clone, Default)]
 pub(super) struct Work {
     /// The requests in progress. Duplicates of them are ignored.
-    pub(super) calls: BTreeSet<CallId>,
+    pub(super) calls: CallSet,
     /// Entries that Raft has not accepted yet.
     proposed: VecDeque<Bytes>,
     /// Reads that wait until a majority has confirmed this leader.
@@ -73,7 +74,7 @@ impl Leader {
 
     pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
         let Work { calls, proposed, waiters, transactions, .. } = &self.work;
-        (calls, proposed, waiters).hash(&mut hasher);
+        (calls.iter().collect::<Vec<_>>(), proposed, waiters).hash(&mut hasher);
         if let Some(transactions) = transactions {
             transactions.digest(hasher);
         }
@@ -86,7 +87,7 @@ impl Work {
     fn admit(&mut self, call: CallId, settings: &Settings) -> bool {
         let Settings { calls_max, calls_bytes_max, .. } = *settings;
         let is_full = self.calls.len() >= calls_max || self.waiters.bytes() >= calls_bytes_max;
-        if is_full && !self.calls.contains(&call) {
+        if is_full && !self.calls.contains(call) {
             self.waiters.shed(&mut self.calls);
         }
         self.calls.len() < calls_max && self.calls.insert(call)
@@ -174,7 +175,7 @@ impl Group {
                 self.answer(share.call, Answer::Again, out);
             }
             Applied::Judged { txn: None, share, verdict: Verdict::Granted | Verdict::Over } => {
-                work.calls.remove(&share.call);
+                work.calls.remove(share.call);
             }
             Applied::Recorded => self.on_recorded(out)?,
             Applied::Unlocked(txn) => self.on_unlocked(txn, out)?,
@@ -215,7 +216,7 @@ impl Group {
 
     pub(super) fn answer(&mut self, call: CallId, answer: Answer, out: &mut Out) {
         if let Some(work) = self.work() {
-            work.calls.remove(&call);
+            work.calls.remove(call);
         }
         out.emit(Event::Answer(call, answer));
     }

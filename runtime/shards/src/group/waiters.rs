@@ -13,16 +13,16 @@ use std::{
     mem,
 };
 
-use bytes::Bytes;
 use quorate_machine::Time;
 use quorate_replica::Unreadable;
 use quorate_txn::commit::{Txn, Vote};
 
-use super::{Event, Group, Out};
+use super::{Event, Group, Out, call_set::CallSet};
 use crate::{
     content::{Entry, Fetch},
     id::CallId,
     request::{Answer, Change, Rank, Read, Share},
+    small_bytes::SmallBytes,
 };
 
 #[derive(Clone, Default, Hash)]
@@ -51,7 +51,7 @@ pub(super) struct LockTimes {
 
 #[derive(Clone)]
 struct PendingSplit {
-    first_key: Bytes,
+    first_key: SmallBytes,
     /// The new shard renews its request at every heartbeat.
     expires_at: Time,
 }
@@ -78,12 +78,12 @@ impl Waiters {
     }
 
     /// Drops all but transactions, and removes them from the `calls` in progress.
-    pub(super) fn shed(&mut self, calls: &mut BTreeSet<CallId>) {
+    pub(super) fn shed(&mut self, calls: &mut CallSet) {
         for write in self.writes.iter().filter(|write| write.txn.is_none()) {
-            calls.remove(&write.share.call);
+            calls.remove(write.share.call);
         }
         for read in self.reads.drain(..) {
-            calls.remove(&read.call);
+            calls.remove(read.call);
         }
         self.writes.retain(|write| write.txn.is_some());
         self.bytes = 0;
@@ -134,10 +134,11 @@ impl Group {
     pub(super) fn report_stale_lock<'a>(
         &self,
         call: CallId,
-        mut keys: impl Iterator<Item = &'a Bytes>,
+        mut keys: impl Iterator<Item = &'a SmallBytes>,
         out: &mut Out,
     ) {
-        let is_stale = |key| self.content.locks.holder(key).is_some_and(|txn| self.is_stale(txn));
+        let is_stale =
+            |key: &SmallBytes| self.content.locks.holder(key).is_some_and(|txn| self.is_stale(txn));
         if self.leader.is_some() && keys.any(is_stale) {
             out.emit(Event::Answer(call, Answer::STALE_LOCK));
         }
@@ -161,7 +162,7 @@ impl Group {
         let is_locked = self.content.locks.has_any_from(&at);
         let Some(work) = self.work() else { return Ok(()) };
         if is_locked || work.transactions.as_ref().is_some_and(|it| it.are_locking_from(&at)) {
-            work.lock_times.split = Some(PendingSplit { first_key: at, expires_at });
+            work.lock_times.split = Some(PendingSplit { first_key: at.into(), expires_at });
             // Aborts the transactions that wait in the range. Their coordinator may be down.
             return self.retry_waiters(out);
         }

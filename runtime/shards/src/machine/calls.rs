@@ -8,16 +8,17 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
-use quorate_machine::{Agenda, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{NodeId, OutboxOf, Rng, Tag, Time};
 
-use super::{Event, Node, Reply, command::Call, turns::Turns, view::View};
+use super::{Event, Node, Reply, command::Call, timers::Timers, turns::Turns, view::View};
 use crate::{
     Error, Settings,
     directory::Table,
     export::Export,
     id::{CallId, DIRECTORY, GroupId},
+    queue_map::QueueMap,
     request::{Answer, Change, Outcome, Read, Request, Share},
+    small_bytes::SmallBytes,
     state::decode,
 };
 
@@ -27,8 +28,8 @@ pub(super) struct Calls {
     /// The number of this start, once it is durable. Until then, a crash could cause call ids to be reused.
     pub(super) start: Option<u64>,
     next: u64,
-    waiting: BTreeMap<u64, Waiting>,
-    agenda: Agenda<u64>,
+    waiting: QueueMap<u64, Waiting>,
+    timers: Timers,
     /// Two queues, indexed by [`Waiting::queue`].
     turns: [Turns; 2],
     rng: Rng,
@@ -58,6 +59,7 @@ struct Waiting {
     bytes: usize,
     due_at: Time,
     ends_at: Time,
+    /// One for each change of a transaction. Other calls end with their first outcome.
     outcomes: Vec<Option<Outcome>>,
 }
 
@@ -67,8 +69,8 @@ impl Calls {
             node,
             start: None,
             next: 0,
-            waiting: BTreeMap::new(),
-            agenda: Agenda::new(),
+            waiting: QueueMap::default(),
+            timers: Timers::default(),
             turns: Default::default(),
             rng,
             pending: Load::default(),
@@ -86,16 +88,21 @@ impl Calls {
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.agenda.deadline()
+        self.timers.deadline()
     }
 
     pub(super) fn oldest(&self) -> Option<CallId> {
-        let number = self.waiting.keys().next().copied().unwrap_or(self.next);
+        let number = self.waiting.first_key().unwrap_or(self.next);
         Some(CallId { node: self.node, start: self.start?, number })
     }
 
     pub(super) fn begin(&mut self, now: Time, tag: Tag, call: Call, timeout: Duration) {
-        let outcomes = vec![None; if let Call::Write(changes) = &call { changes.len() } else { 1 }];
+        let outcomes = match &call {
+            Call::Write(changes) if changes.len() > 1 => vec![None; changes.len()],
+            Call::Write(_) | Call::Read { .. } | Call::Edit(_) | Call::Refresh | Call::Export(..) => {
+                Vec::new()
+            }
+        };
         let bytes = match &call {
             Call::Read { key, query } => key.len() + query.len(),
             Call::Write(changes) => changes.iter().map(Change::bytes).sum(),
@@ -116,7 +123,7 @@ impl Calls {
             outcomes,
         };
         self.waiting.insert(self.next, waiting);
-        self.agenda.add(now, self.next);
+        self.timers.add_new(now, self.next);
         self.next += 1;
     }
 
@@ -131,8 +138,8 @@ impl Calls {
         // After a start, it takes a few heartbeats until the other nodes count as reachable.
         let knows_health = now.since(self.started_at) >= election_timeout;
         loop {
-            let (number, oldest) = (self.agenda.pop_due(now)?, self.oldest());
-            let waiting = self.waiting.get_mut(&number)?;
+            let (number, oldest) = (self.timers.pop_due(now)?, self.oldest());
+            let waiting = self.waiting.get_mut(number)?;
             if waiting.ends_at <= now {
                 self.remove(now, number)?.give_up(Error::Unavailable, out);
                 continue;
@@ -155,7 +162,7 @@ impl Calls {
             let turns = &self.turns[waiting.queue()];
             if !is_unavailable && waiting.is_refused && turns.must_wait(number, &waiting.call) {
                 waiting.due_at = waiting.ends_at;
-                self.agenda.add(waiting.due_at, number);
+                self.timers.add(waiting.due_at, number);
                 continue;
             }
             // A transaction that cannot commit would only lock keys in its other shards.
@@ -164,7 +171,7 @@ impl Calls {
             let heartbeats = if is_unavailable { u32::MAX } else { waiting.attempts.saturating_add(1) };
             let pause = heartbeat.saturating_mul(heartbeats).min(election_timeout / 2);
             waiting.due_at = waiting.ends_at.min(now + pause);
-            self.agenda.add(waiting.due_at, number);
+            self.timers.add(waiting.due_at, number);
             // Without a response, a shard may be down, and other calls must not wait for that.
             if !mem::take(&mut waiting.is_refused) || is_unavailable {
                 self.end_turn(now, number);
@@ -184,13 +191,13 @@ impl Calls {
         out: &mut OutboxOf<Node>,
     ) {
         let is_own = (call.node, Some(call.start)) == (self.node, self.start);
-        let Some(waiting) = self.waiting.get_mut(&call.number).filter(|_| is_own) else { return };
+        let Some(waiting) = self.waiting.get_mut(call.number).filter(|_| is_own) else { return };
         match answer {
             _ if answer == Answer::STALE_LOCK => self.on_stale_lock(now, call.number),
             Answer::Outcome(index, outcome) if !waiting.is_ahead_of(&view.table, &outcome) => {
                 if let Some(result) = waiting.complete(index, outcome) {
                     out.emit(Event::Done { tag: waiting.tag, result });
-                    self.agenda.cancel(waiting.due_at, call.number);
+                    self.timers.cancel(waiting.due_at, call.number);
                     self.remove(now, call.number);
                 }
             }
@@ -207,11 +214,11 @@ impl Calls {
 
     /// Moves a call to the queue of those that need a stale lock.
     fn on_stale_lock(&mut self, now: Time, number: u64) {
-        if self.waiting.get(&number).is_some_and(|it| it.needs_stale_lock) {
+        if self.waiting.get(number).is_some_and(|it| it.needs_stale_lock) {
             return;
         }
         self.end_turn(now, number);
-        let Some(waiting) = self.waiting.get_mut(&number) else { return };
+        let Some(waiting) = self.waiting.get_mut(number) else { return };
         waiting.needs_stale_lock = true;
         if waiting.is_refused {
             self.turns[waiting.queue()].join(number, &waiting.call);
@@ -221,7 +228,7 @@ impl Calls {
 
     fn remove(&mut self, now: Time, number: u64) -> Option<Waiting> {
         self.end_turn(now, number);
-        let waiting = self.waiting.remove(&number)?;
+        let waiting = self.waiting.remove(number)?;
         self.pending.subtract(waiting.bytes);
         if waiting.is_stalled {
             self.stalled.subtract(waiting.bytes);
@@ -230,7 +237,10 @@ impl Calls {
     }
 
     fn end_turn(&mut self, now: Time, number: u64) {
-        let Some(waiting) = self.waiting.get(&number) else { return };
+        if self.turns.iter().all(Turns::is_empty) {
+            return;
+        }
+        let Some(waiting) = self.waiting.get(number) else { return };
         for next in self.turns[waiting.queue()].leave(number, &waiting.call) {
             self.hasten(now, next);
         }
@@ -238,22 +248,29 @@ impl Calls {
 
     /// Moves the retry of a call that was asked to retry forward to this time.
     fn hasten(&mut self, at: Time, number: u64) {
-        if let Some(waiting) = self.waiting.get_mut(&number).filter(|it| it.is_refused && at < it.due_at) {
-            self.agenda.cancel(mem::replace(&mut waiting.due_at, at), number);
-            self.agenda.add(at, number);
+        if let Some(waiting) = self.waiting.get_mut(number).filter(|it| it.is_refused && at < it.due_at) {
+            self.timers.cancel(mem::replace(&mut waiting.due_at, at), number);
+            self.timers.add(at, number);
+        }
+    }
+
+    /// Frees the memory that a burst of calls has left.
+    pub(super) fn shrink_if_idle(&mut self) {
+        if self.waiting.is_empty() {
+            (self.waiting, self.timers) = Default::default();
         }
     }
 
     pub(super) fn give_up(&mut self, out: &mut OutboxOf<Node>) {
-        (self.agenda, self.pending, self.stalled) = (Agenda::new(), Load::default(), Load::default());
-        for waiting in mem::take(&mut self.waiting).into_values() {
+        (self.timers, self.pending, self.stalled) = Default::default();
+        for (_, waiting) in mem::take(&mut self.waiting).iter() {
             waiting.give_up(Error::Stopped, out);
         }
     }
 
     pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.start, self.next, &self.turns).hash(&mut hasher);
-        for (number, Waiting { call, attempts, outcomes, .. }) in &self.waiting {
+        for (number, Waiting { call, attempts, outcomes, .. }) in self.waiting.iter() {
             (number, call, attempts, outcomes).hash(&mut hasher);
         }
     }
@@ -305,9 +322,10 @@ impl Waiting {
         Some(match self.call.clone() {
             Call::Read { key, query } => (table.part_of(&key)?, read(key, query)),
             Call::Export(part, step) => (part, Request::Export(Export { call, step })),
-            Call::Refresh => (DIRECTORY, read(Bytes::new(), Bytes::new())),
-            Call::Edit(encoded) => {
-                (DIRECTORY, Request::Write(share(vec![Change { index: 0, key: Bytes::new(), encoded }])))
+            Call::Refresh => (DIRECTORY, read(SmallBytes::default(), SmallBytes::default())),
+            Call::Edit(edit) => {
+                let change = Change { index: 0, key: SmallBytes::default(), encoded: edit.into() };
+                (DIRECTORY, Request::Write(share(vec![change])))
             }
             Call::Write(changes) => {
                 let first = table.part_of(&changes.first()?.key)?;
@@ -326,7 +344,7 @@ impl Waiting {
     /// The directory replies with its version. The call stays pending until this node has that version, so
     /// that its status shows the effect.
     fn is_ahead_of(&self, table: &Table, outcome: &Outcome) -> bool {
-        let is_later = |reply: &Bytes| decode(reply).is_ok_and(|version: u64| version > table.version);
+        let is_later = |reply: &SmallBytes| decode(reply).is_ok_and(|version: u64| version > table.version);
         self.is_for_directory() && outcome.as_ref().is_ok_and(is_later)
     }
 
@@ -339,13 +357,16 @@ impl Waiting {
         if self.is_for_directory() || matches!(outcome, Err(Error::Rejected { .. })) {
             return Some(outcome.map(|_| Vec::new()));
         }
+        if self.outcomes.is_empty() {
+            return (index == 0).then(|| outcome.map(|reply| vec![Reply(reply)]));
+        }
         *self.outcomes.get_mut(index)? = Some(outcome);
         let is_complete = self.outcomes.iter().all(Option::is_some);
         is_complete.then(|| self.outcomes.drain(..).flatten().map(|outcome| outcome.map(Reply)).collect())
     }
 
     /// Fails the call. A write that was sent may still be applied.
-    fn give_up(self, without_effect: Error, out: &mut OutboxOf<Node>) {
+    fn give_up(&self, without_effect: Error, out: &mut OutboxOf<Node>) {
         let may_apply = self.attempts > 0 && matches!(self.call, Call::Write(_) | Call::Edit(_));
         out.emit(Event::Done {
             tag: self.tag,

@@ -91,7 +91,7 @@ impl Exports {
                 }
             }
         }
-        Ok(Bytes::new())
+        Ok(Bytes::new().into())
     }
 
     fn fetch(&mut self, now: Time, part: GroupId, session: CallId, offset: usize, max: usize) -> Outcome {
@@ -104,7 +104,7 @@ impl Exports {
                 backup.copies.get_mut(&part)
             })
         };
-        Ok(encode(&copy.map(|copy| copy.chunk(offset, max)).transpose()?))
+        Ok(encode(&copy.map(|copy| copy.chunk(offset, max)).transpose()?).into())
     }
 }
 
@@ -155,7 +155,7 @@ impl Node {
         let description = self.describe(part, export.call, query);
         self.reply(
             export.call,
-            description.map_or(Answer::Again, |it| Answer::Outcome(0, Ok(encode(&it)))),
+            description.map_or(Answer::Again, |it| Answer::Outcome(0, Ok(encode(&it).into()))),
             out,
         );
     }

@@ -96,7 +96,7 @@ impl Node {
     /// The id of the shard that owns this key, as far as this node knows.
     #[doc(alias = "shard_of")]
     pub fn part_of(&self, key: &impl Key) -> Option<u32> {
-        self.view.table.part_of(&key.to_bytes().into())
+        self.view.table.part_of(&key.to_bytes())
     }
 
     /// The state of this node's replica of a shard. It may be stale.

@@ -12,7 +12,7 @@ pub(super) struct Throttle {
     now: Time,
     /// The node's time that corresponds to `now`.
     node_now: Time,
-    slowdown: u32,
+    slowdown: u64,
 }
 
 impl Throttle {
@@ -21,15 +21,17 @@ impl Throttle {
     }
 
     pub(super) fn at(&self, node_now: Time) -> Time {
-        self.now + node_now.since(self.node_now) / self.slowdown
+        let passed = node_now.as_nanos().saturating_sub(self.node_now.as_nanos());
+        Time::from_nanos(self.now.as_nanos().saturating_add(passed / self.slowdown))
     }
 
     pub(super) fn on_node_clock(&self, at: Time) -> Time {
-        self.node_now + at.since(self.now).saturating_mul(self.slowdown)
+        let left = at.as_nanos().saturating_sub(self.now.as_nanos());
+        Time::from_nanos(self.node_now.as_nanos().saturating_add(left.saturating_mul(self.slowdown)))
     }
 
     pub(super) fn adapt(&mut self, node_now: Time, awake: usize) {
-        let slowdown = u32::try_from(1 + awake / AWAKE_MAX).unwrap_or(u32::MAX);
+        let slowdown = 1 + (awake / AWAKE_MAX) as u64;
         *self = Self { now: self.at(node_now), node_now, slowdown };
     }
 }

@@ -3,15 +3,18 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
-
 use super::command::Call;
+use crate::small_bytes::SmallBytes;
 
 /// The keys of the queued transactions, each with the number of its call.
 #[derive(Clone, Default, Hash)]
-pub(super) struct Turns(BTreeSet<(Bytes, u64)>);
+pub(super) struct Turns(BTreeSet<(SmallBytes, u64)>);
 
 impl Turns {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn join(&mut self, number: u64, call: &Call) {
         self.0.extend(keys(call).map(|key| (key.clone(), number)));
     }
@@ -25,13 +28,13 @@ impl Turns {
         keys(call).filter_map(|key| self.0.remove(&(key.clone(), number)).then(|| self.first(key))?).collect()
     }
 
-    fn first(&self, key: &Bytes) -> Option<u64> {
+    fn first(&self, key: &SmallBytes) -> Option<u64> {
         self.0.range((key.clone(), 0)..=(key.clone(), u64::MAX)).next().map(|(_, number)| *number)
     }
 }
 
 /// Empty for reads and single writes, which take no locks.
-fn keys(call: &Call) -> impl Iterator<Item = &Bytes> {
+fn keys(call: &Call) -> impl Iterator<Item = &SmallBytes> {
     let changes = if let Call::Write(changes) = call { &changes[..] } else { &[] };
     changes.iter().filter(move |_| changes.len() > 1).map(|change| &change.key)
 }
