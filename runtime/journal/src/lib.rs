@@ -26,6 +26,7 @@ mod recover;
 mod report;
 pub mod restore;
 mod runner;
+mod signal;
 mod thread;
 mod worker;
 

@@ -4,7 +4,7 @@ use std::{
     collections::VecDeque,
     io, mem,
     sync::{
-        Arc, Condvar, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicUsize, Ordering},
     },
     thread::{self, JoinHandle},
@@ -17,6 +17,7 @@ use crate::{
     batch::{Batch, Rotation},
     disk::Tail,
     report::Observe,
+    signal::Signal,
     worker::Worker,
 };
 
@@ -61,10 +62,10 @@ impl JournalThread {
         };
         let shared = Arc::new(Shared {
             queue: Mutex::default(),
-            filled: Condvar::new(),
+            filled: Signal::default(),
             bytes: AtomicUsize::new(0),
             progress: Mutex::new(progress),
-            progressed: Condvar::new(),
+            progressed: Signal::default(),
             observe,
         });
         let worker = Worker::new(folder, tail, Arc::clone(&shared));
@@ -89,12 +90,12 @@ impl JournalThread {
         let full = mem::replace(batch, empty);
         queue.jobs.push_back(Job::Append(full));
         drop(queue);
-        self.shared.filled.notify_one();
+        self.shared.filled.notify();
     }
 
     pub(crate) fn rotate(&self, rotation: Rotation) {
         self.shared.lock().jobs.push_back(Job::Rotate(rotation));
-        self.shared.filled.notify_one();
+        self.shared.filled.notify();
     }
 
     /// How many bytes are queued and not yet written.
@@ -110,7 +111,7 @@ impl JournalThread {
     pub(crate) fn wait_until(&self, is_enough: impl Fn(&Self) -> bool) {
         let mut progress = self.shared.lock_progress();
         while !progress.ended && !is_enough(self) {
-            progress = self.shared.progressed.wait(progress).unwrap_or_else(PoisonError::into_inner);
+            progress = self.shared.progressed.wait(progress);
         }
     }
 
@@ -121,7 +122,7 @@ impl JournalThread {
     /// Lets the thread exit once everything is written.
     pub(crate) fn close(&self) {
         self.shared.lock().closed = true;
-        self.shared.filled.notify_one();
+        self.shared.filled.notify();
     }
 }
 
@@ -149,11 +150,11 @@ impl Job {
 /// The queue to the thread, and what the thread has done.
 pub(crate) struct Shared {
     queue: Mutex<Queue>,
-    filled: Condvar,
+    filled: Signal,
     /// The length of all batches that are not yet written.
     pub(crate) bytes: AtomicUsize,
     progress: Mutex<Progress>,
-    progressed: Condvar,
+    progressed: Signal,
     pub(crate) observe: Box<Observe>,
 }
 
@@ -176,7 +177,7 @@ impl Shared {
 
     pub(crate) fn progress(&self, change: impl FnOnce(&mut Progress)) {
         change(&mut self.lock_progress());
-        self.progressed.notify_all();
+        self.progressed.notify();
         (self.observe)(Report::Progress);
     }
 
@@ -190,7 +191,7 @@ impl Shared {
             if queue.closed {
                 return None;
             }
-            queue = self.filled.wait(queue).unwrap_or_else(PoisonError::into_inner);
+            queue = self.filled.wait(queue);
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use std::{
     io, mem,
-    path::PathBuf,
     sync::{Arc, atomic::Ordering},
     thread::{self, JoinHandle},
     time::Instant,
@@ -87,8 +86,7 @@ impl Worker {
     fn append_rest(&mut self, rest: Rest, piece: &mut Vec<u8>) -> Result<(), WriteError> {
         let Rest { mut frames, records } = rest;
         for encode in records {
-            let encoded = encode(&mut frames, piece).map_err(io::Error::other);
-            encoded.map_err(WriteError::at(&self.path()))?;
+            encode(&mut frames, piece).map_err(|error| self.error(io::Error::other(error)))?;
             if piece.len() >= PIECE_BYTES {
                 self.write(piece)?;
                 piece.clear();
@@ -100,7 +98,7 @@ impl Worker {
     }
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), WriteError> {
-        self.tail.file.append(bytes).map_err(WriteError::at(&self.path()))?;
+        self.tail.file.append(bytes).map_err(|error| self.error(error))?;
         self.tail.length += bytes.len() as u64;
         Ok(())
     }
@@ -110,7 +108,7 @@ impl Worker {
             return Ok(());
         }
         let begin = Instant::now();
-        self.tail.file.sync().map_err(WriteError::at(&self.path()))?;
+        self.tail.file.sync().map_err(|error| self.error(error))?;
         (self.shared.observe)(Report::Synced { took: begin.elapsed() });
         self.synced_length = self.tail.length;
         Ok(())
@@ -166,8 +164,8 @@ impl Worker {
         fail(&self.shared, error);
     }
 
-    fn path(&self) -> PathBuf {
-        files::journal_path(self.folder.path(), self.tail.generation)
+    fn error(&self, error: io::Error) -> WriteError {
+        WriteError::at(&files::journal_path(self.folder.path(), self.tail.generation))(error)
     }
 }
 
