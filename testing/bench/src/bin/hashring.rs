@@ -34,8 +34,7 @@ fn memory() {
         let region = Region::new(ALLOCATOR);
         built(name, &mut || {
             let change = region.change();
-            let grown = usize::try_from(change.bytes_reallocated.max(0)).unwrap_or(0);
-            let all = change.bytes_allocated + grown;
+            let all = change.bytes_allocated;
             let kept = all.saturating_sub(change.bytes_deallocated);
             println!("| {name} | {kept} | {} | {all} |", kept / 160_000);
         });

@@ -40,7 +40,7 @@ fn bytes<T>(made: impl FnOnce(&mut dyn FnMut()) -> T) -> (T, isize) {
     let result = made(&mut || {
         let change = region.change();
         let all = isize::try_from(change.bytes_allocated).unwrap_or(0);
-        bytes = all + change.bytes_reallocated - isize::try_from(change.bytes_deallocated).unwrap_or(0);
+        bytes = all - isize::try_from(change.bytes_deallocated).unwrap_or(0);
     });
     (result, bytes)
 }
