@@ -3,7 +3,6 @@
 # Subtracts a run of N operations from one of 2N, so start-up is not counted. Compiles for any x86-64, as for the tables.
 set -eu
 cd "$(dirname "$0")/../.."
-export CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_LTO=thin
 
 cargo build --quiet --release --locked -p quorate-bench --bin vclock_turn
 bin=${CARGO_TARGET_DIR:-target}/release/vclock_turn
@@ -32,9 +31,9 @@ row() {
 
 echo "| work | instructions |"
 echo "|---|---|"
-row "hybrid clock" "a stamp, the physical clock stands still" 100000 quorate uhlc
-row "hybrid clock" "a stamp, the physical clock moves on" 100000 quorate uhlc
-row "hybrid clock" "a stamp received, ahead of the clock" 100000 quorate uhlc
+row "hybrid clock" "a stamp, the physical clock stands still" 100000 quorate SystemHlc uhlc
+row "hybrid clock" "a stamp, the physical clock moves on" 100000 quorate SystemHlc uhlc
+row "hybrid clock" "a stamp received, ahead of the clock" 100000 quorate SystemHlc uhlc
 for size in 3 32; do
     row compare "$size actors, equal" 100000 quorate "quorate, dense" crdts vclock
     row compare "$size actors, before" 100000 quorate "quorate, dense" crdts vclock

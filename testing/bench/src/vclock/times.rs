@@ -1,17 +1,19 @@
-//! Hybrid logical clocks. Reading the physical clock takes no time.
+//! Hybrid logical clocks. `SystemHlc` and `uhlc` take a lock, and `Hlc` does not. The physical clock is an atomic
+//! integer, except in the contest that reads the system clock.
 
 use core::{
     hint::black_box,
     sync::atomic::{AtomicU64, Ordering},
     time::Duration,
 };
+use std::time::UNIX_EPOCH;
 
-use quorate_vclock::{Hlc, HlcStamp};
+use quorate_vclock::{Hlc, HlcStamp, SystemHlc};
 use uhlc::{HLC, HLCBuilder, ID, NTP64, Timestamp};
 
 use crate::contest::{Contest, Entrant};
 
-/// The physical clock. `uhlc` takes a function without a state, so the state is here, for both.
+/// The physical clock. `uhlc` takes a function without a state, so the state is here, for all.
 static PHYSICAL: AtomicU64 = AtomicU64::new(0);
 
 /// `uhlc` stores its counter in the four lowest bits of the time, so physical time moves in steps of this size.
@@ -34,6 +36,13 @@ fn ours() -> Hlc {
     Hlc::new(u64::MAX)
 }
 
+fn shared() -> SystemHlc {
+    PHYSICAL.store(STEP, Ordering::Relaxed);
+    SystemHlc::with_clock(Duration::MAX, || {
+        UNIX_EPOCH + Duration::from_millis(PHYSICAL.load(Ordering::Relaxed))
+    })
+}
+
 /// Advances the physical clock and returns its time.
 fn moved(step: u64) -> u64 {
     let now = PHYSICAL.load(Ordering::Relaxed) + step;
@@ -45,37 +54,60 @@ pub(super) fn contests() -> Vec<Contest> {
     vec![
         stamps("a stamp, the physical clock stands still", 0),
         stamps("a stamp, the physical clock moves on", STEP),
+        system_stamps(),
         received(),
     ]
 }
 
-fn contest(what: &str, ours: Entrant, theirs: Entrant) -> Contest {
-    Contest { what: what.to_owned(), things: 1, entrants: vec![ours, theirs] }
+fn contest(what: &str, entrants: [Entrant; 3]) -> Contest {
+    Contest { what: what.to_owned(), things: 1, entrants: entrants.into() }
 }
 
-/// The result is the number of timestamps that are greater than the previous one.
+/// Issues one timestamp and then `times` more. Returns how many of these are greater than the previous one.
+fn rising<S: Ord>(times: u64, mut issue: impl FnMut() -> S) -> u64 {
+    let (mut last, mut rising) = (issue(), 0);
+    for _ in 0..times {
+        let stamp = issue();
+        rising += u64::from(stamp > last);
+        last = stamp;
+    }
+    rising
+}
+
 fn stamps(what: &str, step: u64) -> Contest {
     let mine = Entrant::new("quorate", move |times| {
-        let (mut clock, mut last, mut rising) = (ours(), HlcStamp::new(0, 0), 0);
-        for _ in 0..times {
-            let Ok(stamp) = black_box(&mut clock).now(moved(step)) else { return 0 };
-            rising += u64::from(stamp > last);
-            last = stamp;
-        }
-        rising
+        let mut clock = ours();
+        rising(times, || black_box(&mut clock).now(moved(step)).expect("the clock has no limit"))
+    });
+    let locked = Entrant::new("SystemHlc", move |times| {
+        let clock = shared();
+        rising(times, || {
+            moved(step);
+            black_box(&clock).now()
+        })
     });
     let other = Entrant::new("uhlc", move |times| {
         let clock = theirs();
-        let (mut last, mut rising) = (Timestamp::new(NTP64(0), *clock.get_id()), 0);
-        for _ in 0..times {
+        rising(times, || {
             moved(step);
-            let stamp = black_box(&clock).new_timestamp();
-            rising += u64::from(stamp > last);
-            last = stamp;
-        }
-        rising
+            black_box(&clock).new_timestamp()
+        })
     });
-    contest(what, mine, other)
+    contest(what, [mine, locked, other])
+}
+
+/// `SystemHlc` and `uhlc` have their default settings.
+fn system_stamps() -> Contest {
+    let (mut plain, locked, other) = (ours(), SystemHlc::default(), HLC::default());
+    let millis = || UNIX_EPOCH.elapsed().map_or(0, |it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX));
+    let entrants = [
+        Entrant::new("quorate", move |times| {
+            rising(times, || plain.now(millis()).expect("the clock has no limit"))
+        }),
+        Entrant::new("SystemHlc", move |times| rising(times, || locked.now())),
+        Entrant::new("uhlc", move |times| rising(times, || other.new_timestamp())),
+    ];
+    contest("a stamp, from the system clock", entrants)
 }
 
 /// Receives messages whose timestamps are ahead of the physical clock and of all earlier ones. The result is the number of
@@ -98,5 +130,13 @@ fn received() -> Contest {
         }
         taken
     });
-    contest("a stamp received, ahead of the clock", mine, other)
+    let locked = Entrant::new("SystemHlc", move |times| {
+        let (clock, mut taken) = (shared(), 0);
+        for message in 0..times {
+            let stamp = HlcStamp::new(moved(STEP) + (message + 1) * STEP, 3);
+            taken += u64::from(black_box(&clock).update(stamp).is_ok());
+        }
+        taken
+    });
+    contest("a stamp received, ahead of the clock", [mine, locked, other])
 }
