@@ -1,0 +1,42 @@
+//! Proposals and linearizable reads at the leader of three `RaftNode`s.
+
+use quorate_raft::{
+    Lab, NodeId, Role,
+    node::{Builder, Command, Event, RaftNode},
+};
+
+use super::{Group, NODES, OPERATIONS, PAYLOAD, cluster, drive};
+
+pub(super) fn measure(group: &mut Group<'_>) {
+    for clients in [1, 64] {
+        group.bench(&format!("propose, {clients} in flight"), OPERATIONS, elected, |(lab, leader)| {
+            let mut applied = 0;
+            drive(
+                lab,
+                *leader,
+                clients,
+                |_| Command::Propose(PAYLOAD.into()),
+                |_, at, event| {
+                    if at == *leader
+                        && let Event::Committed { entries, .. } = &event
+                    {
+                        applied += entries.data().count();
+                    }
+                    matches!(event, Event::Proposed { .. })
+                },
+            );
+            assert_eq!(applied, OPERATIONS);
+        });
+        group.bench(&format!("read, {clients} in flight"), OPERATIONS, elected, |(lab, leader)| {
+            drive(lab, *leader, clients, |_| Command::Read, |_, _, it| matches!(it, Event::Readable { .. }));
+        });
+    }
+}
+
+fn elected() -> (Lab<RaftNode>, NodeId) {
+    let mut lab =
+        cluster(|id| Builder::new(id, NODES.map(|id| (id, id.to_string()))).expect("three members"));
+    let leads = |(_, event): &(_, Event)| matches!(event, Event::Role { role: Role::Leader, .. });
+    let (leader, _) = lab.take_events().into_iter().rfind(leads).expect("a leader was elected");
+    (lab, leader)
+}
