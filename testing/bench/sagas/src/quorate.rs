@@ -5,7 +5,10 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
-use quorate_txn::saga::{Command, Config, Event, Image, Plan, Report, Sagas, Step};
+use quorate_txn::saga::{
+    Config, Image, Plan, Report, Step,
+    executor::{Command, Event, Executor},
+};
 
 use crate::cpu_time;
 
@@ -24,8 +27,8 @@ pub(crate) struct Work {
 pub(crate) fn run(work: &Work) -> Duration {
     let config = Config { running_max: usize::MAX, ..Config::new(NodeId(1), vec![plan(work.steps)]) };
     let mut runner = Runner {
-        node: Sagas::recover(config, Image::default(), 1, Time::ZERO).expect("a good configuration"),
-        out: OutboxOf::<Sagas>::new(),
+        node: Executor::recover(config, Image::default(), 1, Time::ZERO).expect("a good configuration"),
+        out: OutboxOf::<Executor>::new(),
         now: Time::ZERO,
         answers: VecDeque::new(),
         done: 0,
@@ -56,8 +59,8 @@ fn plan(steps: usize) -> Plan {
 
 /// Runs a node whose disk is memory, so that every record is durable at once.
 struct Runner {
-    node: Sagas,
-    out: OutboxOf<Sagas>,
+    node: Executor,
+    out: OutboxOf<Executor>,
     now: Time,
     /// What the services answer.
     answers: VecDeque<Command>,
@@ -80,7 +83,7 @@ impl Runner {
         }
     }
 
-    fn step(&mut self, input: InputOf<Sagas>) {
+    fn step(&mut self, input: InputOf<Executor>) {
         self.now = self.now.next();
         self.node.step(self.now, input, &mut self.out);
         self.out.perform(|effect| match effect {
@@ -88,7 +91,7 @@ impl Runner {
                 let report = Report::Done(Bytes::from_static(b"ok"));
                 self.answers.push_back(Command::Report { key: run.key, report });
             }
-            Effect::Emit(Event::Ended { is_done, .. }) => self.done += u64::from(*is_done),
+            Effect::Emit(Event::Ended { outcome, .. }) => self.done += u64::from(outcome.is_ok()),
             Effect::Emit(_) | Effect::Persist { .. } | Effect::Send { .. } => {}
         });
     }

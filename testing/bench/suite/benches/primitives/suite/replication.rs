@@ -10,7 +10,7 @@ use super::{Group, NODES, OPERATIONS, PAYLOAD, SECOND, cluster, drive};
 pub(super) fn measure(group: &mut Group<'_>) {
     for clients in [1, 64] {
         group.bench(&format!("quorum write, {clients} in flight"), OPERATIONS, empty, |lab| {
-            write(lab, clients)
+            write(lab, clients);
         });
     }
     for (name, copies) in [("quorum read", Copies::Majority), ("local read", Copies::One)] {
