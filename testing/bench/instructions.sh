@@ -3,11 +3,10 @@
 # Needs valgrind. Subtracts a run of N proposals from one of 2N, so start-up is not counted.
 set -eu
 cd "$(dirname "$0")/../.."
-export CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_LTO=thin
 engines=${*:-quorate quorate-list quorate-node quorate-paxos quorate-paxos-list raft-rs raft-rs-tuned omnipaxos noraft}
 proposals=16384
 
-cargo build --quiet --release --locked -p quorate-bench-logs
+cargo build --quiet --release --locked -p quorate-bench-logs --bin raft_cluster --bin raft_allocations
 bin=${CARGO_TARGET_DIR:-target}/release
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

@@ -3,7 +3,7 @@
 use core::fmt;
 use std::{
     env, fs, io,
-    net::{Ipv4Addr, SocketAddr, TcpListener},
+    net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     process::Command,
     time::{Duration, Instant},
@@ -186,11 +186,7 @@ async fn leads(engine: Engine, address: SocketAddr) -> Result<bool, Problem> {
 
 /// Pairs of ports that no other program uses.
 fn free_ports(servers: usize) -> io::Result<Vec<(u16, u16)>> {
-    // All are bound before the first is freed, so that none is returned twice.
-    let listeners: Vec<TcpListener> =
-        (0..2 * servers).map(|_| TcpListener::bind(local(0))).collect::<io::Result<_>>()?;
-    let ports: Vec<u16> =
-        listeners.iter().map(|listener| Ok(listener.local_addr()?.port())).collect::<io::Result<_>>()?;
+    let ports = quorate_bench_store::free_ports(2 * servers)?;
     let (clients, peers) = ports.split_at(servers);
     Ok(clients.iter().copied().zip(peers.iter().copied()).collect())
 }

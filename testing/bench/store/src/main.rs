@@ -13,24 +13,16 @@ mod process;
 mod report;
 mod resp;
 
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-    process::ExitCode,
-    time::Duration,
-};
+use std::{fs, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::Parser;
-use tempfile::TempDir;
-use tokio::signal::unix::{SignalKind, signal};
+use quorate_bench_store::{Problem, new_folder, until_stopped};
 
 use crate::{
     engine::{Cluster, Engine},
     load::{Load, WORKS, Work},
     report::Report,
 };
-
-type Problem = Box<dyn core::error::Error + Send + Sync>;
 
 /// Starts three nodes of quorate, three members of etcd and one Redis server that syncs each write, and prints their puts and gets
 /// per second, with latencies.
@@ -79,8 +71,7 @@ async fn main() -> ExitCode {
 }
 
 async fn measure(options: Options) -> Result<(), Problem> {
-    let folder = new_folder(&options.folder)
-        .map_err(|error| format!("cannot create a directory in {}: {error}", options.folder.display()))?;
+    let folder = new_folder(&options.folder)?;
     let mut clusters = Vec::new();
     let programs = options.engines.into_iter().map(|engine| (engine, engine.program()));
     for (engine, program) in programs.chain(options.before.map(|program| (Engine::Before, program))) {
@@ -118,28 +109,12 @@ async fn measure(options: Options) -> Result<(), Problem> {
     Ok(())
 }
 
-fn new_folder(parent: &Path) -> io::Result<TempDir> {
-    fs::create_dir_all(parent)?;
-    tempfile::Builder::new().prefix("bench-store-").tempdir_in(parent)
-}
-
 /// Single commands at each number of clients, and pipelines of one client.
 fn loads(clients: &[u16], length: Duration) -> impl Iterator<Item = Load> {
     WORKS.into_iter().flat_map(move |work| {
         let clients = if matches!(work, Work::Put | Work::Get) { clients } else { &[1] };
         clients.iter().map(move |clients| Load { work, clients: *clients, length })
     })
-}
-
-async fn until_stopped() -> io::Result<()> {
-    let [mut interrupt, mut terminate, mut hangup] =
-        [signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?, signal(SignalKind::hangup())?];
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
-        _ = hangup.recv() => {}
-    }
-    Err(io::Error::other("stopped by a signal"))
 }
 
 #[expect(clippy::print_stdout, reason = "the result of the command")]

@@ -1,0 +1,137 @@
+//! The settings, the clients and the checks that all engines share.
+
+use core::{
+    fmt,
+    str::FromStr,
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    time::Duration,
+};
+
+use clap::{Args, ValueEnum, value_parser};
+use rustix::time::{ClockId, clock_gettime};
+use tokio::time::{sleep, timeout};
+
+use crate::Problem;
+
+/// The timeouts are long, so that timers cost next to nothing, even under valgrind.
+pub(crate) const HEARTBEAT: Duration = Duration::from_secs(1);
+pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
+/// The default of openraft.
+pub(crate) const WRITES_PER_SNAPSHOT: u64 = 5_000;
+/// A compaction keeps so many entries, so that no follower skips commands by installing a snapshot.
+pub(crate) const TRAILING_ENTRIES: u64 = 16_384;
+
+/// How many commands each node has applied. A process runs only one cluster.
+pub(crate) static APPLIED: [AtomicU64; 3] = [const { AtomicU64::new(0) }; 3];
+/// How many snapshots all nodes have taken.
+pub(crate) static SNAPSHOTS: AtomicU64 = AtomicU64::new(0);
+
+/// The leader of three nodes, whose state machine counts empty commands.
+pub(crate) trait Leader: Copy + Send + Sync + 'static {
+    /// Commits and applies a command, and returns the count that includes it.
+    fn write(self) -> impl Future<Output = Result<u64, Problem>> + Send;
+    /// Returns the count by a linearizable read (ReadIndex).
+    fn read(self) -> impl Future<Output = Result<u64, Problem>> + Send;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Operation {
+    Write,
+    Read,
+}
+
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct Load {
+    pub(crate) operation: Operation,
+    /// The number of clients; each waits for a reply before it sends again
+    #[arg(value_parser = value_parser!(u32).range(1..=4_096))]
+    pub(crate) clients: u32,
+    /// The number of operations of all clients together, a multiple of CLIENTS
+    #[arg(value_parser = value_parser!(u32).range(1..))]
+    pub(crate) operations: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Outcome {
+    pub(crate) cpu_time: Duration,
+    pub(crate) snapshots: u32,
+}
+
+impl Load {
+    /// Runs the clients, and fails unless all replies are right and all nodes have applied all writes.
+    pub(crate) async fn run(self, leader: impl Leader) -> Result<Outcome, Problem> {
+        if !self.operations.is_multiple_of(self.clients) {
+            return Err("the number of operations must be a multiple of the number of clients".into());
+        }
+        leader.write().await?;
+        let begun = cpu_time()?;
+        let clients: Vec<_> = (0..self.clients).map(|_| tokio::spawn(self.client(leader))).collect();
+        let mut sum = 0;
+        for client in clients {
+            sum += client.await??;
+        }
+
+        // Writes return each count from 2 to the last one once, and reads return 1.
+        let operations = u64::from(self.operations);
+        let (count, expected) = match self.operation {
+            Operation::Write => (operations + 1, operations * (operations + 3) / 2),
+            Operation::Read => (1, operations),
+        };
+        if sum != expected {
+            return Err(format!("the sum of the replies is {sum} instead of {expected}").into());
+        }
+        // One more write carries the last commit index to the followers.
+        leader.write().await?;
+        timeout(ELECTION_TIMEOUT, all_have_applied(count)).await.map_err(|_| "a follower is behind")??;
+        let snapshots = SNAPSHOTS.load(Relaxed).try_into()?;
+        Ok(Outcome { cpu_time: cpu_time()?.saturating_sub(begun), snapshots })
+    }
+
+    /// Returns the sum of its replies.
+    async fn client(self, leader: impl Leader) -> Result<u64, Problem> {
+        let (mut sum, mut last) = (0, 1);
+        for _ in 0..self.operations / self.clients {
+            let (count, minimum) = match self.operation {
+                Operation::Write => (leader.write().await?, last + 1),
+                Operation::Read => (leader.read().await?, last),
+            };
+            if count < minimum {
+                return Err(format!("a client received the count {count} after {last}").into());
+            }
+            (sum, last) = (sum + count, count);
+        }
+        Ok(sum)
+    }
+}
+
+/// Waits until each node has applied `count` commands, and perhaps the one after them.
+async fn all_have_applied(count: u64) -> Result<(), Problem> {
+    for applied in &APPLIED {
+        while applied.load(Relaxed) < count {
+            sleep(Duration::from_millis(1)).await;
+        }
+        if applied.load(Relaxed) > count + 1 {
+            return Err("a node has applied more commands than were written".into());
+        }
+    }
+    Ok(())
+}
+
+fn cpu_time() -> Result<Duration, Problem> {
+    Ok(clock_gettime(ClockId::ProcessCPUTime).try_into()?)
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.cpu_time.as_nanos(), self.snapshots)
+    }
+}
+
+impl FromStr for Outcome {
+    type Err = Problem;
+
+    fn from_str(text: &str) -> Result<Self, Problem> {
+        let (nanos, snapshots) = text.trim().split_once(' ').ok_or("a run printed no result")?;
+        Ok(Self { cpu_time: Duration::from_nanos(nanos.parse()?), snapshots: snapshots.parse()? })
+    }
+}

@@ -1,0 +1,230 @@
+//! Three nodes of `quorate-replica`: a task for each, channels as the network, and a disk that acknowledges
+//! immediately.
+
+use core::{sync::atomic::Ordering::Relaxed, time::Duration};
+use std::{collections::VecDeque, process};
+
+use quorate_raft::Image;
+use quorate_replica::{
+    Command, Config, Durable as _, Effect, Event, Input, InputOf, Machine, NodeId, Outbox, OutboxOf,
+    RaftConfig, Replica, Role, SnapshotReader, SnapshotWriter, StateMachine, Tag, Ticket, Time, Unreadable,
+    Voters,
+};
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::{Instant, sleep},
+};
+
+use crate::{
+    Problem,
+    load::{
+        APPLIED, ELECTION_TIMEOUT, HEARTBEAT, Leader, Operation, SNAPSHOTS, TRAILING_ENTRIES,
+        WRITES_PER_SNAPSHOT,
+    },
+};
+
+const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
+/// An entry counts as about 45 bytes, and each node lowers its snapshot threshold by a quarter on average.
+const SNAPSHOT_LOG_BYTES: u64 = WRITES_PER_SNAPSHOT * 60;
+
+struct Counter(u64);
+
+impl StateMachine for Counter {
+    type Command = ();
+    type Reply = u64;
+
+    fn apply(&mut self, (): ()) -> u64 {
+        self.0 += 1;
+        self.0
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        SNAPSHOTS.fetch_add(1, Relaxed);
+        to.write(&self.0);
+    }
+
+    fn restore(&mut self, _: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        Err(Unreadable::because("a follower needed a snapshot"))
+    }
+}
+
+type Query = fn(&Counter) -> u64;
+type Node = Replica<Counter, Query>;
+
+enum Request {
+    Message(NodeId, <Node as Machine>::Message),
+    Client(Operation, oneshot::Sender<u64>),
+    /// Sets the clock of the node forward, and asks for its role.
+    Advance(Duration, oneshot::Sender<Role>),
+}
+
+#[derive(Clone, Copy)]
+struct Network(&'static [mpsc::UnboundedSender<Request>]);
+
+pub(crate) async fn start() -> Result<impl Leader, Problem> {
+    let (senders, inboxes): (Vec<_>, Vec<_>) = IDS.iter().map(|_| mpsc::unbounded_channel()).unzip();
+    let network = Network(senders.leak());
+    for (id, inbox) in IDS.into_iter().zip(inboxes) {
+        let driver = Driver::new(id, network)?;
+        tokio::spawn(async move {
+            if let Err(problem) = driver.run(inbox).await {
+                eprintln!("error: node {}: {problem}", id.0);
+                process::exit(1);
+            }
+        });
+    }
+    while network.advance(IDS[0], ELECTION_TIMEOUT).await? != Role::Leader {}
+    // For `outcome_timeout` after an election, a leader notifies its followers of each commit immediately.
+    for _ in 0..40 {
+        for id in IDS {
+            network.advance(id, HEARTBEAT).await?;
+        }
+    }
+    Ok(network)
+}
+
+impl Network {
+    #[expect(clippy::cast_possible_truncation, reason = "there are three nodes")]
+    fn send(self, to: NodeId, request: Request) -> Result<(), Problem> {
+        Ok(self.0[to.0 as usize].send(request).map_err(|_| "a node has stopped")?)
+    }
+
+    async fn call(self, operation: Operation) -> Result<u64, Problem> {
+        let (client, reply) = oneshot::channel();
+        self.send(IDS[0], Request::Client(operation, client))?;
+        Ok(reply.await?)
+    }
+
+    /// Advances a node's clock, lets the nodes exchange their messages, and returns the node's role.
+    async fn advance(self, id: NodeId, duration: Duration) -> Result<Role, Problem> {
+        self.send(id, Request::Advance(duration, oneshot::channel().0))?;
+        sleep(Duration::from_millis(1)).await;
+        let (sender, role) = oneshot::channel();
+        self.send(id, Request::Advance(Duration::ZERO, sender))?;
+        Ok(role.await?)
+    }
+}
+
+impl Leader for Network {
+    fn write(self) -> impl Future<Output = Result<u64, Problem>> {
+        self.call(Operation::Write)
+    }
+
+    fn read(self) -> impl Future<Output = Result<u64, Problem>> {
+        self.call(Operation::Read)
+    }
+}
+
+struct Driver {
+    id: NodeId,
+    node: Node,
+    out: OutboxOf<Node>,
+    network: Network,
+    /// The waiting clients, in the order of their tags. Replies come in that order too.
+    clients: VecDeque<(Tag, oneshot::Sender<u64>)>,
+    next_tag: u64,
+    unsynced: Option<Ticket>,
+}
+
+impl Driver {
+    fn new(id: NodeId, network: Network) -> Result<Self, Problem> {
+        let raft = RaftConfig {
+            heartbeat: HEARTBEAT,
+            election_timeout: ELECTION_TIMEOUT,
+            disk_timeout: ELECTION_TIMEOUT,
+            outcome_timeout: ELECTION_TIMEOUT,
+            log_keep_entries: TRAILING_ENTRIES,
+            ..RaftConfig::new(id, Voters::majority(IDS)?)
+        };
+        let config = Config { snapshot_log_bytes_min: SNAPSHOT_LOG_BYTES, ..Config::new(raft) };
+        let node = Node::recover((config, Counter(0)), Image::default(), id.0 + 1, Time::ZERO)?;
+        let (out, clients) = (Outbox::new(), VecDeque::new());
+        Ok(Self { id, node, out, network, clients, next_tag: 0, unsynced: None })
+    }
+
+    async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Request>) -> Result<(), Problem> {
+        let applied = &APPLIED[usize::try_from(self.id.0)?];
+        let (epoch, mut advanced, mut requests) = (Instant::now(), Duration::ZERO, Vec::new());
+        let mut timer = Box::pin(sleep(Duration::ZERO));
+        loop {
+            let mut now = Time::ZERO + epoch.elapsed() + advanced;
+            for request in requests.drain(..) {
+                match request {
+                    Request::Message(from, message) => self.step(now, Input::Receive { from, message })?,
+                    Request::Client(operation, client) => self.submit(now, operation, client)?,
+                    Request::Advance(duration, role) => {
+                        (now, advanced) = (now + duration, advanced + duration);
+                        let _ = role.send(self.node.role()); // not every sender waits for it
+                    }
+                }
+            }
+            let deadline = self.finish_batch(now)?;
+            applied.store(self.node.state().0, Relaxed);
+            // A timer that fires early does no harm, so it is reset only if it is late or has fired.
+            let at = epoch + Duration::from_nanos(deadline.as_nanos()).saturating_sub(advanced);
+            if timer.is_elapsed() || at < timer.deadline() {
+                timer.as_mut().reset(at);
+            }
+            tokio::select! {
+                biased;
+                _ = inbox.recv_many(&mut requests, 4_096) => {}
+                () = &mut timer => {}
+            }
+        }
+    }
+
+    fn submit(
+        &mut self,
+        now: Time,
+        operation: Operation,
+        client: oneshot::Sender<u64>,
+    ) -> Result<(), Problem> {
+        let tag = Tag(self.next_tag);
+        self.next_tag += 1;
+        self.clients.push_back((tag, client));
+        let command: Command<(), Query> = match operation {
+            Operation::Write => Command::Write(()),
+            Operation::Read => Command::Read(|counter| counter.0),
+        };
+        self.step(now, Input::Submit { tag, command })
+    }
+
+    /// Acknowledges records and wakes the node until nothing is due. Returns its next deadline.
+    fn finish_batch(&mut self, mut now: Time) -> Result<Time, Problem> {
+        loop {
+            if let Some(ticket) = self.unsynced.take() {
+                self.step(now, Input::Persisted(ticket))?;
+                continue;
+            }
+            let deadline = self.node.deadline().ok_or("it has no timer")?;
+            if deadline > now.next() {
+                return Ok(deadline);
+            }
+            now = now.max(deadline);
+            self.step(now, Input::Wake)?;
+        }
+    }
+
+    fn step(&mut self, now: Time, input: InputOf<Node>) -> Result<(), Problem> {
+        self.node.step(now, input, &mut self.out);
+        for effect in self.out.drain() {
+            match effect {
+                Effect::Send { to, message } => self.network.send(to, Request::Message(self.id, message))?,
+                Effect::Persist { ticket, .. } => self.unsynced = ticket.or(self.unsynced),
+                Effect::Emit(
+                    Event::Applied { tag, reply: count, .. } | Event::Answered { tag, answer: count },
+                ) => {
+                    let next = self.clients.pop_front().filter(|(next, _)| *next == tag);
+                    let (_, client) = next.ok_or("a reply is out of order")?;
+                    client.send(count).map_err(|_| "a client has stopped")?;
+                }
+                Effect::Emit(Event::Role { role: Role::Leader, .. }) if self.id != IDS[0] => {
+                    return Err("it has become the leader".into());
+                }
+                Effect::Emit(Event::Role { .. } | Event::Members { .. }) => {}
+                Effect::Emit(event) => return Err(format!("unexpected event {event:?}").into()),
+            }
+        }
+        Ok(())
+    }
+}

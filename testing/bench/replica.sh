@@ -1,0 +1,6 @@
+#!/bin/sh
+# Measures writes and reads of quorate-replica and openraft. `testing/bench/replica.sh --help` lists the options.
+set -eu
+cd "$(dirname "$0")/../.."
+# The feature compiles openraft without its logging. In the manifest, it would silence every build of the whole workspace.
+exec cargo run --release --locked -p quorate-bench-logs --bin replica --features tracing/release_max_level_off -- "$@"

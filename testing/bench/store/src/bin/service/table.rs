@@ -1,0 +1,118 @@
+//! Runs each workload with each engine, and prints the table.
+
+use core::time::Duration;
+
+use crate::{
+    Engine, Options, Problem,
+    cluster::{self, Cluster},
+    counts, process,
+    protocol::{Load, Timing},
+};
+
+const SMALL: Load = Load { callers: 1, writes: 1_000, keys: 10_000, value_bytes: 100 };
+/// The loads of a group have the same keys and values, and share their clusters.
+const GROUPS: [&[Load]; 2] = [
+    &[
+        SMALL,
+        Load { callers: 64, writes: 32_000, ..SMALL },
+        Load { callers: 1_024, writes: 102_400, ..SMALL },
+    ],
+    &[Load { callers: 64, writes: 4_096, keys: 100, value_bytes: 16 << 10 }],
+];
+
+struct Row {
+    load: Load,
+    engine: Engine,
+    /// The timing and the CPU time of each round.
+    rounds: Vec<(Timing, Duration)>,
+    instructions: Option<f64>,
+    syscalls: Option<f64>,
+}
+
+pub(crate) fn print(options: &Options) -> Result<(), Problem> {
+    process::catch_signals()?;
+    let mut columns = vec!["writes/s", "median, ms", "99th percentile, ms", "CPU time, µs"];
+    if options.instructions {
+        counts::check_valgrind()?;
+        columns.push("instructions");
+    }
+    if options.syscalls {
+        counts::check_perf()?;
+        columns.push("system calls");
+    }
+    println!("| value, bytes | callers | engine | {} |", columns.join(" | "));
+    println!("|---:|---:|---|{}", "---:|".repeat(columns.len()));
+    for loads in GROUPS {
+        let loads = loads.iter().map(|load| Load { keys: options.keys.unwrap_or(load.keys), ..*load });
+        let mut rows: Vec<Row> =
+            loads.flat_map(|load| Engine::ALL.map(|engine| Row::new(load, engine))).collect();
+        measure(&mut rows, options)?;
+        for row in rows {
+            println!("| {} |", row.cells(options).join(" | "));
+        }
+    }
+    Ok(())
+}
+
+fn measure(rows: &mut [Row], options: &Options) -> Result<(), Problem> {
+    let mut clusters = cluster::start_all(&Engine::ALL, &options.folder, &[], rows[0].load)?;
+    for _ in 0..options.rounds {
+        for row in &mut *rows {
+            row.rounds.push(round(&mut clusters[row.engine as usize], row.load)?);
+        }
+    }
+    if options.syscalls {
+        for row in &mut *rows {
+            row.syscalls = Some(counts::syscalls(&mut clusters[row.engine as usize], row.load)?);
+        }
+    }
+    drop(clusters);
+    if options.instructions {
+        // Not redb: it is synced by a timer, so the slowdown of callgrind would multiply its syncs per write.
+        let engines = [Engine::Floor, Engine::Memory];
+        let mut clusters = cluster::start_all(&engines, &options.folder, &counts::CALLGRIND, rows[0].load)?;
+        for row in rows.iter_mut().filter(|row| engines.contains(&row.engine)) {
+            // callgrind is slow. Large values keep their number, which is enough for a log compaction.
+            let divisor = if row.load.value_bytes == SMALL.value_bytes { 4 } else { 1 };
+            let load = Load { writes: row.load.writes / divisor, ..row.load };
+            row.instructions = Some(counts::instructions(&mut clusters[row.engine as usize], load)?);
+        }
+    }
+    Ok(())
+}
+
+fn round(cluster: &mut Cluster, load: Load) -> Result<(Timing, Duration), Problem> {
+    let before = cluster.cpu_time()?;
+    let timing = cluster.write(load)?;
+    Ok((timing, cluster.cpu_time()?.saturating_sub(before)))
+}
+
+impl Row {
+    const fn new(load: Load, engine: Engine) -> Self {
+        Self { load, engine, rounds: Vec::new(), instructions: None, syscalls: None }
+    }
+
+    fn cells(&self, options: &Options) -> Vec<String> {
+        let writes = f64::from(self.load.writes);
+        let mut cells = vec![
+            self.load.value_bytes.to_string(),
+            self.load.callers.to_string(),
+            self.engine.name().to_owned(),
+            format!("{:.0}", writes / self.median_seconds(|(timing, _)| timing.elapsed)),
+            format!("{:.2}", 1e3 * self.median_seconds(|(timing, _)| timing.median)),
+            format!("{:.2}", 1e3 * self.median_seconds(|(timing, _)| timing.p99)),
+            format!("{:.1}", 1e6 * self.median_seconds(|(_, cpu_time)| *cpu_time) / writes),
+        ];
+        if options.instructions {
+            cells.push(self.instructions.map_or_else(|| "–".to_owned(), |count| format!("{count:.0}")));
+        }
+        cells.extend(self.syscalls.map(|count| format!("{count:.2}")));
+        cells
+    }
+
+    fn median_seconds(&self, figure: fn(&(Timing, Duration)) -> Duration) -> f64 {
+        let mut figures: Vec<Duration> = self.rounds.iter().map(figure).collect();
+        figures.sort();
+        figures[figures.len() / 2].as_secs_f64()
+    }
+}
