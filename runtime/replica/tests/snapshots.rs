@@ -1,6 +1,8 @@
-//! A state machine that writes and restores its snapshot in pieces.
+//! Snapshots that are written and restored in pieces, or have large values.
 
-use quorate_replica::{Command, Config, Event, SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
+use quorate_replica::{
+    Bytes, Command, Config, Event, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, write_state,
+};
 
 use crate::lab::{Lab, config};
 
@@ -99,4 +101,37 @@ pub(crate) fn a_caller_gets_a_snapshot_with_every_command_before_it() {
         assert!(copy.numbers.iter().copied().eq(1..=number), "{copy:?}");
     }
     assert!(node.replica().counters().compactions > 0, "no caller asked while a snapshot was being written");
+}
+
+/// One value: a text, which is encoded at once, and bytes, which are encoded one by one.
+struct Value((String, [u8; 4]));
+
+impl StateMachine for Value {
+    type Command = ();
+    type Reply = ();
+
+    fn apply(&mut self, (): ()) {}
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
+#[test]
+fn a_value_of_several_mib_is_its_length_and_its_encoding_in_full_chunks() {
+    let text = "abcdefg".repeat(1 << 19);
+    for length in [1 << 20, 3 << 20].into_iter().flat_map(|border| border - 16..=border) {
+        let mut value = Value((text[..length].into(), [1, 2, 3, 4]));
+        let encoded = postcard::to_allocvec(&value.0).unwrap();
+        let expected = [&(encoded.len() as u64).to_le_bytes(), &encoded[..]].concat();
+        for part_bytes_max in [100_000, 1 << 20, usize::MAX] {
+            let parts = write_state(&mut value, part_bytes_max).unwrap();
+            let is_equal = parts.iter().map(Bytes::as_ref).eq(expected.chunks(part_bytes_max));
+            assert!(is_equal, "{length} bytes in chunks of {part_bytes_max}");
+        }
+    }
 }
