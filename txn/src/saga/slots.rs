@@ -8,6 +8,8 @@ pub(super) struct Slots {
     taken: usize,
     /// The number of calls ever queued, which orders them by age.
     waited: u64,
+    /// The number of calls in all lines.
+    waiting: usize,
     lines: BTreeMap<&'static str, Line>,
 }
 
@@ -36,11 +38,14 @@ impl Slots {
 
     pub(super) fn wait(&mut self, name: &'static str, saga: u64, step: usize) {
         self.waited += 1;
+        self.waiting += 1;
         self.lines.entry(name).or_default().waiting.push_back((self.waited, saga, step));
     }
 
     /// The next saga and step to run: the oldest call among the names with the fewest running calls.
     pub(super) fn next(&mut self) -> Option<(u64, usize)> {
+        // Usually none waits, and there is a line for every step name.
+        self.waiting = self.waiting.checked_sub(1)?;
         let lines = self.lines.values_mut().filter(|line| !line.waiting.is_empty());
         let line = lines.min_by_key(|line| (line.taken, line.waiting.front().map(|(nth, ..)| *nth)))?;
         line.waiting.pop_front().map(|(_, saga, step)| (saga, step))
