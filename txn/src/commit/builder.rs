@@ -31,7 +31,7 @@ impl Builder {
     ///
     /// Turn it off if the coordinator is replicated, or if participants can be down for long:
     ///
-    /// - A participant that is down no longer makes the others remember every later transaction of this node.
+    /// - A participant that is down does not make the others remember every later transaction of this node.
     /// - A delayed transaction costs messages in proportion to its participants, not to their square.
     /// - In return, a participant that is in doubt stays so until it reaches this node.
     pub const fn cooperative_termination(mut self, is_enabled: bool) -> Self {
