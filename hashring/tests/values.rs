@@ -19,13 +19,6 @@ enum Internal<T> {
     Update { value: T },
 }
 
-/// The content sorts before the tag, so it is buffered when it is read from a `serde_json::Value`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "type", content = "content")]
-enum Adjacent<T> {
-    Update(T),
-}
-
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 enum Untagged<T> {
@@ -40,12 +33,12 @@ fn through_json<T: Value>(value: &T) {
     assert_eq!(&serde_json::from_value::<T>(tree).unwrap(), value, "{text}");
 }
 
+/// An adjacently tagged enum reads buffered content with the same deserializer as an internally tagged one.
 #[track_caller]
 fn round_trips<T: Value>(value: T) {
     assert_eq!(postcard::from_bytes::<T>(&postcard::to_allocvec(&value).unwrap()).unwrap(), value);
     through_json(&value);
     through_json(&Internal::Update { value: value.clone() });
-    through_json(&Adjacent::Update(value.clone()));
     through_json(&Untagged::Update(value));
 }
 

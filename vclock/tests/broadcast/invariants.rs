@@ -11,7 +11,7 @@ use quorate_vclock::{
     broadcast::{Content, Entry, Event, Message, Origin, Record},
 };
 
-use crate::group::Group;
+use super::group::Group;
 
 pub(crate) fn all() -> Vec<Box<dyn Invariant<Group>>> {
     vec![

@@ -17,7 +17,7 @@ use quorate_vclock::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::group::{Group, payload};
+use super::group::{Group, payload};
 
 const NODES: u8 = 5;
 

@@ -10,7 +10,7 @@ use quorate_sim::laws::{
 };
 use quorate_vclock::{Dot, VClock};
 
-use crate::checks::{at_most, function};
+use super::checks::{at_most, function};
 
 struct Clocks;
 

@@ -12,7 +12,7 @@ use quorate_vclock::{
     wire::{Limits, Wire as _},
 };
 
-use crate::{contexts::clumps, siblings::Oracle};
+use super::{contexts::clumps, siblings::Oracle};
 
 struct Contexts;
 

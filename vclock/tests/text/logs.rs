@@ -9,7 +9,7 @@ use quorate_vclock::{
     shiviz::{Event, Execution, Log, Message, write_event},
 };
 
-use crate::executions::{make, pasts, shuffle};
+use super::executions::{make, pasts, shuffle};
 
 /// Whether some execution has these clocks. An event must have seen the previous event at its host, the event
 /// that each entry names, everything that these have seen, and nothing else.

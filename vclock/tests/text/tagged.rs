@@ -21,13 +21,6 @@ enum Internal<T> {
     Write { value: T },
 }
 
-/// The content sorts before the tag, so it is buffered when it is read from a `serde_json::Value`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "type", content = "content")]
-enum Adjacent<T> {
-    Write(T),
-}
-
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 enum Untagged<T, U = ()> {
@@ -43,12 +36,12 @@ fn through_json<T: Value>(value: &T) {
     assert_eq!(&serde_json::from_value::<T>(tree).unwrap(), value, "{text}");
 }
 
+/// An adjacently tagged enum reads buffered content with the same deserializer as an internally tagged one.
 #[track_caller]
 fn round_trips<T: Value>(value: T) {
     assert_eq!(postcard::from_bytes::<T>(&postcard::to_allocvec(&value).unwrap()).unwrap(), value);
     through_json(&value);
     through_json(&Internal::Write { value: value.clone() });
-    through_json(&Adjacent::Write(value.clone()));
     through_json(&Untagged::<T>::First(value));
 }
 

@@ -7,7 +7,7 @@ use quorate_sim::laws::{
 };
 use quorate_vclock::{BloomCausality, BloomClock};
 
-use crate::{checks, reached};
+use super::{checks, reached};
 
 #[test]
 fn false_positives_are_as_the_formula_says() {

@@ -2,7 +2,7 @@ use quorate_machine::Rng;
 use quorate_sim::depth;
 use quorate_vclock::{Hlc, HlcError, HlcStamp, PackError};
 
-use crate::{checks, reached};
+use super::{checks, reached};
 
 #[test]
 fn stamps_rise_along_happened_before() {

@@ -13,7 +13,7 @@ use quorate_vclock::{
     itc::{DecodeError, EventError, ForkError, JoinError, Limits, Stamp, TooLarge},
 };
 
-use crate::{checks, reached};
+use super::{checks, reached};
 
 #[test]
 fn stamps_are_the_causal_histories() {

@@ -1,6 +1,6 @@
 use quorate_vclock::{Lamport, LamportStamp, Overflow};
 
-use crate::{checks, reached};
+use super::{checks, reached};
 
 #[test]
 fn stamps_rise_along_happened_before() {

@@ -8,7 +8,7 @@ use std::{
 
 use quorate_vclock::{HlcStamp, SystemHlc};
 
-use crate::{checks::system, reached};
+use super::{checks::system, reached};
 
 #[test]
 fn stamps_increase_whatever_the_wall_clock_does() {

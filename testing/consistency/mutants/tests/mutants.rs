@@ -13,17 +13,17 @@ extern crate quorate_consistency_mutants as quorate_consistency;
 
 #[path = "../../tests/common/mod.rs"]
 mod common;
-#[path = "../../tests/common/executions.rs"]
+#[path = "../../tests/txn/executions.rs"]
 mod executions;
-#[path = "../../tests/common/orders.rs"]
+#[path = "../../tests/txn/orders.rs"]
 mod orders;
-#[path = "../../tests/common/proofs.rs"]
+#[path = "../../tests/txn/proofs.rs"]
 mod proofs;
-#[path = "../../tests/common/rw.rs"]
+#[path = "../../tests/txn/rw.rs"]
 mod rw;
 #[path = "../../tests/common/txn_mutants.rs"]
 mod txn;
-#[path = "../../tests/common/workloads.rs"]
+#[path = "../../tests/txn/workloads.rs"]
 mod workloads;
 
 use common::{

@@ -11,7 +11,7 @@ use quorate_consistency::{
 };
 use quorate_sim::depth;
 
-use super::common::{Domain, Rng, Shape, changed, domains::CasRegisters, oracle, right};
+use crate::common::{Domain, Rng, Shape, changed, domains::CasRegisters, oracle, right};
 
 fn line(process: usize, kind: &str, f: &str, value: &str) -> String {
     format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")

@@ -5,7 +5,7 @@ use quorate_consistency::format::{
 };
 use quorate_sim::depth;
 
-use super::common::Rng;
+use crate::common::Rng;
 
 const WORDS: [&str; 8] = ["", "a", "word", "x y", "a\"b\\c", "\0\n\t\u{1f}", "é→𝄞", "{\"set\": []}"];
 

@@ -6,7 +6,7 @@ use quorate_consistency::{
 };
 use quorate_sim::depth;
 
-use super::common::Rng;
+use crate::common::Rng;
 
 const FORMATS: [Format; 3] = [Format::Awdit, Format::Plume, Format::Dbcop];
 

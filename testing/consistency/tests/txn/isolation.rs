@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::{
+use super::{
     common::{Rng, txn::Registers},
     executions::{Long, long},
     orders::{axiom_oracle, store_oracle},

@@ -8,7 +8,7 @@ use quorate_consistency::txn::{
 };
 use quorate_sim::depth;
 
-use crate::{
+use super::{
     common::{
         Rng,
         txn::{Kind, Shape, as_registers, lists},

@@ -1,7 +1,7 @@
 //! Prefix consistency, snapshot isolation and serializability of registers: small histories, compared with
 //! oracles that try every order.
 
-use crate::{
+use super::{
     common::{Rng, txn::Registers},
     executions::{Drawn, drawn, puzzles, small},
     orders::{axiom_oracle, puzzle_mistake, solver_mistake, store_oracle, verify_mistake},

@@ -10,7 +10,7 @@ use quorate_consistency::{
 };
 use quorate_sim::depth;
 
-use crate::{
+use super::{
     common::Rng,
     workloads::{ACCOUNTS, Banking, TOTAL, bank, bank_mistake, groups, long_fork_mistake},
 };

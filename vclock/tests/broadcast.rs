@@ -1,5 +1,4 @@
 //! The broadcast state machine, in simulated groups under every fault of the fault model.
-#![allow(clippy::panic, clippy::print_stdout, reason = "a test says what it reached, and fails loudly")]
 
 mod full;
 mod group;
@@ -54,7 +53,4 @@ fn first_messages_fit_into_full_clocks() {
     reached(full::first_messages_fit_into_full_clocks());
 }
 
-/// Prints the summary of a check.
-fn reached(check: Result<String, String>) {
-    println!("{}", check.unwrap_or_else(|broken| panic!("{broken}")));
-}
+use crate::reached;

@@ -1,5 +1,4 @@
 //! Causal delivery and stability.
-#![allow(clippy::panic, clippy::print_stdout, reason = "a test says what it reached, and fails loudly")]
 
 mod checks;
 
@@ -7,10 +6,7 @@ use quorate_vclock::{
     CausalBuffer, CausalMessage, Dot, MatrixClock, MemberError, NotRetired, NotStable, Received, VClock,
 };
 
-/// Prints the summary of a check.
-fn reached(check: Result<String, String>) {
-    println!("{}", check.unwrap_or_else(|broken| panic!("{broken}")));
-}
+use crate::reached;
 
 #[test]
 fn delivery_is_a_linear_extension() {

@@ -1,5 +1,4 @@
 //! Causal contexts and siblings.
-#![allow(clippy::panic, clippy::print_stdout, reason = "a test says what it reached, and fails loudly")]
 
 mod contexts;
 mod laws;
@@ -8,10 +7,7 @@ mod siblings;
 
 use quorate_vclock::{CausalContext, Dot, DotRange, Gap, Overflow, VClock};
 
-/// Prints the summary of a check.
-fn reached(check: Result<String, String>) {
-    println!("{}", check.unwrap_or_else(|broken| panic!("{broken}")));
-}
+use crate::reached;
 
 fn dot(actor: char, counter: u64) -> Dot<char> {
     Dot::new(actor, counter).expect("dots count from 1")

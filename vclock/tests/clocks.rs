@@ -1,5 +1,4 @@
 //! Vector clocks.
-#![allow(clippy::panic, clippy::print_stdout, reason = "a test says what it reached, and fails loudly")]
 #![allow(clippy::cast_possible_truncation, reason = "what is drawn is small")]
 
 mod checks;
@@ -14,10 +13,7 @@ use quorate_vclock::{
     Causality, DenseClock, Dot, DotRange, Gap, Overflow, SlotError, VClock, frontier, sort_causally,
 };
 
-/// Prints the summary of a check.
-fn reached(check: Result<String, String>) {
-    println!("{}", check.unwrap_or_else(|broken| panic!("{broken}")));
-}
+use crate::reached;
 
 #[test]
 fn comparing_is_what_entries_say() {

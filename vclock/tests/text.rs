@@ -1,10 +1,4 @@
 //! Clocks in binary form, JSON and text, and logs.
-#![allow(
-    clippy::panic,
-    clippy::print_stdout,
-    clippy::unwrap_used,
-    reason = "a test says what it reached, and fails loudly"
-)]
 
 mod bytes;
 mod config;
@@ -19,10 +13,7 @@ mod shiviz;
 mod tagged;
 mod words;
 
-/// Prints the summary of a check.
-fn reached(check: Result<String, String>) {
-    println!("{}", check.unwrap_or_else(|broken| panic!("{broken}")));
-}
+use crate::reached;
 
 #[test]
 fn only_canonical_bytes_decode() {

@@ -1,0 +1,11 @@
+//! Lamport, hybrid, interval tree and Bloom clocks.
+
+mod bloom;
+mod checks;
+mod hlc;
+mod itc;
+mod lamport;
+mod serial;
+mod system;
+
+use crate::reached;
