@@ -213,7 +213,11 @@ fn tag_of(event: &Event) -> Option<Tag> {
 #[test]
 fn a_lost_computer_blocks_nobody_if_the_coordinator_runs_on_a_leader() {
     let endings = |computers| -> BTreeSet<_> {
-        (0..80).map(|quarter| transfer(computers, Duration::from_micros(250 * quarter))).collect()
+        let step = if quorate_sim::depth::is_full() { 1 } else { 5 };
+        (0..80)
+            .step_by(step)
+            .map(|quarter| transfer(computers, Duration::from_micros(250 * quarter)))
+            .collect()
     };
     assert_eq!(endings(3), BTreeSet::from([Ending::Done, Ending::NotDone]));
     assert_eq!(endings(1), BTreeSet::from([Ending::Done, Ending::NotDone, Ending::Blocked]));

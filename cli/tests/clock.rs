@@ -66,7 +66,10 @@ fn a_clock_that_cannot_be_read_is_told_with_its_column() {
 fn what_machines_leave_behind_could_have_happened() {
     let folder = TempDir::new().unwrap();
     let mut events = 0;
-    for (machine, seed) in [("raft", "0"), ("raft", "1"), ("kv", "2"), ("kv", "3")] {
+    for (machine, seed) in [("raft", "0"), ("kv", "2"), ("raft", "1"), ("kv", "3")]
+        .into_iter()
+        .take(quorate_sim::depth::scaled(4))
+    {
         let log = write(&folder, &format!("{machine}-{seed}.log"), "");
         let sim = output(&["sim", machine, "--seeds", "1", "--first", seed, "--export", &log]);
         assert!(sim.status.success(), "{}", stderr(&sim));

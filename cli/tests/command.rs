@@ -201,7 +201,7 @@ fn cluster_explains_busy_ports_and_other_members() {
 
 #[test]
 fn the_demo_ends_by_itself_with_a_verdict() {
-    let demo = output(&["demo"]);
+    let demo = output(if quorate_sim::depth::is_full() { &["demo"] } else { &["demo", "--clients", "1"] });
     assert!(demo.status.success(), "{}{}", stdout(&demo), stderr(&demo));
     assert!(stdout(&demo).contains("is linearizable"), "{}", stdout(&demo));
 }

@@ -136,6 +136,10 @@ impl Writer {
                 if stopped.load(Ordering::Relaxed) {
                     break;
                 }
+                // In the quick tier, each replacement meets a burst of writes instead of a steady load.
+                if !is_full() && turn % 50 == 49 {
+                    thread::park();
+                }
                 let ports = clients.lock().unwrap().clone();
                 client = client.or_else(|| Client::open(ports[turn % ports.len()]));
                 let Some(open) = &mut client else { continue };
@@ -148,8 +152,13 @@ impl Writer {
         Self { stop, thread }
     }
 
+    fn resume(&self) {
+        self.thread.thread().unpark();
+    }
+
     fn finish(self) -> Written {
         self.stop.store(true, Ordering::Relaxed);
+        self.resume();
         self.thread.join().unwrap()
     }
 }
@@ -193,6 +202,9 @@ fn all_members_are_replaced_under_load() {
     let writers: Vec<_> = names.map(|name| (name, Writer::start(&cluster, name))).collect();
     for old in 1..=5 {
         let (new, members) = (old + 5, (old..old + 5).collect::<Vec<_>>());
+        for (_, writer) in &writers {
+            writer.resume();
+        }
         match old {
             1 => {
                 cluster.running.remove(&old); // kill -9

@@ -19,7 +19,7 @@ fn it_tells_what_it_covered() {
 /// the output.
 #[test]
 fn it_summarises_for_programs() {
-    let seeds: u64 = if is_full() { 20 } else { 3 };
+    let seeds: u64 = if is_full() { 20 } else { 2 };
     let fingerprint = |arguments: &[&str]| {
         let sim = output(&[&["sim", "raft", "--seeds", &seeds.to_string(), "--json"], arguments].concat());
         assert!(sim.status.success(), "{}", stderr(&sim));

@@ -144,7 +144,9 @@ mod tests {
                 ]
             })
         });
-        edges.chain((0..1_000_000).map(mix)).chain((0..64).map(|shift| u64::MAX >> shift))
+        edges
+            .chain((0..quorate_sim::depth::scaled(1_000_000)).map(mix))
+            .chain((0..64).map(|shift| u64::MAX >> shift))
     }
 
     #[expect(clippy::cast_precision_loss, reason = "the comparison is approximate")]

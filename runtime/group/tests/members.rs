@@ -193,12 +193,15 @@ async fn a_member_on_ipv4_cannot_advertise_an_ipv6_address() {
 #[tokio::test]
 async fn events_that_nobody_reads_do_not_fill_the_memory() {
     let [(_member, mut unread), (other, mut events)] = pair().await;
+    for nth in 0..16_000 {
+        other.tell(nth.to_string()).await.unwrap();
+    }
     // Dead members are detected sooner if there is a third member for indirect probes.
     let (witness, _) = start(3, "secret").await;
     witness.join([other.address().to_string()]).await.unwrap();
     assert!(matches!(events.recv().await, Some(Event::Up { id: NodeId(3), .. })));
     // The loop ends, because a member that does not read its socket is declared dead.
-    for nth in 0..17_000 {
+    for nth in 16_000..17_000 {
         other.tell(nth.to_string()).await.unwrap();
     }
     assert!(matches!(events.recv().await, Some(Event::Gone { id: NodeId(1), why: Why::Silent { .. } })));

@@ -26,7 +26,7 @@ fn two_parts(nodes: u64) -> Cluster {
 fn any_node_takes_any_key() {
     for nodes in [1, 2, 3, 7] {
         let mut cluster = Cluster::new(nodes, Layout::Hash(16));
-        for account in 0..50 {
+        for account in 0..if is_full() { 50 } else { 10 } {
             assert_eq!(cluster.write(1 + account % nodes, account, 5), Ok(5));
             assert_eq!(cluster.call(1, transfer(account, account + 50, 2)), Ok(vec![3, 2]));
             assert_eq!(cluster.read(nodes, account), Ok(3));

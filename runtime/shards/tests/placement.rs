@@ -45,7 +45,8 @@ fn a_node_that_stops_gets_nothing_back_across_a_broken_link() {
 
 #[test]
 fn a_part_works_after_a_restart_although_most_other_nodes_stay_down() {
-    for (layout, splits) in [(Layout::Hash(2), 0)].into_iter().chain((0..8).map(|it| (Layout::Ranges, it))) {
+    let splits = (0..8).step_by(if is_full() { 1 } else { 5 });
+    for (layout, splits) in [(Layout::Hash(2), 0)].into_iter().chain(splits.map(|it| (Layout::Ranges, it))) {
         let mut cluster = Cluster::new(5, layout);
         for at in 1..=splits {
             cluster.call(1, Command::split::<Bank>(&at)).unwrap();

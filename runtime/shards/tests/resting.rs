@@ -23,7 +23,7 @@ fn traffic(cluster: &mut Cluster) -> (usize, usize) {
 
 #[test]
 fn a_thousand_idle_groups_send_no_more_than_ten() {
-    let [ten, thousand] = [10, if is_full() { 1_000 } else { 100 }].map(|parts| {
+    let [ten, thousand] = [10, if is_full() { 1_000 } else { 40 }].map(|parts| {
         let mut cluster = Cluster::new(3, Layout::Hash(parts));
         for account in 0..50 {
             cluster.call(1, transfer(account, account + 1, 0)).unwrap();

@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, lasting, plan};
 /// The first half of the seeds runs without checkpoints, and the second half with them.
 fn halves(count: u64) -> [(Range<u64>, bool); 2] {
     #[expect(clippy::disallowed_methods, reason = "it only chooses the plans")]
-    let seeds = std::env::var("SHARDS_SEEDS").unwrap_or_else(|_| format!("0..{}", scaled(count)));
+    let seeds = std::env::var("SHARDS_SEEDS").unwrap_or_else(|_| format!("0..{count}"));
     let (first, end) = seeds.split_once("..").unwrap();
     let (first, end): (u64, u64) = (first.parse().unwrap(), end.parse().unwrap());
     let middle = first.midpoint(end);
@@ -21,7 +21,7 @@ fn halves(count: u64) -> [(Range<u64>, bool); 2] {
 
 #[test]
 fn calls_are_strictly_serializable_and_all_comes_to_rest() {
-    for (seeds, expects_checkpoints) in halves(400) {
+    for (seeds, expects_checkpoints) in halves(scaled(400)) {
         let cluster = Cluster { expects_checkpoints, has_lasting_faults: false };
         let tally = sweep(&cluster, seeds, plan).unwrap_or_else(|failure| panic!("{failure}"));
         println!("{tally}");
@@ -34,7 +34,7 @@ fn calls_are_strictly_serializable_and_all_comes_to_rest() {
 #[test]
 fn healthy_shards_serve_during_lasting_faults() {
     let mut failed = Vec::new();
-    for (seeds, expects_checkpoints) in halves(30) {
+    for (seeds, expects_checkpoints) in halves(if is_full() { 30 } else { 1 }) {
         let cluster = Cluster { expects_checkpoints, has_lasting_faults: true };
         let verdicts = seeds.map(|seed| (seed, quorate_sim::run(&cluster, &lasting::plan(seed)).verdict));
         failed.extend(

@@ -23,8 +23,8 @@ pub fn is_full() -> bool {
     *IS_FULL
 }
 
-/// `full` in the full tier. In the quick tier it is a hundredth of that, but at least 2 (or `full`, if that
-/// is less).
+/// `full` in the full tier. In the quick tier it is 1/200 of that, but at least 2 (or `full`, if that is
+/// less).
 pub fn scaled<N: Copy + TryFrom<u64> + TryInto<u64>>(full: N) -> N {
     if is_full() {
         return full;
@@ -40,13 +40,13 @@ pub fn assert_marks(tally: &Tally) {
 }
 
 fn sample(full: u64) -> u64 {
-    full.div_ceil(100).max(2).min(full)
+    full.div_ceil(200).max(2).min(full)
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
     fn a_sample_is_never_empty_or_larger_than_the_count() {
-        assert_eq!([0, 1, 2, 200, 201, 20_000].map(super::sample), [0, 1, 2, 2, 3, 200]);
+        assert_eq!([0, 1, 2, 400, 401, 20_000].map(super::sample), [0, 1, 2, 2, 3, 100]);
     }
 }

@@ -172,7 +172,7 @@ fn collect(node: &Shards<Bank>, is_chosen: impl Fn(&PartStatus) -> bool) -> i64 
 fn start_load(node: Shards<Bank>) -> i64 {
     thread::spawn(move || {
         let half = ACCOUNTS / 2;
-        for from in (0..half).cycle() {
+        for from in (0..half).cycle().take(if is_full() { usize::MAX } else { 32 }) {
             let _ = block_on(node.transact([(half + from, -1), (half + (from + 7) % half, 1)])); // may time out
         }
     });
