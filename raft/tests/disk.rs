@@ -76,6 +76,10 @@ fn a_candidate_is_not_elected_before_its_own_vote_is_durable() {
 
 #[test]
 fn the_only_voter_is_elected_although_a_sync_outlasts_its_election_timeout() {
+    assert!(the_only_voter_leads_its_first_term());
+}
+
+pub(crate) fn the_only_voter_leads_its_first_term() -> bool {
     let (mut lab, own) = (Lab::<Raft>::new(), IDS[0]);
     let config = Config::new(own, Voters::majority([own]).expect("one id"));
     let sync = config.election_timeout * 3;
@@ -83,5 +87,5 @@ fn the_only_voter_is_elected_although_a_sync_outlasts_its_election_timeout() {
     lab.delay_disk(own, sync);
     lab.run(Duration::from_secs(3));
     let status = lab.node(own).expect("it runs").status();
-    assert_eq!((status.role, status.term), (Role::Leader, Term(1)));
+    (status.role, status.term) == (Role::Leader, Term(1))
 }

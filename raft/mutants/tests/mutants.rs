@@ -8,6 +8,8 @@ extern crate quorate_raft_mutants as quorate_raft;
 mod catch_up;
 #[path = "../../tests/paper/changes.rs"]
 mod changes;
+#[path = "../../tests/disk.rs"]
+mod disk;
 #[path = "../../tests/paper/lab.rs"]
 mod lab;
 #[path = "../../tests/limits.rs"]
