@@ -93,7 +93,7 @@ function build() {
   $('tabs').replaceChildren(...films.length > 1 ? films.map(tab) : []);
   showTab(0);
   $('calls').replaceChildren(...calls().map(call => write('button', { onclick: () => act(call, chosen) },
-    `${call[0].toUpperCase()}${call.slice(1)} `, write('kbd', {}, call[0].toUpperCase()))));
+    `${call[0].toUpperCase()}${call.slice(1)} `, write('kbd', {}, callOfKey(call[0]) === call ? call[0].toUpperCase() : ''))));
   $('who').replaceChildren(...all().map(id => write('option', { value: id }, `n${id}`)));
   $('actions').disabled = false;
   $('save').disabled = !films.some(film => film.plan);
@@ -320,7 +320,7 @@ function shortcut({ key, target, ctrlKey, metaKey, altKey }) {
     || (key.startsWith('Arrow') && target.matches('ol, [type=range], #legend *'));
   if (!$('keys').checked || !films.length || ctrlKey || metaKey || altKey || (hasTabbed && isControlKey)) return undefined;
   if (Number(key) >= 1 && Number(key) <= scene.nodes) return () => choose(Number(key));
-  const name = key.length === 1 ? key.toLowerCase() : key, call = calls().find(([first]) => first === name);
+  const name = key.length === 1 ? key.toLowerCase() : key, call = callOfKey(name);
   return call ? () => act(call, chosen) : KEYS[name];
 }
 

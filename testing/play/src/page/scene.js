@@ -46,6 +46,8 @@ const all = () => Array.from({ length: scene.nodes }, (_, nth) => nth + 1);
 const pair = (a, b) => `${Math.min(a, b)}-${Math.max(a, b)}`;
 /** The requests of the scene's protocols. The first letter of each is its shortcut. */
 const calls = () => [...new Set(films.flatMap(film => film.calls))];
+/** A key belongs to the first call that begins with it. */
+const callOfKey = key => calls().find(([first]) => first === key);
 /** The time just after a recorded time. */
 const after = at => (at + .5) / 1000;
 /** Of a list of [time, value], the entry that holds at this time. */
