@@ -117,3 +117,13 @@ fn another_constructor_starts_from_the_same_disk() {
     lab.start_with(BOB, prefixed).expect("a note starts from any disk");
     assert_eq!(texts(&lab, BOB), ["first", "a"]);
 }
+
+/// This only has to compile: what a node stores does not decide whether a lab is `Unpin`.
+fn _a_lab_is_unpin<M: quorate_machine::Durable>(lab: Lab<M>) -> impl Unpin
+where
+    M::Message: Unpin,
+    M::Command: Unpin,
+    M::Event: Unpin,
+{
+    lab
+}
