@@ -19,6 +19,13 @@ enum Internal<T> {
     Update { value: T },
 }
 
+/// The content sorts before the tag, so it is buffered when it is read from a `serde_json::Value`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "type", content = "content")]
+enum Adjacent<T> {
+    Update(T),
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 enum Untagged<T> {
@@ -33,7 +40,7 @@ fn through_json<T: Value>(value: &T) {
     assert_eq!(&serde_json::from_value::<T>(tree).unwrap(), value, "{text}");
 }
 
-/// An adjacently tagged enum reads buffered content with the same deserializer as an internally tagged one.
+/// `Adjacent` buffers like `Internal` and is slow to compile, so only a few types are tested with it.
 #[track_caller]
 fn round_trips<T: Value>(value: T) {
     assert_eq!(postcard::from_bytes::<T>(&postcard::to_allocvec(&value).unwrap()).unwrap(), value);
@@ -92,6 +99,7 @@ fn plans_round_trip() {
     round_trips(Progress::new(&plan));
     round_trips(plan.moves().collect::<Vec<_>>());
     round_trips(plan.moved());
+    through_json(&Adjacent::Update(plan.clone()));
     round_trips(plan);
     let (old, mut new) = (slots(8), slots(8));
     new.add(Node::new("new")).unwrap();

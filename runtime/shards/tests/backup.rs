@@ -132,7 +132,7 @@ fn restored(file: &[u8], nodes: u64) -> Cluster {
 }
 
 fn cases() -> impl Iterator<Item = (Layout, u64)> {
-    let seeds: Range<u64> = if is_full() { 0..24 } else { 0..1 };
+    let seeds: Range<u64> = if is_full() { 0..24 } else { 0..2 };
     seeds.map(|seed| (if seed % 3 == 1 { Layout::Hash(4) } else { Layout::Ranges }, seed))
 }
 

@@ -21,6 +21,13 @@ enum Internal<T> {
     Write { value: T },
 }
 
+/// The content sorts before the tag, so it is buffered when it is read from a `serde_json::Value`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "type", content = "content")]
+enum Adjacent<T> {
+    Write(T),
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 enum Untagged<T, U = ()> {
@@ -36,7 +43,7 @@ fn through_json<T: Value>(value: &T) {
     assert_eq!(&serde_json::from_value::<T>(tree).unwrap(), value, "{text}");
 }
 
-/// An adjacently tagged enum reads buffered content with the same deserializer as an internally tagged one.
+/// `Adjacent` buffers like `Internal` and is slow to compile, so only a few types are tested with it.
 #[track_caller]
 fn round_trips<T: Value>(value: T) {
     assert_eq!(postcard::from_bytes::<T>(&postcard::to_allocvec(&value).unwrap()).unwrap(), value);
@@ -94,6 +101,12 @@ fn actors_that_are_no_keys_of_json_objects() {
     assert_eq!(earlier.unwrap(), VClock::from([(Some(NodeId(9)), 1)]), "as version 0.1.0 wrote it");
     clock_round_trips([Site::Cloud, Site::Device(7)]);
     all_maps_round_trip([1, 2].map(|birth| Origin { node: NodeId(1), birth }));
+}
+
+#[test]
+fn adjacently_tagged_enums() {
+    let keys = VClock::from([(NodeId(9), 1), (NodeId(10), u64::MAX)]);
+    through_json(&Adjacent::Write((keys, VClock::from([(Origin { node: NodeId(1), birth: 2 }, 3)]))));
 }
 
 #[test]
