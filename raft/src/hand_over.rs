@@ -142,6 +142,26 @@ impl Raft {
         self.contact_at = None;
         if self.roster.may_campaign(self.config.id, self.committed) {
             self.become_candidate(now, out);
+            self.retransmit_at = now + self.config.heartbeat;
+        }
+    }
+
+    /// A successor skips the pre-vote, so its vote requests can overtake the leader's notice that it has
+    /// stepped down. Nodes that still follow the leader ignore them.
+    #[cold]
+    pub(crate) fn retransmit_vote_requests(&mut self, now: Time, out: &mut impl Effects) {
+        self.retransmit_at = now + self.config.heartbeat;
+        if self.disk.votes_are_durable() {
+            self.ask_for_votes(out);
+        }
+    }
+
+    /// The leader has stepped down. It never leads again in this term, so its delayed messages must not make
+    /// this node follow it, and ignore the successor.
+    pub(crate) fn on_stepped_down(&mut self, out: &mut impl Effects) {
+        self.forget_leader(out);
+        if let State::Follower(following) = &mut self.state {
+            following.leader_stepped_down = true;
         }
     }
 

@@ -9,7 +9,8 @@ use crate::{effects::Effects, state::Raft};
 impl Raft {
     /// Enables lease reads: a leader serves reads without a round trip for three quarters of an election
     /// timeout after a quorum has confirmed it. Call it on **all** nodes, right after each start, and give
-    /// all the same `election_timeout`.
+    /// all the same `election_timeout`. A node then does not vote for an election timeout after its start,
+    /// which delays a leadership transfer that needs its vote.
     ///
     /// **Reads can then be stale if clocks are wrong**: if one node's clock runs a third faster than
     /// another's, or stands still while a virtual machine is suspended or migrated. Without leases, clocks

@@ -20,6 +20,8 @@ mod node;
 mod reordered;
 #[path = "../../tests/paper/scenarios.rs"]
 mod scenarios;
+#[path = "../../tests/paper/transfer.rs"]
+mod transfer;
 
 use std::panic;
 

@@ -94,7 +94,8 @@ impl Builder {
 
     /// Enables leader leases: a leader serves reads without a round trip, for three quarters of an election
     /// timeout after a quorum has confirmed it. Off by default. Set it on **all** nodes, with the same
-    /// election timeout.
+    /// election timeout. A node then does not vote for an election timeout after its start, which delays a
+    /// leadership transfer that needs its vote.
     ///
     /// **Reads can then be stale if clocks are wrong**: if one node's clock runs a third faster than
     /// another's, or stands still while a virtual machine is suspended. Without leases, clocks cannot make a

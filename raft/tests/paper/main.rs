@@ -14,6 +14,7 @@ mod reads;
 mod replication;
 mod scenarios;
 mod snapshots;
+mod transfer;
 
 /// `docs/paper.md` says which function implements a rule. Each must exist in the file that it names.
 #[test]

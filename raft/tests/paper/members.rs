@@ -11,6 +11,7 @@ use quorate_raft::{
 use crate::{
     changes,
     lab::{Lab, Packet, id},
+    transfer,
 };
 
 #[test]
@@ -68,6 +69,14 @@ fn a_rebuilt_snapshot_keeps_the_members() {
 fn s3_10_a_transfer_loses_no_proposal() {
     assert!(changes::a_failed_transfer_commits_waiting_proposals());
     assert!(changes::proposals_in_flight_survive_a_transfer());
+}
+
+#[test]
+fn s3_10_a_transfer_needs_no_timeout_if_messages_overtake_each_other() {
+    assert!(transfer::a_vote_request_may_overtake_the_leader());
+    assert!(transfer::a_slow_follower_votes_for_the_second_successor());
+    assert!(transfer::a_late_heartbeat_does_not_restore_the_leader());
+    assert!(transfer::a_successor_waits_for_its_disk());
 }
 
 #[test]

@@ -1,0 +1,88 @@
+//! Leadership transfers in which the leader stops at once, and messages overtake each other. Like
+//! `scenarios.rs`, they run with the real source and with mutants.
+#![allow(unreachable_pub, reason = "the mutants' program includes this file")]
+
+use quorate_raft::{Body, Role};
+
+use crate::lab::{HEARTBEAT, Lab, Packet, id, is_append};
+
+fn led(nodes: usize) -> Lab {
+    let mut lab = Lab::new(nodes);
+    lab.elect(id(1));
+    lab.beat(id(1), 2);
+    lab
+}
+
+/// The leader steps down for `successor` and stops. Returns its last messages to n3, which are in flight.
+fn resign(lab: &mut Lab, leader: u64, successor: u64) -> Vec<Packet> {
+    lab.hand_over_to(id(leader), id(successor));
+    lab.flush(id(leader));
+    assert_eq!(lab.role(id(leader)), Role::Follower);
+    lab.crash(id(leader), usize::MAX);
+    lab.intercept(|packet| packet.to == id(3))
+}
+
+fn deliver(lab: &mut Lab, packets: Vec<Packet>) {
+    for packet in packets {
+        lab.deliver(packet);
+    }
+}
+
+/// Whether the successor wins its current election, at the latest after its next deadline.
+fn wins(lab: &mut Lab, successor: u64) -> bool {
+    lab.run();
+    let term = lab.status(id(successor)).term;
+    lab.expire(id(successor));
+    lab.run();
+    (lab.role(id(successor)), lab.status(id(successor)).term) == (Role::Leader, term)
+}
+
+/// n2 needs the vote of n3, which its request reaches before the leader's last messages do.
+pub fn a_vote_request_may_overtake_the_leader() -> bool {
+    let mut lab = led(3);
+    let late = resign(&mut lab, 1, 2);
+    lab.run();
+    assert_eq!((lab.role(id(2)), lab.status(id(3)).counters.sticky), (Role::Candidate, 1));
+    deliver(&mut lab, late);
+    wins(&mut lab, 2)
+}
+
+/// Two leaders stop in a row. n4 needs the vote of n3, which has not yet noticed the first stop.
+pub fn a_slow_follower_votes_for_the_second_successor() -> bool {
+    let mut lab = led(5);
+    let mut late = resign(&mut lab, 1, 2);
+    let mut run = |lab: &mut Lab| {
+        while let Some(packet) = lab.next() {
+            if (packet.from, packet.to) == (id(2), id(3)) { late.push(packet) } else { lab.deliver(packet) }
+        }
+    };
+    run(&mut lab);
+    let last = resign(&mut lab, 2, 4);
+    run(&mut lab);
+    deliver(&mut lab, late);
+    deliver(&mut lab, last);
+    wins(&mut lab, 4)
+}
+
+/// A heartbeat reaches n3 after the notice that its sender has stepped down.
+pub fn a_late_heartbeat_does_not_restore_the_leader() -> bool {
+    let mut lab = led(3);
+    lab.expire(id(1));
+    let heartbeat = lab.intercept(|packet| packet.to == id(3) && is_append(packet));
+    lab.run();
+    let notices = resign(&mut lab, 1, 2);
+    deliver(&mut lab, notices);
+    deliver(&mut lab, heartbeat);
+    wins(&mut lab, 2)
+}
+
+/// The successor's disk is slow. It requests no votes in a term that a crash could make it forget.
+pub fn a_successor_waits_for_its_disk() -> bool {
+    let mut lab = led(3);
+    lab.hold_disk(id(2), true);
+    resign(&mut lab, 1, 2);
+    lab.run();
+    lab.wait(id(2), HEARTBEAT);
+    assert_eq!(lab.role(id(2)), Role::Candidate);
+    lab.intercept(|packet| matches!(packet.message.body, Body::Vote { .. })).is_empty()
+}
