@@ -1,7 +1,6 @@
-//! All tests in one program, except for those that count allocations.
+//! All tests in one program, except for those of `serde` formats and those that count allocations.
 
 mod collect;
-mod config;
 mod golden;
 mod keyed;
 mod map;
@@ -10,4 +9,3 @@ mod partitions;
 mod replicas;
 mod ring;
 mod statistics;
-mod values;

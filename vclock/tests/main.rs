@@ -1,4 +1,4 @@
-//! All tests in one program, except for those that count allocations.
+//! All tests in one program, except for those of `serde` formats and those that count allocations.
 #![allow(
     clippy::panic,
     clippy::print_stdout,

@@ -1,16 +1,13 @@
-//! Clocks in binary form, JSON and text, and logs.
+//! Clocks in binary form and text, and logs.
 
 mod bytes;
-mod config;
 mod executions;
 mod golden;
-mod json;
 mod laws;
 mod logs;
 mod parse;
 mod serial;
 mod shiviz;
-mod tagged;
 mod words;
 
 use crate::reached;

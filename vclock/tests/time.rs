@@ -5,7 +5,6 @@ mod checks;
 mod hlc;
 mod itc;
 mod lamport;
-mod serial;
 mod system;
 
 use crate::reached;
