@@ -1,6 +1,8 @@
 //! The example `redb_kv`, with nodes that are killed.
 
-use std::{net::TcpListener, path::Path};
+use std::path::Path;
+
+use quorate_sim::ports::free_addresses;
 
 use crate::{
     process::{KEY_VALUES, Process},
@@ -113,8 +115,7 @@ struct Cluster<'a> {
 
 impl<'a> Cluster<'a> {
     fn new(directory: &'a Path) -> Self {
-        let free = [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        Self { directory, addresses: free.each_ref().map(|it| it.local_addr().unwrap().to_string()) }
+        Self { directory, addresses: free_addresses() }
     }
 
     /// Starts the node with the id `place + 1`.

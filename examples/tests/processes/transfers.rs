@@ -1,6 +1,7 @@
-use std::{net::TcpListener, path::Path};
+use std::path::Path;
 
 use quorate_machine::Rng;
+use quorate_sim::ports::free_addresses;
 
 use crate::{
     database::{self, Database},
@@ -124,8 +125,7 @@ struct Nodes<'a> {
 
 impl<'a> Nodes<'a> {
     fn new(folder: &'a Path, databases: &[Database; 2]) -> Self {
-        let free = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let addresses = free.each_ref().map(|socket| socket.local_addr().unwrap().to_string());
+        let addresses = free_addresses::<3>();
         Self { folder, addresses, databases: databases.each_ref().map(Database::address) }
     }
 

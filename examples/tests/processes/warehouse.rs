@@ -3,13 +3,15 @@
 use std::{
     fs,
     io::{self, Read, Write},
-    net::{Shutdown, TcpListener, TcpStream},
+    net::{Shutdown, TcpStream},
     sync::mpsc::{self, Sender},
     thread,
 };
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+
+use quorate_sim::ports::free_addresses;
 
 use crate::{
     process::{Process, SQLITE},
@@ -152,8 +154,7 @@ impl Cluster {
         let secret = directory.path().join(SECRET_FILE);
         fs::create_dir_all(secret.parent().unwrap()).unwrap();
         fs::write(secret, [7; 32]).unwrap();
-        let listeners = [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        Self { directory, addresses: listeners.map(|it| it.local_addr().unwrap().to_string()) }
+        Self { directory, addresses: free_addresses() }
     }
 
     fn start(&self, mode: &str, id: usize) -> Process {

@@ -20,13 +20,13 @@ use quorate_shards::{
     SnapshotWriter, StartError, StateMachine, Unreadable, block_on,
     machine::{Command, NodeId},
 };
+use quorate_sim::ports::free_addresses;
 
 use crate::{bank::Bank, lab::Cluster};
 
 /// The configurations of nodes 1 to `N`, with free ports and their data in this directory.
 fn configs<const N: usize>(data: &Path) -> [Config; N] {
-    let free = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let addresses = free.map(|listener| listener.local_addr().unwrap().to_string());
+    let addresses = free_addresses::<N>();
     std::array::from_fn(|slot| config(data, slot as u64 + 1, &addresses))
 }
 
@@ -132,8 +132,7 @@ fn a_busy_cluster_is_scanned_backed_up_and_rescued() {
 #[test]
 fn a_rescue_rejects_a_directory_that_has_replaced_a_lost_one() {
     let data = tempfile::tempdir().unwrap();
-    let free = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let addresses = free.map(|listener| listener.local_addr().unwrap().to_string());
+    let addresses = free_addresses::<3>();
     let config = |disk: &str, id| config(&data.path().join(disk), id, &addresses);
     let old = [1, 2].map(|id| start(config("old", id)));
     block_on(old[0].write(0, 1)).unwrap();
@@ -268,8 +267,7 @@ fn a_restore_overwrites_nothing_and_a_failed_one_starts_no_node() {
 #[test]
 fn nodes_of_the_old_cluster_or_of_another_backup_are_rejected() {
     let data = tempfile::tempdir().unwrap();
-    let free = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let addresses = free.map(|listener| listener.local_addr().unwrap().to_string());
+    let addresses = free_addresses::<3>();
     let config = |cluster: &str, id| config(&data.path().join(cluster), id, &addresses);
     let old = [1, 2, 3].map(|id| start(config("old", id)));
     let files = [backup(&old[0]), backup(&old[0])];

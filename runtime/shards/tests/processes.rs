@@ -14,14 +14,13 @@ mod minority;
 
 use std::{
     io::{BufRead as _, BufReader, Write as _},
-    net::TcpListener,
     process::{Child, Command, ExitCode, Stdio},
     time::Duration,
 };
 
 use libtest_mimic::{Arguments, Trial};
 use quorate_shards::{Config, Layout, Shards, block_on};
-use quorate_sim::depth::is_full;
+use quorate_sim::{depth::is_full, ports::free_addresses};
 
 use crate::bank::Bank;
 
@@ -55,8 +54,7 @@ fn main() -> ExitCode {
 
 fn kills_lose_no_transfer_and_split_none() {
     let folder = tempfile::tempdir().unwrap();
-    let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let addresses = listeners.map(|listener| listener.local_addr().unwrap().to_string());
+    let addresses = free_addresses::<3>();
     let start = |slot: usize| {
         let (mut command, id) = (Command::new(std::env::current_exe().unwrap()), (slot + 1).to_string());
         command.args(["--node", &id]).arg(folder.path().join(&id)).args(&addresses);

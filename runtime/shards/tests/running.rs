@@ -1,14 +1,11 @@
 //! `Shards` on sockets and files. `processes.rs` kills it.
 
-use std::{net::TcpListener, time::Duration};
+use std::time::Duration;
 
 use quorate_shards::{Config, Ended, Error, Layout, Shards, block_on};
+use quorate_sim::ports::free_addresses;
 
 use crate::bank::{Bank, POISON};
-
-fn addresses<const N: usize>() -> [String; N] {
-    [(); N].map(|()| TcpListener::bind("127.0.0.1:0").unwrap()).map(|it| it.local_addr().unwrap().to_string())
-}
 
 fn start(mut config: Config) -> Shards<Bank> {
     config.settings.layout = Layout::Ranges;
@@ -18,7 +15,7 @@ fn start(mut config: Config) -> Shards<Bank> {
 
 #[test]
 fn a_cluster_grows_from_one_node_and_outlives_it() {
-    let (folder, addresses) = (tempfile::tempdir().unwrap(), addresses::<3>());
+    let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses::<3>());
     let listed = |id: u8| (u64::from(id), addresses[usize::from(id) - 1].as_str());
     let data = |id: u8| folder.path().join(id.to_string());
     let join = |id: u8| start(Config::joining("bank", id.into(), data(id), [listed(1), listed(id)]).unwrap());
@@ -50,7 +47,7 @@ fn a_cluster_grows_from_one_node_and_outlives_it() {
 
 #[test]
 fn a_panic_ends_the_node_with_its_message() {
-    let (folder, [address]) = (tempfile::tempdir().unwrap(), addresses());
+    let (folder, [address]) = (tempfile::tempdir().unwrap(), free_addresses());
     let node = start(Config::new("bank", 1, folder.path(), [(1, address.as_str())]).unwrap());
     assert_eq!(block_on(node.write(POISON, 1)), Err(Error::Unknown));
     assert!(matches!(block_on(node.ended()), Ended::Broken(why) if why.to_string().ends_with("poison")));
@@ -73,7 +70,7 @@ fn the_readme_shows_the_example() {
 
 #[test]
 fn a_new_node_that_is_started_as_a_founder_is_named() {
-    let (folder, [one, two]) = (tempfile::tempdir().unwrap(), addresses());
+    let (folder, [one, two]) = (tempfile::tempdir().unwrap(), free_addresses());
     let nodes = [(1, one.as_str()), (2, two.as_str())];
     let first = start(Config::new("bank", 1, folder.path().join("1"), [nodes[0]]).unwrap());
     let second = start(Config::new("bank", 2, folder.path().join("2"), nodes).unwrap());

@@ -1,11 +1,12 @@
 //! Clients that read from a node's own state, and go from node to node with a token.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
-use std::{collections::BTreeMap, net::TcpListener, path::Path};
+use std::{collections::BTreeMap, path::Path};
 
 use quorate_host::Identity;
 use quorate_kv::{Node, NodeConfig};
 use quorate_machine::NodeId;
+use quorate_sim::ports::free_addresses;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
     net::TcpStream,
@@ -15,10 +16,8 @@ use crate::server::{connect, expect, start};
 
 /// The configurations of three nodes.
 pub(crate) fn configs(folder: &Path) -> Vec<NodeConfig> {
-    let free: Vec<_> = (0..3).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-    let addresses = free.iter().map(|socket| socket.local_addr().unwrap());
+    let addresses = free_addresses::<3>().map(|address| address.parse().unwrap());
     let peers: BTreeMap<_, _> = (1..).map(NodeId).zip(addresses).collect();
-    drop(free);
     let config = |node: NodeId| {
         let identity = Identity { cluster: "test".to_owned(), node };
         let any_port = ([127, 0, 0, 1], 0).into();

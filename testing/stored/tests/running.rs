@@ -3,13 +3,14 @@
 use std::{
     collections::BTreeMap,
     fmt, fs,
-    net::{SocketAddr, TcpListener},
+    net::SocketAddr,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use quorate_host::{Application, Commands, Config, Handle, Host, Identity, Limits, Listener, RunError};
 use quorate_machine::{Durable, NodeId, Tag, Time};
+use quorate_sim::ports::free_addresses;
 use quorate_wire::Postcard;
 use serde::{Serialize, de::DeserializeOwned};
 use tempfile::TempDir;
@@ -42,8 +43,8 @@ pub(crate) fn any_port() -> SocketAddr {
 
 /// A free address for each of these nodes.
 pub(crate) fn addresses<const N: usize>(ids: [u64; N]) -> [(u64, String); N] {
-    let free = ids.map(|id| (id, TcpListener::bind(any_port()).unwrap()));
-    free.map(|(id, socket)| (id, socket.local_addr().unwrap().to_string()))
+    let mut free = free_addresses::<N>().into_iter();
+    ids.map(|id| (id, free.next().unwrap()))
 }
 
 /// Waits for a future, and fails the test instead of hanging if it never completes.

@@ -6,13 +6,10 @@ mod process;
 
 use std::{collections::BTreeMap, sync::mpsc, thread};
 
-use quorate_sim::depth::is_full;
+use quorate_sim::{depth::is_full, ports::free_addresses};
 
 pub(crate) use self::process::run_if_asked;
-use self::{
-    client::Client,
-    process::{Process, free_addresses},
-};
+use self::{client::Client, process::Process};
 
 const NODES: usize = 3;
 const CLIENTS: usize = 6;
@@ -22,7 +19,7 @@ pub(crate) fn bookings_survive_killed_nodes() {
     // So many changes are acknowledged before a node is killed, and again before it is restarted.
     let (kills, count) = if is_full() { (6, 150) } else { (3, 15) };
     let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses(2 * NODES);
+    let addresses = free_addresses::<{ 2 * NODES }>();
     let (nodes, http) = addresses.split_at(NODES);
     let start = |id: usize| Process::start(id + 1, folder.path(), &http[id], nodes);
     let mut processes: Vec<Process> = (0..NODES).map(start).collect();

@@ -2,7 +2,6 @@
 
 use std::{
     io::{BufRead as _, BufReader, Lines, Write as _},
-    net::TcpListener,
     path::Path,
     process::{Child, ChildStdout, Command, Stdio},
     sync::mpsc::{self, TryRecvError},
@@ -11,7 +10,7 @@ use std::{
 };
 
 use quorate_shards::{Backup, Config, Layout, PartStatus, Shards, Status, block_on};
-use quorate_sim::depth::is_full;
+use quorate_sim::{depth::is_full, ports::free_addresses};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::bank::Bank;
@@ -57,8 +56,7 @@ impl Drop for Process {
 
 pub(crate) fn a_broken_minority_stops_no_healthy_shard() {
     let data = tempfile::tempdir().unwrap();
-    let listeners = [(); 5].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let addresses = listeners.map(|listener| listener.local_addr().unwrap().to_string());
+    let addresses = free_addresses::<5>();
     let start = |id| Process::start(id, data.path(), &addresses);
     let [one, two, three, mut frozen, mut crashing] = [1, 2, 3, FROZEN, CRASHING].map(start);
     let mut healthy = [one, two, three];

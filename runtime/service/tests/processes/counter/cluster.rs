@@ -3,10 +3,11 @@
 use std::{
     env, fs,
     io::{BufRead, BufReader},
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
+
+use quorate_sim::ports::free_addresses;
 
 use super::{client::Client, node::NODE};
 
@@ -21,9 +22,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn start() -> Self {
-        let free: Vec<_> = (0..NODES).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let addresses = free.iter().map(|socket| socket.local_addr().unwrap().to_string()).collect();
-        drop(free);
+        let addresses = free_addresses::<3>().into();
         let mut cluster = Self { processes: Vec::new(), addresses, folder: tempfile::tempdir().unwrap() };
         cluster.processes = (1..=NODES).map(|id| cluster.start_process(id)).collect();
         cluster

@@ -3,7 +3,6 @@
 use std::{
     env,
     io::{BufRead, BufReader},
-    net::TcpListener,
     path::Path,
     process::{Child, Command, Stdio},
 };
@@ -24,11 +23,6 @@ pub(crate) fn run_if_asked() -> bool {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(seats_example::run(args)).unwrap();
     true
-}
-
-pub(crate) fn free_addresses(count: usize) -> Vec<String> {
-    let free: Vec<_> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-    free.iter().map(|socket| socket.local_addr().unwrap().to_string()).collect()
 }
 
 /// The process of a node. It is killed when this value is dropped.
