@@ -158,11 +158,9 @@ impl Raft {
 
     /// The leader has stepped down. It never leads again in this term, so its delayed messages must not make
     /// this node follow it, and ignore the successor.
-    pub(crate) fn on_stepped_down(&mut self, out: &mut impl Effects) {
+    pub(crate) fn on_stepped_down(&mut self, from: NodeId, out: &mut impl Effects) {
+        self.stepped_down = Some((self.term, from));
         self.forget_leader(out);
-        if let State::Follower(following) = &mut self.state {
-            following.leader_stepped_down = true;
-        }
     }
 
     /// The leader is lost or has stepped down. This node may vote again, and commands wait for the next

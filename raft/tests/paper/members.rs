@@ -5,12 +5,12 @@ use std::rc::Rc;
 
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Command, Config, Durable, Event, Image, Message, Raft, Refusal, Role, Snapshot, Time,
+    Body, Command, Config, Durable, Event, Image, Index, Message, Raft, Refusal, Role, Snapshot, Time,
 };
 
 use crate::{
     changes,
-    lab::{Lab, Packet, id},
+    lab::{ELECTION, Lab, Packet, id},
     transfer,
 };
 
@@ -77,6 +77,36 @@ fn s3_10_a_transfer_needs_no_timeout_if_messages_overtake_each_other() {
     assert!(transfer::a_slow_follower_votes_for_the_second_successor());
     assert!(transfer::a_late_heartbeat_does_not_restore_the_leader());
     assert!(transfer::a_successor_waits_for_its_disk());
+}
+
+/// n3 has restarted and knows no leader, and the faulty n2 reports that it has stepped down.
+#[test]
+fn only_the_sender_of_a_notice_has_stepped_down() {
+    let mut lab = Lab::new(3);
+    lab.elect(id(1));
+    lab.restart_with(id(3), |_| {});
+    let message = Message { term: lab.status(id(1)).term, body: Body::Commit { committed: Index::ZERO } };
+    lab.deliver(Packet { from: id(2), to: id(3), message });
+    lab.beat(id(1), 1);
+    assert_eq!(lab.status(id(3)).leader, Some(id(1)));
+}
+
+/// The successor is the only voter. It is woken late, while it waits for its disk.
+#[test]
+fn the_deadline_of_a_lone_successor_advances() {
+    let mut lab = Lab::changing(2, 2);
+    lab.elect(id(1));
+    lab.beat(id(1), 2);
+    lab.change(id(1), |members| members.remove(id(1)));
+    while lab.role(id(2)) != Role::Candidate {
+        let packet = lab.next().expect("the transfer continues");
+        lab.deliver(packet);
+    }
+    lab.hold_disk(id(2), true);
+    lab.run();
+    let before = lab.deadline(id(2));
+    lab.wait(id(2), ELECTION * 2);
+    assert!(lab.deadline(id(2)) > before);
 }
 
 #[test]

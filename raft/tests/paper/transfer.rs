@@ -64,16 +64,24 @@ pub fn a_slow_follower_votes_for_the_second_successor() -> bool {
     wins(&mut lab, 4)
 }
 
-/// A heartbeat reaches n3 after the notice that its sender has stepped down.
+/// A heartbeat reaches n3 after the notice that its sender has stepped down. n3 is a follower, or its election
+/// timeout has just expired.
 pub fn a_late_heartbeat_does_not_restore_the_leader() -> bool {
-    let mut lab = led(3);
-    lab.expire(id(1));
-    let heartbeat = lab.intercept(|packet| packet.to == id(3) && is_append(packet));
-    lab.run();
-    let notices = resign(&mut lab, 1, 2);
-    deliver(&mut lab, notices);
-    deliver(&mut lab, heartbeat);
-    wins(&mut lab, 2)
+    [Role::Follower, Role::PreCandidate].into_iter().all(|role| {
+        let mut lab = led(3);
+        lab.expire(id(1));
+        let heartbeat = lab.intercept(|packet| packet.to == id(3) && is_append(packet));
+        lab.run();
+        if role == Role::PreCandidate {
+            lab.expire(id(3));
+            lab.intercept(|packet| packet.from == id(3));
+        }
+        assert_eq!(lab.role(id(3)), role);
+        let notices = resign(&mut lab, 1, 2);
+        deliver(&mut lab, notices);
+        deliver(&mut lab, heartbeat);
+        wins(&mut lab, 2)
+    })
 }
 
 /// The successor's disk is slow. It requests no votes in a term that a crash could make it forget.

@@ -1,5 +1,4 @@
-//! Addresses for the nodes in quorate's own tests, which must be known before a node starts and stay free
-//! while it is down.
+//! Addresses for the nodes in quorate's own tests, which must be known before a node starts.
 
 use std::{
     io,
