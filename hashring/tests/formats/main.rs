@@ -1,5 +1,5 @@
-//! Examples of `serde` formats and `Debug` output. They are a program of their own, because optimizing them takes
-//! a minute and saves nothing.
+//! Examples of `serde` formats and `Debug` output. They are a program of their own, because optimizing them
+//! takes a minute and saves nothing.
 
 mod config;
 mod values;

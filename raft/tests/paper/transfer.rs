@@ -64,8 +64,8 @@ pub fn a_slow_follower_votes_for_the_second_successor() -> bool {
     wins(&mut lab, 4)
 }
 
-/// A heartbeat reaches n3 after the notice that its sender has stepped down. n3 is a follower, or its election
-/// timeout has just expired.
+/// A heartbeat reaches n3 after the notice that its sender has stepped down. n3 is a follower, or its
+/// election timeout has just expired.
 pub fn a_late_heartbeat_does_not_restore_the_leader() -> bool {
     [Role::Follower, Role::PreCandidate].into_iter().all(|role| {
         let mut lab = led(3);

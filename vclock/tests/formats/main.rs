@@ -1,5 +1,5 @@
-//! Examples of `serde` formats. They are a program of their own, because optimizing them takes minutes and saves
-//! nothing.
+//! Examples of `serde` formats. They are a program of their own, because optimizing them takes minutes and
+//! saves nothing.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod config;
