@@ -4,6 +4,7 @@
 mod counter;
 mod list;
 mod persistent;
+mod primitives;
 mod runner;
 mod running;
 mod service;

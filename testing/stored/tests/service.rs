@@ -114,6 +114,18 @@ async fn a_new_cluster_starts_from_a_backup() {
     stop(&nodes).await;
 }
 
+/// `c3b4687a/write.rs` wrote this one.
+#[tokio::test]
+async fn a_backup_keeps_its_session_and_skips_later_ids() {
+    let backup = Backup::read_from(File::open(path_of("c3b4687a/service.backup")).unwrap()).unwrap();
+    let data = tempfile::tempdir().unwrap();
+    let config = config("new", data.path(), 1, &addresses([1]));
+    let nodes = [Node::start_from(&backup, config, Sessions::new(Lines::default())).unwrap()];
+    expect(&nodes, &SESSIONS[..1], &["first session".into()]).await;
+    assert!(soon(Session::open(&nodes[0], 10)).await.unwrap().id > 1 << 44);
+    stop(&nodes).await;
+}
+
 /// The third session was opened after the restore. Replaying the log must give it the same id again.
 #[tokio::test]
 async fn a_restored_cluster_keeps_the_backup_and_later_writes() {

@@ -127,10 +127,14 @@ async fn keys_are_hashed_to_the_shards_that_have_them() {
 
 #[tokio::test]
 async fn a_backup_restores_its_accounts_and_bounds() {
+    restore("dc8e27d7/shards.backup").await;
+    restore("c3b4687a/shards.backup").await;
+}
+
+async fn restore(file: &str) {
     let (data, addresses) = (tempfile::tempdir().unwrap(), addresses([1, 2]));
     let nodes = [1, 2].map(|id| {
-        let backup =
-            Backup::read_from(std::fs::File::open(path_of("dc8e27d7/shards.backup")).unwrap()).unwrap();
+        let backup = Backup::read_from(std::fs::File::open(path_of(file)).unwrap()).unwrap();
         assert_eq!((backup.cluster(), backup.layout()), ("ranges", Layout::Ranges));
         let nodes = addresses.iter().map(|(id, address)| (*id, address.as_str()));
         let config = Config::new("restored", id, data.path().join(id.to_string()), nodes).unwrap();

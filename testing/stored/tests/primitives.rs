@@ -1,0 +1,138 @@
+//! The write-ahead logs of `RaftNode`, the Paxos log, the saga `Executor` and two-phase commit without
+//! cooperative termination. `c3b4687a/write.rs` wrote them.
+#![allow(clippy::wildcard_enum_match_arm, reason = "a test matches only the events that it needs")]
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_journal::ReadOnlyFolder;
+use quorate_machine::{Durable, Lab, NodeId};
+use quorate_wire::Postcard;
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::running::path_of;
+
+const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A lab whose disks have the stored data of these nodes.
+fn stored<M>(name: &str, nodes: &[NodeId]) -> Lab<M>
+where
+    M: Durable<Record: Serialize + DeserializeOwned, Error: std::fmt::Debug>,
+{
+    let mut lab = Lab::new();
+    for node in nodes {
+        let folder = ReadOnlyFolder::open(&path_of(&format!("c3b4687a/{name}/{}", node.0))).unwrap().unwrap();
+        let (image, dropped) = folder.read_image::<M, Postcard>().unwrap();
+        assert_eq!(dropped, None);
+        lab.replace_disk(*node, image);
+    }
+    lab
+}
+
+#[test]
+fn a_raft_node_recovers_its_snapshot_log_and_addresses() {
+    use quorate_raft::node::{Builder, Command, Event, RaftNode};
+    let (node, mut lab) = (NODES[0], stored::<RaftNode>("raft", &NODES[..1]));
+    let mut expected = [&["first and second"][..], &["third"; 9], &["last"]].concat();
+    for line in ["today", "after a restart"] {
+        lab.start(node, Builder::new(node, [(node, "overridden")]).unwrap()).unwrap();
+        lab.run(SECOND);
+        lab.submit(node, Command::Propose(line.into()));
+        lab.run(SECOND);
+        let found = lab.take_events().into_iter().flat_map(|(_, event)| match event {
+            Event::Restore { snapshot } => snapshot.parts().to_vec(),
+            Event::Committed { entries, .. } => {
+                entries.iter().filter_map(|it| it.payload.data().cloned()).collect()
+            }
+            _ => Vec::new(),
+        });
+        expected.push(line);
+        assert_eq!(found.collect::<Vec<Bytes>>(), expected);
+        let address = |id| lab.node(node).unwrap().address(id).unwrap().clone();
+        assert_eq!([NODES[0], NODES[1]].map(address), ["one", "two"]);
+    }
+}
+
+#[test]
+fn a_paxos_log_recovers_the_snapshot_and_the_vote_of_a_node_that_joined() {
+    use quorate_paxos::{
+        Voters,
+        log::{Command, Config, Event, Log},
+    };
+    let (nodes, initial) = (&NODES[..2], Voters::majority([NODES[0]]).unwrap());
+    let (mut lab, mut expected) = (stored::<Log>("paxos", nodes), vec!["snapshot of first", "second"]);
+    for line in ["today", "after a restart"] {
+        for &id in nodes {
+            lab.start(id, Config { joins: id != NODES[0], ..Config::new(id, initial.clone()) }).unwrap();
+        }
+        lab.run(5 * SECOND);
+        lab.submit(NODES[1], Command::Propose(line.into()));
+        lab.run(SECOND);
+        let events = lab.take_events().into_iter().filter(|(node, _)| *node == NODES[1]);
+        let found = events.flat_map(|(_, event)| match event {
+            Event::Restore { snapshot } => snapshot.parts().to_vec(),
+            Event::Committed { entries, .. } => {
+                entries.iter().filter_map(|it| it.payload.data().cloned()).collect()
+            }
+            _ => Vec::new(),
+        });
+        expected.push(line);
+        assert_eq!(found.collect::<Vec<Bytes>>(), expected);
+        assert!(nodes.iter().all(|id| lab.node(*id).unwrap().voters().ids() == nodes));
+    }
+}
+
+#[test]
+fn an_executor_continues_a_generated_plan_and_a_cancellation() {
+    use quorate_txn::saga::{
+        Config, Plan, Report, Step,
+        executor::{Command, Event, Executor, Failure},
+    };
+    let plan = Plan::from_input("vm", |plan, disks| {
+        let plan = plan.stage(disks.iter().map(|disk| Step::undoable("disk").indexed((*disk).into())));
+        Some(plan.stage([Step::pivot("boot").takes("disk")]))
+    });
+    let (node, mut lab) = (NODES[0], stored::<Executor>("sagas", &NODES[..1]));
+    lab.start(node, Config::new(node, vec![plan])).unwrap();
+    let (mut calls, mut outcomes) = (Vec::new(), Vec::new());
+    while let Some((_, event)) = lab.next_event(SECOND) {
+        match event {
+            Event::Run(run) => {
+                calls.push((run.step, run.index, run.key.undo));
+                lab.submit(node, Command::Report { key: run.key, report: Report::Done("today".into()) });
+            }
+            Event::Ended { saga, outcome, .. } => {
+                let disks = outcome.map(|results| results.all("disk").map(|it| it.1.clone()).collect());
+                outcomes.push((saga.number, disks));
+            }
+            _ => {}
+        }
+    }
+    assert_eq!(calls, [("disk", 7, false), ("disk", 9, true), ("boot", 0, false)]);
+    assert_eq!(
+        outcomes,
+        [(2, Err(Failure::Unrecorded)), (1, Ok(vec![Bytes::from("disk 3"), "today".into()]))]
+    );
+}
+
+#[test]
+fn a_decision_without_cooperative_termination_reaches_each_participant() {
+    use quorate_txn::commit::{Command, Commit, Config, Event, Outcome};
+    let mut lab = stored::<Commit>("commit", &NODES);
+    for id in NODES {
+        lab.start(id, Config::new(id)).unwrap();
+    }
+    let branches = |id| lab.node(id).unwrap().in_doubt().map(|(_, branch)| branch.clone());
+    assert_eq!(NODES.into_iter().flat_map(branches).collect::<Vec<_>>(), ["two", "three"]);
+    let mut finished = Vec::new();
+    while let Some((node, event)) = lab.next_event(5 * SECOND) {
+        if let Event::Finish { txn, outcome } = event {
+            finished.push((node, outcome));
+            lab.submit(node, Command::Done { txn });
+        }
+    }
+    finished.sort_by_key(|(node, _)| *node);
+    assert_eq!(finished, [(NODES[1], Outcome::Commit), (NODES[2], Outcome::Commit)]);
+    assert!(NODES.iter().all(|id| lab.node(*id).unwrap().open() == 0));
+}
