@@ -12,15 +12,19 @@
 //! | [`ladder`] | 5 % | each new leader is crashed or partitioned: elections |
 //! | [`priority`] | 5 % | a link is held back until the end: rare message orders |
 //!
+//! [`aimed`] adds faults and commands to any plan at moments that you choose, such as a membership change.
+//!
 //! Generated plans destroy at most a minority of the disks. No protocol survives the loss of all replicas, so
 //! more would only cause false positives.
 
+mod aim;
 mod draw;
 
 use core::{ops::RangeInclusive, time::Duration};
 
 use quorate_machine::{Chance, NodeId, Rng, Time};
 
+pub use self::aim::{Aim, aimed};
 use self::draw::{
     ALL_CLASSES, base, clog, fault_of_it, log_uniform, some_fault, some_instant, some_losses_of_disks,
     some_node, some_part, swarm_rates, whole,

@@ -44,18 +44,17 @@ impl<S: Subject> World<'_, S> {
         self.counters.crashes_mid_step += u64::from(cut_short);
         while let Some((fault, by)) = self.trips.next() {
             self.counters.triggered += 1;
-            self.inject(fault, Some(by))?;
+            self.inject(self.plan.faults[fault].1, Some(by))?;
         }
         debug_assert!(!cut_short || self.nodes[at].machine.is_none(), "effects were dropped for a crash");
         Ok(())
     }
 
     /// Carries out the fault. `it` is the node that triggered it.
-    pub(crate) fn inject(&mut self, fault: usize, it: Option<usize>) -> Result<(), Verdict> {
+    pub(crate) fn inject(&mut self, fault: Fault, it: Option<usize>) -> Result<(), Verdict> {
         if !self.core.is_empty() {
             return Ok(());
         }
-        let fault = self.plan.faults[fault].1;
         let until = fault.span().map(|span| self.now + span);
         self.recorder.add(self.now, || Happening::Fault { text: fault.to_string(), until });
         let Some(who) = fault.who() else {

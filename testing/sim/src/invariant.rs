@@ -1,4 +1,4 @@
-use quorate_machine::{Input, NodeId, Tag, Ticket, Time};
+use quorate_machine::{Input, InputOf, NodeId, Tag, Ticket, Time};
 
 use crate::{
     fault::NodeSet,
@@ -13,6 +13,9 @@ use crate::{
 pub trait Invariant<S: Subject> {
     /// The name, which appears in verdicts. `shrink` also uses it to compare failures.
     fn name(&self) -> &'static str;
+
+    /// Shows the input of a node's next step, such as the message that it is about to receive.
+    fn before(&mut self, _node: NodeId, _input: &InputOf<S::Machine>) {}
 
     /// Checks the cluster after one step of one node. The node's application has received the events, but the
     /// messages have not left and the records are not on disk yet.

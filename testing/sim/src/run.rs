@@ -104,7 +104,7 @@ fn play<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
 }
 
 /// How often the simulator asks whether the core has recovered.
-const LOOKS: u32 = 16;
+pub(crate) const LOOKS: u32 = 16;
 
 fn find_rest<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
     let (lost, survivable) = (world.lost, world.subject.disks_lost_max(world.plan));

@@ -32,6 +32,9 @@ impl<S: Subject> World<'_, S> {
         let whose = (node.id, node.incarnation);
         self.recorder.step(self.now, self.events, whose, || recording::fed(&input, number));
         self.events += 1;
+        for invariant in &mut self.invariants {
+            invariant.before(node.id, &input);
+        }
         self.in_machine = true;
         machine.step(local, input, &mut node.out);
         self.in_machine = false;

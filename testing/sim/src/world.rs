@@ -70,7 +70,7 @@ pub(crate) enum What<M: Machine> {
     Persisted { node: usize, incarnation: u64, ticket: Ticket },
     Submit { node: usize, incarnation: u64, tag: Tag, command: M::Command },
     Timer { node: usize, incarnation: u64, note: u64 },
-    Client { command: usize },
+    Client { command: PlannedCommand },
     Synced { node: usize, incarnation: u64 },
     Checkpointed { node: usize, incarnation: u64 },
     Restart { node: usize, incarnation: u64 },
@@ -89,6 +89,12 @@ pub(crate) mod draws {
     pub(crate) const DISKS: u64 = 7;
     pub(crate) const NOISE: u64 = 8;
     pub(crate) const ENDURANCE: u64 = 9;
+    pub(crate) const AIM: u64 = 10;
+}
+
+/// The client command number `k` of the plan with this seed.
+pub(crate) fn command<S: Subject>(subject: &S, seed: u64, k: u64) -> CommandOf<S> {
+    subject.command(k, &mut Rng::new(seed).fork(draws::COMMANDS).fork(k))
 }
 
 impl<'a, S: Subject> World<'a, S> {
@@ -148,11 +154,17 @@ impl<'a, S: Subject> World<'a, S> {
     pub(crate) fn advance(&mut self, end: Time) -> Result<bool, Verdict> {
         let Some((at, what)) = self.next_until(end) else { return Ok(false) };
         self.now = at;
+        self.dispatch(what).map(|()| true)
+    }
+
+    /// Runs an event now, or when its process resumes.
+    #[inline]
+    pub(crate) fn dispatch(&mut self, what: What<S::Machine>) -> Result<(), Verdict> {
         if let Some(until) = self.paused(&what) {
             self.queue.push(until, what);
-            return Ok(true);
+            return Ok(());
         }
-        self.happen(what).map(|()| true)
+        self.happen(what)
     }
 
     /// At equal times, events of the plan come first.
@@ -162,7 +174,7 @@ impl<'a, S: Subject> World<'a, S> {
             Some(at) if at <= end && queued.is_none_or(|queued| at <= queued) => {
                 let what = match self.agenda.pop(self.plan)? {
                     Planned::Fault(fault) => What::Fault { fault },
-                    Planned::Command(command) => What::Client { command },
+                    Planned::Command(command) => What::Client { command: self.plan.commands[command] },
                 };
                 Some((at, what))
             }
@@ -174,7 +186,7 @@ impl<'a, S: Subject> World<'a, S> {
     fn paused(&self, what: &What<S::Machine>) -> Option<Time> {
         let node = match what {
             What::Deliver(envelope) => envelope.to,
-            What::Client { command } => place(self.plan.commands[*command].node),
+            What::Client { command } => place(command.node),
             What::Wake { node, .. }
             | What::Persisted { node, .. }
             | What::Submit { node, .. }
@@ -205,7 +217,7 @@ impl<'a, S: Subject> World<'a, S> {
                 self.submit_wanted(node);
                 Ok(())
             }
-            What::Client { command } => self.on_client(self.plan.commands[command]),
+            What::Client { command } => self.on_client(command),
             What::Synced { node, incarnation } if self.lives(node, incarnation) => self.on_synced(node),
             What::Checkpointed { node, incarnation } if self.lives(node, incarnation) => {
                 self.on_checkpointed(node)
@@ -213,7 +225,7 @@ impl<'a, S: Subject> World<'a, S> {
             What::Restart { node, incarnation } if self.nodes[node].incarnation == incarnation => {
                 self.start(node)
             }
-            What::Fault { fault } => self.inject(fault, None),
+            What::Fault { fault } => self.inject(self.plan.faults[fault].1, None),
             What::Mend { from, to, both } => {
                 if self.core.is_empty() {
                     self.network.cut(from, to, both, true);
@@ -297,7 +309,7 @@ impl<'a, S: Subject> World<'a, S> {
             self.counters.unreachable += 1;
             return Ok(());
         }
-        let command = self.subject.command(k, &mut self.rng.fork(draws::COMMANDS).fork(k));
+        let command = command(self.subject, self.plan.seed, k);
         let tag = Tag(self.next_tag);
         self.next_tag += 1;
         self.counters.commands += 1;

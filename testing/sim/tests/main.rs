@@ -1,5 +1,6 @@
 //! All tests of the simulator in one program, so that shared code is compiled and linked only once.
 
+mod aimed;
 mod application;
 mod endurance;
 mod explore;

@@ -1,0 +1,53 @@
+//! Plans with aimed faults.
+
+use core::time::Duration;
+
+use quorate_sim::{
+    Bounds, Observer, Plan, Run, Step, StepKind, Time, View,
+    generate::{self, aimed},
+};
+use quorate_subjects::toy::Toy;
+
+/// The steps of a run's safety phase.
+#[derive(Debug, Default, PartialEq)]
+struct Steps(Vec<(Time, u64, StepKind)>);
+
+impl Observer<Toy> for Steps {
+    fn after(&mut self, view: &View<'_, Toy>, step: &Step<'_, Toy>) {
+        if view.core().is_empty() {
+            self.0.push((view.now(), step.node.0, step.kind));
+        }
+    }
+}
+
+#[test]
+fn the_text_of_an_aimed_plan_repeats_the_run_in_which_it_was_aimed() {
+    let (toy, mut added) = (Toy::default(), (0, 0));
+    for seed in 0..20 {
+        let base = generate::swarm(seed, &Bounds::default());
+        let (mut seen, mut left) = (Steps::default(), 8);
+        let plan = aimed(&toy, base.clone(), |view, step, aim| {
+            seen.after(view, step);
+            if matches!(step.kind, StepKind::Persisted(_)) && left > 0 {
+                left -= 1;
+                aim.command(Duration::ZERO, step.node, |_| true);
+                aim.disturb(Duration::ZERO, step.node, Duration::from_millis(100));
+                aim.command(Duration::from_millis(50), step.node, |_| true);
+                aim.command(Duration::ZERO, step.node, |_| false);
+            }
+        });
+        added.0 += plan.faults.len() - base.faults.len();
+        added.1 += plan.commands.len() - base.commands.len();
+        let plan: Plan = plan.to_string().parse().expect("a plan");
+        let mut replayed = Steps::default();
+        Run::new(&toy, &plan).observed(&mut replayed).go();
+        assert_eq!(replayed, seen, "seed {seed}");
+    }
+    assert!(added.0 > 50 && added.1 > added.0 && added.1 <= 2 * added.0, "{added:?}");
+}
+
+#[test]
+#[should_panic = "a mistake"]
+fn a_panic_while_aiming_is_not_swallowed() {
+    aimed(&Toy::default(), Plan::default(), |_, _, _| panic!("a mistake"));
+}
