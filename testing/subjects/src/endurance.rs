@@ -54,6 +54,13 @@ pub trait Log:
     fn are_equivalent(checkpoint: &Self::Image, records: &Self::Image) -> bool {
         checkpoint == records
     }
+    /// The invariants that are specific to this log.
+    fn rules() -> Vec<Box<dyn Invariant<Cluster<Self>>>>
+    where
+        Self: 'static,
+    {
+        Vec::new()
+    }
 }
 
 /// The state of one node's log.
@@ -211,7 +218,7 @@ impl<L: Log + 'static> Subject for Cluster<L> {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        invariants::all()
+        [L::rules(), invariants::all()].into_iter().flatten().collect()
     }
 
     fn marks(&self) -> &'static [&'static str] {

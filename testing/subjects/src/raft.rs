@@ -24,7 +24,7 @@ use core::time::Duration;
 
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
-use quorate_raft::{Config, Index};
+use quorate_raft::{Config, Index, Raft};
 use quorate_sim::{Invariant, Plan, View};
 
 use self::cluster::Protocol;
@@ -92,6 +92,13 @@ pub struct Cluster;
 /// The limit of all nodes.
 const PARTS_MAX: u32 = 20;
 
+fn uncommitted_bytes(raft: &Raft) -> usize {
+    let committed = raft.status().committed;
+    let proposals =
+        raft.entries().filter(|(index, entry)| *index > committed && entry.payload.data().is_some());
+    proposals.map(|(_, entry)| entry.bytes_bound()).sum()
+}
+
 fn voters(plan: &Plan) -> Voters {
     Voters::majority((1..=u64::from(plan.nodes)).map(NodeId)).expect("distinct ids")
 }
@@ -122,6 +129,10 @@ impl Protocol for Cluster {
 
     fn rules(&self) -> Vec<Box<dyn Invariant<Self>>> {
         [invariants::all(), elections::all(), reads::all(), timing::all()].into_iter().flatten().collect()
+    }
+
+    fn uncommitted_bytes(&self, raft: &Raft, plan: &Plan) -> Option<(usize, usize)> {
+        Some((uncommitted_bytes(raft), self.configure(NodeId(1), plan, Index::ZERO).log_bytes_max))
     }
 
     fn deciding(&self, view: &View<'_, Self>) -> Option<Voters> {

@@ -2,6 +2,8 @@
 //! Multi-Paxos have the same commands and events, so each compiles this directory with the types in its own
 //! `api` module.
 
+pub(super) mod aim;
+mod cost;
 mod invariants;
 mod outcomes;
 pub(super) mod patience;
@@ -54,6 +56,36 @@ pub(super) trait Protocol: Subject {
         None
     }
 
+    /// Sometimes returns a command that a client of `node` submits in the same instant as this event.
+    fn react(_: &Event, _: NodeId, _: &mut Rng) -> Option<Command> {
+        None
+    }
+
+    /// Adapts a random plan to the options that its seed selects, before faults are aimed.
+    fn prepare(&self, _: &mut Plan) {}
+
+    /// Where a node is in a membership change or a leadership transfer. Faults are aimed at each new stage.
+    fn stage(&self, _: &Log) -> aim::Stage {
+        aim::Stage::default()
+    }
+
+    /// If this leader has begun a membership change and not ended it: the new voters, and the nodes that must
+    /// catch up first.
+    fn unfinished_change(&self, _: &Log) -> Option<(Voters, Vec<NodeId>)> {
+        None
+    }
+
+    /// The size of the uncommitted proposals in this log, and its limit, in bytes.
+    fn uncommitted_bytes(&self, _: &Log, _: &Plan) -> Option<(usize, usize)> {
+        None
+    }
+
+    /// How many messages an idle node may send to another per heartbeat. `None` switches off all invariants
+    /// about cost and promptness.
+    fn messages_per_heartbeat(&self) -> Option<u32> {
+        None
+    }
+
     /// Members that follow this leader without a vote.
     fn learners(&self, _: &Log) -> Vec<NodeId> {
         Vec::new()
@@ -97,7 +129,8 @@ impl Subject for Cluster {
         // Each node uses a different chunk size for its snapshots. One-byte chunks take several messages or
         // records.
         let part_bytes = [24, 8, 1][usize::try_from((plan.seed / 3 + id.0) % 3).unwrap_or(0)];
-        Service::new(snapshot_every, part_bytes, has_disk)
+        let reacts = self.changes_members() && Rng::new(plan.seed).fork(3).below(2) == 0;
+        Service::new(snapshot_every, part_bytes, has_disk).reacting(if reacts { 3 } else { 0 })
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
@@ -153,6 +186,7 @@ impl Subject for Cluster {
             invariants::all(),
             outcomes::all(),
             patience::all(),
+            self.messages_per_heartbeat().map(|messages| cost::all(*self, messages)).unwrap_or_default(),
             vec![Box::new(Linearizable::new(Register { initial: 0 }))],
         ];
         parts.into_iter().flatten().collect()

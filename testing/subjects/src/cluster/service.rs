@@ -7,7 +7,10 @@ use quorate_consistency::spec::{RegisterOp, RegisterRet};
 use quorate_machine::Tag;
 use quorate_sim::{Answers, App, Call};
 
-use super::api::{Command, Entry, Event, Index, Log, Refusal, names_voters, number, term_of};
+use super::{
+    Cluster, Protocol,
+    api::{Command, Entry, Event, Index, Log, Refusal, names_voters, number, term_of},
+};
 
 /// The operations on the register, with their results. No value is written twice, and the initial value 0 is
 /// never written.
@@ -73,6 +76,8 @@ pub struct Service {
     has_disk: bool,
     /// Whether the node's own disk says who votes.
     pub(super) knows_voters: bool,
+    /// How many more commands its clients submit in reaction to events.
+    reactions: u8,
 }
 
 pub(super) fn write(k: u64, part: u64) -> Bytes {
@@ -85,7 +90,7 @@ pub(super) fn value_of(entry: &Entry) -> Option<u64> {
     entry.payload.data().map(|payload| value(payload))
 }
 
-fn value(mut payload: &[u8]) -> u64 {
+pub(super) fn value(mut payload: &[u8]) -> u64 {
     payload.get_u64()
 }
 
@@ -101,7 +106,32 @@ impl Service {
             snapshot_at: Index::ZERO,
             has_disk,
             knows_voters: false,
+            reactions: 0,
         }
+    }
+
+    pub(super) fn reacting(self, reactions: u8) -> Self {
+        Self { reactions, ..self }
+    }
+
+    fn react(&mut self, event: &Event, answers: &mut Answers<'_, Command, Op>) {
+        if self.reactions == 0 {
+            return;
+        }
+        if let Some(command) = Cluster::react(event, answers.node(), answers.rng()) {
+            self.reactions -= 1;
+            let asked = Asked::of(&command);
+            let tag = answers.submit(command);
+            self.invoke(tag, asked, answers);
+        }
+    }
+
+    fn invoke(&mut self, tag: Tag, asked: Option<Asked>, answers: &mut Answers<'_, Command, Op>) {
+        let Some(asked) = asked else { return };
+        for (client, op) in asked.ops(tag) {
+            answers.invoke(client, Call::asked(op));
+        }
+        self.asked.insert(tag, asked);
     }
 
     /// The index up to which a new process has everything on disk.
@@ -142,11 +172,7 @@ impl App<Log> for Service {
     type Op = Op;
 
     fn on_client(&mut self, _: u64, tag: Tag, command: &Command, answers: &mut Answers<'_, Command, Op>) {
-        let Some(asked) = Asked::of(command) else { return };
-        for (client, op) in asked.ops(tag) {
-            answers.invoke(client, Call::asked(op));
-        }
-        self.asked.insert(tag, asked);
+        self.invoke(tag, Asked::of(command), answers);
     }
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, Op>) {
@@ -191,14 +217,16 @@ impl App<Log> for Service {
             }
             _ => {}
         }
+        self.react(event, answers);
     }
 
     fn on_crash(&mut self) {
         if self.has_disk {
             self.asked.clear();
         } else {
-            let knows_voters = self.knows_voters;
-            *self = Self { knows_voters, ..Self::new(self.snapshot_every, self.part_bytes, false) };
+            let Self { knows_voters, reactions, .. } = *self;
+            *self =
+                Self { knows_voters, reactions, ..Self::new(self.snapshot_every, self.part_bytes, false) };
         }
     }
 }

@@ -20,7 +20,10 @@ use quorate_quorum::Voters;
 use quorate_raft::Index;
 use quorate_sim::{Invariant, Plan, View};
 
-use self::{api::Image, cluster::Protocol};
+use self::{
+    api::{Event, Image},
+    cluster::{Protocol, aim::Stage},
+};
 pub use self::{
     cluster::Service,
     machine::{Command, Config, Member},
@@ -91,9 +94,7 @@ pub struct Cluster;
 /// to the limit.
 pub fn plan(seed: u64) -> Plan {
     let mut plan = crate::plans::five_nodes(seed);
-    if leases::are_drawn(seed) {
-        leases::allow(&mut plan);
-    }
+    Cluster.prepare(&mut plan);
     plan
 }
 
@@ -130,7 +131,7 @@ impl Protocol for Cluster {
             // A snapshot chunk and a proposal must be large enough for the member list.
             snapshot_part_bytes_max: 200,
             proposal_bytes_max: 200,
-            log_bytes_max: raft.log_bytes_max.max(4_000),
+            log_bytes_max: raft.log_bytes_max.max(1_500),
             outcome_timeout: if leases::are_used(plan) {
                 leases::OUTCOME_TIMEOUT
             } else {
@@ -178,6 +179,39 @@ impl Protocol for Cluster {
             6 => Some(Command::HandOver),
             _ => None,
         }
+    }
+
+    /// When a membership is committed, asks for one in which this node votes. It may just have been removed or
+    /// demoted.
+    fn react(event: &Event, node: NodeId, rng: &mut Rng) -> Option<Command> {
+        let Event::Committed { entries, .. } = event else { return None };
+        let reacts = entries.iter().any(api::names_voters) && rng.below(3) == 0;
+        reacts.then(|| Command::Change { target: rng.below(32) | 1 << (node.0 - 1) })
+    }
+
+    fn prepare(&self, plan: &mut Plan) {
+        if leases::are_drawn(plan.seed) {
+            leases::allow(plan);
+        }
+    }
+
+    fn stage(&self, member: &Member) -> Stage {
+        Stage {
+            membership: member.members().at(),
+            is_settled: member.are_members_settled(),
+            is_joint: member.members().voters().is_joint(),
+            is_transferring: member.is_handing_over(),
+        }
+    }
+
+    fn unfinished_change(&self, leader: &Member) -> Option<(Voters, Vec<NodeId>)> {
+        let members = Some(leader.members()).filter(|members| members.are_changing())?;
+        Some((Voters::majority(members.target()).expect("distinct ids"), members.joining().collect()))
+    }
+
+    fn uncommitted_bytes(&self, member: &Member, plan: &Plan) -> Option<(usize, usize)> {
+        let limit = self.configure(NodeId(1), plan, Index::ZERO).raft.log_bytes_max;
+        Some((super::uncommitted_bytes(member), limit))
     }
 
     fn learners(&self, leader: &Member) -> Vec<NodeId> {

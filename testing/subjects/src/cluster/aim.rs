@@ -1,0 +1,107 @@
+//! Faults and commands that are aimed at elections, membership changes and leadership transfers.
+
+use core::time::Duration;
+
+use litemap::LiteMap;
+use quorate_machine::{NodeId, Rng};
+use quorate_sim::{
+    Bounds, NodeSet, Plan, StepKind,
+    generate::{self, Aim},
+};
+
+use super::{
+    Cluster, Protocol,
+    api::{Command, Index, Role, term},
+};
+use crate::plans::{ELECTION_TIMEOUT, HEARTBEAT, churn};
+
+/// Where a node is in a membership change or a leadership transfer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Stage {
+    /// The entry with its latest membership.
+    pub(crate) membership: Index,
+    /// Whether that is committed, and no change is in progress.
+    pub(crate) is_settled: bool,
+    /// Whether both the old and the new voters matter now. This is the most likely target.
+    pub(crate) is_joint: bool,
+    pub(crate) is_transferring: bool,
+}
+
+/// More writes than the shortest log holds.
+const BURST_MAX: u64 = 48;
+
+impl Cluster {
+    /// A plan for five nodes with few faults at random times, and many that are aimed at elections, membership
+    /// changes and leadership transfers.
+    pub fn aimed_plan(&self, seed: u64) -> Plan {
+        let safety = Duration::from_secs(5);
+        let bounds =
+            Bounds { nodes: 5..=5, disks_lost_max: 0, faults_max: 2, commands_max: 60, safety, ..churn() };
+        let mut plan = generate::swarm(seed, &bounds);
+        self.prepare(&mut plan);
+        aimed(self, plan)
+    }
+}
+
+/// Adds faults and commands whenever a node reaches a new term, role or [`Stage`]. Each plan draws how often.
+fn aimed(cluster: &Cluster, plan: Plan) -> Plan {
+    let mut rng = Rng::new(plan.seed).fork(0x6169_6d73);
+    let (calm, mut bursts, nodes) = (2 + rng.below(4), rng.below(4), NodeSet::first(plan.nodes));
+    let mut seen: LiteMap<_, _> = LiteMap::new();
+    generate::aimed(cluster, plan, |view, step, aim| {
+        let Some(log) = view.node(step.node).and_then(|node| node.machine()) else { return };
+        let (status, stage) = (log.status(), cluster.stage(log));
+        let leads = status.role == Role::Leader;
+        let before = seen.insert(step.node, (leads, term(&status), stage));
+        if before == Some((leads, term(&status), stage)) || step.kind == StepKind::Started {
+            return;
+        }
+        let led = before.is_some_and(|(led, ..)| led);
+        let is_elected = leads && !led;
+        if leads && cluster.changes_members() && (is_elected || stage.is_settled) {
+            change(aim, step.node);
+        }
+        let one_in = match (leads || led, stage.is_joint) {
+            (true, true) => 2,
+            (true, false) => 2 * calm,
+            (false, _) => 8 * calm,
+        };
+        let delay = if aim.rng().below(2) == 0 { Duration::ZERO } else { within(aim, HEARTBEAT / 2) };
+        let is_disturbed = aim.rng().below(one_in) == 0;
+        if is_disturbed {
+            let span = ELECTION_TIMEOUT / 2 + within(aim, 3 * ELECTION_TIMEOUT);
+            aim.disturb(delay, step.node, span);
+            // Some reads arrive just before a lease ends, and some just after.
+            for node in nodes.iter().chain([step.node]) {
+                let later = within(aim, ELECTION_TIMEOUT + HEARTBEAT);
+                aim.command(delay + later, node, |command| matches!(command, Command::Read));
+            }
+        }
+        if leads && bursts > 0 && (is_elected || is_disturbed) && aim.rng().below(2) == 0 {
+            bursts -= 1;
+            let node = if aim.rng().below(4) == 0 { any(aim, nodes) } else { step.node };
+            for _ in 0..BURST_MAX >> aim.rng().below(3) {
+                aim.command(delay, node, |command| matches!(command, Command::Propose(_)));
+            }
+        } else if leads {
+            let node = if is_elected { step.node } else { any(aim, nodes) };
+            aim.command(delay, node, |command| matches!(command, Command::Propose(_) | Command::Read));
+        }
+    })
+}
+
+/// Asks the leader for a membership change or a leadership transfer soon.
+fn change(aim: &mut Aim<'_, Cluster>, leader: NodeId) {
+    let delay = within(aim, ELECTION_TIMEOUT);
+    aim.command(delay, leader, |command| {
+        !matches!(command, Command::Propose(_) | Command::ProposeAll(_) | Command::Read)
+    });
+}
+
+fn within(aim: &mut Aim<'_, Cluster>, max: Duration) -> Duration {
+    Duration::from_micros(aim.rng().below(u64::try_from(max.as_micros()).unwrap_or(1)))
+}
+
+fn any(aim: &mut Aim<'_, Cluster>, nodes: NodeSet) -> NodeId {
+    NodeId(1 + aim.rng().below(nodes.len() as u64))
+}
