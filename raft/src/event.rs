@@ -199,10 +199,11 @@ pub enum Refusal {
         /// The node that was to lead.
         node: NodeId,
     },
-    /// The node to remove is not in the latest membership that this node knows.
+    /// The node to remove is not in the latest membership that this node knows. Or this node itself is not,
+    /// because it has been removed: submit the command to a member.
     #[error("{node} is not a member")]
     NotAMember {
-        /// The node to remove.
+        /// The node to remove, or this node.
         node: NodeId,
     },
     /// A membership change has two edits for one node.
@@ -217,4 +218,10 @@ pub enum Refusal {
     /// The old and the new voters together would be more than [`Voters::MAX`](crate::Voters::MAX).
     #[error("there would be more than {} voters", crate::Voters::MAX)]
     TooManyVoters,
+    /// The requested successor has not responded to the leader for an election timeout.
+    #[error("{node} does not respond to the leader")]
+    Unreachable {
+        /// The node that was to lead.
+        node: NodeId,
+    },
 }

@@ -8,6 +8,8 @@ use quorate_machine::{NodeId, Time};
 
 use crate::{
     effects::Effects,
+    id::Term,
+    message::Message,
     notice::{Batches, Notice},
     state::{Raft, State},
 };
@@ -42,14 +44,15 @@ impl Raft {
     }
 
     /// Transfers leadership like [`hand_over`](Self::hand_over), but only to this voter. Does nothing if
-    /// `successor` is not a voter, or is this node. Use it to balance the leaders of many groups.
+    /// `successor` is not a voter, is this node, or has not responded for an election timeout. Use it to
+    /// balance the leaders of many groups.
     #[doc(alias = "transfer_leadership_to")]
     pub fn hand_over_to(&mut self, now: Time, successor: NodeId) {
         self.look_for_successor(now, Some(successor));
     }
 
     fn look_for_successor(&mut self, now: Time, to: Option<NodeId>) {
-        if !self.peers().any(|peer| to.is_none_or(|to| to == peer)) {
+        if !self.peers().any(|peer| to.is_none_or(|to| to == peer && !self.is_unreachable(to))) {
             return; // no eligible successor
         }
         let until = now + self.config.election_timeout;
@@ -121,9 +124,6 @@ impl Raft {
         for peer in self.roster.receivers().iter().filter(|peer| **peer != self.config.id) {
             self.notify(*peer, answers.remove(peer).unwrap_or_default().last_notice(), out);
         }
-        for peer in self.peers().filter(|peer| *peer != successor) {
-            self.notify(peer, Notice::SteppedDown, out);
-        }
         let hand_over = self.leading_mut().and_then(|leading| leading.hand_over.take());
         // A follower requeues each returned batch at the front, so the oldest must be sent last.
         for (from, incarnation, sequence) in
@@ -131,9 +131,18 @@ impl Raft {
         {
             self.notify(from, Notice::NotTaken { incarnation, batches: Batches::One(sequence) }, out);
         }
-        self.notify(successor, Notice::Succeed, out);
-        self.send(successor, Notice::old_invitation(self.term), out);
+        self.invite(now, (self.term, successor), out);
         self.become_follower(now, self.term, out);
+    }
+
+    /// The messages have the `term` that this node led, so nodes that have left it ignore them.
+    fn invite(&mut self, now: Time, (term, successor): (Term, NodeId), out: &mut impl Effects) {
+        for peer in self.peers().filter(|peer| *peer != successor) {
+            out.send(peer, Message { term, body: Notice::SteppedDown.into_body() });
+        }
+        out.send(successor, Message { term, body: Notice::Succeed.into_body() });
+        out.send(successor, Message { term, body: Notice::old_invitation(term) });
+        (self.invited, self.retransmit_at) = (Some((term, successor)), now + self.config.heartbeat);
     }
 
     /// The leader has stepped down and invites this node to lead (`TimeoutNow`): starts an election
@@ -142,18 +151,29 @@ impl Raft {
         self.contact_at = None;
         if self.roster.may_campaign(self.config.id, self.committed) {
             self.become_candidate(now, out);
-            self.retransmit_at = now + self.config.heartbeat;
+            (self.invited, self.retransmit_at) = (None, now + self.config.heartbeat);
         }
     }
 
-    /// A successor skips the pre-vote, so its vote requests can overtake the leader's notice that it has
-    /// stepped down. Nodes that still follow the leader ignore them.
+    /// Retransmits until a leader is known or the election timeout passes. The invitation may be lost. And a
+    /// successor skips the pre-vote, so its vote requests can overtake the leader's notice that it has stepped
+    /// down. Nodes that still follow the leader ignore them.
     #[cold]
-    pub(crate) fn retransmit_vote_requests(&mut self, now: Time, out: &mut impl Effects) {
-        self.retransmit_at = now + self.config.heartbeat;
-        if self.disk.votes_are_durable() {
-            self.ask_for_votes(out);
+    pub(crate) fn retransmit_transfer(&mut self, now: Time, out: &mut impl Effects) {
+        if matches!(self.state, State::Candidate(_)) {
+            self.retransmit_at = now + self.config.heartbeat;
+            if self.disk.votes_are_durable() {
+                self.ask_for_votes(out);
+            }
+        } else if let Some(invited) = self.invited.filter(|_| self.leader.is_none()) {
+            self.invite(now, invited, out);
+        } else {
+            self.stop_retransmitting();
         }
+    }
+
+    pub(crate) fn stop_retransmitting(&mut self) {
+        (self.invited, self.retransmit_at) = (None, Time::MAX);
     }
 
     /// The leader has stepped down. It never leads again in this term, so its delayed messages must not make

@@ -15,6 +15,8 @@ pub(crate) enum Notice {
     Succeed,
     /// The leader has stepped down without appending these forwarded batches. Send them to the next leader.
     NotTaken { incarnation: u64, batches: Batches },
+    /// The receiver is not in the committed membership at this index.
+    Removed { at: Index },
     /// The leader reports which membership entries it supports, and asks the receiver the same.
     QuerySupport { supports: Support },
     /// The sender reports which membership entries it supports. With `asks_back`, it asks its leader the
@@ -83,6 +85,8 @@ impl Notice {
             Self::NotTaken { incarnation: of, batches } => {
                 Body::Forwarded { incarnation, sequence: batches.number(), first: Some(Index(of)) }
             }
+            // Older releases read this as `ReportSupport`, which only a leader acts on.
+            Self::Removed { at } => Body::AnsweredRead { incarnation, sequence: 2, index: at },
             Self::QuerySupport { supports } => Body::AskRead { incarnation, sequence: supports.level() },
             // An older leader treats this as a response for another incarnation, and ignores it.
             Self::ReportSupport { supports, asks_back } => {
@@ -102,6 +106,9 @@ impl Notice {
             }
             Body::AskRead { incarnation: NO_INCARNATION, sequence } => {
                 Self::QuerySupport { supports: Support::of(*sequence) }
+            }
+            Body::AnsweredRead { incarnation: NO_INCARNATION, sequence: 2, index } => {
+                Self::Removed { at: *index }
             }
             Body::AnsweredRead { incarnation: NO_INCARNATION, sequence, index } => {
                 Self::ReportSupport { supports: Support::of(index.0), asks_back: *sequence == 1 }

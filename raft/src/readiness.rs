@@ -42,13 +42,20 @@ impl Raft {
         self.progress_of(member).is_some_and(|peer| peer.has_answered && is_recent(peer.contact_at))
     }
 
+    /// Whether this leader has waited an election timeout for any response of another member.
+    pub(crate) fn is_unreachable(&self, member: NodeId) -> bool {
+        let is_late = |at| self.clock.latest().since(at) > self.config.election_timeout;
+        member != self.config.id && self.progress_of(member).is_some_and(|peer| is_late(peer.contact_at))
+    }
+
     pub(crate) fn has_ready_quorum(&self, voters: &Voters) -> bool {
         voters.has_quorum(|id| id == self.config.id || self.is_ready(id))
     }
 
+    /// The leader itself is joining if it is added again right after its removal or demotion.
     pub(crate) fn are_joining_ready(&self) -> bool {
         let supports = |id| self.progress_of(id).is_some_and(|peer| peer.supports >= self.members().needs());
-        self.members().joining().all(|id| self.is_ready(id) && supports(id))
+        self.members().joining().all(|id| id == self.config.id || (self.is_ready(id) && supports(id)))
     }
 
     /// Whether a member is responsive, has the entry that began the change on disk, and lags by at most two

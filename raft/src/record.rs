@@ -54,7 +54,8 @@ pub enum Record {
         /// The chunk's content.
         bytes: Bytes,
     },
-    /// Completes the snapshot made of the preceding chunks, and shortens the log.
+    /// Completes the snapshot made of the preceding chunks, shortens the log, and raises the commit index to
+    /// `last`.
     Snapshot {
         /// The last entry that it covers.
         last: LogId,
@@ -108,9 +109,9 @@ pub struct Image {
     pub base: LogId,
     /// The entries of the log.
     pub entries: VecDeque<Entry>,
-    /// The highest commit index in any record.
+    /// The highest commit index in any record. Recovery raises it to the snapshot's last index.
     pub committed: Index,
-    /// The latest complete snapshot.
+    /// The latest complete snapshot. Its last entry must be `base` or in the log, or recovery fails.
     pub snapshot: Option<Snapshot>,
     /// An incomplete snapshot: the last entry that it will cover, and the chunks so far.
     pub partial: Option<(LogId, Vec<Bytes>)>,

@@ -3,20 +3,40 @@
 //! The leader stops replicating to the node before it has the entry that removes it, so the node soon sends
 //! pre-vote requests, even if it could not be elected. The leader then asks whether it supports membership
 //! changes, as it does before it sends membership entries to any node, and sends it the log up to the latest
-//! committed change. The leader keeps no state for this: if a message is lost, the removed node sends
-//! pre-vote requests again.
+//! committed change. Those entries may be compacted, so it also sends a notice, which lasts until the node
+//! restarts. The leader keeps no state for this: if a message is lost, the removed node sends pre-vote
+//! requests again.
 
 use quorate_machine::NodeId;
 
 use crate::{
-    effects::Effects, entry::Entries, id::LogId, log::last_not_above, message::Body, roster::Roster,
+    effects::Effects,
+    entry::Entries,
+    event::Refusal,
+    id::{Index, LogId},
+    log::last_not_above,
+    message::Body,
+    notice::{Notice, Support},
+    roster::Roster,
     state::Raft,
 };
 
 impl Raft {
     /// Whether this node is the leader, and `node` is not a member.
-    pub(crate) fn is_removed(&self, node: NodeId) -> bool {
+    fn is_removed(&self, node: NodeId) -> bool {
         self.roster.is_open && self.leading().is_some() && self.roster.slot_of(node) == Roster::NO_SLOT
+    }
+
+    /// Responds to a pre-vote request, if it comes from a removed node.
+    pub(crate) fn report_removal(&self, to: NodeId, out: &mut impl Effects) {
+        if !self.is_removed(to) {
+            return;
+        }
+        let at = self.members().at();
+        if at <= self.committed {
+            self.notify(to, Notice::Removed { at }, out);
+        }
+        self.notify(to, Notice::QuerySupport { supports: Support::ALL }, out);
     }
 
     /// Sends a removed node the entries after `last` in its log. If the logs do not match there, it responds
@@ -24,10 +44,30 @@ impl Raft {
     pub(crate) fn notify_removed(&self, to: NodeId, last: LogId, out: &mut impl Effects) {
         let end = self.members().at().min(self.committed);
         let prev = last_not_above(&self.log, last.index.min(end), last.term);
-        // If the entries that it lacks are compacted, it does not learn of its removal.
-        if self.is_removed(to) && prev.index <= last.index {
+        // If the logs differ before this one's base, every append would be rejected in the same way.
+        if self.is_removed(to) && prev.index <= last.index && prev.term <= last.term {
             let entries = Entries(self.log.slice(prev.index.next(), end));
             self.send(to, Body::Append { prev, entries, committed: self.committed, round: 0 }, out);
         }
+    }
+
+    /// Whether this node knows that it has been removed, so that no leader would accept its commands. A
+    /// joining node is in no earlier membership, so its commands wait until it is added.
+    #[inline]
+    pub(crate) fn knows_own_removal(&self) -> bool {
+        let was_member = || self.roster.newest_first().any(|it| it.addresses().contains_key(&self.config.id));
+        self.removed_at > self.committed || (self.is_excluded() && self.leading().is_none() && was_member())
+    }
+
+    /// Why a command has timed out. After a compaction, a removed node cannot tell that it was a member.
+    pub(crate) fn timeout_reason(&self, usual: Refusal) -> Refusal {
+        let is_removed = self.removed_at > self.committed || self.is_excluded();
+        if is_removed { Refusal::NotAMember { node: self.config.id } } else { usual }
+    }
+
+    /// Whether the latest membership is a committed entry without this node.
+    fn is_excluded(&self) -> bool {
+        self.own_slot == Roster::NO_SLOT
+            && (Index::ZERO.next()..=self.committed).contains(&self.members().at())
     }
 }

@@ -108,7 +108,7 @@ impl Roster {
     pub(crate) fn was_found_to_support(&self, node: NodeId, needed: Support) -> bool {
         let stays = |members: &Members| members.voters().contains(node) && members.target().contains(&node);
         let mut accepted = self.earlier.iter().chain([&self.current]).filter(|it| it.at() > Index::ZERO);
-        accepted.any(|members| members.needs() >= needed && stays(members))
+        accepted.any(|members| (members.supports_learners || members.needs() >= needed) && stays(members))
     }
 
     /// Whether the entry with the current members may still be replaced, or a change is in progress.

@@ -4,9 +4,13 @@ mod codec;
 mod disk;
 mod explore;
 mod figure_2;
+#[allow(unreachable_pub, reason = "the tests of the mutants call this as well")]
+mod images;
 mod laws;
 #[allow(unreachable_pub, reason = "the tests of the mutants call this as well")]
 mod limits;
+#[allow(unreachable_pub, reason = "the tests of the mutants call this as well")]
+mod liveness;
 #[allow(unreachable_pub, reason = "the tests of the mutants call this as well")]
 mod node;
 #[allow(unreachable_pub, reason = "the tests of the mutants call this as well")]

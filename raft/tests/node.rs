@@ -9,19 +9,19 @@ use quorate_raft::{
     node::{Builder, Change, Command, Event, RaftNode},
 };
 
-const SECOND: Duration = Duration::from_secs(1);
-const MILLI: Duration = Duration::from_millis(1);
-const A: NodeId = NodeId(1);
-const B: NodeId = NodeId(2);
-const C: NodeId = NodeId(3);
-const D: NodeId = NodeId(4);
+pub const SECOND: Duration = Duration::from_secs(1);
+pub const MILLI: Duration = Duration::from_millis(1);
+pub const A: NodeId = NodeId(1);
+pub const B: NodeId = NodeId(2);
+pub const C: NodeId = NodeId(3);
+pub const D: NodeId = NodeId(4);
 
-fn builder(id: NodeId) -> Builder {
+pub fn builder(id: NodeId) -> Builder {
     Builder::new(id, [(A, "a"), (B, "b"), (C, "c")]).unwrap()
 }
 
 /// Three members, of which `A` leads, and `D`, which waits to be added.
-fn cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
+pub fn cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
     let mut lab = Lab::new();
     for id in [A, B, C, D] {
         lab.start(id, edit(builder(id))).unwrap();
@@ -34,29 +34,29 @@ fn cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
     lab
 }
 
-fn node(lab: &Lab<RaftNode>, id: NodeId) -> &RaftNode {
+pub fn node(lab: &Lab<RaftNode>, id: NodeId) -> &RaftNode {
     lab.node(id).unwrap()
 }
 
-fn wait_for(lab: &mut Lab<RaftNode>, tag: Tag) -> Event {
+pub fn wait_for(lab: &mut Lab<RaftNode>, tag: Tag) -> Event {
     let events = std::iter::from_fn(|| lab.next_event(10 * SECOND));
     events.map(|(_, event)| event).take(1_000).find(|event| event.tag() == Some(tag)).unwrap()
 }
 
-fn outcome(lab: &mut Lab<RaftNode>, id: NodeId, command: Command) -> Event {
+pub fn outcome(lab: &mut Lab<RaftNode>, id: NodeId, command: Command) -> Event {
     let tag = lab.submit(id, command);
     wait_for(lab, tag)
 }
 
 /// Why the command is rejected. It must come back unchanged.
-fn rejection(lab: &mut Lab<RaftNode>, id: NodeId, command: &Command) -> Refusal {
+pub fn rejection(lab: &mut Lab<RaftNode>, id: NodeId, command: &Command) -> Refusal {
     let event = outcome(lab, id, command.clone());
     let Event::Rejected { error, .. } = event else { panic!("{command:?} ended in {event:?}") };
     assert_eq!(error.command, *command);
     error.reason
 }
 
-fn add(id: NodeId) -> Change {
+pub fn add(id: NodeId) -> Change {
     Change::AddVoter { id, address: "new".into() }
 }
 

@@ -17,7 +17,7 @@ pub struct Capacity {
     kept: usize,
     /// The delivered entries after the snapshot, which a new snapshot could remove.
     delivered: usize,
-    /// What does not count against the limit: `kept`, or all that the log held after a restart.
+    /// What does not count against the limit: `kept`, or all that was committed before a restart.
     exempt: usize,
     /// The largest proposal or batch that was rejected since the last compaction.
     rejected: usize,
@@ -58,9 +58,10 @@ impl Capacity {
         log.bytes_upto(last).saturating_sub(self.exempt)
     }
 
-    /// Until the next compaction, the present entries do not count against the limit.
-    pub fn exempt_all<E: LogEntry>(&mut self, log: &Store<E>) {
-        self.exempt = log.bytes();
+    /// Until the next compaction, the entries up to `committed` do not count against the limit. Later ones
+    /// always do, because no compaction can remove them.
+    pub fn exempt_upto<E: LogEntry>(&mut self, log: &Store<E>, committed: E::Index) {
+        self.exempt = log.bytes_upto(committed).max(self.kept);
     }
 
     /// Checks that `bytes` more fit into the log, after the `queued` ones.

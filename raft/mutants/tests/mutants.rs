@@ -10,10 +10,14 @@ mod catch_up;
 mod changes;
 #[path = "../../tests/disk.rs"]
 mod disk;
+#[path = "../../tests/images.rs"]
+mod images;
 #[path = "../../tests/paper/lab.rs"]
 mod lab;
 #[path = "../../tests/limits.rs"]
 mod limits;
+#[path = "../../tests/liveness.rs"]
+mod liveness;
 #[path = "../../tests/node.rs"]
 mod node;
 #[path = "../../tests/reordered.rs"]

@@ -5,8 +5,8 @@ use bytes::Bytes;
 use quorate_machine::{NodeId, Time};
 use quorate_quorum::Voters;
 
-use super::RaftNode;
-use crate::{Config, Image, Members, MembersError, Raft, RecoverError};
+use super::{RaftNode, snapshot::split};
+use crate::{Config, Image, Index, LogId, Members, MembersError, Raft, Record, RecoverError, Term};
 
 /// The settings of a [`RaftNode`]. The defaults suit a local network.
 ///
@@ -40,7 +40,7 @@ impl Builder {
     ///
     /// # Errors
     /// If the list is empty, has an id twice or more than [`Voters::MAX`] of them, or an address is too long.
-    #[doc(alias("bootstrap", "initialize"))]
+    #[doc(alias = "initialize")]
     pub fn new<A: AsRef<[u8]>>(
         id: NodeId,
         initial: impl IntoIterator<Item = (NodeId, A)>,
@@ -119,8 +119,8 @@ impl Builder {
     /// [`RaftNode::absorb`](crate::Durable::absorb). Only a node that has never run may start from an empty
     /// image.
     ///
-    /// The `seed` randomizes election timeouts, so it must differ between nodes. The node does nothing until
-    /// it is polled.
+    /// The `seed` randomizes election timeouts, so it must differ between nodes. It may be the same at each
+    /// start. The node does nothing until it is polled.
     ///
     /// # Errors
     /// If the settings contradict each other or the image.
@@ -144,6 +144,39 @@ impl Builder {
             let _ = node.campaign(now);
         }
         Ok(node)
+    }
+
+    /// The first records of a **new** cluster that begins with this `state`, as in
+    /// [`Command::Compact`](super::Command::Compact). Write them to an empty WAL, start this node from it, and
+    /// then add the others. It migrates existing data, or [continues after a lost
+    /// majority](crate::guide#starting-from-existing-state).
+    ///
+    /// The log continues after `last`, or after index 1 of term 1 if that is later. If the state does not come
+    /// from a log, pass [`LogId::ZERO`].
+    ///
+    /// # Errors
+    /// If the settings are invalid, or this node is not the only initial member. Other initial members would
+    /// start empty, and could elect one of themselves and overwrite the state.
+    #[doc(alias("force_new_cluster", "unsafe_recovery", "RecoverCluster"))]
+    pub fn bootstrap(&self, last: LogId, state: impl Into<Bytes>) -> Result<Vec<Record>, RecoverError> {
+        let Config { id, voters, snapshot_part_bytes_max, .. } = &self.config;
+        if voters.ids() != [*id] {
+            return Err(RecoverError::NotSoleMember { id: *id });
+        }
+        self.config.validate()?;
+        let last = LogId { term: last.term.max(Term(1)), index: last.index.max(Index(1)) };
+        let mut members = Members::initial(voters.clone());
+        members.set_initial_addresses(&self.initial);
+        let mut chunks = split(&state.into(), *snapshot_part_bytes_max);
+        chunks.push(members.placed_at(last.index).encode());
+
+        let parts = u32::try_from(chunks.len()).unwrap_or(u32::MAX);
+        let mut records = alloc::vec![Record::Vote { term: last.term, vote: None }];
+        records.extend((0..parts).zip(chunks).map(|(part, bytes)| Record::Part { last, part, bytes }));
+        records.push(Record::Snapshot { last, parts, base: last, keep: false });
+        let mut image = Image::default();
+        records.iter().try_for_each(|record| image.absorb(record.clone()))?; // `last` may be out of range
+        Ok(records)
     }
 }
 

@@ -33,6 +33,7 @@ impl RaftNode {
                 out.emit(Event::Done { tag });
                 return Ok(());
             }
+            Some(node) if self.raft.is_unreachable(node) => return Err(Refusal::Unreachable { node }),
             Some(node) => self.raft.hand_over_to(now, node),
             None if self.raft.peers().next().is_none() => return Err(Refusal::NoOtherVoter),
             None => self.raft.hand_over(now),

@@ -36,12 +36,17 @@ impl RaftNode {
         state: &Bytes,
         out: &mut OutboxOf<Self>,
     ) -> Result<(), Refusal> {
-        let chunks = state.chunks(self.raft.config.snapshot_part_bytes_max);
-        let mut parts: Vec<Bytes> = chunks.map(|chunk| state.slice_ref(chunk)).collect();
-        // A snapshot needs a chunk, and its last one must not look like the membership.
-        if parts.last().is_none_or(|last| members::is_marked(last)) {
-            parts.push(Bytes::new());
-        }
+        let parts = split(state, self.raft.config.snapshot_part_bytes_max);
         self.raft.compact(tag, upto, parts, out).map_err(|(_, refusal)| refusal)
     }
+}
+
+/// Splits the application's state into the chunks of a snapshot.
+pub(super) fn split(state: &Bytes, bytes_max: usize) -> Vec<Bytes> {
+    let mut parts: Vec<Bytes> = state.chunks(bytes_max).map(|chunk| state.slice_ref(chunk)).collect();
+    // A snapshot needs a chunk, and its last one must not look like the membership.
+    if parts.last().is_none_or(|last| members::is_marked(last)) {
+        parts.push(Bytes::new());
+    }
+    parts
 }

@@ -217,8 +217,8 @@ pub fn a_removed_member_learns_that_it_is_none() -> bool {
 /// it.
 pub fn an_older_leader_is_sent_no_change() -> bool {
     let mut lab = Lab::changing(4, 3);
-    let asks = |body: &Body| matches!(body, Body::AskRead { .. });
-    lab.lose(move |packet| packet.from == id(1) && asks(&packet.message.body));
+    // Such a version sends no queries of what a node supports, and ignores the reports.
+    lab.lose(|packet| matches!(packet.message.body, Body::AskRead { .. } | Body::AnsweredRead { .. }));
     lab.elect(id(1));
     lab.beat(id(1), 2);
     let refused = lab.change(id(2), |members| members.add(id(4), "new"));

@@ -1,0 +1,99 @@
+//! Images that do not come from a node's own records: from the caller's tables, and from `Builder::bootstrap`.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use quorate_raft::{
+    Durable, Effect, Entry, Image, Index, Lab, LogId, Payload, RecoverError, Snapshot, Stepper, Term, Time,
+    node::{Builder, Command, Event, RaftNode},
+};
+
+use crate::node::{A, B, C, SECOND, add, builder, node, outcome};
+
+const fn id(term: u64, index: u64) -> LogId {
+    LogId { term: Term(term), index: Index(index) }
+}
+
+/// The log holds the entries 6 to 10 of term 2. No record has raised the commit index.
+fn image(snapshot: Option<LogId>) -> Image {
+    Image {
+        term: Term(3),
+        base: id(2, 5),
+        entries: vec![Entry { term: Term(2), payload: Payload::Noop }; 5].into(),
+        snapshot: snapshot.map(|last| Snapshot::new(last, vec!["state".into()])),
+        ..Image::default()
+    }
+}
+
+pub fn a_snapshot_counts_as_committed() -> bool {
+    [id(2, 5), id(2, 7), id(2, 10)].into_iter().all(|last| {
+        let started = builder(A).start(image(Some(last)), 1, Time::ZERO).unwrap();
+        if started.status().committed != last.index {
+            return false;
+        }
+        let mut node = Stepper::new(started);
+        std::iter::from_fn(|| node.poll(Time::ZERO))
+            .any(|it| matches!(it, Effect::Emit(Event::Restore { .. })))
+    })
+}
+
+pub fn a_snapshot_that_does_not_fit_the_log_is_rejected() -> bool {
+    let start = |image| builder(A).start(image, 1, Time::ZERO);
+    let mut at_zero = image(Some(LogId::ZERO));
+    at_zero.base = LogId::ZERO;
+    let mismatched = [id(2, 4), id(2, 11), id(1, 5), id(3, 7)].map(|last| image(Some(last)));
+    let empty = Image { snapshot: Some(Snapshot::new(id(2, 5), Vec::new())), ..image(None) };
+    mismatched
+        .into_iter()
+        .chain([at_zero])
+        .all(|it| matches!(start(it), Err(RecoverError::SnapshotMismatch { .. })))
+        && [image(None), empty]
+            .into_iter()
+            .all(|it| matches!(start(it), Err(RecoverError::SnapshotMissing { .. })))
+}
+
+#[test]
+fn a_snapshot_is_committed_and_must_fit_the_log() {
+    assert!(a_snapshot_counts_as_committed());
+    assert!(a_snapshot_that_does_not_fit_the_log_is_rejected());
+}
+
+#[test]
+fn an_application_that_has_applied_the_base_needs_no_snapshot() {
+    let builder = builder(A).configure(|config| config.applied = Index(5));
+    assert_eq!(builder.start(image(None), 1, Time::ZERO).unwrap().status().delivered, Index(5));
+}
+
+/// The first node is then started with the wrong list, which the membership in its snapshot overrides.
+#[test]
+fn joining_nodes_receive_the_bootstrapped_state() {
+    let small = |id| Builder::new(id, [(A, "a")]).unwrap().max_message_bytes(500);
+    for (last, state) in [(LogId::ZERO, vec![]), (LogId::ZERO, vec![7; 2_000]), (id(9, 900), vec![7; 3])] {
+        let mut image = Image::default();
+        for record in small(A).bootstrap(last, state.clone()).unwrap() {
+            RaftNode::absorb(&mut image, record).unwrap();
+        }
+        let mut lab = Lab::new();
+        lab.start_with(A, |_, seed, now| builder(A).max_message_bytes(500).start(image, seed, now)).unwrap();
+        for id in [B, C] {
+            lab.start(id, small(id)).unwrap();
+        }
+        lab.run(SECOND);
+        lab.submit(A, Command::ChangeMembership(vec![add(B), add(C)]));
+        lab.run(SECOND);
+        let is_restored = |(_, event): &(_, Event)| matches!(event, Event::Restore { snapshot } if snapshot.parts().concat() == state);
+        assert!(lab.take_events().into_iter().filter(is_restored).map(|(id, _)| id).eq([A, B, C]));
+        assert!(node(&lab, C).members().addresses().values().eq(["a", "new", "new"]));
+        let proposed = outcome(&mut lab, C, Command::Propose("x".into()));
+        assert!(matches!(proposed, Event::Proposed { at, .. } if at.index > last.index));
+    }
+}
+
+#[test]
+fn a_bootstrap_that_could_lose_the_state_is_rejected() {
+    let sole = Builder::new(A, [(A, "a")]).unwrap();
+    for builder in [builder(A), Builder::new(A, [(B, "b")]).unwrap()] {
+        assert_eq!(builder.bootstrap(LogId::ZERO, "s"), Err(RecoverError::NotSoleMember { id: A }));
+    }
+    assert!(matches!(sole.bootstrap(id(1, u64::MAX), "s"), Err(RecoverError::Record(_))));
+    let invalid = sole.configure(|config| config.snapshot_part_bytes_max = 0);
+    assert!(matches!(invalid.bootstrap(LogId::ZERO, "s"), Err(RecoverError::Config(_))));
+}

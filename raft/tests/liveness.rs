@@ -1,0 +1,297 @@
+//! A cluster that could make progress does, promptly and without needless traffic.
+#![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::{cell::Cell, rc::Rc, time::Duration};
+
+use quorate_raft::{
+    Body, Config, Durable, Lab, NodeId, Raft, Refusal, Role, Tag, Voters,
+    node::{Builder, Change, Command, Event, RaftNode},
+};
+
+use crate::node::{A, B, C, D, MILLI, SECOND, add, builder, cluster, node, outcome, rejection, wait_for};
+
+fn write() -> Command {
+    Command::Propose("x".into())
+}
+
+fn change(change: Change) -> Command {
+    Command::ChangeMembership(vec![change])
+}
+
+fn add_learner(id: NodeId) -> Change {
+    Change::AddLearner { id, address: "new".into() }
+}
+
+fn leader_of(lab: &Lab<RaftNode>, id: NodeId) -> NodeId {
+    node(lab, id).status().leader.unwrap()
+}
+
+fn next_leader(lab: &mut Lab<RaftNode>) -> NodeId {
+    let mut events = std::iter::from_fn(|| lab.next_event(60 * SECOND));
+    events.find(|(_, event)| matches!(event, Event::Role { role: Role::Leader, .. })).unwrap().0
+}
+
+fn is_written_promptly(lab: &mut Lab<RaftNode>, id: NodeId) -> bool {
+    let began = lab.now();
+    matches!(outcome(lab, id, write()), Event::Proposed { .. }) && lab.now().since(began) < 20 * MILLI
+}
+
+/// The old leader has told its followers the indices of their proposals, but has not replicated them.
+pub fn a_new_leader_answers_although_older_proposals_have_higher_indices() -> bool {
+    let mut lab = cluster(|builder| builder);
+    lab.lose(|from, _, message| from == A && matches!(message.body, Body::Append { .. }));
+    for id in [B, C].repeat(5) {
+        lab.submit(id, write());
+    }
+    lab.run(10 * MILLI);
+    lab.crash(A);
+    let leader = next_leader(&mut lab);
+    is_written_promptly(&mut lab, leader)
+}
+
+/// The next leader's no-op replaces only the first of the proposals, but none of them can follow it.
+pub fn a_deposed_leader_returns_its_proposals_when_the_next_term_commits() -> bool {
+    let mut lab = cluster(|builder| builder);
+    lab.lose(|from, to, _| from == A || to == A);
+    for _ in 0..10 {
+        lab.submit(A, write());
+    }
+    lab.run(SECOND);
+    lab.lose(|_, _, _| false);
+    lab.run(200 * MILLI);
+    let is_returned = |(_, event): &(NodeId, Event)| matches!(event, Event::Rejected { error, .. } if error.reason == Refusal::Superseded);
+    lab.take_events().into_iter().filter(is_returned).count() == 10
+}
+
+/// Otherwise the leader's no-op lies beyond what a follower accepts, and the follower cannot compact its log
+/// before that no-op is committed.
+pub fn restarts_do_not_raise_the_limit_of_the_uncommitted_log() -> bool {
+    let mut lab = cluster(|builder| builder);
+    lab.lose(|_, _, message| matches!(&message.body, Body::Append { entries, .. } if !entries.is_empty()));
+    for _ in 0..3 {
+        lab.start_with(A, |image, seed, now| {
+            let mut node =
+                builder(A).configure(|config| config.log_bytes_max = 10_000).start(image, seed, now)?;
+            node.expect_checkpoints();
+            Ok(node)
+        })
+        .unwrap();
+        lab.submit(A, Command::Campaign);
+        lab.run(SECOND / 10);
+        assert_eq!(node(&lab, A).role(), Role::Leader);
+        for _ in 0..50 {
+            lab.submit(A, Command::Propose(vec![0; 200].into()));
+        }
+        lab.run(SECOND / 10);
+    }
+    node(&lab, A).status().log_bytes < 10_500
+}
+
+/// A deposed leader with a long uncommitted tail is removed, and the others compact their logs into the range
+/// of that tail. Then it returns.
+fn with_removed_leader() -> Lab<RaftNode> {
+    let mut lab = cluster(|builder| builder.configure(|config| config.log_keep_entries = 0));
+    lab.lose(|from, to, _| from == A || to == A);
+    for _ in 0..50 {
+        lab.submit(A, write());
+    }
+    lab.run(4 * SECOND);
+    lab.submit(leader_of(&lab, B), change(Change::Remove { id: A }));
+    lab.run(SECOND);
+    for id in [B, C] {
+        let compact = Command::Compact { upto: node(&lab, id).status().delivered, state: "s".into() };
+        assert!(matches!(outcome(&mut lab, id, compact), Event::Compacted { .. }));
+    }
+    lab
+}
+
+/// The notice of the removal is lost, or the removed node does not know such notices.
+pub fn a_leader_does_not_flood_a_removed_node() -> bool {
+    let mut lab = with_removed_leader();
+    let sent = Rc::new(Cell::new(0));
+    let count = Rc::clone(&sent);
+    lab.lose(move |_, to, _| {
+        count.set(count.get() + u32::from(to == A));
+        false
+    });
+    let status = node(&lab, leader_of(&lab, B)).status();
+    let (prev, hint) = (status.last.index, node(&lab, A).status().last);
+    let rejected = Body::Rejected { prev, hint, round: 0 };
+    lab.send(A, status.id, quorate_raft::Message { term: status.term, body: rejected });
+    lab.run(SECOND);
+    sent.get() < 20
+}
+
+fn rejects_as_non_member(lab: &mut Lab<RaftNode>, id: NodeId) -> bool {
+    let began = lab.now();
+    let is_rejected = |command| rejection(lab, id, &command) == Refusal::NotAMember { node: id };
+    [write(), Command::Read].into_iter().all(is_rejected) && lab.now().since(began) < MILLI
+}
+
+pub fn a_removed_node_rejects_commands_until_it_is_added_again() -> bool {
+    let mut by_log = cluster(|builder| builder);
+    by_log.submit(A, change(Change::Remove { id: A }));
+    [by_log, with_removed_leader()].into_iter().all(|mut lab| {
+        lab.lose(|_, _, _| false);
+        lab.run(2 * SECOND);
+        let has_rejected = rejects_as_non_member(&mut lab, A);
+        lab.submit(B, change(add(A)));
+        lab.run(SECOND);
+        has_rejected && is_written_promptly(&mut lab, A)
+    })
+}
+
+#[test]
+fn a_write_on_a_joining_node_waits_until_it_is_added() {
+    let mut lab = cluster(|builder| builder.configure(|config| config.batch_entries_max = 1));
+    let tag = lab.submit(D, write());
+    lab.run(SECOND);
+    lab.submit(A, change(add(D)));
+    assert!(matches!(wait_for(&mut lab, tag), Event::Proposed { .. }));
+}
+
+pub fn a_leader_is_added_again_as_soon_as_it_has_left() -> bool {
+    [Change::Remove { id: A }, add_learner(A)].into_iter().all(|leave| {
+        let mut lab = cluster(|builder| builder);
+        lab.submit(A, change(leave));
+        let mut events = std::iter::from_fn(|| lab.next_event(SECOND));
+        events.find(|it| matches!(it, (A, Event::Membership(members)) if !members.are_changing())).unwrap();
+        assert!(matches!(outcome(&mut lab, A, change(add(A))), Event::Proposed { .. }));
+        lab.run(SECOND);
+        node(&lab, B).members().voters().contains(A) && node(&lab, B).are_members_settled()
+    })
+}
+
+/// The first leader crashes after each election that it wins, and restarts immediately with the same seed.
+/// With fair draws, it wins eight more in a row in one cluster of 6,500.
+pub fn a_node_in_a_crash_loop_does_not_keep_winning() -> bool {
+    (0..100).all(|seed| {
+        let start = |lab: &mut Lab<RaftNode>, id: NodeId| {
+            lab.start_with(id, |image, _, now| builder(id).start(image, 3 * seed + id.0, now)).unwrap();
+        };
+        let mut lab = Lab::new();
+        for id in [A, B, C] {
+            start(&mut lab, id);
+        }
+        let first = next_leader(&mut lab);
+        (0..8).any(|_| {
+            lab.run(20 * MILLI);
+            start(&mut lab, first);
+            next_leader(&mut lab) != first
+        })
+    })
+}
+
+pub fn a_sole_voter_with_a_slow_disk_commits() -> bool {
+    let mut lab = Lab::new();
+    lab.start(A, Builder::new(A, [(A, "a")]).unwrap()).unwrap();
+    lab.delay_disk(A, Duration::from_millis(1_200));
+    lab.run(5 * SECOND);
+    (0..3).all(|_| matches!(outcome(&mut lab, A, write()), Event::Proposed { .. }))
+}
+
+/// Everything that the leader sends to one node is lost when it steps down. If the leader was removed, the
+/// successor needs the vote of the third node.
+pub fn a_leadership_transfer_survives_lost_messages() -> bool {
+    [B, C].into_iter().all(|unlucky| {
+        let mut lab = cluster(|builder| builder);
+        lab.submit(A, change(Change::Remove { id: A }));
+        let mut events = std::iter::from_fn(|| lab.next_event(SECOND));
+        events.find(|it| matches!(it, (A, Event::Membership(members)) if !members.are_changing())).unwrap();
+        lab.lose(move |from, to, _| (from, to) == (A, unlucky));
+        lab.run(10 * MILLI);
+        assert_eq!([A, B, C].map(|id| node(&lab, id).role() == Role::Leader), [false; 3]);
+        lab.lose(|_, _, _| false);
+        lab.run(150 * MILLI);
+        node(&lab, B).role() == Role::Leader
+    })
+}
+
+pub fn a_transfer_to_a_node_that_is_down_is_rejected() -> bool {
+    let mut lab = cluster(|builder| builder);
+    lab.crash(B);
+    lab.run(SECOND);
+    let reason = rejection(&mut lab, A, &Command::TransferLeadership(Some(B)));
+    reason == Refusal::Unreachable { node: B } && is_written_promptly(&mut lab, A)
+}
+
+pub fn a_learner_is_added_after_the_first_leader_has_died() -> bool {
+    let mut lab = cluster(|builder| builder);
+    lab.crash(A);
+    lab.run(2 * SECOND);
+    let leader = leader_of(&lab, B);
+    matches!(outcome(&mut lab, leader, change(add_learner(D))), Event::Proposed { .. })
+}
+
+/// The nodes do not wait for each other's reports, so the first membership entry does not say what `C` supports.
+pub fn the_log_records_support_that_is_reported_later() -> bool {
+    let start = |lab: &mut Lab<Raft>, id| {
+        lab.start_with(id, |image, seed, now| {
+            let config = Config::new(id, Voters::majority([A, B, C]).unwrap());
+            let mut raft = Raft::recover_member(config, image, seed, now)?;
+            raft.all_follow_changes();
+            Ok(raft)
+        })
+        .unwrap();
+        lab.run(2 * SECOND);
+    };
+    let mut lab = Lab::new();
+    for id in [A, B, C] {
+        start(&mut lab, id);
+    }
+    let leader = |lab: &Lab<Raft>| lab.node(C).unwrap().status().leader.unwrap();
+    let first = leader(&lab);
+    lab.crash(first);
+    lab.run(2 * SECOND);
+    let mut next = lab.node(leader(&lab)).unwrap().clone();
+    let members = next.members().clone().add_learner(D, "d").unwrap();
+    next.change(lab.now(), Tag(1), members).is_ok()
+}
+
+/// `C` has never run, so the log does not say what the members support.
+pub fn a_restarted_follower_forwards_its_first_change() -> bool {
+    let mut lab = Lab::new();
+    for id in [A, B] {
+        lab.start(id, builder(id)).unwrap();
+    }
+    lab.submit(A, Command::Campaign);
+    lab.run(SECOND);
+    lab.start(B, builder(B)).unwrap();
+    lab.run(SECOND);
+    matches!(outcome(&mut lab, B, change(Change::Remove { id: C })), Event::Proposed { .. })
+}
+
+/// The change waits for the leader's first message, and so cannot wait for a response of the leader.
+pub fn a_follower_forwards_a_change_right_after_its_restart() -> bool {
+    let mut lab = cluster(|builder| builder);
+    lab.start(B, builder(B)).unwrap();
+    matches!(outcome(&mut lab, B, change(add_learner(D))), Event::Proposed { .. })
+}
+
+macro_rules! tests {
+    ($($name:ident),* $(,)?) => {
+        mod passes {
+            $(#[test]
+            fn $name() {
+                assert!(super::$name());
+            })*
+        }
+    };
+}
+
+tests! {
+    a_new_leader_answers_although_older_proposals_have_higher_indices,
+    a_deposed_leader_returns_its_proposals_when_the_next_term_commits,
+    restarts_do_not_raise_the_limit_of_the_uncommitted_log,
+    a_leader_does_not_flood_a_removed_node,
+    a_removed_node_rejects_commands_until_it_is_added_again,
+    a_leader_is_added_again_as_soon_as_it_has_left,
+    a_node_in_a_crash_loop_does_not_keep_winning,
+    a_sole_voter_with_a_slow_disk_commits,
+    a_leadership_transfer_survives_lost_messages,
+    a_transfer_to_a_node_that_is_down_is_rejected,
+    a_learner_is_added_after_the_first_leader_has_died,
+    the_log_records_support_that_is_reported_later,
+    a_restarted_follower_forwards_its_first_change,
+    a_follower_forwards_a_change_right_after_its_restart,
+}
