@@ -11,6 +11,10 @@
 //!
 //! `restore=FILE` in place of `new` starts a node of a new cluster from a backup. Restart such a node with
 //! `new`.
+//!
+//! If a majority is lost permanently, stop the survivors and run each with `rescue=FILE` in place of `new`.
+//! That writes a backup from its database and its write-ahead log. Restore the one with the highest term, and
+//! among those the highest index.
 #![allow(clippy::print_stdout, reason = "it answers on the terminal")]
 
 mod kv;
@@ -23,11 +27,13 @@ use std::{
     time::Duration,
 };
 
-use quorate_service::{Config, Error as Failure, Node, Persistent, PersistentStateMachine as _, block_on};
+use quorate_service::{
+    BackupStream, Config, Error as Failure, Node, Persistent, PersistentStateMachine as _, block_on,
+};
 
 use self::kv::{Command, Error, Kv, Reply};
 
-const USAGE: &str = "the arguments are: new|join|restore=FILE DIRECTORY ID ID=ADDRESS...";
+const USAGE: &str = "the arguments are: new|join|restore=FILE|rescue=FILE DIRECTORY ID ID=ADDRESS...";
 const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, backup FILE, metrics";
 
 fn main() -> Result<(), Error> {
@@ -46,16 +52,21 @@ pub(crate) fn run(
         Ok((id.parse()?, address))
     });
     let nodes = nodes.collect::<Result<Vec<_>, Error>>()?;
-    let (directory, backup) = (Path::new(directory), mode.strip_prefix("restore="));
+    let directory = Path::new(directory);
+    let (backup, rescued) = (mode.strip_prefix("restore="), mode.strip_prefix("rescue="));
     let configure = match *mode {
         "join" => Config::joining,
-        mode if mode == "new" || backup.is_some() => Config::new,
+        mode if mode == "new" || backup.is_some() || rescued.is_some() => Config::new,
         _ => return Err(USAGE.into()),
     };
     let mut config = configure("redb-kv", id.parse()?, directory.join("wal"), nodes)?;
+    let database = directory.join("kv.redb");
+    if let Some(file) = rescued {
+        return rescue(&config, &database, file);
+    }
 
     fs::create_dir_all(directory)?;
-    let kv = Kv::open(&directory.join("kv.redb"))?;
+    let kv = Kv::open(&database)?;
     let state = tune(&mut config, Persistent::new(kv.clone()));
     let node = match backup {
         Some(file) => Node::start_persistent_from(File::open(file)?, config, state)?,
@@ -68,6 +79,28 @@ pub(crate) fn run(
         println!("{}", client.answer(&line?).unwrap_or_else(|error| format!("error: {error}")));
     }
     Ok(block_on(client.node.stop())?)
+}
+
+/// Writes a backup of a stopped node.
+fn rescue(config: &Config, database: &Path, file: &str) -> Result<(), Error> {
+    if !database.exists() {
+        return Err(format!("{} does not exist", database.display()).into());
+    }
+    let kv = Kv::open(database)?;
+    let backup = BackupStream::rescue(config, &kv)?;
+    let ((term, index), dropped) = (backup.last(), backup.dropped_tail().cloned());
+    save(backup, file)?;
+    println!("Rescued up to term {term}, index {index}.");
+    if let Some(dropped) = dropped {
+        println!("warning: {dropped}");
+    }
+    Ok(())
+}
+
+fn save(backup: BackupStream<Kv>, path: &str) -> Result<(), Error> {
+    let file = File::create_new(path)?;
+    backup.write_to(&file)?;
+    Ok(file.sync_all()?)
 }
 
 struct Client {
@@ -90,12 +123,7 @@ impl Client {
                 block_on(self.node.add(id.parse()?, address.parse()?))?;
                 Ok("ok".into())
             }
-            ["backup", path] => {
-                let (backup, file) = (block_on(self.node.stream_backup())?, File::create_new(path)?);
-                backup.write_to(&file)?;
-                file.sync_all()?;
-                Ok("ok".into())
-            }
+            ["backup", path] => save(block_on(self.node.stream_backup())?, path).map(|()| "ok".into()),
             ["metrics"] => Ok(block_on(self.node.metrics())?),
             _ => Err(format!("the commands are: {COMMANDS}").into()),
         }

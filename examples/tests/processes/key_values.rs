@@ -93,6 +93,7 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     println!("redb_kv: {count} increments were each applied once, and all replicas have {checksum}.");
 }
 
+/// That cluster then loses its majority, and a third one starts from its survivor.
 fn a_new_cluster_starts_from(backup: &Path, checksum: &str, mut count: u64) {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, restore) = (Cluster::new(directory.path()), format!("restore={}", backup.display()));
@@ -103,8 +104,19 @@ fn a_new_cluster_starts_from(backup: &Path, checksum: &str, mut count: u64) {
     for node in &mut nodes {
         assert_eq!(ask(node, "checksum"), checksum);
     }
-    nodes[0].type_line("increment count");
-    expect_counts(&nodes[0], &mut count, 1);
+    // With two nodes, both have each acknowledged write in their WAL. redb has not synced the latest ones.
+    let [mut survivor, second, third] = nodes;
+    drop(third);
+    type_increments(&mut survivor);
+    expect_counts(&survivor, &mut count, INCREMENTS);
+    drop((survivor, second));
+
+    let rescued = directory.path().join("rescued");
+    cluster.start(&format!("rescue={}", rescued.display()), 0, FAST).finish();
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, restore) = (Cluster::new(directory.path()), format!("restore={}", rescued.display()));
+    let mut nodes = [0, 1].map(|place| cluster.start(&restore, place, FAST));
+    assert_eq!(ask(&mut nodes[1], "get count"), count.to_string());
 }
 
 /// Three initial members, and a node that joins them.

@@ -8,8 +8,10 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use quorate_journal::{DroppedTail, FolderError, Identity, OpenError, ReadOnlyFolder, RunError};
 use quorate_machine::NodeId;
-use quorate_raft::{Raft, RecoverError};
-use quorate_replica::{Broken, Failure, StateMachine, Unreadable, read_state, replay, write_state};
+use quorate_raft::{Image, Raft, RecoverError};
+use quorate_replica::{
+    Broken, Failure, StateMachine, Unreadable, persistent::DatabaseError, read_state, replay, write_state,
+};
 use quorate_wire::Postcard;
 
 pub(crate) use self::{
@@ -112,6 +114,9 @@ pub enum BackupError {
     /// The database of a persistent state machine has failed.
     #[error("the database has failed: {0}")]
     Database(Unreadable),
+    /// The database does not belong to the data directory.
+    #[error(transparent)]
+    Mismatch(DatabaseError),
     /// The backup cannot be written.
     #[error("the backup cannot be written: {0}")]
     Output(#[source] std::io::Error),
@@ -132,20 +137,11 @@ impl Backup {
     /// # Errors
     /// [`BackupError`]. Corruption before the tail of the WAL is an error that names the file and the byte.
     pub fn rescue<S: StateMachine>(config: &Config, mut state: S) -> Result<Self, BackupError> {
-        let folder = ReadOnlyFolder::open(&config.data)?;
-        check_complete(&config.data)?;
+        let folder = open_stopped(config)?;
         if is_persistent(&config.data) {
             return Err(BackupError::OtherKind);
         }
-        let folder = folder.ok_or_else(|| BackupError::NoNode { path: config.data.clone() })?;
-        let (expected, found) = (config.identity(), folder.identity().clone());
-        if found != expected {
-            return Err(FolderError::Foreign { expected, found }.into());
-        }
-        let (disk, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
-        if let Some(dropped) = &dropped_tail {
-            tracing::warn!("{dropped}");
-        }
+        let (disk, dropped_tail) = read_wal(&folder)?;
         replay(&mut state, &disk)?;
         let last = disk.entries.back().map_or(disk.base.term, |entry| entry.term);
         let parts = write_state(&mut state, config.replica.raft.snapshot_part_bytes_max);
@@ -189,6 +185,26 @@ impl Backup {
         read_state(state, &self.parts)
             .map_err(|why| BackupError::State { state: std::any::type_name::<S>(), why })
     }
+}
+
+/// Opens the data directory of a stopped node for reading. The node cannot start until it is dropped.
+pub(crate) fn open_stopped(config: &Config) -> Result<ReadOnlyFolder, BackupError> {
+    let folder = ReadOnlyFolder::open(&config.data)?;
+    check_complete(&config.data)?;
+    let folder = folder.ok_or_else(|| BackupError::NoNode { path: config.data.clone() })?;
+    let (expected, found) = (config.identity(), folder.identity().clone());
+    if found != expected {
+        return Err(FolderError::Foreign { expected, found }.into());
+    }
+    Ok(folder)
+}
+
+pub(crate) fn read_wal(folder: &ReadOnlyFolder) -> Result<(Image, Option<DroppedTail>), BackupError> {
+    let (wal, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
+    if let Some(dropped) = &dropped_tail {
+        tracing::warn!("{dropped}");
+    }
+    Ok((wal, dropped_tail))
 }
 
 impl<S> Node<S>

@@ -1,5 +1,5 @@
 //! A persistent state machine for tests. Its "database" is shared memory, which outlives a node as a file
-//! would.
+//! would. A power failure loses what was not synced.
 
 use std::{
     collections::BTreeMap,
@@ -14,7 +14,9 @@ pub(crate) type Counts = BTreeMap<String, u64>;
 pub(crate) struct Tables {
     pub(crate) counts: Counts,
     metadata: BTreeMap<u32, Vec<u8>>,
-    pub(crate) is_full: bool,
+    synced: (Counts, BTreeMap<u32, Vec<u8>>),
+    /// How many transactions and syncs succeed before the disk is full.
+    pub(crate) writes_left: Option<u64>,
 }
 
 /// Counts how often each name was written. Clones share the database.
@@ -23,7 +25,8 @@ pub(crate) struct Tally(Arc<Mutex<Tables>>);
 
 impl Tally {
     pub(crate) fn with(counts: Counts) -> Self {
-        Self(Arc::new(Mutex::new(Tables { counts, ..Tables::default() })))
+        let synced = (counts.clone(), BTreeMap::new());
+        Self(Arc::new(Mutex::new(Tables { counts, synced, ..Tables::default() })))
     }
 
     pub(crate) fn tables(&self) -> MutexGuard<'_, Tables> {
@@ -38,14 +41,30 @@ impl Tally {
         Self(Arc::new(Mutex::new(self.tables().clone())))
     }
 
+    /// Runs `end`, which must stop the node, while nothing can be written. Then loses what was not synced.
+    pub(crate) fn lose_power(&self, end: impl FnOnce()) {
+        self.tables().writes_left = Some(0);
+        end();
+        let tables = &mut *self.tables();
+        ((tables.counts, tables.metadata), tables.writes_left) = (tables.synced.clone(), None);
+    }
+
     fn writable(&self) -> Result<MutexGuard<'_, Tables>, &'static str> {
-        Some(self.tables()).filter(|tables| !tables.is_full).ok_or("the disk is full")
+        let mut tables = self.tables();
+        if let Some(left) = &mut tables.writes_left {
+            *left = left.checked_sub(1).ok_or("the disk is full")?;
+        }
+        Ok(tables)
     }
 }
 
 impl Tables {
     fn store(&mut self, metadata: &Metadata) {
         self.metadata.extend(metadata.iter().map(|(key, value)| (key, value.to_vec())));
+    }
+
+    fn sync(&mut self) {
+        self.synced = (self.counts.clone(), self.metadata.clone());
     }
 }
 
@@ -70,6 +89,7 @@ impl PersistentStateMachine for Tally {
     }
 
     fn sync(&mut self) -> Result<(), Self::Error> {
+        self.writable()?.sync();
         Ok(())
     }
 
@@ -90,6 +110,7 @@ impl PersistentStateMachine for Tally {
         let mut tables = self.writable()?;
         tables.counts = staging;
         tables.store(metadata);
+        tables.sync();
         Ok(())
     }
 }

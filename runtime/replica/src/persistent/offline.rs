@@ -7,10 +7,11 @@ use alloc::{string::String, vec::Vec};
 use core::fmt;
 
 use bytes::{Bytes, BytesMut};
-use quorate_raft::{Index, LogId, Record, Term};
+use quorate_raft::{Entries, Image, Index, LogId, Record, Term};
 
 use super::{
     Batch, DatabaseError, Owner, Persistent, PersistentStateMachine,
+    applier::entries::decode,
     database::{self, Staged, call, owned_by},
     item::Item,
     metadata::Catalog,
@@ -87,8 +88,10 @@ fn first_records(last: LogId) -> Vec<Record> {
 pub struct Export<S: PersistentStateMachine> {
     /// The name of the cluster.
     pub cluster: String,
-    /// The last entry that the snapshot includes.
+    /// The last entry that the export includes.
     pub last: LogId,
+    /// Whether log entries follow the snapshot.
+    pub has_entries: bool,
     source: Source<S>,
     /// The beginning of an item that the next chunk continues.
     unchecked: BytesMut,
@@ -109,7 +112,33 @@ impl<S: PersistentStateMachine> Export<S> {
                 "it has changed while the snapshot was taken: stop its node first, or use `Node::stream_backup`",
             ));
         }
-        Ok(Self { cluster: catalog.owner.cluster, last: catalog.applied, source, unchecked: BytesMut::new() })
+        Ok(Self {
+            cluster: catalog.owner.cluster,
+            last: catalog.applied,
+            has_entries: false,
+            source,
+            unchecked: BytesMut::new(),
+        })
+    }
+
+    /// Takes the snapshot of a stopped node's database, and adds the later entries of its log.
+    ///
+    /// The [`Import`] applies them. They may never be committed, so a database that had them could not return
+    /// to its cluster.
+    ///
+    /// # Errors
+    /// If the database fails or does not belong to this log, or a command cannot be decoded.
+    pub fn with_log(state: &S, owner: &Owner, wal: &Image) -> Result<Self, RescueError> {
+        owned_by(state, owner)?.ok_or(DatabaseError::Missing)?;
+        let snapshot = Self::new(state).map_err(DatabaseError::Failed)?;
+        let entries = entries_after(snapshot.last, wal)?;
+        let (last, _) = decode::<S::Command>(&entries, snapshot.last, None)?;
+        Ok(Self {
+            last,
+            has_entries: !entries.is_empty(),
+            source: snapshot.source.followed_by(entries),
+            ..snapshot
+        })
     }
 
     /// The next chunk. It is empty after the end.
@@ -124,17 +153,46 @@ impl<S: PersistentStateMachine> Export<S> {
     }
 }
 
+/// Why [`Export::with_log`] has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum RescueError {
+    /// The database cannot be used.
+    #[error(transparent)]
+    Database(#[from] DatabaseError),
+    /// The log cannot be applied.
+    #[error(transparent)]
+    Log(#[from] Broken),
+}
+
+/// The entries of the log that continue a database.
+///
+/// After a snapshot stream, the log may end before the entry `applied`, or have another one at its index. That
+/// entry is committed, so nothing that follows the other can be (Raft paper §5.3, Log Matching).
+fn entries_after(applied: LogId, wal: &Image) -> Result<Vec<(Index, Entries)>, DatabaseError> {
+    if applied.index < wal.base.index {
+        return Err(DatabaseError::BehindLog { applied: applied.index.0, compacted: wal.base.index.0 });
+    }
+    let mut log = (1..).map(|nth| wal.base.index.plus(nth)).zip(&wal.entries);
+    if applied != wal.base && !log.any(|(index, entry)| index == applied.index && entry.term == applied.term)
+    {
+        return Ok(Vec::new());
+    }
+    Ok(log.map(|(index, entry)| (index, entry.clone().into())).collect())
+}
+
 /// Replaces a database by the chunks of an [`Export`].
 pub struct Import<'a, S: PersistentStateMachine> {
     state: &'a mut S,
     sink: Sink<S>,
     staged: Option<Staged<S>>,
+    /// The log entries of each chunk, which become one transaction.
+    batches: Vec<Vec<(Index, Entries)>>,
 }
 
 impl<'a, S: PersistentStateMachine> Import<'a, S> {
     /// Begins an import. The database is not changed yet.
     pub fn new(state: &'a mut Persistent<S>) -> Self {
-        Self { state: &mut state.state, sink: Sink::new(), staged: None }
+        Self { state: &mut state.state, sink: Sink::new(), staged: None, batches: Vec::new() }
     }
 
     /// Stages the next chunk.
@@ -142,21 +200,31 @@ impl<'a, S: PersistentStateMachine> Import<'a, S> {
     /// # Errors
     /// [`Broken::Snapshot`] if it cannot be decoded, or [`Broken::Database`].
     pub fn write(&mut self, chunk: &[u8]) -> Result<(), Broken> {
-        self.staged = self.sink.consume(chunk, self.state)?.snapshot;
+        let received = self.sink.consume(chunk, self.state)?;
+        self.staged = received.snapshot.or(self.staged.take());
+        self.batches.extend(Some(received.entries).filter(|entries| !entries.is_empty()));
         Ok(())
     }
 
-    /// Replaces the state, and returns the records that the node's log must begin with.
+    /// Replaces the state and applies the log entries. Returns the records that the node's log must begin with.
     ///
     /// # Errors
-    /// As [`write`](Self::write).
+    /// As [`write`](Self::write), and [`Broken::Command`].
     pub fn finish(self, owner: &Owner) -> Result<Vec<Record>, Broken> {
         let incomplete = || Broken::Snapshot(Unreadable::because("it has no end"));
         let staged = self.staged.ok_or_else(incomplete)?;
-        let last = if staged.last.index == Index::ZERO { FIRST } else { staged.last };
-        database::install(self.state, owner.clone(), Staged { last, ..staged }).map_err(Broken::Database)?;
+        let last =
+            if staged.last.index == Index::ZERO && self.batches.is_empty() { FIRST } else { staged.last };
+        let staged = Staged { last, ..staged };
+        let mut catalog = database::install(self.state, owner.clone(), staged).map_err(Broken::Database)?;
+        for entries in &self.batches {
+            let (applied, signed) = decode(entries, catalog.applied, None)?;
+            let requests = signed.into_iter().map(|(index, it)| (index.0, it.command)).collect();
+            let batch = Batch { requests, catalog: Catalog { applied, ..catalog } };
+            catalog = database::apply(self.state, batch).map_err(Broken::Database)?.catalog;
+        }
         call(|| self.state.sync()).map_err(Broken::Database)?;
-        Ok(first_records(last))
+        Ok(first_records(catalog.applied))
     }
 }
 

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use quorate_wire::{Codec as _, Postcard, frame};
 
 use super::{Backup, BackupError};
-use crate::persistent::BACKUP_MAGIC;
+use crate::persistent::is_stream_magic;
 
 /// An incompatible format gets another number.
 pub(crate) const MAGIC: &[u8] = b"quorate backup 1\n";
@@ -45,7 +45,11 @@ impl Backup {
         let mut magic = Vec::new();
         from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic)?;
         if magic != MAGIC {
-            return Err(if magic == BACKUP_MAGIC { BackupError::OtherKind } else { BackupError::NotABackup });
+            return Err(if is_stream_magic(&magic) {
+                BackupError::OtherKind
+            } else {
+                BackupError::NotABackup
+            });
         }
         let mut rest = Vec::new();
         from.read_to_end(&mut rest)?;

@@ -1,5 +1,5 @@
 //! The backup of a database: [`MAGIC`], a frame that describes it, a numbered frame for each chunk of the
-//! snapshot, and one without a chunk.
+//! snapshot and of the log entries after it, and one without a chunk.
 
 use std::{
     any::type_name,
@@ -10,51 +10,123 @@ use std::{
 };
 
 use bytes::{Buf as _, Bytes, BytesMut};
+use quorate_journal::DroppedTail;
 use quorate_raft::Record;
 use quorate_replica::{
     Broken,
     persistent::{
-        Owner, Persistent, PersistentStateMachine,
-        offline::{Export, Import},
+        DatabaseError, Owner, Persistent, PersistentStateMachine,
+        offline::{Export, Import, RescueError},
     },
 };
 use quorate_wire::{Codec as _, Postcard, frame};
 
-use crate::{BackupError, backup};
+use super::directory::stored_owner;
+use crate::{
+    BackupError, Config,
+    backup::{self, open_stopped, read_wal},
+};
 
 /// As long as that of a [`Backup`](crate::Backup). Later versions that this one cannot read have another
 /// number.
-pub(crate) const MAGIC: &[u8] = b"quorate stream 1\n";
+const MAGIC: &[u8] = b"quorate stream 1\n";
+/// Log entries follow the snapshot. Version 0.1.1 would restore the snapshot without them, so it must reject
+/// the file.
+const MAGIC_WITH_ENTRIES: &[u8] = b"quorate stream 2\n";
 const CHUNK_BYTES: usize = 256 << 10;
 const FRAME_BYTES_MAX: u32 = 1 << 20;
 
 /// The cluster's name and the applied index, for information, and a random id for this backup.
 type Head = (String, u64, u64);
 
+pub(crate) fn is_magic(bytes: &[u8]) -> bool {
+    [MAGIC, MAGIC_WITH_ENTRIES].contains(&bytes)
+}
+
 /// A snapshot of a persistent state machine that can be streamed to a backup file without being loaded into
 /// memory.
 ///
-/// [`Node::stream_backup`](crate::Node::stream_backup) takes it, and
+/// [`Node::stream_backup`](crate::Node::stream_backup) takes it from a running node and
+/// [`rescue`](Self::rescue) from a stopped one.
 /// [`Node::start_persistent_from`](crate::Node::start_persistent_from) restores it.
-pub struct BackupStream<S: PersistentStateMachine>(Export<S>);
+pub struct BackupStream<S: PersistentStateMachine> {
+    export: Export<S>,
+    dropped_tail: Option<DroppedTail>,
+}
 
 impl<S: PersistentStateMachine> BackupStream<S> {
-    /// Takes a snapshot of a stopped node's database, for disaster recovery after a majority is lost
-    /// permanently.
+    /// Makes a backup from the database and the data directory of a stopped node, for disaster recovery after
+    /// a majority is lost permanently. It has every write that is in the database or in the write-ahead log
+    /// (WAL).
     ///
-    /// Do this with the database that has the highest [`applied_index`](Self::applied_index). **It lacks
-    /// acknowledged writes that its node had not applied yet.**
+    /// Run this on all surviving nodes, and choose by [`last`](Self::last). **The backup lacks acknowledged
+    /// writes that never reached this node**, and can include writes whose outcome was unknown.
+    ///
+    /// This changes neither the database nor the directory, so the node can still return to its cluster. The
+    /// backup holds the log entries that the database lacks, and the restore applies them, which needs version
+    /// 0.1.2 or later. A torn or corrupt end of the WAL is left out: that is logged as a warning, and reported
+    /// by [`dropped_tail`](Self::dropped_tail).
+    ///
+    /// ```no_run
+    /// # use quorate_service::{BackupStream, Config, PersistentStateMachine};
+    /// # fn example(config: Config, database: impl PersistentStateMachine) -> Result<(), Box<dyn std::error::Error>> {
+    /// let backup = BackupStream::rescue(&config, &database)?;
+    /// println!("the last term and index are {:?}", backup.last());
+    /// let file = std::fs::File::create_new("rescued.backup")?;
+    /// backup.write_to(&file)?;
+    /// file.sync_all()?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// [`BackupError`], including if the node is running, or the database does not belong to the directory.
+    /// Corruption before the tail of the WAL is an error that names the file and the byte.
+    pub fn rescue(config: &Config, state: &S) -> Result<Self, BackupError> {
+        let folder = open_stopped(config)?;
+        let owner = stored_owner(config)?;
+        let (wal, dropped_tail) = read_wal(&folder)?;
+        let export = Export::with_log(state, &owner, &wal).map_err(|error| match error {
+            RescueError::Database(DatabaseError::Failed(why)) => BackupError::Database(why),
+            RescueError::Database(error) => BackupError::Mismatch(error),
+            RescueError::Log(why) => why.into(),
+        })?;
+        Ok(Self { export, dropped_tail })
+    }
+
+    /// Takes a snapshot of a database alone, such as a copy of its files, or one whose WAL is lost.
+    ///
+    /// **It lacks the acknowledged writes that only the WAL has:** those that the node had not applied, and
+    /// after a crash those that the database had not synced. If you have the data directory, use
+    /// [`rescue`](Self::rescue).
     ///
     /// # Errors
     /// [`BackupError::Database`], including if no node has used the database, or a running node writes to it
     /// during this call.
     pub fn of_database(state: &S) -> Result<Self, BackupError> {
-        Export::new(state).map(Self).map_err(BackupError::Database)
+        Ok(Self { export: Export::new(state).map_err(BackupError::Database)?, dropped_tail: None })
     }
 
     /// The index of the last log entry that the backup includes.
     pub const fn applied_index(&self) -> u64 {
-        self.0.last.index.0
+        self.export.last.index.0
+    }
+
+    /// The term and the index of the last log entry that the backup includes.
+    ///
+    /// Among the [rescued](Self::rescue) nodes of one cluster, the highest pair is the best guess:
+    ///
+    /// - If two terms are equal, the backup with the higher index has all writes of the other.
+    /// - If they differ, **the backup with the lower term can have acknowledged writes that the other lacks**
+    ///   (figure 8 of the Raft paper). Keep both, and compare their restored states.
+    pub const fn last(&self) -> (u64, u64) {
+        (self.export.last.term.0, self.applied_index())
+    }
+
+    /// The torn or corrupt end of the WAL that [`rescue`](Self::rescue) has left out.
+    /// [`write_to`](Self::write_to) does not store this.
+    pub const fn dropped_tail(&self) -> Option<&DroppedTail> {
+        self.dropped_tail.as_ref()
     }
 
     /// Writes the backup to a file, a socket or any other writer. This blocks, so do not call it on an async
@@ -65,13 +137,13 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// [`BackupError::Output`] or [`BackupError::Database`]. What was written is then incomplete, and a
     /// restore rejects it.
     pub fn write_to(mut self, mut to: impl Write) -> Result<(), BackupError> {
-        let head: Head = (self.0.cluster.clone(), self.applied_index(), RandomState::new().hash_one(0));
-        let mut bytes = MAGIC.to_vec();
+        let head: Head = (self.export.cluster.clone(), self.applied_index(), RandomState::new().hash_one(0));
+        let mut bytes = if self.export.has_entries { MAGIC_WITH_ENTRIES } else { MAGIC }.to_vec();
         let not_encoded = |error| BackupError::Output(std::io::Error::other(error));
         frame::encode(FRAME_BYTES_MAX, &mut bytes, |body| Postcard::encode(&head, body))
             .map_err(|error| not_encoded(error.to_string()))?;
         for number in 0_u64.. {
-            let chunk = self.0.read(CHUNK_BYTES).map_err(BackupError::Database)?;
+            let chunk = self.export.read(CHUNK_BYTES).map_err(BackupError::Database)?;
             let copy = |body: &mut Vec<u8>| {
                 body.extend_from_slice(&head.2.wrapping_add(number).to_le_bytes());
                 body.extend_from_slice(&chunk);
@@ -107,7 +179,7 @@ impl<R: Read> BackupReader<R> {
     pub(super) fn new(mut from: R) -> Result<Self, BackupError> {
         let mut magic = Vec::new();
         from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic)?;
-        if magic != MAGIC {
+        if !is_magic(&magic) {
             return Err(if magic == backup::MAGIC {
                 BackupError::OtherKind
             } else {
@@ -125,7 +197,7 @@ impl<R: Read> BackupReader<R> {
         state: &mut Persistent<S>,
         owner: &Owner,
     ) -> Result<Vec<Record>, BackupError> {
-        #[expect(clippy::wildcard_enum_match_arm, reason = "an import has no other errors")]
+        #[expect(clippy::wildcard_enum_match_arm, reason = "the other errors need no context")]
         let failed = |error| match error {
             Broken::Snapshot(why) => BackupError::State { state: type_name::<S>(), why },
             Broken::Database(why) => BackupError::Database(why),

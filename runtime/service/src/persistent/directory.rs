@@ -44,6 +44,15 @@ pub(crate) fn is_persistent(data: &Path) -> bool {
     data.join(DATABASE).exists()
 }
 
+/// The owner that the database of a stopped node must have.
+pub(super) fn stored_owner(config: &Config) -> Result<Owner, BackupError> {
+    let link = read(&config.data)?.ok_or(BackupError::OtherKind)?;
+    if link.state == RESTORING {
+        return Err(BackupError::Interrupted { path: config.data.clone() });
+    }
+    Ok(Owner::new(&config.cluster, NodeId(config.id), link.wal))
+}
+
 /// Returns the owner that the database must have. At the first start, it gets that owner.
 pub(super) fn open<S: PersistentStateMachine>(
     config: &Config,
