@@ -484,11 +484,12 @@ pub fn a_plain_node_follows_members_that_arrive_later() -> bool {
     lab.voters(id(3)) == [1, 2, 3, 4]
 }
 
-/// The successor is down. The leader remains, and appends the waiting proposals.
+/// The successor has just failed. The leader remains, and appends the waiting proposals.
 pub fn a_failed_transfer_commits_waiting_proposals() -> bool {
     let mut lab = led(3, 3);
-    lab.isolate(id(3));
     lab.beat(id(1), 80); // until no follower has clients
+    lab.isolate(id(3));
+    lab.beat(id(1), 3);
     lab.hand_over_to(id(1), id(3));
     let write = lab.propose(id(1), "waits");
     lab.beat(id(1), 10);
