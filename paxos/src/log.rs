@@ -16,10 +16,12 @@
 //! | `propose`, `forward`, `read` | commands from submission to outcome |
 //! | `capacity` | memory limits and backpressure |
 //! | `disk`, `record`, `recover` | the write-ahead log (WAL) and recovery |
+//! | `bootstrap` | a new cluster from existing state |
 //!
 //! The [guide](crate::guide) shows the driver loop, restart, snapshots, membership change and reads.
 
 mod acceptor;
+mod bootstrap;
 mod capacity;
 mod catch_up;
 mod change;

@@ -591,3 +591,30 @@ pub(crate) fn a_command_ends_in_time() {
     }
     assert_eq!(lab.net.now().since(Time::ZERO), Duration::from_secs(3));
 }
+
+/// A sync outlasts many retransmissions.
+#[test]
+pub(crate) fn the_only_voter_swaps_with_a_slow_disk() {
+    let mut lab = Lab::new(1);
+    lab.net.delay_disk(NodeId(1), Duration::from_millis(1_200));
+    lab.work(Duration::from_secs(2));
+    lab.submit(1, Command::Swap { key: key(), version: 0, value: Some("a".into()) });
+    lab.work(Duration::from_secs(3));
+    assert!(matches!(lab.events[..], [Event::Value { version: 1, .. }]), "{:?}", lab.events);
+}
+
+/// The image comes from the caller's own tables, in which a vote has not raised the promise.
+#[test]
+pub(crate) fn a_stored_vote_is_a_promise() {
+    let mut lab = Lab::new(3);
+    let [lower, higher] = [5, 6].map(|round| Ballot { round, node: NodeId(2) });
+    lab.send(2, 1, Body::Request(Request::Accept { ballot: higher, cell: Cell::default() }));
+    let mut image = lab.image(1);
+    image.registers.values_mut().for_each(|acceptor| acceptor.promised = Ballot::ZERO);
+    lab.net.crash(NodeId(1));
+    lab.net.replace_disk(NodeId(1), image);
+    lab.restart(1);
+    lab.flight.clear();
+    lab.send(2, 1, Body::Request(Request::Accept { ballot: lower, cell: Cell::default() }));
+    assert!(matches!(lab.flight[0].2.body, Body::Answer(Answer::Outdated { .. })), "{:?}", lab.flight);
+}

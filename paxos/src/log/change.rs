@@ -11,7 +11,7 @@ use super::{
     message::Body,
     state::Log,
 };
-use crate::{shared::backlog::Queued, shared::timeout::Retry};
+use crate::{shared::backlog::Queued, shared::timeout::Retry, synod::Ballot};
 
 /// A change that this node has proposed. The old voters have committed it, but the new ones may not know that
 /// yet.
@@ -82,6 +82,23 @@ impl Log {
                 self.proposals.queued.push(Queued { command, ..queued });
             }
         }
+    }
+
+    /// Whether this node was a voter and is none now. A joining node keeps its commands instead, because the
+    /// others may already have made it a voter.
+    #[inline]
+    pub(crate) fn is_removed(&self) -> bool {
+        self.own_slot.is_none() && (self.promised != Ballot::ZERO || !self.config.joins)
+    }
+
+    /// Rejects the commands that a removed node has not sent: no leader or quorum will respond to it.
+    #[cold]
+    pub(crate) fn reject_waiting(&mut self, out: &mut OutboxOf<Self>) {
+        while self.reject_unready(Refusal::NotAMember, out) {}
+        while let Some(Queued { tag, command, .. }) = self.proposals.queued.pop() {
+            out.emit(Event::Refused { tag, command, refusal: Refusal::NotAMember });
+        }
+        while self.reject_read(Refusal::NotAMember, out) {}
     }
 
     /// Retransmits, or gives up after `outcome_timeout`.

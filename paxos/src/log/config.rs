@@ -47,7 +47,7 @@ pub struct Config {
     /// The interval at which a leader sends heartbeats. A longer one delays retransmissions.
     pub heartbeat: Duration,
     /// A leader whose disk has not acknowledged a record for this long steps down, so that a node with a
-    /// working disk can lead. Set it well above the slowest sync of a healthy disk.
+    /// working disk can lead; the only voter stays. Set it well above the slowest sync of a healthy disk.
     pub disk_timeout: Duration,
     /// How long a command may wait for its outcome. After that, a read is rejected. A proposal ends as
     /// unknown, or is rejected if it was never sent.
@@ -254,5 +254,11 @@ pub enum ConfigError {
         log_bytes_max: usize,
         /// The space that an empty proposal takes, in bytes.
         needed: usize,
+    },
+    /// [`Config::bootstrap`] needs this node to be the only initial voter.
+    #[error("a cluster that starts from existing state must have this node, {id}, as its only initial voter")]
+    NotTheOnlyVoter {
+        /// This node.
+        id: NodeId,
     },
 }

@@ -53,6 +53,11 @@ impl Log {
     /// The election timeout has passed. Runs a pre-vote first: checks that a quorum has no live leader,
     /// without beginning a ballot.
     pub(crate) fn on_election_timeout(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        if matches!(self.state, State::Preparing(_)) && self.is_only_voter() {
+            // It waits only for its disk, and a new ballot would wait longer.
+            self.redraw_election(now);
+            return self.prepare_again(now, out);
+        }
         self.leader = None;
         self.redraw_election(now);
         self.reads.ask_again();

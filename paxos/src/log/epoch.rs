@@ -7,11 +7,10 @@ use quorate_quorum::Voters;
 
 use super::{
     disk::Mark,
-    entry::{Entries, Entry},
+    entry::Entry,
     event::Event,
     id::Index,
     message::Body,
-    record::Record,
     state::{Log, State},
 };
 
@@ -114,6 +113,10 @@ impl Log {
         &self.epochs.current().voters
     }
 
+    pub(crate) fn is_only_voter(&self) -> bool {
+        self.voters().ids() == [self.config.id]
+    }
+
     /// The index of the entry that set the current voters.
     #[inline]
     pub(crate) const fn epoch(&self) -> Index {
@@ -141,21 +144,14 @@ impl Log {
             }
         }
         self.own_slot = self.voters().slot_of(self.config.id);
+        self.flush_soon(now); // a removed node rejects the commands that wait
         self.settle_changes(out);
         self.become_follower(now, out);
-        self.record_epoch(out);
+        // The record of the entry that set the voters was written before the commit, so it does not show that.
+        self.record_commit(Mark::Epoch(self.epoch()), out);
         out.emit(Event::Voters { epoch: self.epochs.current().clone() });
         if led && self.own_slot.is_some() {
             self.become_candidate(now, out);
         }
-    }
-
-    /// Records that the epoch has begun. The record of the entry that set its voters was written before the
-    /// commit, so it does not show that.
-    fn record_epoch(&mut self, out: &mut OutboxOf<Self>) {
-        let (first, committed) = (self.slots.last_sealed().next(), self.committed);
-        self.disk.note_commit(committed);
-        let record = Record::Append { first, entries: Entries::new(), committed };
-        self.persist(record, Mark::Epoch(self.epoch()), out);
     }
 }

@@ -204,8 +204,11 @@ pub enum Refusal {
     /// Another membership change was committed after this one was submitted, and this one would revert it.
     #[error("the voters have changed since this change was submitted")]
     Outdated,
-    /// No quorum of the new voters has responded in time, or a joining node is still behind, so the
-    /// membership change could have stopped the cluster. Retry while joining nodes catch up.
+    /// No quorum of the new voters has shown in time that its disks work, or a joining node is still behind,
+    /// so the membership change could have stopped the cluster. Retry while joining nodes catch up.
     #[error("the new voters are unreachable or have not caught up")]
     NotReady,
+    /// A membership change has removed this node. Submit the command to one of the current voters.
+    #[error("this node was removed from the cluster")]
+    NotAMember,
 }

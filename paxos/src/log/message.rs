@@ -70,7 +70,8 @@ pub enum Body {
     Fetch {
         /// The last index that the sender does not need.
         after: Index,
-        /// How much of which snapshot the sender holds.
+        /// How much of which snapshot the sender holds. With no chunks of [`LogId::ZERO`], the request is the
+        /// probe of a membership change: the receiver first writes a record, and responds without entries.
         held: Option<(LogId, u32)>,
     },
     /// The response to [`Body::Fetch`].

@@ -2,8 +2,11 @@
 //! of the new voters is up and has the log. Otherwise the change would halt the cluster, and no later one
 //! could revert it.
 //!
-//! It also waits for each joining node that responds, because one that is far behind would make the quorum
-//! larger and not help to reach it. Those that do not respond may be started later.
+//! The new voters must write to elect their leader. So a node responds to a probe only after a write, even if
+//! it has the whole log: its disk may have stopped since the last entry.
+//!
+//! The change also waits for each joining node that responds, because one that is far behind would make the
+//! quorum larger and not help to reach it. Those that do not respond may be started later.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use core::hash::{Hash, Hasher};
@@ -12,6 +15,8 @@ use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 use quorate_quorum::Voters;
 
 use super::{
+    config::Config,
+    disk::Mark,
     entry::Entries,
     event::{Command, Event, Refusal},
     id::{Index, LogId},
@@ -20,12 +25,18 @@ use super::{
 };
 use crate::{shared::backlog::Queued, shared::timeout::oldest};
 
+/// Turns a [`Body::Fetch`] into a probe: it names a snapshot that no node sends. Versions up to 0.1.1 ignore
+/// it, and respond without a write.
+pub(crate) const PROBE: Option<(LogId, u32)> = Some((LogId::ZERO, 0));
+
 /// The membership changes that wait for their voters.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Readiness {
     /// Oldest first. Only the voters of the first one are probed.
     waiting: VecDeque<Waiting>,
     round: Option<Round>,
+    /// The node whose probe waits for this node's disk. Others are ignored meanwhile, and retransmitted.
+    probed_by: Option<NodeId>,
 }
 
 #[derive(Clone, Debug)]
@@ -66,6 +77,7 @@ impl Readiness {
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
         self.waiting.iter().for_each(|change| change.voters.hash(&mut hasher));
         self.round.as_ref().map(|round| (round.target, &round.ready, &round.alive)).hash(&mut hasher);
+        self.probed_by.hash(&mut hasher);
     }
 }
 
@@ -73,6 +85,7 @@ impl Log {
     pub(crate) fn await_readiness(&mut self, now: Time, tag: Tag, voters: Voters) {
         self.proposals.readiness.waiting.push_back(Waiting { tag, voters, since: now });
         self.expire_at = now; // a leader probes immediately
+        self.flush_soon(now);
     }
 
     /// Asks the new voters how much of the log they have. `leader` has just reported the commit index
@@ -84,35 +97,76 @@ impl Log {
         (leader, committed): (NodeId, Index),
         out: &mut OutboxOf<Self>,
     ) {
-        let length = self.config.election_timeout.saturating_add(self.config.disk_timeout);
-        self.proposals.readiness.round.take_if(|round| round.began_at + length <= now);
-        // The leader and this node may already be a quorum. Then the next change has its turn.
-        while self.proposals.readiness.len() > 0 {
-            let (ready, alive) = (BTreeSet::new(), BTreeSet::new());
-            let first = Round { target: committed, ready, alive, began_at: now, probe_at: now };
-            self.proposals.readiness.round.get_or_insert(first);
-            self.count_ready(now, leader, committed);
-            self.count_ready(now, self.config.id, self.committed.min(self.disk.log));
-            if self.proposals.readiness.round.is_some() {
-                break;
+        let Config { election_timeout, disk_timeout, heartbeat, .. } = self.config;
+        let Readiness { waiting, round, .. } = &mut self.proposals.readiness;
+        let Some(voters) = waiting.front().map(|change| change.voters.clone()) else { return };
+        round.take_if(|round| round.began_at + election_timeout + disk_timeout <= now);
+        let (ready, alive) = (BTreeSet::new(), BTreeSet::new());
+        let round =
+            round.get_or_insert(Round { target: committed, ready, alive, began_at: now, probe_at: now });
+        // A leader up to version 0.1.1 does not respond to its follower's probe. Any other one has responded
+        // or stepped down by now.
+        if leader != self.config.id && round.began_at + disk_timeout + election_timeout / 2 <= now {
+            round.ready.insert(leader);
+        }
+        if round.probe_at <= now {
+            round.probe_at = now + heartbeat;
+            let (target, ready) = (round.target, round.ready.clone());
+            for node in voters.ids() {
+                self.invite(*node, out);
+                if !ready.contains(node) {
+                    self.probe(*node, target, out);
+                }
             }
         }
-        let Readiness { waiting, round: Some(round) } = &mut self.proposals.readiness else { return };
-        let Some(change) = waiting.front().filter(|_| round.probe_at <= now) else { return };
-        round.probe_at = now + self.config.heartbeat;
-        let (target, voters) = (round.target, change.voters.clone());
-        for node in voters.ids().iter().filter(|node| ![leader, self.config.id].contains(node)) {
-            self.probe(*node, target, out);
-        }
+        self.queue_if_ready(now);
     }
 
-    /// A node responds once it has `target` on disk. No leader sends the log to a joining node, so an empty
-    /// `Fetched` notifies it that there is more to fetch. Like every `Fetched`, this needs the epoch on disk.
-    fn probe(&self, node: NodeId, target: Index, out: &mut OutboxOf<Self>) {
+    /// No leader sends the log to a joining node, so an empty `Fetched` notifies it that there is more to
+    /// fetch. Like every `Fetched`, this needs the epoch on disk.
+    fn invite(&self, node: NodeId, out: &mut OutboxOf<Self>) {
         if !self.voters().contains(node) && self.durable_epoch == self.epoch() {
             self.send(node, Body::Fetched { prev: LogId::ZERO, entries: Entries::new() }, out);
         }
-        self.send(node, Body::Fetch { after: target, held: None }, out);
+    }
+
+    fn probe(&mut self, node: NodeId, target: Index, out: &mut OutboxOf<Self>) {
+        if node == self.config.id {
+            self.test_disk(node, out);
+        } else {
+            self.send(node, Body::Fetch { after: target, held: PROBE }, out);
+        }
+    }
+
+    #[cold]
+    pub(crate) fn on_probe(&mut self, now: Time, from: NodeId, epoch: Index, out: &mut OutboxOf<Self>) {
+        if self.own_slot.is_none() {
+            self.send(from, Body::Nudge, out); // the change waits for a joining node that is up
+        }
+        if epoch > self.epoch() {
+            self.fetch(now, from, out);
+        } else {
+            self.test_disk(from, out);
+        }
+    }
+
+    fn test_disk(&mut self, asker: NodeId, out: &mut OutboxOf<Self>) {
+        if self.proposals.readiness.probed_by.is_none() {
+            self.proposals.readiness.probed_by = Some(asker);
+            self.record_commit(Mark::Probe, out);
+        }
+    }
+
+    /// The disk works. Reports how much of the committed log it holds.
+    #[cold]
+    pub(crate) fn answer_probe(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        let Some(asker) = self.proposals.readiness.probed_by.take() else { return };
+        let Some(prev) = self.slots.id_at(self.committed.min(self.disk.log)) else { return };
+        if asker == self.config.id {
+            self.count_ready(now, asker, prev.index);
+        } else if self.durable_epoch == self.epoch() {
+            self.send(asker, Body::Fetched { prev, entries: Entries::new() }, out);
+        }
     }
 
     /// Whether the first waiting change would make this node a voter.
@@ -128,14 +182,19 @@ impl Log {
         }
     }
 
-    /// `node` is up, and has the log on disk up to `durable`. Once enough nodes have, the change is queued
-    /// like a proposal.
+    /// `node` is up, and has the log on disk up to `durable`.
     pub(crate) fn count_ready(&mut self, now: Time, node: NodeId, durable: Index) {
-        let Readiness { waiting, round: Some(round) } = &mut self.proposals.readiness else { return };
-        let Some(Waiting { voters, .. }) = waiting.front() else { return };
-        if durable >= round.target && voters.contains(node) {
+        let Readiness { waiting, round: Some(round), .. } = &mut self.proposals.readiness else { return };
+        if durable >= round.target && waiting.front().is_some_and(|change| change.voters.contains(node)) {
             round.ready.insert(node);
+            self.queue_if_ready(now);
         }
+    }
+
+    /// Once enough nodes are ready, the change is queued like a proposal.
+    fn queue_if_ready(&mut self, now: Time) {
+        let Readiness { waiting, round: Some(round), .. } = &self.proposals.readiness else { return };
+        let Some(Waiting { voters, .. }) = waiting.front() else { return };
         let has_waited = round.began_at + self.config.election_timeout <= now;
         let is_down = |id: &NodeId| has_waited && !round.alive.contains(id);
         let mut joining = voters.ids().iter().filter(|id| !self.epochs.current().voters.contains(**id));

@@ -45,7 +45,8 @@ pub enum Record {
         /// entries before it has contact with others.
         committed: Index,
     },
-    /// The node votes for the log up to `last`, and drops what follows.
+    /// The node votes for the log up to `last`, and drops what follows. The entry that began the vote's epoch
+    /// is committed.
     Vote {
         /// The vote.
         vote: Vote,
@@ -59,7 +60,8 @@ pub enum Record {
         /// The chunk's content.
         bytes: Bytes,
     },
-    /// Completes the snapshot made of the preceding chunks, and shortens the log.
+    /// Completes the snapshot made of the preceding chunks, and shortens the log. All that it covers is
+    /// committed.
     Snapshot {
         /// The last entry that it covers.
         last: LogId,
@@ -104,9 +106,10 @@ pub struct Image {
     pub base: LogId,
     /// The entries of the log.
     pub entries: VecDeque<Entry>,
-    /// The highest committed index in any record.
+    /// The highest committed index in any record. Recovery raises it to the snapshot and to the epoch of the
+    /// vote, which are committed, too.
     pub committed: Index,
-    /// The latest complete snapshot.
+    /// The latest complete snapshot. Its last entry must be `base` or in the log, or recovery fails.
     pub snapshot: Option<Snapshot>,
     /// The chunks of a snapshot that is not complete yet. A crash discards them.
     pub parts: Aside<Vec<Bytes>>,
@@ -142,7 +145,7 @@ pub enum RecordError {
         /// How many chunks precede it.
         before: usize,
     },
-    /// A snapshot does not fit the log that it should shorten.
+    /// A snapshot does not fit the log that it should shorten, or a shortened log has no snapshot.
     #[error("a snapshot up to {last} does not fit the log")]
     Unfit {
         /// The last index that the snapshot covers.
@@ -159,6 +162,34 @@ impl Image {
     /// Whether the log has an entry at `index`, or the base is there.
     fn reaches(&self, index: Index) -> bool {
         self.base.index <= index && index <= self.last()
+    }
+
+    /// Checks that the log continues the snapshot. Without one, it must continue what the application has
+    /// `applied`.
+    pub(crate) fn check_snapshot(&self, applied: Index) -> Result<(), RecordError> {
+        let last = self.snapshot.as_ref().map_or(LogId::ZERO, |snapshot| snapshot.last);
+        let fits = match &self.snapshot {
+            Some(snapshot) if last.index > Index::ZERO => {
+                self.ballot_at(last.index) == Some(last.ballot) && snapshot.epoch.since <= last.index
+            }
+            Some(snapshot) if !snapshot.parts().is_empty() => false, // it would never be delivered
+            Some(_) | None => self.base.index <= applied,
+        };
+        if fits { Ok(()) } else { Err(RecordError::Unfit { last: last.index }) }
+    }
+
+    fn ballot_at(&self, index: Index) -> Option<Ballot> {
+        match usize::try_from(index.0.checked_sub(self.base.index.0)?).ok()?.checked_sub(1) {
+            Some(nth) => Some(self.entries.get(nth)?.ballot),
+            None => Some(self.base.ballot),
+        }
+    }
+
+    /// A snapshot is committed, and so is the entry that began the epoch of a vote. An image from the caller's
+    /// own tables may not say so.
+    pub(crate) fn implied_commit(&self) -> Index {
+        let snapshot = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
+        self.committed.max(snapshot).max(self.vote.epoch)
     }
 
     fn truncate(&mut self, last: Index) {

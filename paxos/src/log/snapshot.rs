@@ -108,7 +108,7 @@ impl Log {
     }
 }
 
-fn record_parts(parts: &[Bytes], record: &mut dyn FnMut(Record)) {
+pub(crate) fn record_parts(parts: &[Bytes], record: &mut dyn FnMut(Record)) {
     for (part, bytes) in (0..).zip(parts) {
         record(Record::Part { part, bytes: bytes.clone() });
     }

@@ -10,6 +10,7 @@ use super::{
     state::Registers,
     status::Counters,
 };
+use crate::synod::Acceptor;
 
 /// Why a node cannot be recovered.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -35,11 +36,15 @@ impl Durable for Registers {
         Ok(image.absorb(record)?)
     }
 
-    fn recover(config: Config, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+    fn recover(config: Config, mut image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
         config.validate()?;
         let voters = config.voters_hash();
         if image.incarnation > 0 && image.voters != voters {
             return Err(RecoverError::OtherVoters);
+        }
+        for Acceptor { promised, vote } in image.registers.values_mut() {
+            // A vote includes a promise. An image from the caller's own tables may not say so.
+            *promised = vote.as_ref().map_or(*promised, |vote| vote.ballot.max(*promised));
         }
         let promised = image.registers.values().map(|acceptor| acceptor.promised.round);
         Ok(Self {

@@ -24,6 +24,11 @@ pub(super) fn voters(ids: &[u64]) -> Voters {
     Voters::majority(ids.iter().copied().map(NodeId)).expect("distinct ids")
 }
 
+/// The other two of nodes 1 to 3.
+pub(super) const fn others(than: NodeId) -> [NodeId; 2] {
+    [id(than.0 % 3 + 1), id((than.0 + 1) % 3 + 1)]
+}
+
 impl Lab {
     /// Nodes 1 to `nodes`, which all vote and have never run.
     pub(super) fn new(nodes: u64) -> Self {

@@ -1,18 +1,15 @@
 //! A membership change must not stop the cluster, and leaves no proposal unknown that was never appended.
 
-use core::time::Duration;
+use core::{cell::Cell, time::Duration};
+use std::rc::Rc;
 
 use quorate_machine::NodeId;
-use quorate_paxos::log::{Body, Command, Index};
+use quorate_paxos::log::{Body, Command, Event, Index, Refusal};
 
 use super::{
-    lab::{ELECTION, Lab, id, voters},
+    lab::{ELECTION, Lab, id, others, voters},
     outcome,
 };
-
-fn others(than: NodeId) -> [NodeId; 2] {
-    [id(than.0 % 3 + 1), id((than.0 + 1) % 3 + 1)]
-}
 
 /// Submits a change, and returns its outcome. The cluster must commit while it waits, and afterwards.
 fn change(lab: &mut Lab, node: NodeId, ids: &[u64]) -> Option<&'static str> {
@@ -72,6 +69,126 @@ pub fn a_change_does_not_count_on_a_voter_whose_disk_hangs() {
     lab.propose(leader, "a");
     lab.pass(ELECTION);
     assert_eq!(change(&mut lab, leader, &[leader.0, hung.0]), Some("refused"));
+}
+
+/// Nothing was written since the disk stopped, so the node has the whole log.
+#[test]
+pub fn a_change_does_not_count_on_an_idle_node_whose_disk_hangs() {
+    // The leader, two followers and a joining node.
+    for (asked, hung, other) in [(0, 1, 0), (0, 3, 0), (0, 0, 1), (1, 0, 1), (1, 1, 0), (1, 2, 1)] {
+        let mut lab = Lab::with(&[1, 2, 3, 4], &[1, 2, 3], |_| {});
+        let leader = lab.elect();
+        let nodes = [leader, others(leader)[0], others(leader)[1], id(4)];
+        lab.propose(leader, "a");
+        lab.pass(3 * ELECTION);
+        lab.net.delay_disk(nodes[hung], Duration::MAX);
+        let change = lab.change_when_ready(nodes[asked], &[nodes[hung].0, nodes[other].0]);
+        lab.pass(11 * ELECTION);
+        assert_eq!(outcome(&lab, nodes[asked], change), Some("refused"), "{hung}, asked at {asked}");
+        assert!(lab.net.unsynced(nodes[hung]).count() < 10, "probes pile up");
+        let proposal = lab.propose(nodes[2 - usize::from(hung == 2)], "b");
+        lab.pass(3 * ELECTION);
+        assert_eq!(outcome(&lab, nodes[2 - usize::from(hung == 2)], proposal), Some("proposed"));
+    }
+}
+
+/// A leader of version 0.1.1 does not respond to its follower's probe.
+#[test]
+pub fn a_leader_that_ignores_probes_is_ready_if_it_does_not_step_down() {
+    let mut lab = Lab::new(3);
+    let leader = lab.elect();
+    let [follower, _] = others(leader);
+    lab.net.lose(move |_, to, message| to == leader && matches!(message.body, Body::Fetch { .. }));
+    lab.change_when_ready(follower, &[leader.0, follower.0]);
+    lab.pass(6 * ELECTION);
+    assert_eq!(*lab.log(follower).voters(), voters(&[leader.0, follower.0]));
+}
+
+#[test]
+pub fn a_leader_is_added_again_as_soon_as_it_reports_its_removal() {
+    let mut lab = Lab::new(3);
+    let leader = lab.elect();
+    let [one, other] = others(leader);
+    let removal = lab.change_when_ready(leader, &[one.0, other.0]);
+    for _ in 0..300 {
+        if outcome(&lab, leader, removal).is_none() {
+            lab.pass(ELECTION / 300);
+        }
+    }
+    assert_eq!(outcome(&lab, leader, removal), Some("proposed"));
+    assert_eq!(change(&mut lab, one, &[1, 2, 3]), Some("proposed"));
+}
+
+#[test]
+pub fn a_restarted_follower_replaces_a_dead_leader() {
+    let mut lab = Lab::with(&[1, 2, 3, 4], &[1, 2, 3], |_| {});
+    let dead = lab.elect();
+    lab.crash(dead);
+    let leader = lab.elect();
+    let follower = id(6 - dead.0 - leader.0);
+    lab.crash(follower);
+    lab.start(follower);
+    assert_eq!(change(&mut lab, follower, &[leader.0, follower.0, 4]), Some("proposed"));
+}
+
+/// The deposed leader has an uncommitted tail, in the range that the others compact after its removal.
+#[test]
+pub fn a_removed_node_that_returns_only_polls() {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 5);
+    let removed = lab.elect();
+    lab.net.lose(move |from, to, _| from == removed || to == removed);
+    (0..20).for_each(|_| _ = lab.propose(removed, "lost"));
+    lab.pass(4 * ELECTION);
+    let stay = others(removed);
+    assert_eq!(change(&mut lab, stay[0], &stay.map(|node| node.0)), Some("proposed"));
+    (0..10).for_each(|_| _ = lab.propose(stay[0], "a"));
+    lab.pass(ELECTION);
+    for node in stay {
+        let upto = lab.status(node).delivered;
+        lab.net.submit(node, Command::Compact { upto, parts: vec!["a".into()] });
+    }
+    let sent = Rc::new(Cell::new(0));
+    let counter = Rc::clone(&sent);
+    lab.net.delay(|_, _, _| Duration::from_millis(1));
+    lab.net.lose(move |from, to, _| {
+        counter.set(counter.get() + u32::from(from == removed || to == removed));
+        false
+    });
+    lab.pass(10 * ELECTION);
+    assert_eq!(lab.status(removed).delivered, lab.status(stay[0]).delivered);
+    assert!(sent.get() < 50, "{} messages", sent.get());
+}
+
+/// Some commands wait behind the change, and others arrive after it.
+#[test]
+pub fn a_removed_node_rejects_commands_immediately() {
+    let mut lab = Lab::new(3);
+    let removed = lab.elect();
+    lab.pass(ELECTION);
+    lab.net.lose(|_, _, message| matches!(message.body, Body::AskRead { .. }));
+    lab.net.submit(removed, Command::ChangeVoters(voters(&others(removed).map(|node| node.0))));
+    for is_restarted in [false, false, true] {
+        if is_restarted {
+            lab.adjust(removed, |config| config.joins = true);
+        }
+        let tags = [lab.propose(removed, "a"), lab.net.submit(removed, Command::Read)];
+        lab.pass(ELECTION / 10);
+        let is_rejected = |of| {
+            let is_it = |it: &Event| matches!(it, Event::Refused { tag, refusal: Refusal::NotAMember, .. } if *tag == of);
+            lab.events(removed).iter().any(is_it)
+        };
+        assert_eq!(tags.map(is_rejected), [true; 2]);
+    }
+}
+
+/// The others may already have made it a voter.
+#[test]
+pub fn a_joining_node_keeps_commands_until_it_is_a_voter() {
+    let mut lab = Lab::with(&[1, 2], &[1], |_| {});
+    lab.elect();
+    let tag = lab.propose(id(2), "a");
+    assert_eq!(change(&mut lab, id(1), &[1, 2]), Some("proposed"));
+    assert_eq!(outcome(&lab, id(2), tag), Some("proposed"));
 }
 
 #[test]

@@ -7,6 +7,8 @@
 
 pub mod batches;
 pub mod compaction;
+pub mod failover;
+pub mod images;
 pub mod joining;
 mod lab;
 pub mod membership;

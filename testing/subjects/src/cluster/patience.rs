@@ -92,7 +92,9 @@ impl Invariant<Cluster> for LeadersAreFit {
         if !has_quorum(log, view, recent) {
             return Err(format!("{} leads, and hears from no quorum", step.node));
         }
-        let oldest = self.owed.get(&step.node).and_then(|owed| owed.front());
+        // No other node could take over from the only voter.
+        let is_alone = has_quorum(log, view, |peer| peer == step.node);
+        let oldest = self.owed.get(&step.node).and_then(|owed| owed.front()).filter(|_| !is_alone);
         if oldest.is_some_and(|(_, since)| now.since(elected.max(*since)) >= DISK_TIMEOUT + HEARTBEAT) {
             return Err(format!("{} leads, and its disk does not answer", step.node));
         }

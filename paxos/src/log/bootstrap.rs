@@ -1,0 +1,66 @@
+//! The first records of a new cluster that starts from existing state.
+
+use alloc::{sync::Arc, vec::Vec};
+
+use bytes::Bytes;
+
+use super::{
+    config::{Config, ConfigError},
+    epoch::Epoch,
+    id::{Index, LogId},
+    record::Record,
+    recover::RecoverError,
+    snapshot::{Snapshot, record_parts},
+    step::ROUNDS_AHEAD_MAX,
+};
+
+impl Config {
+    /// The first records of a **new** cluster whose application starts with `state`, as if it had applied the
+    /// log up to `last`. Use it to import existing data, or to continue after a majority was lost.
+    ///
+    /// Write the records to an empty WAL, all or none, and start the node from it. It delivers `state` in an
+    /// [`Event::Restore`](super::Event::Restore). Other nodes then join with empty WALs. No node of an earlier
+    /// cluster may reach the new one: see the [guide](crate::guide#starting-from-existing-state).
+    ///
+    /// ```
+    /// use quorate_paxos::log::{Config, Image, Index, Log, LogId};
+    /// use quorate_paxos::{Durable, NodeId, Time, Voters};
+    ///
+    /// let config = Config::new(NodeId(1), Voters::majority([NodeId(1)])?);
+    /// let mut image = Image::default();
+    /// for record in config.bootstrap(LogId { index: Index(1), ..LogId::ZERO }, "the state".into())? {
+    ///     Log::absorb(&mut image, record)?;
+    /// }
+    /// assert_eq!(Log::recover(config, image, 7, Time::ZERO)?.status().committed, Index(1));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// If the configuration is invalid, or its voters are not this node alone. If `last` has index 0, or is so
+    /// high that the log could not continue.
+    #[doc(alias("import", "force_new_cluster"))]
+    pub fn bootstrap(&self, last: LogId, state: Bytes) -> Result<Vec<Record>, RecoverError> {
+        self.validate()?;
+        // Other initial voters would start empty, and could be a majority without the state.
+        if self.voters.ids() != [self.id] {
+            return Err(ConfigError::NotTheOnlyVoter { id: self.id }.into());
+        }
+        let can_continue = last.index.0 <= u64::MAX / 2 && last.ballot.round <= ROUNDS_AHEAD_MAX / 2;
+        if last.index == Index::ZERO || !can_continue {
+            return Err(RecoverError::InvalidStart { last });
+        }
+        // The state begins an epoch, as a membership change does, so that joining nodes learn its voter.
+        let epoch = Epoch { since: last.index, voters: Arc::new(self.voters.clone()) };
+        let snapshot = Snapshot::new(last, epoch, split(state, self.snapshot_part_bytes_max));
+        let mut records = alloc::vec![Record::Promise(last.ballot)];
+        record_parts(snapshot.parts(), &mut |record| records.push(record));
+        records.push(snapshot.record(last, false));
+        Ok(records)
+    }
+}
+
+/// At least one chunk, because a snapshot without any cannot be sent.
+fn split(mut state: Bytes, bytes_max: usize) -> Vec<Bytes> {
+    let count = state.len().div_ceil(bytes_max).max(1);
+    (0..count).map(|_| state.split_to(state.len().min(bytes_max))).collect()
+}

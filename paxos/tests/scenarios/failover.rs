@@ -1,0 +1,115 @@
+//! Elections and restarts keep the cluster responsive.
+
+use core::time::Duration;
+
+use quorate_machine::{Durable, NodeId};
+use quorate_paxos::log::{Body, Command, Config, Event, Log, Message, Role};
+
+use super::{
+    lab::{ELECTION, Lab, id, others, voters},
+    outcome,
+};
+
+fn has_entries(message: &Message) -> bool {
+    matches!(&message.body, Body::Accept { entries, .. } if !entries.is_empty())
+}
+
+/// The old leader has told its followers where their proposals are, and crashes before it replicates them.
+#[test]
+pub fn proposals_of_an_old_ballot_delay_no_outcome() {
+    let mut lab = Lab::new(3);
+    let old = lab.elect();
+    lab.pass(ELECTION);
+    lab.net.lose(move |from, _, message| from == old && has_entries(message));
+    for node in others(old) {
+        (0..5).for_each(|_| _ = lab.propose(node, "old"));
+    }
+    lab.pass(ELECTION / 30);
+    lab.crash(old);
+    let leader = lab.elect();
+    let tag = lab.propose(leader, "new");
+    lab.pass(ELECTION / 3);
+    assert_eq!(outcome(&lab, leader, tag), Some("proposed"));
+}
+
+/// Only small messages arrive, while the leaders are restarted under load.
+#[test]
+pub fn restarts_do_not_raise_the_limit_of_the_uncommitted_log() {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_bytes_max = 2_000);
+    lab.net.lose(|_, _, message| has_entries(message));
+    for _ in 0..4 {
+        let leader = lab.elect();
+        (0..20).for_each(|_| _ = lab.net.submit(leader, Command::Propose(vec![0; 200].into())));
+        lab.pass(ELECTION);
+        assert!((1_000..=2_000).contains(&lab.status(leader).log_bytes));
+        lab.crash(leader);
+        lab.start(leader);
+    }
+}
+
+/// A node admits proposals while its log is empty. Then it adopts a full one.
+#[test]
+pub fn a_new_leader_does_not_add_waiting_proposals_to_a_full_log() {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_bytes_max = 2_000);
+    let old = lab.elect();
+    let [new, down] = others(old);
+    let fill =
+        |lab: &mut Lab, node| [(); 8].map(|()| lab.net.submit(node, Command::Propose(vec![0; 200].into())));
+    lab.net.lose(move |from, _, message| {
+        from == old && (has_entries(message) || matches!(message.body, Body::Ask))
+    });
+    fill(&mut lab, old);
+    lab.pass(ELECTION);
+    lab.crash(old);
+    lab.crash(down);
+    lab.pass(2 * ELECTION);
+    let [waiting, ..] = fill(&mut lab, new);
+    lab.start(old);
+    lab.pass(4 * ELECTION);
+    assert_eq!(lab.leader(), Some(new));
+    assert!((1_000..=2_000).contains(&lab.status(new).log_bytes), "{:?}", lab.status(new));
+    assert_eq!(outcome(&lab, new, waiting), Some("refused"));
+}
+
+/// The first leader crashes after each election that it wins. With fair draws it wins a third of them.
+#[test]
+pub fn a_node_in_a_crash_loop_does_not_keep_winning_with_a_fixed_seed() {
+    let next_leader = |net: &mut quorate_machine::Lab<Log>| loop {
+        if let (node, Event::Role { role: Role::Leader, .. }) = net.next_event(20 * ELECTION).expect("one") {
+            return node;
+        }
+    };
+    let longest_streak = (0..20).map(|seed| {
+        let start = |net: &mut quorate_machine::Lab<Log>, node: NodeId| {
+            let config = Config::new(node, voters(&[1, 2, 3]));
+            net.start_with(node, |image, _, now| Log::recover(config, image, 3 * seed + node.0, now))
+                .expect("a valid node");
+        };
+        let mut net = quorate_machine::Lab::new();
+        [1, 2, 3].map(id).into_iter().for_each(|node| start(&mut net, node));
+        let first = next_leader(&mut net);
+        let wins_again = |_: &u32| {
+            net.run(Duration::from_millis(20));
+            start(&mut net, first);
+            next_leader(&mut net) == first
+        };
+        (0..8).take_while(wins_again).count()
+    });
+    assert!(longest_streak.max() < Some(8));
+}
+
+/// A sync outlasts the election timeout, or `disk_timeout` as well.
+#[test]
+pub fn the_only_voter_commits_with_a_slow_disk() {
+    for sync in [700, 1_200].map(Duration::from_millis) {
+        let mut lab = Lab::new(1);
+        lab.net.delay_disk(id(1), sync);
+        lab.pass(20 * ELECTION);
+        for _ in 0..3 {
+            let tag = lab.propose(id(1), "a");
+            lab.pass(sync + ELECTION / 3);
+            assert_eq!(outcome(&lab, id(1), tag), Some("proposed"), "{sync:?} per sync");
+        }
+        assert_eq!(lab.status(id(1)).counters.elections, 1);
+    }
+}

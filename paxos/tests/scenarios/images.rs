@@ -1,0 +1,127 @@
+//! Images that no node has recorded: from the caller's own tables, or from existing state.
+
+use std::sync::Arc;
+
+use quorate_machine::{Durable, Time};
+use quorate_paxos::{
+    log::{
+        Config, ConfigError, Entry, Epoch, Event, Image, Index, Log, LogId, Payload, RecordError,
+        RecoverError, Snapshot, Vote,
+    },
+    synod::Ballot,
+};
+
+use super::{
+    lab::{ELECTION, Lab, id, voters},
+    outcome,
+};
+
+const BALLOT: Ballot = Ballot { round: 7, node: id(2) };
+
+const fn at(index: u64) -> LogId {
+    LogId { ballot: BALLOT, index: Index(index) }
+}
+
+fn snapshot(last: LogId) -> Option<Snapshot> {
+    let epoch = Epoch { since: Index::ZERO, voters: Arc::new(voters(&[1, 2, 3])) };
+    Some(Snapshot::new(last, epoch, vec!["state".into()]))
+}
+
+/// Node 1 of three, without contact with the others.
+fn alone_with(image: Image) -> Lab {
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |_| {});
+    lab.crash(id(1));
+    lab.net.replace_disk(id(1), image);
+    lab.start(id(1));
+    lab.pass(ELECTION);
+    lab
+}
+
+#[test]
+pub fn a_snapshot_is_committed_whatever_the_stored_commit_index() {
+    for committed in [0, 4, 10].map(Index) {
+        let lab =
+            alone_with(Image { base: at(10), snapshot: snapshot(at(10)), committed, ..Image::default() });
+        assert!(lab.events(id(1)).iter().any(|event| matches!(event, Event::Restore { .. })));
+        assert_eq!(lab.status(id(1)).committed, Index(10));
+    }
+}
+
+#[test]
+pub fn a_node_that_has_voted_in_an_epoch_stays_in_it() {
+    let entries = [Entry { ballot: BALLOT, payload: Payload::Voters(Arc::new(voters(&[1, 4, 5]))) }].into();
+    let vote = Vote { epoch: Index(1), ballot: BALLOT };
+    let lab = alone_with(Image { promised: BALLOT, vote, entries, ..Image::default() });
+    assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 4, 5]));
+}
+
+#[test]
+pub fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
+    let other = LogId { ballot: Ballot::ZERO, index: Index(5) };
+    for (base, snapshot, last) in [
+        (LogId::ZERO, snapshot(at(1)), 1),
+        (LogId::ZERO, snapshot(LogId::ZERO), 0),
+        (at(5), snapshot(at(4)), 4),
+        (at(5), snapshot(other), 5),
+        (at(5), None, 0),
+    ] {
+        let (config, image) =
+            (Config::new(id(1), voters(&[1])), Image { base, snapshot, ..Image::default() });
+        let error = Log::recover(config, image, 1, Time::ZERO).err();
+        assert_eq!(error, Some(RecoverError::Record(RecordError::Unfit { last: Index(last) })), "{base:?}");
+    }
+}
+
+/// Node 3 knows only node 2, and the last entry is of a ballot of node 2 in an earlier cluster.
+#[test]
+pub fn a_new_cluster_starts_from_existing_state() {
+    for (state, chunks) in [("", 1), ("four", 1), ("more state", 3)] {
+        let config = Config { snapshot_part_bytes_max: 4, ..Config::new(id(1), voters(&[1])) };
+        let mut image = Image::default();
+        for record in config.bootstrap(at(10), state.into()).expect("a valid start") {
+            Log::absorb(&mut image, record).expect("records that fit");
+        }
+        let mut lab = Lab::new(1);
+        lab.crash(id(1));
+        lab.net.replace_disk(id(1), image);
+        lab.start(id(1));
+        lab.join(id(2), &[1]);
+        lab.join(id(3), &[2]);
+        lab.pass(5 * ELECTION);
+        assert_eq!(*lab.log(id(3)).voters(), voters(&[1]));
+        assert!(lab.status(id(1)).ballot > BALLOT);
+        let change = lab.change_when_ready(id(1), &[1, 2, 3]);
+        lab.pass(3 * ELECTION);
+        assert_eq!(outcome(&lab, id(1), change), Some("proposed"));
+        lab.propose(id(3), "a");
+        lab.pass(ELECTION);
+        for node in [1, 2, 3].map(id) {
+            let restored = lab.events(node).iter().find_map(|event| match event {
+                Event::Restore { snapshot } => {
+                    Some((snapshot.last, snapshot.parts().len(), snapshot.parts().concat()))
+                }
+                _ => None,
+            });
+            assert_eq!(restored, Some((at(10), chunks, state.into())), "at {node}");
+            assert_eq!(lab.applied(node), ["a"], "at {node}");
+        }
+    }
+}
+
+#[test]
+pub fn a_start_that_could_lose_the_state_is_rejected() {
+    let alone = Config::new(id(1), voters(&[1]));
+    let error = |config: &Config, last| config.bootstrap(last, "state".into()).err();
+    for ids in [&[1, 2, 3][..], &[2]] {
+        let config = Config { joins: true, ..Config::new(id(1), voters(ids)) };
+        assert_eq!(error(&config, at(1)), Some(ConfigError::NotTheOnlyVoter { id: id(1) }.into()));
+    }
+    for last in [at(0), at(u64::MAX), LogId { ballot: Ballot { round: 1 << 32, ..BALLOT }, ..at(1) }] {
+        assert_eq!(error(&alone, last), Some(RecoverError::InvalidStart { last }));
+    }
+    let field = "snapshot_part_bytes_max";
+    assert_eq!(
+        error(&Config { snapshot_part_bytes_max: 0, ..alone }, at(1)),
+        Some(ConfigError::Zero { field }.into())
+    );
+}
