@@ -25,6 +25,8 @@ use quorate_subjects::{
 /// The tests for mutants that random clusters trigger too rarely, or that affect only performance.
 const TESTS: &[(&str, fn())] = quorate_paxos::named_tests!();
 
+const CHANGING: log::Cluster = log::Cluster { changes_voters: true };
+
 #[test]
 fn every_mutant_is_caught() {
     let rows = mutants::ALL.iter().flat_map(|(mutant, _, ways)| ways.iter().map(move |by| (*mutant, *by)));
@@ -36,6 +38,7 @@ fn every_mutant_is_caught() {
                 Generator::new("plans", registers::plan),
                 Generator::new("log plans", log::plans::plan),
                 Generator::new("plans with other voters", log::joins::plan),
+                Generator::new("aimed plans", |seed| CHANGING.aimed_plan(seed)),
                 Generator::new("endurance", endurance::plan),
             ],
         )
@@ -49,9 +52,7 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
     match by {
         "plans" => return Seeded::in_plans(mutant, registers::Cluster).only_with(by),
         "log plans" => return Seeded::in_plans(mutant, log::Cluster::default()).only_with(by),
-        "plans with other voters" => {
-            return Seeded::in_plans(mutant, log::Cluster { changes_voters: true }).only_with(by);
-        }
+        "plans with other voters" | "aimed plans" => return Seeded::in_plans(mutant, CHANGING).only_with(by),
         "endurance" => {
             let cluster = endurance::Cluster::<quorate_paxos::log::Log>::default();
             return Seeded::in_plans(mutant, cluster).only_with(by);
@@ -65,7 +66,7 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
 
 fn line(row: &Row) -> String {
     let caught: Vec<_> = row.caught().into_iter().map(|(by, times)| format!("{by} ({times})")).collect();
-    let generators = ["plans", "log plans", "plans with other voters", "endurance"];
+    let generators = ["plans", "log plans", "plans with other voters", "aimed plans", "endurance"];
     let seeds = generators.into_iter().find_map(|name| row.bag(name).and_then(Bag::median_seeds));
     let seeds = seeds.map(|seeds| seeds.to_string());
     format!("| `{}` | {} | {} |", row.bug, caught.join(", "), seeds.unwrap_or_default())

@@ -12,6 +12,7 @@ pub mod images;
 pub mod joining;
 mod lab;
 pub mod membership;
+pub mod races;
 
 use core::{mem::discriminant, time::Duration};
 

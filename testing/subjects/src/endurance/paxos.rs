@@ -1,11 +1,15 @@
 use bytes::Bytes;
-use quorate_machine::{Durable, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, NodeId, OutboxOf, Tag, Time};
 use quorate_paxos::log::{
     Command, Config, Event, Image, Index, Log as Paxos, Message, Record, RecoverError, Role,
 };
 use quorate_quorum::Voters;
+use quorate_sim::{Invariant, NodeSet, Step, View};
 
-use super::{CHUNK_BYTES, JOINING, LOG_BYTES_MAX, Log, Meaning, Progress, Settings};
+use super::{
+    CHUNK_BYTES, Cluster, JOINING, LOG_BYTES_MAX, Log, Meaning, Progress, Request, Server, Settings,
+};
+use crate::paxos::log::{spec::Refinement, voters_in};
 
 impl Log for Paxos {
     fn start(settings: &Settings, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
@@ -79,5 +83,44 @@ impl Log for Paxos {
 
     fn record_content(record: &Record) -> usize {
         record.bytes_bound() - Record::OVERHEAD_BYTES
+    }
+
+    fn rules() -> Vec<Box<dyn Invariant<Cluster<Self>>>> {
+        let initial = |_: &_| Voters::majority([1, 2, 3].map(NodeId)).expect("distinct ids");
+        let refinement = Refinement::new(|server: &Server<Self>| &server.log, initial);
+        vec![Box::new(refinement), Box::new(NewVotersCanWrite { synced: None })]
+    }
+}
+
+/// A membership change enters the log only after a quorum of the new voters has completed a write since it was
+/// requested. A complete log alone does not show that a disk still works.
+struct NewVotersCanWrite {
+    /// The nodes that have done so. `None` before the first request.
+    synced: Option<NodeSet>,
+}
+
+impl Invariant<Cluster<Paxos>> for NewVotersCanWrite {
+    fn name(&self) -> &'static str {
+        "new voters can write"
+    }
+
+    fn before(&mut self, node: NodeId, input: &InputOf<Server<Paxos>>) {
+        match (input, &mut self.synced) {
+            (Input::Submit { command: Request::Join, .. }, None) => self.synced = Some(NodeSet::EMPTY),
+            (Input::Persisted(_), Some(synced)) => *synced = synced.with(node),
+            _ => {}
+        }
+    }
+
+    fn after(&mut self, _: &View<'_, Cluster<Paxos>>, step: &Step<'_, Cluster<Paxos>>) -> Result<(), String> {
+        let Some(synced) = self.synced else { return Ok(()) };
+        for effect in step.effects {
+            let Effect::Persist { record: Record::Append { entries, .. }, .. } = effect else { continue };
+            let mut changes = entries.iter().filter_map(voters_in);
+            if let Some(voters) = changes.find(|voters| !voters.has_quorum(|id| synced.contains(id))) {
+                return Err(format!("{} appends {voters:?}, but only {synced:?} have written", step.node));
+            }
+        }
+        Ok(())
     }
 }

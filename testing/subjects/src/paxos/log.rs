@@ -14,16 +14,17 @@ mod marks;
 pub mod samples;
 #[cfg(feature = "paxos")]
 mod script;
+pub(crate) mod spec;
 
 use core::time::Duration;
 
 use quorate_machine::{NodeId, Rng};
-use quorate_paxos::log::{Command, Config, Index};
+use quorate_paxos::log::{Command, Config, Entry, Event, Index, Log, Payload};
 use quorate_quorum::Voters;
 use quorate_sim::{Invariant, Plan, View};
 
-use self::cluster::Protocol;
 pub use self::cluster::Service;
+use self::cluster::{Protocol, aim::Stage};
 pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
 
 /// The interface of the replicated log, for the files that several clusters share.
@@ -135,7 +136,7 @@ impl Protocol for Cluster {
     }
 
     fn rules(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        [acceptors::all(), invariants::all(*self), changes::all(), joins::all(*self)]
+        [invariants::all(*self), acceptors::all(), changes::all(), joins::all(*self)]
             .into_iter()
             .flatten()
             .collect()
@@ -152,6 +153,58 @@ impl Protocol for Cluster {
     fn change(&self, rng: &mut Rng) -> Option<Command> {
         (self.changes_voters && rng.below(16) == 0).then(|| change_voters(rng))
     }
+
+    /// A new epoch is followed by another change, or by a read that the old voters must not confirm.
+    fn react(event: &Event, _: NodeId, rng: &mut Rng) -> Option<Command> {
+        let reacts = matches!(event, Event::Voters { .. }) && rng.below(3) == 0;
+        reacts.then(|| if rng.below(2) == 0 { change_voters(rng) } else { Command::Read })
+    }
+
+    /// Over a link that holds one message, each request for a snapshot yields one chunk, and the next request
+    /// follows up to two election timeouts later. The snapshot with the smallest chunks then takes 15 s.
+    fn prepare(&self, plan: &mut Plan) {
+        if plan.network.capacity == 1 {
+            plan.liveness *= 2;
+        }
+    }
+
+    fn stage(&self, log: &Log) -> Stage {
+        let is_changing = next_voters(log).is_some();
+        Stage {
+            membership: log.status().epoch,
+            is_settled: !is_changing,
+            is_joint: is_changing,
+            is_transferring: false,
+        }
+    }
+
+    fn unfinished_change(&self, leader: &Log) -> Option<(Voters, Vec<NodeId>)> {
+        Some((next_voters(leader)?.clone(), Vec::new()))
+    }
+
+    fn uncommitted_bytes(&self, log: &Log, plan: &Plan) -> Option<(usize, usize)> {
+        let proposals = uncommitted(log).filter(|entry| entry.payload.data().is_some());
+        let limit = self.configure(NodeId(1), plan, Index::ZERO).log_bytes_max;
+        Some((proposals.map(Entry::bytes_bound).sum(), limit))
+    }
+
+    fn messages_per_heartbeat(&self) -> Option<u32> {
+        Some(2)
+    }
+}
+
+fn uncommitted(log: &Log) -> impl Iterator<Item = &Entry> {
+    let committed = log.status().committed;
+    log.entries().filter(move |(index, _)| *index > committed).map(|(_, entry)| entry)
+}
+
+/// The voters of a membership change that is in the log and not committed.
+fn next_voters(log: &Log) -> Option<&Voters> {
+    uncommitted(log).find_map(voters_in)
+}
+
+pub(crate) fn voters_in(entry: &Entry) -> Option<&Voters> {
+    if let Payload::Voters(voters) = &entry.payload { Some(voters) } else { None }
 }
 
 /// One to five of the first five nodes.

@@ -1,22 +1,47 @@
-//! What is committed stays, for the voters of its epoch.
+//! Each step follows the specification, and what is committed stays, for the voters of its epoch.
 
 use std::collections::BTreeMap;
 
-use quorate_machine::NodeId;
+use quorate_machine::{Effect, NodeId};
 use quorate_paxos::{
-    log::{Entry, Event, Index, Payload, Role},
+    log::{Entry, Event, Index, Payload, Record, Role},
     synod::Ballot,
 };
 use quorate_quorum::Voters;
-use quorate_sim::{Invariant, Node, Step, View};
+use quorate_sim::{Invariant, Node, Step, StepKind, View, invariant};
 
 use super::{
     Cluster,
-    cluster::{Settled, events, holds},
+    cluster::{Protocol, Settled, events, holds},
+    spec::Refinement,
 };
 
 pub(super) fn all(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
-    vec![Box::new(Committed::new(cluster))]
+    let refinement = Refinement::new(|log| log, move |plan| cluster.first_voters(plan));
+    vec![Box::new(refinement), Box::new(Committed::new(cluster)), no_overfilling(cluster)]
+}
+
+/// A leader keeps its log after the snapshot within the limit, even with proposals that have waited for its
+/// election.
+fn no_overfilling(cluster: Cluster) -> Box<dyn Invariant<Cluster>> {
+    invariant("waiting proposals fit", move |view: &View<'_, Cluster>, step| {
+        let appends = step.effects.iter().any(|effect| {
+            matches!(effect, Effect::Persist { record: Record::Append { entries, .. }, .. }
+                if entries.iter().any(|entry| entry.payload.data().is_some()))
+        });
+        let log = view.node(step.node).and_then(Node::machine);
+        let leader = log.filter(|log| appends && step.kind == StepKind::Wake && log.role() == Role::Leader);
+        let Some(log) = leader else { return Ok(()) };
+        let (snapshot, config) =
+            (log.status().snapshot.index, cluster.configure(step.node, view.plan(), Index::ZERO));
+        let proposals =
+            log.entries().filter(|(index, entry)| *index > snapshot && entry.payload.data().is_some());
+        let bytes: usize = proposals.map(|(_, entry)| entry.bytes_bound()).sum();
+        if bytes <= config.log_bytes_max {
+            return Ok(());
+        }
+        Err(format!("{} extends its log to {bytes} bytes, more than {}", step.node, config.log_bytes_max))
+    })
 }
 
 /// Whether `holds` returns true for the disks of a quorum.

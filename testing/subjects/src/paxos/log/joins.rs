@@ -7,7 +7,7 @@ use quorate_paxos::log::{Body, Index, Message, Record};
 use quorate_quorum::Voters;
 use quorate_sim::{Bounds, Fault, Invariant, Loss, NodeSet, Plan, Step, Trigger, View, Who, generate};
 
-use super::Cluster;
+use super::{Cluster, cluster::Protocol};
 use crate::plans;
 
 /// The contact list of a joining node: all initial members, one of them, or one or two of any other nodes.
@@ -24,7 +24,9 @@ pub(super) fn contacts(id: NodeId, initial: &Voters, plan: &Plan) -> Voters {
 
 /// Five nodes. In a third of the plans, one initial member reaches only the joining nodes.
 pub fn plan(seed: u64) -> Plan {
-    if seed % 3 == 2 { detour(seed) } else { plans::five_nodes(seed) }
+    let mut plan = if seed % 3 == 2 { detour(seed) } else { plans::five_nodes(seed) };
+    Cluster { changes_voters: true }.prepare(&mut plan);
+    plan
 }
 
 /// An initial member is cut off from the others, so it catches up from nodes that have joined. It crashes

@@ -1,0 +1,104 @@
+//! Orders of messages that random schedules rarely produce. Node 1 of three runs, and the test plays the others.
+
+use quorate_paxos::{
+    log::{Body, Command, Entries, Entry, Index, LogId, Message, Payload, Role, Vote},
+    synod::Ballot,
+};
+
+use super::{
+    lab::{ELECTION, Lab, id},
+    outcome,
+};
+
+const fn ballot(round: u64, node: u64) -> Ballot {
+    Ballot { round, node: id(node) }
+}
+
+fn entries(ballots: &[Ballot]) -> Entries {
+    ballots.iter().map(|ballot| Entry { ballot: *ballot, payload: Payload::Data("a".into()) }).collect()
+}
+
+fn receive(lab: &mut Lab, from: u64, ballot: Ballot, committed: u64, body: Body) {
+    lab.net.send(id(from), id(1), Message { epoch: Index::ZERO, ballot, committed: Index(committed), body });
+    lab.pass(ELECTION / 100);
+}
+
+fn started() -> Lab {
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |_| {});
+    lab.pass(ELECTION / 100);
+    lab
+}
+
+/// Node 2 leads ballot 5.2, and sends the uncommitted entry of ballot 1.3 that it has adopted.
+fn follow(lab: &mut Lab) {
+    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[ballot(1, 3)]), found: Index(1) };
+    receive(lab, 2, ballot(5, 2), 0, accept);
+    assert_eq!(lab.status(id(1)).last.index, Index(1));
+}
+
+/// A candidate that must adopt the log of node 2, which is one entry of ballot 5.2.
+fn adopting() -> (Lab, Ballot) {
+    let mut lab = started();
+    lab.pass(2 * ELECTION);
+    receive(&mut lab, 2, ballot(5, 2), 0, Body::Answered { free: true });
+    let (own, vote) = (lab.status(id(1)).ballot, Vote { epoch: Index::ZERO, ballot: ballot(5, 2) });
+    receive(&mut lab, 2, own, 0, Body::Promised { vote, last: Index(1) });
+    (lab, own)
+}
+
+fn fetched(ballots: &[Ballot]) -> Body {
+    Body::Fetched { prev: LogId::ZERO, entries: entries(ballots) }
+}
+
+/// The leader was elected again, and may have adopted another log in between.
+#[test]
+pub fn a_commit_of_a_later_ballot_does_not_apply_to_the_present_log() {
+    let mut lab = started();
+    follow(&mut lab);
+    for (round, committed) in [(7, 0), (5, 1)] {
+        receive(&mut lab, 2, ballot(round, 2), 1, Body::Commit);
+        assert_eq!(lab.status(id(1)).committed, Index(committed));
+    }
+}
+
+#[test]
+pub fn a_candidate_does_not_adopt_a_response_to_its_earlier_ballot() {
+    let (mut lab, own) = adopting();
+    receive(&mut lab, 2, ballot(2, 1), 0, fetched(&[ballot(1, 3)]));
+    assert_eq!(lab.status(id(1)).role, Role::Candidate);
+    receive(&mut lab, 2, own, 0, fetched(&[ballot(5, 2)]));
+    assert_eq!(lab.status(id(1)).role, Role::Leader);
+}
+
+#[test]
+pub fn a_candidate_keeps_what_is_committed_while_it_adopts_a_shorter_log() {
+    let (mut lab, own) = adopting();
+    receive(&mut lab, 3, ballot(7, 3), 2, fetched(&[ballot(5, 2), ballot(7, 3)]));
+    receive(&mut lab, 2, own, 0, fetched(&[ballot(5, 2)]));
+    let status = lab.status(id(1));
+    assert_eq!((status.role, status.last.index), (Role::Leader, Index(2)));
+}
+
+/// Node 3 may have committed the entry with node 2. The reader has it, but not on disk.
+#[test]
+pub fn a_read_waits_for_what_an_earlier_ballot_may_have_committed() {
+    let mut lab = started();
+    lab.net.delay_disk(id(1), ELECTION / 10);
+    follow(&mut lab);
+    let read = lab.net.submit(id(1), Command::Read);
+    lab.pass(ELECTION / 100);
+    receive(&mut lab, 3, ballot(1, 3), 1, Body::AnsweredRead { incarnation: 1, sequence: 1, upto: Index(1) });
+    lab.pass(ELECTION / 2);
+    assert_eq!(outcome(&lab, id(1), read), None);
+    receive(&mut lab, 2, ballot(5, 2), 1, Body::Commit);
+    assert_eq!(outcome(&lab, id(1), read), Some("readable"));
+}
+
+#[test]
+pub fn a_snapshot_of_entries_that_are_not_delivered_is_rejected() {
+    let mut lab = started();
+    follow(&mut lab);
+    let tag = lab.net.submit(id(1), Command::Compact { upto: Index(1), parts: vec!["state".into()] });
+    lab.pass(ELECTION / 100);
+    assert_eq!(outcome(&lab, id(1), tag), Some("refused"));
+}

@@ -1,0 +1,289 @@
+//! The specification of the Paxos log: an abstract Multi-Paxos with epochs and quorum reads. Every step of a
+//! real node must be a step of it (refinement). A violation names the rule that forbids the step, usually
+//! long before a client could notice anything.
+//!
+//! | file | rules |
+//! |---|---|
+//! | `history` | none: the logs that leaders have proposed, and what is chosen |
+//! | `storage` | what is durable, and what a node recovers |
+//! | `acceptor` | phases 1b and 2b: promises, votes and log entries |
+//! | `proposer` | phases 1a and 2a: ballots, adoption, proposals and commits |
+//! | `learner` | commit indices, epochs, catching up, snapshots and delivery |
+//! | `reads` | quorum reads |
+//!
+//! A node's records are its state transitions, and its messages and events are claims about that state. Other
+//! invariants compare the payloads.
+
+mod acceptor;
+mod history;
+mod learner;
+mod proposer;
+mod reads;
+mod storage;
+
+use std::collections::BTreeMap;
+
+use quorate_machine::{Durable, Effect, EffectOf, Input, InputOf, NodeId};
+use quorate_paxos::{
+    log::{Body, Event, Image, Index, Log, Message, Record, Role},
+    synod::Ballot,
+};
+use quorate_quorum::Voters;
+use quorate_sim::{Invariant, Plan, Step, StepKind, Subject, View};
+
+use self::{
+    history::History,
+    proposer::Campaign,
+    reads::{Answer, Reads},
+    storage::Storage,
+};
+
+/// The error is the rule that was broken.
+type Checked<T = ()> = Result<T, &'static str>;
+
+const fn rule(holds: bool, name: &'static str) -> Checked {
+    if holds { Ok(()) } else { Err(name) }
+}
+
+/// The invariant `refines Multi-Paxos`, for any cluster whose nodes contain a [`Log`].
+pub(crate) struct Refinement<S: Subject> {
+    log_of: fn(&S::Machine) -> &Log,
+    initial_voters: Box<dyn Fn(&Plan) -> Voters>,
+    spec: Option<Spec>,
+    /// The input of the next step, if it is a message.
+    message: Option<Message>,
+}
+
+impl<S: Subject> Refinement<S> {
+    pub(crate) fn new(
+        log_of: fn(&S::Machine) -> &Log,
+        initial_voters: impl Fn(&Plan) -> Voters + 'static,
+    ) -> Self {
+        Self { log_of, initial_voters: Box::new(initial_voters), spec: None, message: None }
+    }
+}
+
+impl<S> Invariant<S> for Refinement<S>
+where
+    S: Subject<Machine: Durable<Message = Message, Record = Record, Event = Event, Image = Image>>,
+{
+    fn name(&self) -> &'static str {
+        "refines Multi-Paxos"
+    }
+
+    fn before(&mut self, _: NodeId, input: &InputOf<S::Machine>) {
+        self.message = if let Input::Receive { message, .. } = input { Some(message.clone()) } else { None };
+    }
+
+    fn after(&mut self, view: &View<'_, S>, step: &Step<'_, S>) -> Result<(), String> {
+        let spec = self.spec.get_or_insert_with(|| Spec::new((self.initial_voters)(view.plan())));
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        let Some(log) = node.machine().map(self.log_of) else { return Ok(()) };
+        spec.check(log, node.image(), step.kind, self.message.take(), step.effects)
+    }
+}
+
+/// The abstract state of a whole cluster.
+struct Spec {
+    history: History,
+    campaigns: BTreeMap<Ballot, Campaign>,
+    nodes: BTreeMap<NodeId, Node>,
+    reads: Reads,
+    steps: u64,
+}
+
+/// The abstract state of one running node.
+#[derive(Default)]
+struct Node {
+    storage: Storage,
+    epoch: Index,
+    /// The commit index before this step.
+    committed: Index,
+    delivered: Index,
+    leads: Option<Ballot>,
+}
+
+/// One step of one node, with all that it may affect.
+struct Turn<'a> {
+    id: NodeId,
+    input: StepKind,
+    /// The step's number in the run.
+    now: u64,
+    /// The commit index after this step.
+    committed: Index,
+    node: &'a mut Node,
+    history: &'a mut History,
+    campaigns: &'a mut BTreeMap<Ballot, Campaign>,
+    reads: &'a mut Reads,
+}
+
+impl Spec {
+    fn new(initial: Voters) -> Self {
+        let (campaigns, nodes) = Default::default();
+        Self { history: History::new(initial), campaigns, nodes, reads: Reads::default(), steps: 0 }
+    }
+
+    /// Checks one step. `log` is the node after it, and `image` is its disk.
+    fn check(
+        &mut self,
+        log: &Log,
+        image: &Image,
+        input: StepKind,
+        message: Option<Message>,
+        effects: &[EffectOf<Log>],
+    ) -> Result<(), String> {
+        self.steps += 1;
+        let status = log.status();
+        let mut turn = Turn {
+            id: status.id,
+            input,
+            now: self.steps,
+            committed: status.committed,
+            node: self.nodes.entry(status.id).or_default(),
+            history: &mut self.history,
+            campaigns: &mut self.campaigns,
+            reads: &mut self.reads,
+        };
+        let broken = |rule| format!("{} breaks the rule \"{rule}\"", status.id);
+        if let (StepKind::Receive(from), Some(message)) = (input, message) {
+            turn.receive(from, &message);
+        }
+        turn.begin(log, image).map_err(broken)?;
+        for effect in effects {
+            turn.effect(effect).map_err(|rule| format!("{} with {effect:?}", broken(rule)))?;
+        }
+        turn.end(log).map_err(broken)
+    }
+}
+
+impl Turn<'_> {
+    /// A response counts only in the epoch, and for the ballot or the query, that it belongs to.
+    fn receive(&mut self, from: NodeId, message: &Message) {
+        let is_current = message.ballot == self.state().promised;
+        match message.body {
+            _ if message.epoch != self.node.epoch => {}
+            Body::Promised { vote, last } if is_current => self.receive_promise(from, vote, last),
+            Body::Accepted { upto } if is_current => self.receive_vote(from, upto),
+            Body::AnsweredRead { incarnation, sequence, upto } => {
+                self.receive_answer((incarnation, sequence), Answer { from, promised: message.ballot, upto });
+            }
+            _ => {}
+        }
+    }
+
+    /// Applies any other input, and the change of the commit index, which is no effect.
+    fn begin(&mut self, log: &Log, image: &Image) -> Checked {
+        match self.input {
+            StepKind::Started => self.recover(log, image)?,
+            StepKind::Persisted(ticket) => self.node.storage.acknowledge(ticket),
+            StepKind::Submit(tag) => self.submit(tag),
+            StepKind::Receive(_) | StepKind::Wake => {}
+        }
+        let promised = log.status().ballot;
+        match self.node.leads {
+            // Otherwise the commit index is that of the next leader.
+            Some(ballot) if promised.node == self.id && self.committed > self.node.committed => {
+                self.commit(ballot)?;
+            }
+            Some(_) | None => {}
+        }
+        self.learn(log)
+    }
+
+    fn effect(&mut self, effect: &EffectOf<Log>) -> Checked {
+        match effect {
+            Effect::Persist { ticket, record } => {
+                let kept = self.record(record)?;
+                self.node.storage.issue(*ticket, kept);
+                Ok(())
+            }
+            Effect::Send { to, message } => self.send(*to, message),
+            Effect::Emit(event) => self.event(event),
+        }
+    }
+
+    /// Returns up to where the record leaves the log as it was.
+    fn record(&mut self, record: &Record) -> Checked<Index> {
+        match *record {
+            Record::Incarnation(number) => self.begin_incarnation(number)?,
+            Record::Promise(ballot) => self.promise(ballot)?,
+            Record::Append { first, ref entries, committed } => {
+                return self.append(first, entries, committed);
+            }
+            Record::Vote { vote, last } => return self.vote(vote, last),
+            Record::Part { .. } => {}
+            Record::Snapshot { last, ref epoch, base, keep, .. } => {
+                return self.snapshot((last, epoch), base, keep);
+            }
+        }
+        Ok(Index::END)
+    }
+
+    fn send(&mut self, to: NodeId, message: &Message) -> Checked {
+        let Message { epoch, ballot, committed, ref body } = *message;
+        rule(epoch == self.node.epoch, "a message has its sender's epoch")?;
+        rule(ballot == self.state().promised, "a message has its sender's promise")?;
+        rule(committed <= self.committed, "a message reports only what its sender knows to be chosen")?;
+        match *body {
+            Body::Prepare => self.prepare(),
+            Body::Promised { vote, last } => self.report(to, vote, last),
+            Body::Accept { prev, ref entries, found } => self.request_votes(prev, entries, found),
+            Body::Accepted { upto } => self.acknowledge(to, upto),
+            Body::Commit => rule(self.node.leads == Some(ballot), "only a leader announces commits"),
+            Body::Fetched { prev, ref entries } => self.serve_entries(to, prev, entries),
+            Body::Part { last, ref epoch, .. } => self.serve_snapshot(last, epoch),
+            Body::Forward { incarnation, .. } => self.use_incarnation(incarnation),
+            Body::AskRead { incarnation, sequence } => self.query((incarnation, sequence)),
+            Body::AnsweredRead { upto, .. } => self.answer(upto),
+            Body::Ask | Body::Answered { .. } | Body::Fetch { .. } | Body::Forwarded { .. } | Body::Nudge => {
+                Ok(())
+            }
+        }
+    }
+
+    fn event(&mut self, event: &Event) -> Checked {
+        match *event {
+            Event::Role { role: Role::Leader, .. } => {}
+            Event::Role { .. } => self.node.leads = None,
+            Event::Voters { ref epoch } => self.enter(epoch)?,
+            Event::Committed { first, ref entries } => self.deliver(first, entries)?,
+            Event::Restore { ref snapshot } => self.restore(snapshot)?,
+            Event::Readable { tag, index } => self.serve_read(tag, index)?,
+            Event::Proposed { tag, at } => {
+                let is_done = self.history.is_chosen(at) && at.index <= self.node.delivered;
+                rule(is_done, "a proposal succeeds once it is chosen and delivered")?;
+                self.finish(tag);
+            }
+            Event::Compacted { tag, last } => {
+                rule(self.disk().snapshot >= last.index, "a snapshot is reported once it is durable")?;
+                self.finish(tag);
+            }
+            Event::Refused { tag, .. } | Event::Unknown { tag } => self.finish(tag),
+        }
+        Ok(())
+    }
+
+    /// The real node is in the abstract state.
+    fn end(&mut self, log: &Log) -> Checked {
+        let (status, state) = (log.status(), self.state());
+        let is_recorded =
+            (status.ballot, status.vote, status.last) == (state.promised, state.vote, state.log);
+        rule(is_recorded, "a node records each change of its promise, vote and log")?;
+        rule(status.durable <= self.durable(), "only what the disk has acknowledged counts as durable")?;
+        let leads = (status.role == Role::Leader).then_some(status.ballot);
+        rule(leads == self.node.leads, "a node leads from its own vote until its next promise or epoch")?;
+        rule(status.role == Role::Follower || self.is_voter(), "only voters campaign")?;
+        self.check_epoch(log)?;
+        self.node.committed = self.committed;
+        Ok(())
+    }
+
+    /// The voters of this node's epoch.
+    fn voters(&self) -> &Voters {
+        self.history.voters(self.node.epoch)
+    }
+
+    fn is_voter(&self) -> bool {
+        self.voters().contains(self.id)
+    }
+}

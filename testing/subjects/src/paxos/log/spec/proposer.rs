@@ -1,0 +1,169 @@
+//! The proposer: phases 1a and 2a of *Paxos Made Simple* §2.2 and §3, and the decision that a log is chosen.
+
+use quorate_machine::NodeId;
+use quorate_paxos::{
+    log::{Entries, Index, LogId, Payload, Vote},
+    synod::Ballot,
+};
+
+use super::{
+    Checked, Turn,
+    history::{Branch, ids},
+    rule,
+};
+
+/// Phase 1 of one ballot.
+pub(super) struct Campaign {
+    pub(super) epoch: Index,
+    incarnation: u64,
+    /// The promises that were sent, and those that have reached the candidate.
+    pub(super) sent: Vec<(NodeId, Report)>,
+    received: Vec<(NodeId, Report)>,
+}
+
+/// The content of a promise.
+#[derive(Clone, Copy)]
+pub(super) struct Report {
+    pub(super) vote: Vote,
+    pub(super) log: LogId,
+}
+
+impl Report {
+    /// The later vote is better. Of equal votes, the one with the longer log is.
+    const fn rank(self) -> (Vote, Index) {
+        (self.vote, self.log.index)
+    }
+}
+
+impl Turn<'_> {
+    /// The node has promised its own ballot. If it had begun that one before, a crash has lost the promise
+    /// before any other node saw it.
+    pub(super) fn begin_ballot(&mut self, ballot: Ballot) {
+        let state = self.state();
+        let received = vec![(self.id, Report { vote: state.vote, log: state.log })];
+        let (epoch, incarnation) = (self.node.epoch, state.incarnation);
+        self.campaigns.insert(ballot, Campaign { epoch, incarnation, sent: Vec::new(), received });
+    }
+
+    /// The ballot that this instance has begun in its epoch, once its own promise is durable.
+    fn campaign(&self) -> Option<&Campaign> {
+        let state = self.state();
+        let is_own = state.promised.node == self.id && self.disk().promised == state.promised;
+        let campaign = self.campaigns.get(&state.promised).filter(|_| is_own)?;
+        ((campaign.epoch, campaign.incarnation) == (self.node.epoch, state.incarnation)).then_some(campaign)
+    }
+
+    /// Phase 1a.
+    pub(super) fn prepare(&self) -> Checked {
+        rule(self.campaign().is_some(), "a candidate uses a new ballot of its own, once that is durable")
+    }
+
+    pub(super) fn receive_promise(&mut self, from: NodeId, vote: Vote, last: Index) {
+        if let Some(Campaign { sent, received, .. }) =
+            self.campaigns.get_mut(&self.node.storage.state.promised)
+        {
+            received.extend(sent.iter().find(|(node, it)| *node == from && it.rank() == (vote, last)));
+        }
+    }
+
+    pub(super) fn receive_vote(&mut self, from: NodeId, upto: Index) {
+        if let Some(branch) = self.node.leads.and_then(|ballot| self.history.branches.get_mut(&ballot)) {
+            let voted = branch.votes.entry(from).or_default();
+            *voted = upto.max(*voted);
+        }
+    }
+
+    /// Whether a quorum has promised this node's ballot with a report that `counts`.
+    fn has_promises(&self, counts: impl Fn(Report) -> bool) -> bool {
+        self.campaign().is_some_and(|campaign| {
+            self.voters()
+                .has_quorum(|id| campaign.received.iter().any(|(node, it)| *node == id && counts(*it)))
+        })
+    }
+
+    /// Whether the node is between phase 1 and its own vote.
+    pub(super) fn is_adopting(&self) -> bool {
+        self.state().vote.ballot != self.state().promised && self.has_promises(|_| true)
+    }
+
+    /// Phase 2a, for all entries at once: the node votes for `found`, and leads.
+    pub(super) fn lead(&mut self, ballot: Ballot, found: LogId) -> Checked {
+        let (history, epoch) = (&*self.history, self.node.epoch);
+        rule(self.has_promises(|_| true), "a leader has the promises of a quorum of its epoch")?;
+        // If a higher ballot has superseded the best log meanwhile, this ballot can choose nothing new.
+        let is_adopted = |best: Report| {
+            (history.extends(found, best.log) || history.is_superseded(best.log))
+                && self.has_promises(|other| other.rank() <= best.rank())
+        };
+        let adopts = self.campaign().is_some_and(|it| it.received.iter().any(|(_, best)| is_adopted(*best)));
+        rule(adopts, "a leader adopts the log of the best vote in a quorum")?;
+        let earlier = history.branches.range(..ballot).filter(|(_, branch)| branch.epoch == epoch);
+        let chosen = earlier.map(|(_, branch)| branch.committed).max_by_key(|log| log.index);
+        rule(
+            history.extends(found, chosen.unwrap_or_default()),
+            "a leader has what lower ballots have chosen",
+        )?;
+        let branch = Branch { epoch, found, log: found, ..Branch::default() };
+        rule(self.history.branches.insert(ballot, branch).is_none(), "a ballot has one leader, once")?;
+        self.node.leads = Some(ballot);
+        Ok(())
+    }
+
+    /// Phase 2a: the leader extends its log.
+    pub(super) fn propose(&mut self, ballot: Ballot, first: Index, entries: &Entries) -> Checked {
+        for (id, entry) in ids(first, entries).zip(entries.iter()) {
+            let log = self.branch(ballot)?.log;
+            rule(
+                id == LogId { ballot, index: log.index.next() },
+                "a leader only appends, in its own ballot",
+            )?;
+            let has_ended = log.index > self.node.epoch && self.history.change(log).is_some();
+            rule(!has_ended, "a membership change is the last entry of its epoch")?;
+            self.history.branches.entry(ballot).and_modify(|branch| {
+                branch.log = id;
+                if let Payload::Voters(voters) = &entry.payload {
+                    branch.change = Some((**voters).clone());
+                }
+            });
+        }
+        Ok(())
+    }
+
+    /// Phase 2a: the request.
+    pub(super) fn request_votes(&self, prev: LogId, entries: &Entries, found: Index) -> Checked {
+        let ballot = self.state().promised;
+        rule(self.node.leads == Some(ballot), "only the leader of a ballot requests votes")?;
+        let branch = self.branch(ballot)?;
+        rule(found == branch.found.index, "a leader asks for a vote for all that it has adopted")?;
+        let mut sent = ids(prev.index.next(), entries).chain([prev]);
+        rule(sent.all(|id| self.history.extends(branch.log, id)), "a leader sends its own log")
+    }
+
+    /// A log is chosen once a quorum of its epoch has voted for it in one ballot.
+    pub(super) fn commit(&mut self, ballot: Ballot) -> Checked {
+        let (history, branch, index) = (&*self.history, self.branch(ballot)?, self.committed);
+        let log = history.prefix(branch.log, index).ok_or("a leader commits its own log")?;
+        rule(index >= branch.found.index, "a commit covers all that the leader has adopted")?;
+        let own = (self.disk().vote.ballot == ballot).then(|| self.durable());
+        let voted = |id| if id == self.id { own } else { branch.votes.get(&id).copied() };
+        let is_voted = history.voters(branch.epoch).has_quorum(|id| voted(id) >= Some(index));
+        rule(is_voted, "a commit has the durable votes of a quorum of its epoch")?;
+        rule(!history.is_superseded(log), "only one entry is chosen at an index")?;
+        let mut later = history.branches.range(ballot..).skip(1).filter(|(_, it)| it.epoch == branch.epoch);
+        rule(
+            later.all(|(_, it)| history.extends(it.found, log)),
+            "a leader has what lower ballots have chosen",
+        )?;
+        if index > history.chosen.index {
+            let change = history.change(log).cloned();
+            self.history.epochs.extend(change.map(|voters| (index, voters)));
+            self.history.chosen = log;
+        }
+        self.history.branches.entry(ballot).and_modify(|branch| branch.committed = log);
+        Ok(())
+    }
+
+    fn branch(&self, ballot: Ballot) -> Checked<&Branch> {
+        self.history.branches.get(&ballot).ok_or("a leader has voted in its ballot")
+    }
+}

@@ -1,0 +1,111 @@
+//! Quorum reads. Each chosen entry is durable on a quorum of its epoch, so the highest answer of any quorum
+//! covers it. If that quorum's epoch has ended, the answer covers the membership change, and the node asks
+//! the new voters.
+
+use std::collections::BTreeMap;
+
+use litemap::LiteMap;
+use quorate_machine::{NodeId, Tag};
+use quorate_paxos::{log::Index, synod::Ballot};
+
+use super::{Checked, Turn, rule};
+
+#[derive(Default)]
+pub(super) struct Reads(LiteMap<NodeId, Reader>);
+
+#[derive(Default)]
+struct Reader {
+    /// For each command without an outcome, the step that submitted it and what was chosen then.
+    open: BTreeMap<Tag, (u64, Index)>,
+    /// By incarnation and sequence number.
+    queries: BTreeMap<(u64, u64), Query>,
+}
+
+struct Query {
+    /// The step that first sent it.
+    began: u64,
+    epoch: Index,
+    answers: Vec<Answer>,
+}
+
+pub(super) struct Answer {
+    pub(super) from: NodeId,
+    pub(super) promised: Ballot,
+    pub(super) upto: Index,
+}
+
+impl Turn<'_> {
+    fn reader(&mut self) -> &mut Reader {
+        self.reads.0.entry(self.id).or_default()
+    }
+
+    pub(super) fn forget_reads(&mut self) {
+        *self.reader() = Reader::default();
+    }
+
+    pub(super) fn submit(&mut self, tag: Tag) {
+        let submitted = (self.now, self.history.chosen.index);
+        self.reader().open.insert(tag, submitted);
+    }
+
+    /// A command has its outcome. Forgets the queries that no other one can use.
+    pub(super) fn finish(&mut self, tag: Tag) {
+        let Reader { open, queries } = self.reader();
+        open.remove(&tag);
+        if !queries.is_empty() {
+            let oldest = open.values().map(|(step, _)| *step).min().unwrap_or(u64::MAX);
+            queries.retain(|_, query| query.began >= oldest);
+        }
+    }
+
+    /// Up to where this node may have helped to choose entries.
+    fn reach(&self) -> Index {
+        self.durable().max(self.node.committed)
+    }
+
+    /// The node asks the voters, and gives the first answer itself.
+    pub(super) fn query(&mut self, number: (u64, u64)) -> Checked {
+        self.use_incarnation(number.0)?;
+        let own = Answer { from: self.id, promised: self.state().promised, upto: self.reach() };
+        let (began, epoch) = (self.now, self.node.epoch);
+        self.reader().queries.entry(number).or_insert_with(|| Query { began, epoch, answers: vec![own] });
+        Ok(())
+    }
+
+    pub(super) fn answer(&self, upto: Index) -> Checked {
+        rule(self.is_voter(), "only voters answer reads")?;
+        rule(upto >= self.reach(), "an answer covers the durable log and the commit index")
+    }
+
+    pub(super) fn receive_answer(&mut self, number: (u64, u64), answer: Answer) {
+        if let Some(query) = self.reader().queries.get_mut(&number) {
+            query.answers.push(answer);
+        }
+    }
+
+    pub(super) fn serve_read(&mut self, tag: Tag, index: Index) -> Checked {
+        let (submitted, chosen) = *self.reader().open.get(&tag).ok_or("a read is served once")?;
+        rule(self.is_voter(), "only voters serve reads")?;
+        let queries = self.reads.0.get(&self.id).into_iter().flat_map(|reader| reader.queries.values());
+        let mut usable = queries.filter(|query| query.began >= submitted && query.epoch == self.node.epoch);
+        let is_covered = |query: &Query| {
+            self.voters()
+                .has_quorum(|id| query.answers.iter().any(|it| it.from == id && self.required(it) <= index))
+        };
+        let is_confirmed = self.voters().len() == 1 || usable.any(is_covered);
+        rule(is_confirmed, "a read covers the answers of a quorum of its epoch to a later query")?;
+        rule(index >= chosen, "a read covers all that was chosen before it")?;
+        rule(index <= self.node.delivered, "a read waits until its index is delivered")?;
+        self.finish(tag);
+        Ok(())
+    }
+
+    /// What a read must wait for because of this answer. If the reader has voted in a higher ballot, lower
+    /// ones have chosen no more than the leader of that ballot has adopted.
+    fn required(&self, answer: &Answer) -> Index {
+        let vote = self.state().vote;
+        let is_past = vote.epoch == self.node.epoch && answer.promised < vote.ballot;
+        let branch = self.history.branches.get(&vote.ballot).filter(|_| is_past);
+        branch.map_or(answer.upto, |branch| answer.upto.min(branch.found.index))
+    }
+}

@@ -1,0 +1,125 @@
+//! Stable storage. A record is durable once the disk has acknowledged its ticket or a later one. A crash
+//! loses any suffix of the others.
+
+use std::collections::VecDeque;
+
+use quorate_machine::Ticket;
+use quorate_paxos::{
+    log::{Image, Index, Log, LogId, Vote},
+    synod::Ballot,
+};
+
+use super::{Checked, Node, Turn, rule};
+
+/// What a node's records add up to.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) struct State {
+    pub(super) incarnation: u64,
+    pub(super) promised: Ballot,
+    pub(super) vote: Vote,
+    pub(super) log: LogId,
+    pub(super) committed: Index,
+    /// The last index in the snapshot.
+    pub(super) snapshot: Index,
+    /// The last index that was removed from the start of the log.
+    pub(super) base: Index,
+}
+
+#[derive(Default)]
+pub(super) struct Storage {
+    /// After all records, and after the durable ones.
+    pub(super) state: State,
+    disk: State,
+    pending: VecDeque<Pending>,
+    /// Up to where the log is the one that the node had at its latest promise.
+    pub(super) promised_log: Index,
+    /// The commit index with which the node started. The application's own disk may contribute to it.
+    pub(super) recovered: Index,
+}
+
+/// A record that is not durable yet.
+struct Pending {
+    ticket: Option<Ticket>,
+    after: State,
+    /// It leaves the log as it was up to here.
+    kept: Index,
+}
+
+impl Storage {
+    /// A record has led to the current state.
+    pub(super) fn issue(&mut self, ticket: Option<Ticket>, kept: Index) {
+        self.promised_log = self.promised_log.min(kept);
+        self.pending.push_back(Pending { ticket, after: self.state, kept });
+    }
+
+    pub(super) fn acknowledge(&mut self, upto: Ticket) {
+        let last = self.pending.iter().rposition(|it| it.ticket.is_some_and(|ticket| ticket <= upto));
+        if let Some(durable) = last.and_then(|last| self.pending.drain(..=last).next_back()) {
+            self.disk = durable.after;
+        }
+    }
+}
+
+impl Turn<'_> {
+    pub(super) const fn state(&self) -> State {
+        self.node.storage.state
+    }
+
+    pub(super) const fn disk(&self) -> State {
+        self.node.storage.disk
+    }
+
+    /// Up to where the current log survives any crash.
+    pub(super) fn durable(&self) -> Index {
+        self.node.storage.pending.iter().map(|record| record.kept).fold(self.disk().log.index, Index::min)
+    }
+
+    /// The entry at `index` of this node's log.
+    pub(super) fn entry(&self, index: Index) -> Option<LogId> {
+        // A deposed leader may have appended its entries to a chosen prefix that it does not have itself.
+        let log = if index <= self.state().committed { self.history.chosen } else { self.state().log };
+        self.history.prefix(log, index)
+    }
+
+    pub(super) fn holds(&self, id: LogId) -> bool {
+        self.entry(id.index) == Some(id)
+    }
+
+    pub(super) fn recover(&mut self, log: &Log, image: &Image) -> Checked {
+        let ballot = image.entries.back().map_or(image.base.ballot, |entry| entry.ballot);
+        let state = State {
+            incarnation: image.incarnation,
+            promised: image.promised,
+            vote: image.vote,
+            log: LogId { ballot, index: image.last() },
+            committed: image.committed,
+            snapshot: image.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index),
+            base: image.base.index,
+        };
+        let is_recorded =
+            self.disk() == state || self.node.storage.pending.iter().any(|it| it.after == state);
+        rule(is_recorded, "a node recovers its durable records, and a prefix of the others")?;
+        let (pending, promised_log, recovered) = (VecDeque::new(), state.log.index, self.committed);
+        *self.node = Node {
+            storage: Storage { state, disk: state, pending, promised_log, recovered },
+            epoch: self.history.epoch_after(self.committed),
+            committed: state.committed,
+            delivered: log.status().delivered,
+            leads: None,
+        };
+        self.forget_reads();
+        Ok(())
+    }
+
+    pub(super) fn begin_incarnation(&mut self, number: u64) -> Checked {
+        rule(number > self.state().incarnation, "each start has a new incarnation")?;
+        self.node.storage.state.incarnation = number;
+        Ok(())
+    }
+
+    /// Otherwise a response to this request could count for a request after the next restart.
+    pub(super) const fn use_incarnation(&self, number: u64) -> Checked {
+        let is_durable = number == self.state().incarnation && number == self.disk().incarnation;
+        rule(is_durable, "a request names the current incarnation, once that is durable")
+    }
+}
