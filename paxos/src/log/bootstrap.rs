@@ -19,8 +19,8 @@ impl Config {
     /// log up to `last`. Use it to import existing data, or to continue after a majority was lost.
     ///
     /// Write the records to an empty WAL, all or none, and start the node from it. It delivers `state` in an
-    /// [`Event::Restore`](super::Event::Restore). Other nodes then join with empty WALs. No node of an earlier
-    /// cluster may reach the new one: see the [guide](crate::guide#starting-from-existing-state).
+    /// [`Event::Restore`](super::Event::Restore). Other nodes then join with empty WALs. No node of an
+    /// earlier cluster may reach the new one: see the [guide](crate::guide#starting-from-existing-state).
     ///
     /// ```
     /// use quorate_paxos::log::{Config, Image, Index, Log, LogId};
@@ -36,8 +36,8 @@ impl Config {
     /// ```
     ///
     /// # Errors
-    /// If the configuration is invalid, or its voters are not this node alone. If `last` has index 0, or is so
-    /// high that the log could not continue.
+    /// If the configuration is invalid, or its voters are not this node alone. If `last` has index 0, or is
+    /// so high that the log could not continue.
     #[doc(alias("import", "force_new_cluster"))]
     pub fn bootstrap(&self, last: LogId, state: Bytes) -> Result<Vec<Record>, RecoverError> {
         self.validate()?;

@@ -147,7 +147,7 @@ impl Log {
         self.flush_soon(now); // a removed node rejects the commands that wait
         self.settle_changes(out);
         self.become_follower(now, out);
-        // The record of the entry that set the voters was written before the commit, so it does not show that.
+        // The entry that set the voters was recorded before its commit, so its record does not show that.
         self.record_commit(Mark::Epoch(self.epoch()), out);
         out.emit(Event::Voters { epoch: self.epochs.current().clone() });
         if led && self.own_slot.is_some() {

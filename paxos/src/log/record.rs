@@ -185,8 +185,8 @@ impl Image {
         }
     }
 
-    /// A snapshot is committed, and so is the entry that began the epoch of a vote. An image from the caller's
-    /// own tables may not say so.
+    /// A snapshot is committed, and so is the entry that began the epoch of a vote. An image from the
+    /// caller's own tables may not say so.
     pub(crate) fn implied_commit(&self) -> Index {
         let snapshot = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
         self.committed.max(snapshot).max(self.vote.epoch)

@@ -22,9 +22,9 @@ const fn at(index: u64) -> LogId {
     LogId { ballot: BALLOT, index: Index(index) }
 }
 
-fn snapshot(last: LogId) -> Option<Snapshot> {
+fn snapshot(last: LogId) -> Snapshot {
     let epoch = Epoch { since: Index::ZERO, voters: Arc::new(voters(&[1, 2, 3])) };
-    Some(Snapshot::new(last, epoch, vec!["state".into()]))
+    Snapshot::new(last, epoch, vec!["state".into()])
 }
 
 /// Node 1 of three, without contact with the others.
@@ -40,8 +40,12 @@ fn alone_with(image: Image) -> Lab {
 #[test]
 pub fn a_snapshot_is_committed_whatever_the_stored_commit_index() {
     for committed in [0, 4, 10].map(Index) {
-        let lab =
-            alone_with(Image { base: at(10), snapshot: snapshot(at(10)), committed, ..Image::default() });
+        let lab = alone_with(Image {
+            base: at(10),
+            snapshot: Some(snapshot(at(10))),
+            committed,
+            ..Image::default()
+        });
         assert!(lab.events(id(1)).iter().any(|event| matches!(event, Event::Restore { .. })));
         assert_eq!(lab.status(id(1)).committed, Index(10));
     }
@@ -59,10 +63,10 @@ pub fn a_node_that_has_voted_in_an_epoch_stays_in_it() {
 pub fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
     let other = LogId { ballot: Ballot::ZERO, index: Index(5) };
     for (base, snapshot, last) in [
-        (LogId::ZERO, snapshot(at(1)), 1),
-        (LogId::ZERO, snapshot(LogId::ZERO), 0),
-        (at(5), snapshot(at(4)), 4),
-        (at(5), snapshot(other), 5),
+        (LogId::ZERO, Some(snapshot(at(1))), 1),
+        (LogId::ZERO, Some(snapshot(LogId::ZERO)), 0),
+        (at(5), Some(snapshot(at(4))), 4),
+        (at(5), Some(snapshot(other)), 5),
         (at(5), None, 0),
     ] {
         let (config, image) =

@@ -1,4 +1,5 @@
-//! Orders of messages that random schedules rarely produce. Node 1 of three runs, and the test plays the others.
+//! Orders of messages that random schedules rarely produce. Node 1 of three runs, and the test plays the
+//! others.
 
 use quorate_paxos::{
     log::{Body, Command, Entries, Entry, Index, LogId, Message, Payload, Role, Vote},

@@ -92,8 +92,8 @@ impl Log for Paxos {
     }
 }
 
-/// A membership change enters the log only after a quorum of the new voters has completed a write since it was
-/// requested. A complete log alone does not show that a disk still works.
+/// A membership change enters the log only after a quorum of the new voters has completed a write since it
+/// was requested. A complete log alone does not show that a disk still works.
 struct NewVotersCanWrite {
     /// The nodes that have done so. `None` before the first request.
     synced: Option<NodeSet>,
