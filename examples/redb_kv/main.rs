@@ -164,7 +164,7 @@ impl Client {
 fn retry<T>(call: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
     loop {
         match call() {
-            Err(Failure::Unknown | Failure::NoLeader | Failure::Busy) => {
+            Err(Failure::Unknown | Failure::NoLeader | Failure::Busy | Failure::CatchingUp) => {
                 std::thread::sleep(Duration::from_millis(10));
             }
             result => return result,

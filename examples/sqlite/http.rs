@@ -98,11 +98,13 @@ struct HttpError(StatusCode, Failure);
 impl From<Error> for HttpError {
     fn from(error: Error) -> Self {
         let status = match error {
-            Error::Unknown | Error::NoLeader | Error::Busy | Error::Stopped => {
+            Error::Unknown | Error::NoLeader | Error::Busy | Error::CatchingUp | Error::Stopped => {
                 StatusCode::SERVICE_UNAVAILABLE
             }
             Error::Expired => StatusCode::GONE,
-            Error::Refused(_) | Error::AskLeader | Error::OtherCluster { .. } => StatusCode::CONFLICT,
+            Error::Refused(_) | Error::AskLeader | Error::OtherCluster { .. } | Error::ReusedId { .. } => {
+                StatusCode::CONFLICT
+            }
             Error::NotEncoded | _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
         Self(status, error.into())

@@ -18,12 +18,14 @@ use core::ops::Deref;
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag, Time};
 
+#[doc(hidden)]
+pub use self::leadership::Transfer;
+use self::snapshot::Request;
 pub use self::{
     builder::Builder,
     command::{Change, Command},
     event::Event,
 };
-use self::{leadership::Transfer, snapshot::Request};
 use crate::Raft;
 
 /// One node of a Raft cluster, as a sans-IO state machine. Drive it with a [`Stepper`](crate::Stepper).

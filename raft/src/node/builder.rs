@@ -65,10 +65,7 @@ impl Builder {
     /// and ten times as much, unless they are longer already.
     #[must_use]
     pub fn election_timeout(mut self, timeout: Duration) -> Self {
-        let config = &mut self.config;
-        (config.election_timeout, config.heartbeat) = (timeout, timeout / 6);
-        config.disk_timeout = config.disk_timeout.max(timeout.saturating_mul(3));
-        config.outcome_timeout = config.outcome_timeout.max(timeout.saturating_mul(10));
+        self.config = self.config.with_election_timeout(timeout);
         self
     }
 
@@ -130,7 +127,8 @@ impl Builder {
         if self.lease_reads {
             raft.use_leases(now);
         }
-        let mut node = RaftNode {
+        raft.campaign_if_sole_voter(now);
+        Ok(RaftNode {
             raft,
             initial: self.initial,
             changes: Vec::new(),
@@ -138,12 +136,7 @@ impl Builder {
             request: None,
             timer: Time::MAX,
             follow_up_bytes: 0,
-        };
-        if node.members().voters().len() == 1 {
-            // A sole voter need not wait. If this is rejected, the election timeout applies.
-            let _ = node.campaign(now);
-        }
-        Ok(node)
+        })
     }
 
     /// The first records of a **new** cluster that begins with this `state`, as in

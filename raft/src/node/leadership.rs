@@ -1,16 +1,28 @@
-//! Leadership transfer and campaigns on request.
+//! Leadership transfer and campaigns on request. `quorate-replica` shares the hidden items, which are not
+//! part of the public API.
 
 use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 
 use super::{Event, RaftNode};
-use crate::{Refusal, Role};
+use crate::{Raft, Refusal, Role};
 
 /// A leadership transfer without an outcome.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Transfer {
-    tag: Tag,
+pub struct Transfer {
+    /// The command's tag.
+    pub tag: Tag,
     pub(super) to: Option<NodeId>,
-    pub(super) until: Time,
+    /// When it times out.
+    pub until: Time,
+}
+
+impl Transfer {
+    /// Whether this node follows the successor.
+    pub fn is_done(&self, raft: &Raft) -> bool {
+        let (to, successor) = (self.to, raft.leader.filter(|leader| *leader != raft.config.id));
+        successor.is_some() && (to.is_none() || to == successor)
+    }
 }
 
 impl RaftNode {
@@ -21,35 +33,15 @@ impl RaftNode {
         to: Option<NodeId>,
         out: &mut OutboxOf<Self>,
     ) -> Result<(), Refusal> {
-        if self.role() != Role::Leader {
-            return Err(Refusal::NotLeader { leader: self.raft.leader });
+        self.raft.start_transfer(now, tag, to, &mut self.transfer)?;
+        if self.transfer.is_none() {
+            out.emit(Event::Done { tag });
         }
-        if self.transfer.is_some() {
-            return Err(Refusal::Busy);
-        }
-        match to {
-            Some(node) if !self.members().voters().contains(node) => return Err(Refusal::NotAVoter { node }),
-            Some(node) if node == self.raft.config.id => {
-                out.emit(Event::Done { tag });
-                return Ok(());
-            }
-            Some(node) if self.raft.is_unreachable(node) => return Err(Refusal::Unreachable { node }),
-            Some(node) => self.raft.hand_over_to(now, node),
-            None if self.raft.peers().next().is_none() => return Err(Refusal::NoOtherVoter),
-            None => self.raft.hand_over(now),
-        }
-        // One timeout to find the successor, and two for its election.
-        let until = now + self.raft.config.election_timeout.saturating_mul(3);
-        self.transfer = Some(Transfer { tag, to, until });
         Ok(())
     }
 
-    /// Ends the transfer once this node follows the successor.
     pub(super) fn confirm_transfer(&mut self, out: &mut OutboxOf<Self>) {
-        let Some(Transfer { tag, to, .. }) = self.transfer else { return };
-        let successor = self.raft.leader.filter(|leader| *leader != self.raft.config.id);
-        if successor.is_some() && (to.is_none() || to == successor) {
-            self.transfer = None;
+        if let Some(Transfer { tag, .. }) = self.transfer.take_if(|transfer| transfer.is_done(&self.raft)) {
             out.emit(Event::Done { tag });
         }
     }
@@ -59,22 +51,62 @@ impl RaftNode {
             out.emit(Event::Unknown { tag });
         }
     }
+}
+
+impl Raft {
+    /// Begins a leadership transfer, and stores it in `transfer`. That stays empty if this node is the
+    /// requested leader.
+    #[doc(hidden)]
+    pub fn start_transfer(
+        &mut self,
+        now: Time,
+        tag: Tag,
+        to: Option<NodeId>,
+        transfer: &mut Option<Transfer>,
+    ) -> Result<(), Refusal> {
+        if self.role() != Role::Leader {
+            return Err(Refusal::NotLeader { leader: self.leader });
+        }
+        if transfer.is_some() {
+            return Err(Refusal::Busy);
+        }
+        match to {
+            Some(node) if !self.members().voters().contains(node) => return Err(Refusal::NotAVoter { node }),
+            Some(node) if node == self.config.id => return Ok(()),
+            Some(node) if self.is_unreachable(node) => return Err(Refusal::Unreachable { node }),
+            Some(node) => self.hand_over_to(now, node),
+            None if self.peers().next().is_none() => return Err(Refusal::NoOtherVoter),
+            None => self.hand_over(now),
+        }
+        // One timeout to find the successor, and two for its election.
+        let until = now + self.config.election_timeout.saturating_mul(3);
+        *transfer = Some(Transfer { tag, to, until });
+        Ok(())
+    }
+
+    /// A sole voter need not wait for its election timeout, unless a lease may depend on it.
+    #[doc(hidden)]
+    pub fn campaign_if_sole_voter(&mut self, now: Time) {
+        if self.members().voters().len() == 1 {
+            let _ = self.campaign(now); // if this is rejected, the election timeout applies
+        }
+    }
 
     /// Ends the election timeout early, unless a leader's lease may depend on this node. Otherwise a second
     /// leader could be elected with the vote of a node that the first cannot reach, while the first still
     /// serves lease reads.
     pub(super) fn campaign(&mut self, now: Time) -> Result<(), Refusal> {
-        let node = self.raft.config.id;
+        let node = self.config.id;
         if matches!(self.role(), Role::Candidate | Role::Leader) {
             return Ok(());
         }
         if !self.members().voters().contains(node) {
             return Err(Refusal::NotAVoter { node });
         }
-        if self.raft.has_live_leader(now) {
+        if self.has_live_leader(now) {
             return Err(Refusal::LeaderMayBeAlive);
         }
-        self.raft.election_at = now;
+        self.election_at = now;
         Ok(())
     }
 }

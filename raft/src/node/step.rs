@@ -66,7 +66,7 @@ impl RaftNode {
                 self.transfer_leadership(now, tag, to, out).map_err(|why| (command, why))
             }
             Command::Campaign => {
-                self.campaign(now).map(|()| out.emit(Event::Done { tag })).map_err(|why| (command, why))
+                self.raft.campaign(now).map(|()| out.emit(Event::Done { tag })).map_err(|why| (command, why))
             }
         };
         match accepted {

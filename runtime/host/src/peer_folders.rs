@@ -16,10 +16,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, io,
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    time::Duration,
 };
 
 use quorate_journal::FolderId;
 use quorate_machine::NodeId;
+use tokio::time::Instant;
 
 use crate::{Folder, FolderError, transport::Notice};
 
@@ -42,6 +44,8 @@ pub(crate) struct PeerFolders {
     rejected: Mutex<FolderIds>,
     /// Connected peers that have not reported their id yet. Older versions never do.
     silent: Mutex<BTreeSet<NodeId>>,
+    /// When each peer last reported the directory that it is known by.
+    confirmed_at: Mutex<BTreeMap<NodeId, Instant>>,
 }
 
 impl PeerFolders {
@@ -56,6 +60,7 @@ impl PeerFolders {
             shared,
             rejected: Mutex::default(),
             silent: Mutex::default(),
+            confirmed_at: Mutex::default(),
         })
     }
 
@@ -85,6 +90,17 @@ impl PeerFolders {
     /// Whether the peer has reported its directory id, now or when it was last connected.
     pub(crate) fn has_met(&self, peer: NodeId) -> bool {
         !self.silent().contains(&peer) && self.of(peer).is_some()
+    }
+
+    /// The peer has reported the directory that it is known by.
+    pub(crate) fn confirm(&self, peer: NodeId) {
+        self.confirmed_at.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, Instant::now());
+    }
+
+    /// Whether the peer's directory is known, but has not been confirmed for so long.
+    pub(crate) fn is_missing(&self, peer: NodeId, duration: Duration) -> bool {
+        let at = self.confirmed_at.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied();
+        self.of(peer).is_some() && at.is_none_or(|at| at.elapsed() >= duration)
     }
 
     /// Whether a peer has connected without reporting its directory id.

@@ -78,6 +78,8 @@ pub struct Journal {
     sizes: Sizes,
     acknowledged: Ticket,
     limits: Limits,
+    /// Whether a checkpoint is due regardless of the sizes.
+    is_requested: bool,
 }
 
 /// The lengths that decide when a checkpoint is due.
@@ -101,7 +103,8 @@ impl Journal {
         sizes: Sizes,
         limits: Limits,
     ) -> Self {
-        Self { frames, salt, batch: Batch::EMPTY, thread, sizes, acknowledged: Ticket::NONE, limits }
+        let batch = Batch::EMPTY;
+        Self { frames, salt, batch, thread, sizes, acknowledged: Ticket::NONE, limits, is_requested: false }
     }
 
     /// Buffers a record from the state machine's outbox until the next [`flush`](Self::flush).
@@ -208,6 +211,17 @@ impl Journal {
         self.sizes.checkpoint_bytes
     }
 
+    /// Makes a checkpoint [due](Self::checkpoint_if_due), however short the WAL is.
+    pub const fn request_checkpoint(&mut self) {
+        self.is_requested = true;
+    }
+
+    /// Whether a checkpoint is requested or being written, as of the last call of
+    /// [`progress`](Self::progress).
+    pub const fn is_checkpointing(&self) -> bool {
+        self.is_requested || self.sizes.pending.is_some()
+    }
+
     /// Begins a checkpoint if the WAL is long enough, or else a new segment if the last one is. Call it with
     /// a drained outbox, after [`flush`](Self::flush).
     pub fn checkpoint_if_due<M, C>(&mut self, machine: &M)
@@ -217,7 +231,8 @@ impl Journal {
         C: Codec<<M as Machine>::Record>,
     {
         let Sizes { file_bytes, journal_bytes, checkpoint_bytes, pending, .. } = self.sizes;
-        let is_due = journal_bytes > self.limits.checkpoint_bytes_min.max(checkpoint_bytes);
+        let is_due =
+            self.is_requested || journal_bytes > self.limits.checkpoint_bytes_min.max(checkpoint_bytes);
         // Recovery rewrites the segments one at a time, so it needs free space for the longest.
         let file_is_long = file_bytes > self.limits.checkpoint_bytes_min.max(checkpoint_bytes / 8);
         if pending.is_some() || !(is_due || file_is_long) {
@@ -238,6 +253,7 @@ impl Journal {
         self.salt = header.salt();
         self.sizes = Sizes { generation, file_bytes: 0, ..self.sizes };
         if is_due {
+            self.is_requested = false;
             self.sizes = Sizes { journal_bytes: 0, pending: Some(generation), ..self.sizes };
             self.thread.report(Report::CheckpointBegun { generation, journal_bytes });
         }

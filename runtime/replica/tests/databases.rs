@@ -45,6 +45,8 @@ pub(crate) struct Cluster {
     /// The ids of acknowledged writes by their log index, and of writes that had no effect.
     pub(crate) acknowledged: BTreeMap<u64, u64>,
     refused: Vec<u64>,
+    /// How the commands that are neither reads nor writes have ended.
+    pub(crate) outcomes: BTreeMap<Tag, Result<(), Failure>>,
     /// Broken nodes and failed streams.
     pub(crate) troubles: Vec<(NodeId, Event<u64, u64>)>,
     /// Of the nodes' earlier runs.
@@ -103,6 +105,7 @@ impl Cluster {
             compared: BTreeMap::new(),
             acknowledged: BTreeMap::new(),
             refused: Vec::new(),
+            outcomes: BTreeMap::new(),
             troubles: Vec::new(),
             installed_before: 0,
             writes: 0,
@@ -226,8 +229,10 @@ impl Cluster {
             }
             Event::Failed { tag, failure } => match asked(tag) {
                 Some(Asked::Write { id }) if failure != Failure::Unknown => self.refused.push(id),
-                _ => {}
+                Some(_) => {}
+                None => drop(self.outcomes.insert(tag, Err(failure))),
             },
+            Event::Done { tag } => drop(self.outcomes.insert(tag, Ok(()))),
             Event::Broken(_) | Event::StreamFailed { .. } => self.troubles.push((node, event)),
             _ => {}
         }

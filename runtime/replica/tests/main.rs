@@ -13,6 +13,7 @@ mod ledger;
 mod limits;
 mod members;
 mod on_leader;
+mod operating;
 mod persistent;
 mod persistent_cluster;
 mod persistent_faults;

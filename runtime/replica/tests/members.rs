@@ -149,3 +149,29 @@ fn a_follower_that_lags_reports_the_members_before_the_outcome_of_its_change() {
         |(_, event): &(_, Event<_, _>)| matches!(event, Event::Members { are_settled: false, .. });
     assert!(events[..done.unwrap()].iter().any(is_changing));
 }
+
+#[test]
+fn a_follower_that_waits_for_a_snapshot_reports_that_it_is_catching_up() {
+    let (mut lab, leader, follower) = three();
+    lab.lose(move |_, to, _| to == follower);
+    for _ in 0..5 {
+        lab.submit(leader, Command::Write(()));
+    }
+    lab.run(Duration::from_millis(100));
+    // Unlike the leader, the third node compacts the entries that the follower lacks.
+    let third = IDS.into_iter().find(|id| ![leader, follower].contains(id)).unwrap();
+    lab.submit(third, Command::Compact);
+    lab.submit(leader, Command::TransferLeadership(Some(third)));
+    lab.run(Duration::from_millis(100));
+    lab.lose(|_, _, message| matches!(message.body, Body::Snapshot { .. }));
+    lab.run(Duration::from_secs(1));
+
+    let (behind, third) = (lab.node(follower).unwrap(), lab.node(third).unwrap());
+    assert!(behind.is_catching_up());
+    assert_eq!(behind.committed(), third.committed());
+    let member = third.members().into_iter().find(|member| member.id == follower.0).unwrap();
+    assert!(member.progress.unwrap().is_receiving_snapshot);
+    lab.lose(|_, _, _| false);
+    lab.run(Duration::from_secs(1));
+    assert!(!lab.node(follower).unwrap().is_catching_up());
+}

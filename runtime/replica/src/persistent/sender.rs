@@ -77,6 +77,10 @@ impl Sender {
         self.opened
     }
 
+    pub(super) fn streams_to(&self, follower: NodeId) -> bool {
+        self.streams.contains_key(&follower)
+    }
+
     pub(super) fn deadline(&self) -> Option<Time> {
         let send_at = |it: &Outgoing| if it.can_send() { it.pacing.next_at() } else { Time::MAX };
         self.streams.values().map(|stream| stream.expires_at.min(send_at(stream))).min()

@@ -187,8 +187,8 @@ pub(crate) enum Clients {
     InSession,
     /// They retry it in a session, but there can be only a few sessions, so some expire early.
     InFewSessions,
-    /// They give up. They also replace members, and transfer leadership. Three of the five nodes are initial
-    /// members.
+    /// They give up. They also replace members, and submit an operator's other commands. Three of the five
+    /// nodes are initial members.
     Restless,
     /// They retry it without a session, which is a bug.
     Careless,
@@ -267,6 +267,11 @@ impl<K: Kind> Subject for Cluster<K> {
             (0, Clients::Restless) if by % 32 == 2 => {
                 Command::AddLearner(NodeId(1 + rng.below(5)), "".into())
             }
+            (0, Clients::Restless) if by % 32 == 3 => Command::OkToStop(NodeId(1 + rng.below(5))),
+            (0, Clients::Restless) if by % 32 == 5 => {
+                Command::TransferLeadership(Some(NodeId(rng.below(6))).filter(|to| to.0 > 0))
+            }
+            (0, Clients::Restless) if by % 16 == 7 => Command::Compact,
             (0, Clients::Restless) if by % 4 == 0 => Command::Change(replacement(rng)),
             (0, _) if by % 3 == 0 => Command::Snapshot,
             (0, _) => Command::Read(look),
@@ -399,6 +404,7 @@ impl<K: Kind> App<Driven<K>> for Client {
     fn on_client(&mut self, _: u64, tag: Tag, command: &Asked, answers: &mut Answers<'_, Asked, Op>) {
         let op = match command {
             Command::Change(_) | Command::Move(_) | Command::HandOver | Command::AddLearner(..) => return,
+            Command::TransferLeadership(_) | Command::OkToStop(_) | Command::Compact => return,
             Command::Read(_) | Command::Snapshot => CounterOp::Read,
             Command::Write(Request::Plain(by)) => CounterOp::Add(*by),
             Command::Write(Request::Open { sessions_max }) => {

@@ -50,7 +50,8 @@ const MANY_SESSIONS: u32 = 4_096;
 pub(crate) enum Cluster {
     /// Three to five voters.
     Fixed,
-    /// Three of five nodes are the initial members. Clients replace members, and transfer the leadership.
+    /// Three of five nodes are the initial members. Clients replace members, transfer the leadership, and
+    /// request compactions.
     Changing,
     /// Node 4 joins while a voter stays broken and clients never pause. A snapshot stream outlasts several
     /// compactions.
@@ -164,6 +165,8 @@ impl Subject for Cluster {
                 Command::Change(Change { add: vec![(node(rng), "".into())], remove: vec![node(rng)] })
             }
             (3, Self::Changing) => Command::HandOver,
+            (20, Self::Changing) => Command::TransferLeadership(Some(node(rng))),
+            (21..=22, Self::Changing) => Command::Compact,
             (4..=7, _) => Command::Read(Database::sum),
             (12..=19, _) => Command::OpenSession,
             // A long history with many unknown outcomes could not be checked, so all writes are in sessions.

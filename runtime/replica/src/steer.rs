@@ -1,0 +1,172 @@
+//! An operator's commands: leadership transfer, the check before a node is stopped, and log compaction.
+
+use alloc::vec::Vec;
+
+use quorate_machine::{NodeId, Tag, Time};
+use quorate_raft::{Index, Raft, Refusal, Role, node::Transfer};
+
+use crate::{
+    Event, Failure, Query, Replicated,
+    protocol::{Out, Protocol, earlier},
+    snapshots::deliverable,
+};
+
+/// The commands that have no outcome yet.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Steering {
+    transfer: Option<Transfer>,
+    /// In the order of their deadlines.
+    checks: Vec<StopCheck>,
+    /// Callers that wait for a compaction, each with the index that Raft's snapshot must reach.
+    compactions: Vec<(Tag, Index)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct StopCheck {
+    tag: Tag,
+    node: NodeId,
+    /// The end of the leader's log at the time of the command.
+    last: Index,
+    /// Only responses from then on count. An earlier one may come from a node that has just been stopped.
+    since: Time,
+    until: Time,
+}
+
+impl Steering {
+    #[inline]
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        earlier(self.transfer.map(|transfer| transfer.until), self.checks.first().map(|check| check.until))
+    }
+
+    /// The tags of all callers.
+    pub(crate) fn into_tags(self) -> impl Iterator<Item = Tag> {
+        let (transfer, checks) = (self.transfer.map(|it| it.tag), self.checks.into_iter().map(|it| it.tag));
+        checks.chain(transfer).chain(self.compactions.into_iter().map(|(tag, _)| tag))
+    }
+}
+
+impl StopCheck {
+    fn outcome(&self, now: Time, raft: &Raft) -> Option<Result<(), Failure>> {
+        let status = raft.status();
+        if status.role != Role::Leader {
+            return Some(Err(rejection(Refusal::NotLeader { leader: status.leader })));
+        }
+        let is_ready = |id| {
+            let mut fresh = raft.progress().filter(|peer| peer.last_contact >= Some(self.since));
+            id == status.id || fresh.any(|peer| peer.id == id && peer.matched >= self.last)
+        };
+        let voters = raft.members().voters();
+        if voters.has_quorum(|id| id != self.node && is_ready(id)) {
+            return Some(Ok(()));
+        }
+        let is_hopeless = self.until <= now || !voters.has_quorum(|id| id != self.node);
+        is_hopeless.then_some(Err(Failure::NeededForQuorum { node: self.node.0 }))
+    }
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "all other reasons are passed on")]
+const fn rejection(refusal: Refusal) -> Failure {
+    match refusal {
+        Refusal::NotLeader { leader: Some(leader) } => Failure::NotLeader { leader: leader.0 },
+        Refusal::NotLeader { leader: None } => Failure::NoLeader,
+        Refusal::Busy => Failure::Busy,
+        _ => Failure::Refused(refusal),
+    }
+}
+
+fn ending<R, A>(tag: Tag, outcome: Result<(), Failure>) -> Event<R, A> {
+    outcome.map_or_else(|failure| Event::Failed { tag, failure }, |()| Event::Done { tag })
+}
+
+impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
+    pub(crate) fn on_transfer(&mut self, now: Time, tag: Tag, to: Option<NodeId>, out: &mut Out<S, Q>) {
+        let begun = self.raft.start_transfer(now, tag, to, &mut self.steering.transfer);
+        if begun.is_err() || self.steering.transfer.is_none() {
+            out.emit(ending(tag, begun.map_err(rejection)));
+        }
+    }
+
+    pub(crate) fn on_stop_check(&mut self, now: Time, tag: Tag, node: NodeId, out: &mut Out<S, Q>) {
+        if self.steering.checks.len() >= self.config.commands_max {
+            return out.emit(Event::Failed { tag, failure: Failure::Busy });
+        }
+        if self.raft.role() == Role::Leader && !self.raft.members().addresses().contains_key(&node) {
+            return out.emit(Event::Failed { tag, failure: Failure::Refused(Refusal::NotAMember { node }) });
+        }
+        let since = now + self.config.raft.heartbeat;
+        let (last, until) = (self.raft.status().last.index, since + self.config.raft.election_timeout);
+        self.steering.checks.push(StopCheck { tag, node, last, since, until });
+        self.report_steering(now, out);
+    }
+
+    /// Ends the transfer and the checks that have an outcome.
+    #[inline]
+    pub(crate) fn report_steering(&mut self, now: Time, out: &mut Out<S, Q>) {
+        if self.steering.deadline().is_some() {
+            self.report_outcomes(now, out);
+        }
+    }
+
+    #[cold]
+    fn report_outcomes(&mut self, now: Time, out: &mut Out<S, Q>) {
+        let Self { steering: Steering { transfer, checks, .. }, raft, .. } = self;
+        if let Some(ended) = transfer.take_if(|it| it.is_done(raft) || it.until <= now) {
+            out.emit(ending(ended.tag, ended.is_done(raft).then_some(()).ok_or(Failure::TransferTimedOut)));
+        }
+        checks.retain(|check| check.outcome(now, raft).map(|it| out.emit(ending(check.tag, it))).is_none());
+    }
+
+    pub(crate) fn on_compact(&mut self, tag: Tag, out: &mut Out<S, Q>) {
+        if self.steering.compactions.len() >= self.config.commands_max {
+            return out.emit(Event::Failed { tag, failure: Failure::Busy });
+        }
+        // Raft removes all entries up to the marker of a persistent state machine.
+        let limit = if self.catch_up.is_some() { self.replicated() } else { Index(u64::MAX) };
+        self.steering.compactions.push((tag, deliverable(&self.raft).min(limit)));
+        self.release_compactions(out);
+        self.write_snapshot_if_worth_it();
+    }
+
+    /// The index up to which no follower needs this node's log.
+    fn replicated(&self) -> Index {
+        self.raft.progress().map(|peer| peer.matched).min().unwrap_or(Index(u64::MAX))
+    }
+
+    /// The highest index that a caller wants compacted, and that a state with the log up to `applied` covers.
+    pub(crate) fn compaction_due(&self, applied: Index) -> Option<Index> {
+        let is_due = |index: &Index| {
+            let status = self.raft.status();
+            status.snapshot.index < *index && *index <= applied.min(status.delivered)
+        };
+        let wanted = self.steering.compactions.iter().map(|(_, index)| *index);
+        wanted.filter(is_due).max().filter(|_| !self.snapshots.is_compacting())
+    }
+
+    /// Ends the compactions that Raft's snapshot covers.
+    pub(crate) fn release_compactions(&mut self, out: &mut Out<S, Q>) {
+        if self.steering.compactions.is_empty() || self.snapshots.is_compacting() {
+            return;
+        }
+        let snapshot = self.raft.status().snapshot.index;
+        if self.end_compactions(snapshot, Ok(()), out) {
+            self.raft.trim_log(self.replicated());
+        }
+    }
+
+    /// Ends the compactions up to this index, and returns whether there were any.
+    pub(crate) fn end_compactions(
+        &mut self,
+        upto: Index,
+        outcome: Result<(), Failure>,
+        out: &mut Out<S, Q>,
+    ) -> bool {
+        let before = self.steering.compactions.len();
+        self.steering.compactions.retain(|&(tag, index)| {
+            if index <= upto {
+                out.emit(ending(tag, outcome));
+            }
+            index > upto
+        });
+        self.steering.compactions.len() < before
+    }
+}
