@@ -6,5 +6,8 @@ pub mod database {}
 #[doc = include_str!("../docs/metrics.md")]
 pub mod metrics {}
 
+#[doc = include_str!("../docs/operating.md")]
+pub mod operating {}
+
 #[doc = include_str!("../docs/transport.md")]
 pub mod transport {}

@@ -1,4 +1,4 @@
-//! The HTTP routes.
+//! The HTTP routes for clients.
 
 use axum::{
     Json, Router,
@@ -8,26 +8,28 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use quorate_service::{Error, Node, Role, Seen, Session, Sessions};
+use quorate_service::{Error, Node, Seen, Session, Sessions};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::hall::{Command, Hall, Reply};
+use super::{
+    admin,
+    hall::{Command, Hall, Reply},
+};
 
 /// The maximum number of open sessions. Beyond it, the least recently used one is evicted.
 const SESSIONS_MAX: u64 = 10_000;
 /// The header with the client's read-your-writes token.
 const SEEN: &str = "seen";
 
-type Hallway = State<Node<Sessions<Hall>>>;
+pub(crate) type Hallway = State<Node<Sessions<Hall>>>;
 
 pub(crate) fn router(node: Node<Sessions<Hall>>) -> Router {
     Router::new()
         .route("/seats", get(seats))
         .route("/seats/{seat}", get(seat).put(book).delete(free))
         .route("/sessions", post(open_session))
-        .route("/status", get(status))
-        .route("/metrics", get(metrics))
+        .merge(admin::routes())
         .layer(from_fn_with_state(node.clone(), tell_seen))
         .with_state(node)
 }
@@ -119,27 +121,8 @@ async fn open_session(State(node): Hallway) -> Result<Response, Refused> {
     Ok((StatusCode::CREATED, Json(json!({ "session": session.id }))).into_response())
 }
 
-/// For load balancers: 200 if this node can serve requests.
-async fn status(State(node): Hallway) -> Result<Response, Refused> {
-    let status = node.status().await?;
-    let code = if status.leader.is_some() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    let body = json!({
-        "leads": status.role == Role::Leader,
-        "leader": status.leader,
-        "term": status.term,
-        "committed": status.committed,
-        "applied": status.applied,
-        "waiting": status.waiting,
-    });
-    Ok((code, Json(body)).into_response())
-}
-
-async fn metrics(State(node): Hallway) -> Result<String, Refused> {
-    Ok(node.metrics().await?)
-}
-
 /// A request that failed, or whose outcome is unknown.
-struct Refused(Error);
+pub(crate) struct Refused(Error);
 
 impl From<Error> for Refused {
     fn from(error: Error) -> Self {
@@ -150,8 +133,11 @@ impl From<Error> for Refused {
 impl IntoResponse for Refused {
     fn into_response(self) -> Response {
         let code = match self.0 {
-            Error::NoLeader | Error::Busy | Error::Stopped => StatusCode::SERVICE_UNAVAILABLE,
-            Error::Unknown => StatusCode::GATEWAY_TIMEOUT,
+            Error::NoLeader | Error::NotLeader { .. } | Error::CatchingUp | Error::Busy | Error::Stopped => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
+            Error::Unknown | Error::TransferTimedOut => StatusCode::GATEWAY_TIMEOUT,
+            Error::NeededForQuorum { .. } | Error::Refused(_) => StatusCode::CONFLICT,
             Error::Expired => StatusCode::GONE,
             Error::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
             Error::NotEncoded | _ => StatusCode::INTERNAL_SERVER_ERROR,

@@ -9,6 +9,7 @@
 //! `docs/seats.md` describes all requests.
 #![allow(clippy::print_stdout, reason = "it says where it serves")]
 
+mod admin;
 mod hall;
 mod http;
 

@@ -43,6 +43,7 @@ fn main() -> ExitCode {
             restore::a_restore_can_be_retried_after_a_crash,
         ),
         test("seats::bookings_survive_killed_nodes", seats::bookings_survive_killed_nodes),
+        test("seats::bookings_survive_a_rolling_restart", seats::bookings_survive_a_rolling_restart),
     ];
     libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
 }

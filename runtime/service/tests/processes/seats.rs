@@ -1,12 +1,18 @@
-//! Three processes of the example `seats`, and clients that book and free seats while nodes are killed:
-//! nothing that was acknowledged is lost, and a retried request acts once.
+//! Three processes of the example `seats`, and clients that book and free seats while nodes are killed or
+//! restarted: nothing that was acknowledged is lost, and a retried request acts once.
 
 mod client;
 mod process;
 
-use std::{collections::BTreeMap, sync::mpsc, thread};
+use std::{
+    collections::BTreeMap,
+    sync::mpsc,
+    thread::{self, JoinHandle},
+};
 
 use quorate_sim::{depth::is_full, ports::free_addresses};
+use serde_json::Value;
+use tempfile::TempDir;
 
 pub(crate) use self::process::run_if_asked;
 use self::{client::Client, process::Process};
@@ -14,43 +20,95 @@ use self::{client::Client, process::Process};
 const NODES: usize = 3;
 const CLIENTS: usize = 6;
 
-/// Clients book and free seats of their own while one node after the other is killed and restarted.
-pub(crate) fn bookings_survive_killed_nodes() {
-    // So many changes are acknowledged before a node is killed, and again before it is restarted.
-    let (kills, count) = if is_full() { (6, 150) } else { (3, 15) };
-    let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses::<{ 2 * NODES }>();
-    let (nodes, http) = addresses.split_at(NODES);
-    let start = |id: usize| Process::start(id + 1, folder.path(), &http[id], nodes);
-    let mut processes: Vec<Process> = (0..NODES).map(start).collect();
+/// The nodes, and clients that book and free seats of their own without a pause.
+struct Service {
+    processes: Vec<Process>,
+    clients: Vec<JoinHandle<BTreeMap<usize, String>>>,
+    /// Has a message for each acknowledged change.
+    changed: mpsc::Receiver<()>,
+    peers: Vec<String>,
+    http: Vec<String>,
+    folder: TempDir,
+}
 
-    let (changed_in, changed) = mpsc::channel();
-    let clients: Vec<_> = (0..CLIENTS)
-        .map(|nth| {
-            let (client, changed) = (Client::new(http, nth % NODES), changed_in.clone());
+impl Service {
+    fn start() -> Self {
+        let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses::<{ 2 * NODES }>());
+        let (peers, http) = (addresses[..NODES].to_vec(), addresses[NODES..].to_vec());
+        let processes =
+            (0..NODES).map(|nth| Process::start(nth + 1, folder.path(), &http[nth], &peers)).collect();
+        let (changed_in, changed) = mpsc::channel();
+        let client = |nth| {
+            let (client, changed) = (Client::new(&http, nth % NODES), changed_in.clone());
             thread::spawn(move || book_and_free(client, nth, &changed))
-        })
-        .collect();
-    drop(changed_in);
-    for kill in 0..kills {
-        (0..count).for_each(|_| changed.recv().expect("the clients go on"));
-        processes[kill % NODES].kill();
-        (0..count).for_each(|_| changed.recv().expect("two nodes are enough"));
-        processes[kill % NODES] = start(kill % NODES);
-    }
-    drop(changed);
-    let mut booked = BTreeMap::new();
-    for client in clients {
-        booked.extend(client.join().unwrap());
+        };
+        Self { processes, clients: (0..CLIENTS).map(client).collect(), changed, peers, http, folder }
     }
 
-    let expected = serde_json::to_string(&booked).unwrap();
-    for first in 0..NODES {
-        assert_eq!(Client::new(http, first).insist("GET", "/seats", ""), (200, expected.clone()));
+    fn restart(&mut self, id: usize) {
+        self.processes[id - 1] = Process::start(id, self.folder.path(), &self.http[id - 1], &self.peers);
     }
-    println!("{kills} nodes killed, {} seats booked at the end, as acknowledged", booked.len());
-    #[cfg(unix)]
-    processes.into_iter().for_each(Process::stop);
+
+    /// Waits until some more changes are acknowledged.
+    fn serve(&self) {
+        self.changed.try_iter().for_each(drop);
+        let count = if is_full() { 150 } else { 15 };
+        (0..count).for_each(|_| self.changed.recv().expect("the clients go on"));
+    }
+
+    /// Checks that every node has exactly the acknowledged bookings.
+    fn finish(self) {
+        drop(self.changed);
+        let booked: BTreeMap<_, _> = self.clients.into_iter().flat_map(|it| it.join().unwrap()).collect();
+        let expected = serde_json::to_string(&booked).unwrap();
+        for first in 0..NODES {
+            assert_eq!(Client::new(&self.http, first).insist("GET", "/seats", ""), (200, expected.clone()));
+        }
+        for mut process in self.processes {
+            process.stop();
+        }
+    }
+}
+
+pub(crate) fn bookings_survive_killed_nodes() {
+    let mut service = Service::start();
+    for id in (1..=NODES).cycle().take(if is_full() { 6 } else { 3 }) {
+        service.serve();
+        service.processes[id - 1].kill();
+        service.serve();
+        service.restart(id);
+    }
+    service.finish();
+}
+
+/// Follows the operating guide, and knows nothing but what the HTTP interface says.
+pub(crate) fn bookings_survive_a_rolling_restart() {
+    let mut service = Service::start();
+    // It tries the nodes in turn, so it finds the leader.
+    let mut operator = Client::new(&service.http, 0);
+    let ok_to_stop =
+        |operator: &mut Client, id| operator.insist("GET", &format!("/members/{id}/ok-to-stop"), "").0;
+    for id in 1..=NODES {
+        let (address, next) = (service.http[id - 1].clone(), id % NODES + 1);
+        assert!((0..100).any(|_| ok_to_stop(&mut operator, id) == 204), "node {id} can never be stopped");
+        assert_eq!(client::ask(&address, "POST", "/compact").0, 204);
+        let status: Value = serde_json::from_str(&client::ask(&address, "GET", "/status").1).unwrap();
+        assert!(status["snapshot_index"].as_u64() > Some(0), "{status}");
+        if status["leads"] == true {
+            assert!((0..100).any(|_| operator.insist("POST", &format!("/transfer/{next}"), "").0 == 204));
+        }
+        service.processes[id - 1].stop();
+        service.serve();
+        assert_eq!(ok_to_stop(&mut operator, next), 409, "node {id} is down");
+        let members: Value = serde_json::from_str(&operator.insist("GET", "/members", "").1).unwrap();
+        assert_eq!(members[id - 1]["address"], service.peers[id - 1], "{members}");
+
+        service.restart(id);
+        while client::ask(&address, "GET", "/status").0 != 200 {
+            service.serve();
+        }
+    }
+    service.finish();
 }
 
 /// Changes the client's seats until the receiver is gone. Returns those that are booked then.

@@ -34,16 +34,16 @@ pub(super) fn page(id: u64, status: &Status, failures: &Failures) -> String {
         failed(r#"{reason="timeout"}"#, failures.timeouts),
         failed(r#"{reason="busy"}"#, failures.busy),
     ]);
-    let mut per_shard = |family, kind, help, value: fn(&PartStatus) -> Option<u64>| {
+    let mut per_shard = |family, help, value: fn(&PartStatus) -> Option<u64>| {
         // Writing to a string cannot fail.
-        let _ = writeln!(page, "# HELP {family} {help}\n# TYPE {family} {kind}");
+        let _ = writeln!(page, "# HELP {family} {help}\n# TYPE {family} gauge");
         for part in replicas() {
             let _ = writeln!(page, "{family}{{shard=\"{}\"}} {}", part.id, value(part).unwrap_or(0));
         }
     };
-    per_shard("quorate_shard_bytes", "gauge", "The size of the replica's snapshot and log.", |it| it.bytes);
-    per_shard("quorate_shard_leader", "gauge", "The node that leads, 0 if unknown.", |it| it.leader);
-    per_shard("quorate_shard_applied_index", "counter", "The last applied log entry.", |it| it.applied);
+    per_shard("quorate_shard_bytes", "The size of the replica's snapshot and log.", |it| it.bytes);
+    per_shard("quorate_shard_leader", "The node that leads, 0 if unknown.", |it| it.leader);
+    per_shard("quorate_shard_applied_index", "The last applied log entry.", |it| it.applied);
     page
 }
 

@@ -58,6 +58,11 @@ impl Client {
     }
 }
 
+/// Sends a request to this node only, which must be running.
+pub(crate) fn ask(node: &str, method: &str, path: &str) -> (u16, String) {
+    exchange(node, method, path, "", "").expect("a response").0
+}
+
 /// Returns the answer and its token, or `None` if the node is down or was killed before it answered.
 fn exchange(
     node: &str,

@@ -52,13 +52,19 @@ impl Process {
 
     /// Sends SIGTERM, and waits for a clean end.
     #[cfg(unix)]
-    pub(crate) fn stop(mut self) {
+    pub(crate) fn stop(&mut self) {
         use rustix::process::{Pid, Signal, kill_process};
 
         // `wait` would close it, and the node would exit for that reason.
         let _input = self.0.stdin.take();
         kill_process(Pid::from_child(&self.0), Signal::TERM).unwrap();
         assert!(self.0.wait().unwrap().success(), "a node did not stop cleanly");
+    }
+
+    /// Windows has no signal for a single process.
+    #[cfg(not(unix))]
+    pub(crate) fn stop(&mut self) {
+        self.kill();
     }
 }
 

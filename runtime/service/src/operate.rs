@@ -1,0 +1,69 @@
+use quorate_machine::NodeId;
+use quorate_replica::{Command, Failure, Member, Replicated};
+
+use crate::Node;
+
+/// Calls for operators: see [the guide](crate::guide::operating).
+impl<S> Node<S>
+where
+    S: Replicated<Command: Send, Reply: Send> + 'static,
+{
+    /// Returns the members as this node knows them, including learners, sorted by id. On the leader, each has
+    /// its replication progress. This contacts no other node, so it also works without a quorum.
+    ///
+    /// # Errors
+    /// [`Failure::Stopped`]
+    #[doc(alias("membership", "learners", "progress"))]
+    pub async fn members(&self) -> Result<Vec<Member>, Failure> {
+        let mut members =
+            self.handle.inspect(|node, _| node.members()).await.map_err(|_| Failure::Stopped)?;
+        // An initial member's address is in the log only once the member has announced it.
+        for member in members.iter_mut().filter(|member| member.address.is_empty()) {
+            let listed = self.settings.addresses.get(&NodeId(member.id));
+            member.address = listed.map(ToString::to_string).unwrap_or_default();
+        }
+        Ok(members)
+    }
+
+    /// Checks that the cluster stays available if member `id` is stopped now. Call it on the leader.
+    ///
+    /// It succeeds once a quorum of the other voters has responded after this call, with all entries that the
+    /// leader had at the call. That takes about two heartbeat intervals. It reserves nothing, so stop one node
+    /// at a time.
+    ///
+    /// # Errors
+    /// [`Failure::NeededForQuorum`] after about an election timeout, and always for a voter if there are fewer
+    /// than three. [`Failure::NotLeader`] or [`Failure::NoLeader`] on another node, and [`Failure::Refused`]
+    /// if `id` is not a member.
+    #[doc(alias("can_stop", "failure_tolerance"))]
+    pub async fn ok_to_stop(&self, id: u64) -> Result<(), Failure> {
+        self.ask(Command::OkToStop(NodeId(id)), Failure::Stopped).await.map(drop)
+    }
+
+    /// Transfers leadership to the voter `to`, or with `None` to the first one that has the whole log. Call it
+    /// on the leader. It returns once this node follows the successor, or immediately if `to` is this node.
+    ///
+    /// Writes wait until the successor has caught up, for at most an election timeout.
+    ///
+    /// # Errors
+    /// [`Failure::NotLeader`] or [`Failure::NoLeader`] on another node, [`Failure::Refused`] if there is no
+    /// eligible successor, [`Failure::Busy`] during another transfer, and [`Failure::TransferTimedOut`].
+    #[doc(alias("transfer_leader", "move_leader", "step_down"))]
+    pub async fn transfer_leadership(&self, to: Option<u64>) -> Result<(), Failure> {
+        self.ask(Command::TransferLeadership(to.map(NodeId)), Failure::Unknown).await.map(drop)
+    }
+
+    /// Takes a snapshot and compacts this node's log. Returns once the old files of the write-ahead log (WAL)
+    /// are deleted. Until then, the disk must hold both them and the snapshot. The node continues to serve.
+    ///
+    /// A leader keeps the entries that a member still lacks, within the limits of automatic compaction. Any
+    /// other node keeps none, so if it becomes the leader, a member that is behind needs its snapshot.
+    ///
+    /// # Errors
+    /// [`Failure::Stopped`], including if the disk is full.
+    #[doc(alias("snapshot", "trigger_snapshot", "purge_log"))]
+    pub async fn compact(&self) -> Result<(), Failure> {
+        self.ask(Command::Compact, Failure::Stopped).await?;
+        self.handle.checkpoint().await.map_err(|_| Failure::Stopped)
+    }
+}

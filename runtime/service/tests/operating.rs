@@ -1,0 +1,104 @@
+//! The calls for operators.
+
+use std::{fs, path::Path, time::Duration};
+
+use quorate_service::{Config, Error, MemberRole, Node, Role, block_on};
+use quorate_sim::ports::free_addresses;
+
+use crate::node::{Counter, cluster, name};
+
+/// Node 1 bootstraps a cluster at the first address, and any other node joins it at the second.
+fn start(folder: &Path, addresses: &[String; 2], id: u64, data: &str) -> Node<Counter> {
+    let (first, data) = ((1, addresses[0].as_str()), folder.join(data));
+    let config = match id {
+        1 => Config::new(&name(folder), id, data, [first]),
+        _ => Config::joining(&name(folder), id, data, [first, (id, &addresses[1])]),
+    };
+    Node::start(config.unwrap(), Counter(0)).unwrap()
+}
+
+/// The length of the files in a directory.
+pub(crate) fn bytes_in(directory: &Path) -> u64 {
+    fs::read_dir(directory).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).sum()
+}
+
+#[test]
+fn a_learner_is_in_the_members_and_the_metrics() {
+    let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses());
+    let leader = start(folder.path(), &addresses, 1, "1");
+    assert_eq!(block_on(leader.write(5)), Ok(5));
+    let listed = || block_on(leader.members()).unwrap().into_iter().map(|it| (it.id, it.address, it.role));
+    let first = (1, addresses[0].clone(), MemberRole::Voter);
+    assert_eq!(listed().next(), Some(first.clone()));
+
+    assert_eq!(block_on(leader.add_learner(7, addresses[1].parse().unwrap())), Ok(()));
+    assert_eq!(listed().collect::<Vec<_>>(), [first, (7, addresses[1].clone(), MemberRole::Learner)]);
+    let (text, status) = (block_on(leader.metrics()).unwrap(), block_on(leader.status()).unwrap());
+    for line in [
+        r#"quorate_member_info{member="7",role="learner"} 1"#,
+        r#"quorate_member_last_contact_seconds{member="7"} +Inf"#,
+        &format!(r#"quorate_member_lag_entries{{member="7"}} {}"#, status.committed),
+        "# TYPE quorate_term gauge",
+        "# TYPE quorate_applied_index gauge",
+    ] {
+        assert!(text.lines().any(|found| found == line), "{line} is not in {text}");
+    }
+    assert_eq!(block_on(leader.ok_to_stop(7)), Ok(()));
+    assert_eq!(block_on(leader.ok_to_stop(1)), Err(Error::NeededForQuorum { node: 1 }));
+    block_on(leader.stop()).unwrap();
+}
+
+#[test]
+fn a_compaction_shrinks_the_wal_and_keeps_the_state() {
+    let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses());
+    let node = start(folder.path(), &addresses, 1, "1");
+    (1..=100).for_each(|sum| assert_eq!(block_on(node.write(1)), Ok(sum)));
+    let before = bytes_in(&folder.path().join("1"));
+    for _ in 0..2 {
+        assert_eq!(block_on(node.compact()), Ok(()));
+        let (after, status) = (bytes_in(&folder.path().join("1")), block_on(node.status()).unwrap());
+        assert!(after < before / 4, "{after} of {before} bytes remain");
+        assert!(status.snapshot_index > 100 && status.first_index > 100, "{status:?}");
+    }
+    block_on(node.stop()).unwrap();
+    assert_eq!(block_on(node.compact()), Err(Error::Stopped));
+
+    let node = start(folder.path(), &addresses, 1, "1");
+    assert_eq!(block_on(node.read(|counter| counter.0)), Ok(100));
+    assert!(!block_on(node.status()).unwrap().is_catching_up);
+    block_on(node.stop()).unwrap();
+}
+
+#[test]
+fn an_id_can_be_added_again_only_with_its_data_directory() {
+    let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses());
+    let start = |id, data| start(folder.path(), &addresses, id, data);
+    let (leader, old) = (start(1, "1"), start(2, "old"));
+    let address = || addresses[1].parse().unwrap();
+    // As a learner, node 2 cannot take the leadership.
+    assert_eq!(block_on(leader.add_learner(2, address())), Ok(()));
+    assert!((0..20).any(|_| block_on(old.read(|_| ())).is_ok()));
+    assert_eq!(block_on(leader.remove(2)), Ok(()));
+    block_on(old.stop()).unwrap();
+
+    let empty = start(2, "empty");
+    assert_eq!(block_on(leader.add(2, address())), Err(Error::ReusedId { node: 2 }));
+    drop(block_on(empty.stop())); // an error if it has noticed that it is rejected
+
+    let old = start(2, "old");
+    block_on(old.watch().wait_for(|view| view.members == [1, 2] && !view.are_members_changing)).unwrap();
+    for node in [old, leader] {
+        block_on(node.stop()).unwrap();
+    }
+}
+
+#[test]
+fn a_sole_voter_does_not_wait_for_its_election_timeout() {
+    let folder = tempfile::tempdir().unwrap();
+    let config = cluster(folder.path(), 1).remove(0).with_election_timeout(Duration::from_secs(3_600));
+    let node = Node::start(config, Counter(0)).unwrap();
+    // Otherwise the write would wait for an hour. The first calls may come before the node's first timer.
+    assert!((0..10_000).any(|_| block_on(node.status()).unwrap().role != Role::Follower));
+    assert_eq!(block_on(node.write(5)), Ok(5));
+    block_on(node.stop()).unwrap();
+}
