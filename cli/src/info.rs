@@ -25,6 +25,11 @@ pub(crate) struct NodeInfo {
     pub(crate) uptime_seconds: u64,
     pub(crate) process: u64,
     pub(crate) disk_full: bool,
+    /// `None` before version 0.1.2.
+    pub(crate) catching_up: Option<bool>,
+    pub(crate) first_index: Option<u64>,
+    pub(crate) last_index: Option<u64>,
+    pub(crate) snapshot_index: Option<u64>,
 }
 
 /// Asks a node.
@@ -60,6 +65,10 @@ fn parse(text: &str) -> Option<NodeInfo> {
         uptime_seconds: number("uptime_in_seconds")?,
         process: number("process_id")?,
         disk_full: number("disk_full") == Some(1),
+        catching_up: number("raft_catching_up").map(|flag| flag == 1),
+        first_index: number("raft_first"),
+        last_index: number("raft_last"),
+        snapshot_index: number("raft_snapshot"),
     })
 }
 
@@ -86,9 +95,14 @@ mod tests {
             uptime_seconds: 7,
             process: 9,
             disk_full: false,
+            catching_up: None,
+            first_index: None,
+            last_index: None,
+            snapshot_index: None,
         };
         assert_eq!(parse(text), Some(expected));
         assert!(parse(&format!("{text}disk_full:1\r\n")).unwrap().disk_full);
+        assert_eq!(parse(&format!("{text}raft_catching_up:1\r\n")).unwrap().catching_up, Some(true));
         assert_eq!(parse("redis_version:7.0.0\r\n"), None);
     }
 }

@@ -1,6 +1,7 @@
-//! `quorate member`: membership changes in a running cluster.
+//! `quorate member`: membership changes and an operator's other commands in a running cluster.
 
 mod cluster;
+mod steer;
 mod view;
 
 use std::{process::ExitCode, time::Duration};
@@ -19,16 +20,19 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate member list                        the members and their addresses
+  quorate member list                        the members, with their lag and last contact
   quorate member add 4 10.0.0.4:7101         node 4, which was started with `quorate serve --join`
   quorate member replace 3 4 10.0.0.4:7101   node 4 replaces node 3, which may be down
   quorate member remove 4                    then stop node 4, and delete its data directory
+  quorate member ok-to-stop 2                exit code 0 if the cluster stays available without node 2
+  quorate member transfer 3                  node 3 becomes the leader
+  quorate member compact 1                   node 1 takes a snapshot, and shrinks its write-ahead log
 
 A new member catches up as a learner, and then becomes a voter. Until then, another change can cancel this \
 one. The commands wait until the change is complete; after Ctrl-C it continues in the background. Clients \
 can read and write throughout. Name all nodes with --client, so that the leader is among them.";
 
-/// Change the membership: list, add, remove or replace nodes
+/// List, add, remove or replace nodes; transfer leadership; compact a log
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Options {
@@ -38,7 +42,7 @@ pub(crate) struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Show the members, and the progress of a membership change
+    /// Show the members, their lag and last contact, and the progress of a membership change
     List(Nodes),
     /// Add a node that was started with `quorate serve --join`, or change the address of a member
     Add {
@@ -69,6 +73,27 @@ enum Action {
         #[command(flatten)]
         nodes: Nodes,
     },
+    /// Check that the other voters form a responsive, up-to-date quorum
+    OkToStop {
+        /// Id of the member to stop
+        id: u64,
+        #[command(flatten)]
+        nodes: Nodes,
+    },
+    /// Transfer leadership, without stopping the leader
+    Transfer {
+        /// Id of the next leader; by default the first voter that has the whole log
+        id: Option<u64>,
+        #[command(flatten)]
+        nodes: Nodes,
+    },
+    /// Take a snapshot on a node, and compact its log
+    Compact {
+        /// Node id
+        id: u64,
+        #[command(flatten)]
+        nodes: Nodes,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -79,7 +104,7 @@ struct Nodes {
     /// Timeout for a reply
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = units::span)]
     timeout: Duration,
-    /// Print the members as JSON
+    /// Print JSON
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -108,6 +133,9 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
             show(&view, &nodes)?;
             return Ok(ExitCode::SUCCESS);
         }
+        Action::OkToStop { id, nodes } => return steer::ok_to_stop(id, &nodes).await,
+        Action::Transfer { id, nodes } => return steer::transfer(id, &nodes).await,
+        Action::Compact { id, nodes } => return steer::compact(id, &nodes).await,
         Action::Add { id, address, nodes } => {
             (Change { words: vec!["ADD".into(), text(id), address], adds: Some(id), removes: None }, nodes)
         }

@@ -21,8 +21,8 @@ Examples:
   quorate status --client 8001 --client 8002         these nodes
   quorate status --json                              for programs
 
-committed is the node's commit index, applied its applied index, and log the number of entries that it \
-keeps in memory. The exit code is 1 if a node does not respond, or knows no leader.";
+committed is the commit index as far as the node knows, applied its applied index, and log the number of \
+entries that it keeps in memory. The exit code is 1 if a node does not respond, or knows no leader.";
 
 /// Show each node's role, term, leader, log and uptime
 #[derive(Debug, Args)]
@@ -75,6 +75,10 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
             "warning: the disk of node {} is full, so it rejects writes that add data",
             info.node
         ));
+    }
+    for info in answers.iter().filter(|info| info.catching_up == Some(true)) {
+        let lag = count(info.committed.saturating_sub(info.applied));
+        terminal::remark(format_args!("node {} is catching up, and lags by {lag} entries", info.node));
     }
     if answers.iter().any(|info| info.leader.is_none()) {
         let cluster =

@@ -19,7 +19,7 @@ use std::{
 use quorate_sim::depth::is_full;
 use tempfile::TempDir;
 
-use crate::common::{Client, Running, eventually, free_ports, output, quorate, stderr, stdout};
+use crate::common::{Client, Nodes, Running, eventually, free_ports, output, quorate, stderr, stdout};
 
 /// Nodes that may come and go.
 struct Cluster {
@@ -352,4 +352,39 @@ fn the_last_node_begins_a_cluster_of_its_own() {
     let mixed = quorate(&mixed.iter().map(String::as_str).collect::<Vec<_>>());
     let _mixed = Running::start(mixed);
     cluster.said(2, "rejecting all messages of a peer that belongs to another cluster");
+}
+
+#[test]
+fn an_operator_sees_and_steers_the_cluster() {
+    let mut nodes = Nodes::start(3);
+    let clients = nodes.client_options();
+    let run =
+        |words: &str| output(&words.split(' ').chain(clients.iter().map(String::as_str)).collect::<Vec<_>>());
+    let json =
+        |words: &str| serde_json::from_slice::<serde_json::Value>(&run(words).stdout).unwrap_or_default();
+    // On a busy computer, an election can interrupt any of these commands.
+    let until = |words: &str, field: &str, value: serde_json::Value| {
+        eventually(words, || Some(json(words)).filter(|printed| printed[field] == value))
+    };
+    let next = nodes.leader() % 3 + 1;
+    until(&format!("member transfer {next} --json"), "leader", next.into());
+    eventually("a rejection", || {
+        stderr(&run("member transfer 9")).contains("9 is not a voter").then_some(())
+    });
+
+    eventually("a write", || nodes.client(1).call(&["SET", "key", "value"]).filter(|reply| reply == "OK"));
+    let compacted = until("member compact 1 --json", "log_entries", 0.into());
+    assert_eq!((&compacted["keys"], &compacted["catching_up"]), (&1.into(), &false.into()));
+    assert_eq!(compacted["snapshot_index"], compacted["last_index"]);
+
+    eventually("a quorum", || {
+        (stdout(&run("member ok-to-stop 3")) == "node 3 can be stopped\n").then_some(())
+    });
+    nodes.kill(3);
+    eventually("a write", || nodes.client(1).call(&["SET", "key", "later"]).filter(|reply| reply == "OK"));
+    let reason = "stopping node 2 would leave no quorum of responsive, up-to-date voters";
+    assert_eq!(until("member ok-to-stop 2 --json", "reason", reason.into())["ok_to_stop"], false);
+    assert_eq!(run("member ok-to-stop 2").status.code(), Some(1));
+    assert!(until("member list --json", "leads", true.into())["members"][2]["lag"].as_u64() > Some(0));
+    assert!(stderr(&run("member compact 3")).contains("node 3 responds at none of the addresses"));
 }

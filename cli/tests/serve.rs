@@ -63,6 +63,13 @@ fn a_node_without_a_majority_says_once_what_is_missing() {
     stream.write_all(b"GET /health HTTP/1.1\r\n\r\n").unwrap();
     stream.read_to_string(&mut page).unwrap();
     assert!(page.starts_with("HTTP/1.1 503 ") && page.ends_with(missing), "{page}");
+
+    let mut stream = TcpStream::connect(("127.0.0.1", port + 200)).unwrap();
+    stream.write_all(b"GET /metrics HTTP/1.1\r\n\r\n").unwrap();
+    stream.read_to_string(&mut page).unwrap();
+    for line in ["# TYPE quorate_term gauge", r#"quorate_member_info{member="3",role="voter"} 1"#] {
+        assert!(page.lines().any(|found| found == line), "{line} is not in {page}");
+    }
 }
 
 #[cfg(target_os = "linux")]

@@ -50,7 +50,37 @@ impl Cluster {
         }
     }
 
+    /// Sends a subcommand of `QUORATE` to one node. The inner error is that node's reason for a failure.
+    pub(super) async fn steer(&self, address: &str, words: &[&str]) -> Result<Result<(), String>, Problem> {
+        match ask(address, &self.pass, self.timeout, &[&["QUORATE"], words].concat()).await {
+            Ok(Reply::Error(line)) if line.starts_with("ERR usage") => {
+                Err(Problem::new(format!("the node at {address} runs a version without this command")))
+            }
+            Ok(Reply::Error(line)) => Ok(Err(line.strip_prefix("ERR ").unwrap_or(&line).to_owned())),
+            Ok(_) => Ok(Ok(())),
+            Err(why) => Err(Problem::new(format!("{address}: {why}"))
+                .hint("the node may still execute the command; a longer --timeout waits for it")),
+        }
+    }
+
+    /// The client address of a node.
+    pub(super) async fn address_of(&self, id: u64) -> Result<String, Problem> {
+        let found = self.views().await.0.into_iter().find(|(_, view)| view.node == id);
+        found.map(|(address, _)| address).ok_or_else(|| {
+            Problem::new(format!("node {id} responds at none of the addresses")).hint("name it with --client")
+        })
+    }
+
     async fn best(&self) -> Result<(String, View), Problem> {
+        let (views, silent) = self.views().await;
+        views.into_iter().max_by_key(|(_, view)| view.rank()).ok_or_else(|| {
+            Problem::new(format!("no node responds ({})", silent.join("; ")))
+                .hint("--client ADDRESS says where the nodes are")
+        })
+    }
+
+    /// The address and view of each node that responds, and the errors of the others.
+    async fn views(&self) -> (Vec<(String, View)>, Vec<String>) {
         let mut asked = JoinSet::new();
         for address in self.clients.clone() {
             let (pass, timeout) = (self.pass.clone(), self.timeout);
@@ -73,10 +103,7 @@ impl Cluster {
             }
         }
         silent.sort();
-        views.into_iter().max_by_key(|(_, view)| view.rank()).ok_or_else(|| {
-            Problem::new(format!("no node responds ({})", silent.join("; ")))
-                .hint("--client ADDRESS says where the nodes are")
-        })
+        (views, silent)
     }
 }
 

@@ -8,7 +8,7 @@ use crate::terminal::count;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct View {
     /// The node that was asked.
-    node: u64,
+    pub(super) node: u64,
     pub(super) leads: bool,
     pub(super) leader: Option<u64>,
     term: u64,
@@ -29,6 +29,11 @@ struct Member {
     address: String,
     /// How much of the log it has, if the leader was asked.
     log: Option<u64>,
+    /// How many committed entries it lacks. Only a leader of version 0.1.2 or later reports this and the rest.
+    lag: Option<u64>,
+    /// `None` as well if it has never responded to this leader.
+    last_contact_ms: Option<u64>,
+    receiving_snapshot: Option<bool>,
 }
 
 impl View {
@@ -42,7 +47,15 @@ impl View {
         let head = lines.next()?;
         let member = |line: &str| {
             let (id, state, address) = (number(line, "id")?, field(line, "state")?, field(line, "address")?);
-            Some(Member { id, state, address, log: number(line, "log") })
+            Some(Member {
+                id,
+                state,
+                address,
+                log: number(line, "log"),
+                lag: number(line, "lag"),
+                last_contact_ms: number(line, "contact-ms"),
+                receiving_snapshot: number(line, "snapshot").map(|flag| flag == 1),
+            })
         };
         Some(Self {
             node: number(head, "node")?,
@@ -84,21 +97,34 @@ impl View {
     }
 
     pub(super) fn table(&self) -> String {
-        let width =
-            self.members.iter().map(|member| member.address.len()).max().unwrap_or(0).max("address".len());
-        let mut lines = vec![format!("node  {:width$}  state", "address")];
-        for Member { id, state, address, log } in &self.members {
-            let address = if address.is_empty() { "-" } else { address };
-            let more = match log {
-                _ if self.leader == Some(*id) => ", leader".to_owned(),
-                Some(log) if state == "joining" => {
-                    format!(", has {} of {} log entries", count(*log), count(self.log))
-                }
-                _ => String::new(),
-            };
-            lines.push(format!("{id:<4}  {address:width$}  {state}{more}"));
-        }
-        lines.join("\n")
+        let heads = ["node", "address", "state", "lag", "last contact"].map(str::to_owned);
+        let rows: Vec<_> = [heads].into_iter().chain(self.members.iter().map(|it| self.row(it))).collect();
+        let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
+        let [ids, addresses, states, lags] = [0, 1, 2, 3].map(|column| width(column).unwrap_or(0));
+        let line = |[id, address, state, lag, contact]: &[String; 5]| {
+            format!("{id:ids$}  {address:addresses$}  {state:states$}  {lag:lags$}  {contact}")
+        };
+        rows.iter().map(line).collect::<Vec<_>>().join("\n")
+    }
+
+    fn row(&self, member: &Member) -> [String; 5] {
+        let Member { id, state, address, log, lag, last_contact_ms, receiving_snapshot } = member;
+        let unknown = || "-".to_owned();
+        let more = match log {
+            _ if self.leader == Some(*id) => ", leader".to_owned(),
+            _ if *receiving_snapshot == Some(true) => ", receiving a snapshot".to_owned(),
+            Some(log) if state == "joining" => {
+                format!(", has {} of {} log entries", count(*log), count(self.log))
+            }
+            _ => String::new(),
+        };
+        let contact = match (last_contact_ms, lag) {
+            (Some(ms), _) => format!("{} ms", count(*ms)),
+            (None, Some(_)) => "never".to_owned(),
+            (None, None) => unknown(),
+        };
+        let address = if address.is_empty() { unknown() } else { address.clone() };
+        [id.to_string(), address, format!("{state}{more}"), lag.map_or_else(unknown, count), contact]
     }
 }
 
@@ -121,11 +147,16 @@ mod tests {
         assert_eq!([behind.waits_for(true), silent.waits_for(false)], ["node 4 is catching up"; 2]);
         assert_eq!([1, 3, 4, 5].map(|id| behind.will_have(id)), [true, false, true, false]);
         let table = "\
-node  address         state
-1     127.0.0.1:7101  member, leader
-3     -               leaving
-4     node-d:7101     joining, has 1,200 of 5,000 log entries";
+node  address         state                                    lag  last contact
+1     127.0.0.1:7101  member, leader                           -    -
+3     -               leaving                                  -    -
+4     node-d:7101     joining, has 1,200 of 5,000 log entries  -    -";
         assert_eq!(behind.table(), table);
+        let table = view("id=4 state=joining address=d:1 log=0 lag=5000 snapshot=1 contact-ms=12\n").table();
+        assert!(table.ends_with("joining, receiving a snapshot  5,000  12 ms"), "{table}");
+        assert!(
+            view("id=4 state=joining address=d:1 lag=5000 snapshot=0\n").table().ends_with("5,000  never")
+        );
         assert_eq!(View::parse("# Server\nnode=1"), None);
     }
 }

@@ -9,6 +9,7 @@ use quorate_host::{
 use quorate_machine::NodeId;
 use quorate_quorum::{QuorumError, Voters};
 use quorate_raft::Index;
+use quorate_replica::Member;
 use thiserror::Error;
 use tokio::{
     sync::{oneshot, watch},
@@ -20,7 +21,9 @@ use crate::{
     core::{self, Command},
     health::Health,
     rescue::RescueError,
-    server::{Desk, Disk, Entrance, Gauges, Known, Limits, LimitsError, Password, RoleView, Server, Task},
+    server::{
+        Desk, Disk, Entrance, Gauges, Known, Limits, LimitsError, Password, Progress, RoleView, Server, Task,
+    },
     store::Usage,
     wall,
 };
@@ -279,7 +282,7 @@ impl Node {
         let batch_bytes_max = config.core.batch_bytes_max();
         let peers_max = config.host.connections_max + config.core.raft.voters.len();
         let (desk, role) = Desk::with_roster(roster, Some(Disk::new(&config)));
-        let gauges = desk.gauges();
+        let (gauges, progress) = (desk.gauges(), desk.progress());
         let host = quorate_host::Config {
             identity: config.identity,
             data: config.data,
@@ -311,7 +314,11 @@ impl Node {
         let exporter = metrics.map(|listener| {
             let (clients, host) = (server.metrics(), host.metrics());
             let role = role.clone();
-            let store = move || role_metrics(&role.borrow()) + &store_metrics(*gauges.borrow());
+            let store = move || {
+                role_metrics(&role.borrow())
+                    + &store_metrics(*gauges.borrow())
+                    + &progress_metrics(&progress.borrow())
+            };
             let source = move || host.prometheus() + &clients() + &store();
             let health = move || health.check();
             if is_public {
@@ -415,8 +422,22 @@ fn role_metrics(view: &RoleView) -> String {
     Sample::page([
         Sample::new("quorate_leads", "gauge", "1 if this node is the leader.", leads),
         Sample::new("quorate_leader", "gauge", "The leader's id, 0 if unknown.", leader),
-        Sample::new("quorate_term", "counter", "The current Raft term.", view.term.0),
+        Sample::new("quorate_term", "gauge", "The current Raft term.", view.term.0),
     ])
+}
+
+fn progress_metrics(progress: &Progress) -> String {
+    let Progress { committed, applied, first, last, snapshot, is_catching_up, ref members } = *progress;
+    let gauge = |family, help, value| Sample::new(family, "gauge", help, value);
+    let page = Sample::page([
+        gauge("quorate_committed_index", "The commit index, as far as this node knows.", committed),
+        gauge("quorate_applied_index", "This node's applied index.", applied),
+        gauge("quorate_first_index", "The first index in this node's log.", first),
+        gauge("quorate_last_index", "The last index in this node's log.", last),
+        gauge("quorate_snapshot_index", "The last index that the snapshot covers.", snapshot),
+        gauge("quorate_catching_up", "1 while this node is catching up.", is_catching_up.into()),
+    ]);
+    page + &Member::prometheus(members)
 }
 
 fn store_metrics(gauges: Gauges) -> String {

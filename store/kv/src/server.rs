@@ -18,6 +18,7 @@ mod role;
 mod room;
 mod scripts;
 mod session;
+mod steer;
 mod transaction;
 mod watched;
 
@@ -49,7 +50,7 @@ pub use self::{
     password::{Password, PasswordError},
 };
 pub(crate) use self::{
-    desk::{Gauges, Task},
+    desk::{Gauges, Progress, Task},
     disk::Disk,
     members::Known,
 };

@@ -492,9 +492,16 @@ pub(crate) async fn members_are_shown_and_changed_by_a_hidden_command() {
     expect(&mut client, b"QUORATE MEMBERS REMOVE 1\r\n", b"-NOAUTH Authentication required.\r\n").await;
     expect(&mut client, b"AUTH secret\r\nCOMMAND INFO quorate\r\n", b"+OK\r\n*1\r\n$-1\r\n").await;
     let usage =
-        b"-ERR usage: QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, or \
-        QUORATE MEMBERS REPLACE id new-id address\r\n";
-    for wrong in ["QUORATE", "QUORATE MEMBERS ADD 2", "quorate members list", "QUORATE NODES"] {
+        b"-ERR usage: QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, \
+        QUORATE MEMBERS REPLACE id new-id address, QUORATE TRANSFER [id], QUORATE OK-TO-STOP id, or QUORATE COMPACT\r\n";
+    for wrong in [
+        "QUORATE",
+        "QUORATE MEMBERS ADD 2",
+        "quorate members list",
+        "QUORATE NODES",
+        "QUORATE COMPACT 1",
+        "QUORATE OK-TO-STOP",
+    ] {
         expect(&mut client, format!("{wrong}\r\n").as_bytes(), usage).await;
     }
     for (wrong, why) in [

@@ -1,11 +1,20 @@
-//! Membership change and leadership transfer. These are methods, because the released enum `Command` cannot
-//! grow.
+//! Membership change, leadership transfer and an operator's other commands. These are methods, because the
+//! released enum `Command` cannot grow.
 
 use bytes::Bytes;
-use quorate_machine::{Input, OutboxOf, Tag, Time};
+use quorate_machine::{Input, NodeId, OutboxOf, Tag, Time};
 use quorate_replica::{Change, Command};
 
-use super::Core;
+use super::{Core, Event, Room};
+use crate::reply::Reply;
+
+/// An operator's command that changes no membership.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Steer {
+    Transfer(Option<NodeId>),
+    OkToStop(NodeId),
+    Compact,
+}
 
 impl Core {
     /// Begins a membership change. Like a command, this ends in one event with its tag:
@@ -29,6 +38,21 @@ impl Core {
         self.submit(now, tag, Command::HandOver, out);
     }
 
+    /// Ends like [`change`](Self::change), or with an error as its only reply.
+    pub(crate) fn steer(&mut self, now: Time, tag: Tag, steer: Steer, out: &mut OutboxOf<Self>) {
+        let command = match steer {
+            Steer::Transfer(to) => Command::TransferLeadership(to),
+            Steer::OkToStop(node) => Command::OkToStop(node),
+            // A checkpoint that does not fit would stop the node.
+            Steer::Compact if self.room == Room::Little => {
+                let replies = vec![Reply::error("ERR the disk has too little free space for a snapshot")];
+                return out.emit(Event::Answered { tag, replies });
+            }
+            Steer::Compact => Command::Compact,
+        };
+        self.submit(now, tag, command, out);
+    }
+
     pub(super) fn submit(
         &mut self,
         now: Time,
@@ -39,5 +63,26 @@ impl Core {
         let now = self.clock.advance(now);
         self.feed(now, Input::Submit { tag, command }, out);
         self.schedule_tick(now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_machine::{Durable as _, Effect, NodeId, OutboxOf, Tag, Time};
+    use quorate_quorum::Voters;
+
+    use super::{Core, Event, Reply, Room, Steer};
+
+    #[test]
+    fn a_compaction_needs_disk_space() {
+        let raft = quorate_raft::Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
+        let (config, mut out) = (crate::core::Config::new(raft), OutboxOf::<Core>::new());
+        let mut core = Core::recover(config, quorate_raft::Image::default(), 1, Time::ZERO).unwrap();
+        core.limit(Room::Little);
+        core.steer(Time::ZERO, Tag(1), Steer::Compact, &mut out);
+        let Some(Effect::Emit(Event::Answered { replies, .. })) = out.drain().next() else {
+            panic!("no answer")
+        };
+        assert!(matches!(replies[..], [Reply::Error(_)]), "{replies:?}");
     }
 }

@@ -5,12 +5,12 @@ use std::{collections::BTreeMap, time::Duration};
 use quorate_host::{Application, Commands, Roster};
 use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 use quorate_raft::{Index, Role, Term};
-use quorate_replica::{Change, Seen};
+use quorate_replica::{Change, Member, Seen};
 use quorate_wire::Postcard;
 use tokio::sync::{oneshot, watch};
 
 use crate::{
-    core::{Command, Core, Event, Failure},
+    core::{Command, Core, Event, Failure, Steer},
     query::Query,
     reply::Reply,
     server::disk::Disk,
@@ -21,6 +21,8 @@ use crate::{
 
 /// A store that was never larger than this holds too little in its snapshot to replace that early.
 const SHRINKS_FROM_BYTES: u64 = 16 << 20;
+/// Listing the members in every turn would slow down commands.
+const SAMPLE_EVERY: Duration = Duration::from_millis(20);
 
 /// The outcome of a command: a reply to each of its parts, or the reason why there is none.
 pub(crate) type Outcome = Result<Vec<Reply>, Failure>;
@@ -34,6 +36,9 @@ pub struct Desk {
     tasks: Vec<(Tag, Task)>,
     role: watch::Sender<RoleView>,
     gauges: watch::Sender<Gauges>,
+    progress: watch::Sender<Progress>,
+    /// When `progress` is updated next.
+    sample_at: Time,
     /// The log index of the last membership that was reported, and whether it was settled.
     told: Option<(Index, bool)>,
     roster: Roster,
@@ -64,11 +69,24 @@ pub(crate) struct Gauges {
     pub(crate) is_disk_full: bool,
 }
 
+/// The progress of replication, for metrics.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Progress {
+    pub(crate) committed: u64,
+    pub(crate) applied: u64,
+    pub(crate) first: u64,
+    pub(crate) last: u64,
+    pub(crate) snapshot: u64,
+    pub(crate) is_catching_up: bool,
+    pub(crate) members: Vec<Member>,
+}
+
 /// A request that is not a [`Command`].
 #[derive(Debug)]
 pub(crate) enum Task {
     Change(Change),
     HandOver,
+    Steer(Steer),
     Transact(Transaction),
     /// A read that this node can answer alone, if its state includes what was seen.
     Read {
@@ -96,6 +114,8 @@ impl Desk {
                 tasks: Vec::new(),
                 role,
                 gauges,
+                progress: watch::Sender::default(),
+                sample_at: Time::ZERO,
                 told: None,
                 roster,
                 disk,
@@ -109,6 +129,11 @@ impl Desk {
     /// The state of the store after each turn.
     pub(crate) fn gauges(&self) -> watch::Receiver<Gauges> {
         self.gauges.subscribe()
+    }
+
+    /// The progress of replication, as of a recent turn.
+    pub(crate) fn progress(&self) -> watch::Receiver<Progress> {
+        self.progress.subscribe()
     }
 
     /// Submits a command. Its outcome is sent to `outcome`.
@@ -157,6 +182,23 @@ impl Desk {
             self.peak_bytes = bytes;
             core.request_compaction();
         }
+    }
+
+    fn sample_progress(&mut self, now: Time, core: &Core) {
+        if now < self.sample_at {
+            return;
+        }
+        self.sample_at = now + SAMPLE_EVERY;
+        let raft = core.raft().status();
+        self.progress.send_replace(Progress {
+            committed: core.committed().0,
+            applied: core.applied().0,
+            first: raft.first.0,
+            last: raft.last.index.0,
+            snapshot: raft.snapshot.index.0,
+            is_catching_up: core.is_catching_up(),
+            members: core.members(),
+        });
     }
 
     /// Connects to new members, and disconnects from removed ones.
@@ -223,6 +265,7 @@ impl Application for Desk {
             match task {
                 Task::Change(change) => core.change(now, tag, change, out),
                 Task::HandOver => core.hand_over(now, tag, out),
+                Task::Steer(steer) => core.steer(now, tag, steer, out),
                 Task::Transact(transaction) => core.transact(now, tag, at_ms, transaction, out),
                 Task::Read { seen, queries } => core.read_at_least(now, tag, seen, at_ms, queries, out),
             }
@@ -232,6 +275,7 @@ impl Application for Desk {
         }
         self.compact_if_shrunk(core);
         let gauges = Gauges { usage: core.store().usage(), is_disk_full: core.is_disk_full() };
+        self.sample_progress(now, core);
         self.gauges.send_if_modified(|old| core::mem::replace(old, gauges) != gauges);
         if let Some(wanted) = core.log_bytes_wanted().filter(|_| !self.has_warned) {
             self.has_warned = true;

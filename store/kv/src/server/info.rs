@@ -22,7 +22,9 @@ pub(super) const REDIS_VERSION: &str = "7.0.0";
 struct Snapshot {
     raft: Status,
     replication: Replication,
+    committed: u64,
     applied: u64,
+    is_catching_up: bool,
     usage: Usage,
     log_time_ms: u64,
     memory_bytes_max: u64,
@@ -91,7 +93,9 @@ impl Snapshot {
         let look = move |core: &Core, _: &super::Desk| Self {
             raft: core.raft().status(),
             replication: Replication::of(core, &known),
+            committed: core.committed().0,
             applied: core.applied().0,
+            is_catching_up: core.is_catching_up(),
             usage: core.store().usage(),
             log_time_ms: core.store().log_time_ms(),
             memory_bytes_max: core.memory_bytes_max(),
@@ -149,7 +153,8 @@ fn replication(text: &mut String, _: &Shared, snapshot: &Snapshot) -> core::fmt:
     };
     write!(text, "raft_id:{}\r\nraft_role:{role}\r\nraft_term:{}\r\n", raft.id.0, raft.term.0)?;
     write!(text, "raft_leader:{}\r\n", raft.leader.map_or_else(|| "none".to_owned(), |id| id.0.to_string()))?;
-    write!(text, "raft_committed:{}\r\nraft_applied:{}\r\n", raft.committed.0, snapshot.applied)?;
+    write!(text, "raft_committed:{}\r\nraft_applied:{}\r\n", snapshot.committed, snapshot.applied)?;
+    write!(text, "raft_catching_up:{}\r\n", u8::from(snapshot.is_catching_up))?;
     write!(text, "raft_first:{}\r\nraft_last:{}\r\n", raft.first.0, raft.last.index.0)?;
     write!(text, "raft_durable:{}\r\nraft_snapshot:{}\r\n", raft.durable.0, raft.snapshot.index.0)?;
     write!(text, "raft_log_entries:{}\r\n", raft.last.index.next().distance_from(raft.first))

@@ -1,5 +1,5 @@
-//! `QUORATE MEMBERS` shows and changes the members of the cluster. It is not in the table of commands, so
-//! tools for Redis do not list it.
+//! `QUORATE`, the command for operators, and its subcommand `MEMBERS`, which shows and changes the members of
+//! the cluster. It is not in the table of commands, so tools for Redis do not list it.
 
 use core::fmt::Write as _;
 use std::collections::BTreeMap;
@@ -8,14 +8,18 @@ use bytes::Bytes;
 use quorate_host::Address;
 use quorate_machine::NodeId;
 use quorate_raft::{Members, Role};
-use quorate_replica::Change;
+use quorate_replica::{Change, Member, MemberRole};
 use tokio::sync::oneshot;
 
-use super::{STOPPED, Shared, desk::Task};
-use crate::{core::Core, number, reply::Reply};
+use super::{STOPPED, Shared, desk::Task, steer};
+use crate::{
+    core::{Core, Steer},
+    number,
+    reply::Reply,
+};
 
-const USAGE: &str = "ERR usage: QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, or QUORATE MEMBERS \
-    REPLACE id new-id address";
+const USAGE: &str = "ERR usage: QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, QUORATE MEMBERS \
+    REPLACE id new-id address, QUORATE TRANSFER [id], QUORATE OK-TO-STOP id, or QUORATE COMPACT";
 
 /// The node addresses that this node was configured with.
 #[derive(Debug)]
@@ -31,6 +35,7 @@ pub(super) enum Request {
     Add(NodeId, Address),
     Remove(NodeId),
     Replace(NodeId, NodeId, Address),
+    Steer(Steer),
 }
 
 /// Whether this is the command, whatever its arguments.
@@ -40,13 +45,19 @@ pub(super) fn is_meant(words: &[Bytes]) -> bool {
 
 /// Returns the error line if the arguments are wrong.
 pub(super) fn parse(words: &[Bytes]) -> Result<Request, Reply> {
-    let members = words.get(1).is_some_and(|word| word.eq_ignore_ascii_case(b"MEMBERS"));
-    let action = words.get(2).map(|word| word.to_ascii_uppercase());
-    match (members, action.as_deref(), words.get(3..).unwrap_or_default()) {
-        (true, None, []) => Ok(Request::List),
-        (true, Some(b"ADD"), [id, at]) => Ok(Request::Add(node(id)?, address(at)?)),
-        (true, Some(b"REMOVE"), [id]) => Ok(Request::Remove(node(id)?)),
-        (true, Some(b"REPLACE"), [id, new, at]) => Ok(Request::Replace(node(id)?, node(new)?, address(at)?)),
+    let [_, subcommand, rest @ ..] = words else { return Err(Reply::error(USAGE)) };
+    let action = rest.first().map(|word| word.to_ascii_uppercase()).unwrap_or_default();
+    match (subcommand.to_ascii_uppercase().as_slice(), action.as_slice(), rest) {
+        (b"TRANSFER", _, []) => Ok(Request::Steer(Steer::Transfer(None))),
+        (b"TRANSFER", _, [id]) => Ok(Request::Steer(Steer::Transfer(Some(node(id)?)))),
+        (b"OK-TO-STOP", _, [id]) => Ok(Request::Steer(Steer::OkToStop(node(id)?))),
+        (b"COMPACT", _, []) => Ok(Request::Steer(Steer::Compact)),
+        (b"MEMBERS", _, []) => Ok(Request::List),
+        (b"MEMBERS", b"ADD", [_, id, at]) => Ok(Request::Add(node(id)?, address(at)?)),
+        (b"MEMBERS", b"REMOVE", [_, id]) => Ok(Request::Remove(node(id)?)),
+        (b"MEMBERS", b"REPLACE", [_, id, new, at]) => {
+            Ok(Request::Replace(node(id)?, node(new)?, address(at)?))
+        }
         _ => Err(Reply::error(USAGE)),
     }
 }
@@ -70,6 +81,7 @@ pub(super) async fn answer(shared: &Shared, request: Request) -> Reply {
         Request::Add(id, address) => change(shared, Some((id, address)), None).await,
         Request::Remove(id) => change(shared, None, Some(id)).await,
         Request::Replace(id, new, address) => change(shared, Some((new, address)), Some(id)).await,
+        Request::Steer(command) => steer::answer(shared, command).await,
     }
 }
 
@@ -124,16 +136,18 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
         u8::from(raft.are_members_settled()),
         status.last.index.0
     );
-    for id in members.addresses().keys() {
-        let _ = write!(
-            text,
-            "id={} state={} address={}",
-            id.0,
-            state(members, *id),
-            address_of(*id, members, known)
-        );
-        if let Some(copied) = raft.copied_by(*id) {
+    for Member { id, role, progress, .. } in core.members() {
+        let state = if role == MemberRole::Voter { "member" } else { role.as_str() };
+        let _ = write!(text, "id={id} state={state} address={}", address_of(NodeId(id), members, known));
+        if let Some(copied) = raft.copied_by(NodeId(id)) {
             let _ = write!(text, " log={}", copied.0);
+        }
+        if let Some(progress) = progress {
+            let _ =
+                write!(text, " lag={} snapshot={}", progress.lag, u8::from(progress.is_receiving_snapshot));
+            if let Some(since) = progress.last_contact {
+                let _ = write!(text, " contact-ms={}", since.as_millis());
+            }
         }
         text.push('\n');
     }
@@ -145,14 +159,4 @@ pub(super) fn address_of(id: NodeId, members: &Members, known: &BTreeMap<NodeId,
     let told = members.addresses().get(&id).filter(|address| !address.is_empty());
     let listed = || known.get(&id).map(ToString::to_string).unwrap_or_default();
     told.map_or_else(listed, |address| String::from_utf8_lossy(address).into_owned())
-}
-
-fn state(members: &Members, id: NodeId) -> &'static str {
-    let voters = members.voters();
-    let voted = if voters.is_joint() { voters.outgoing().any(|old| old == id) } else { voters.contains(id) };
-    match (voted, members.target().contains(&id)) {
-        (true, true) => "member",
-        (true, false) => "leaving",
-        (false, _) => "joining",
-    }
 }

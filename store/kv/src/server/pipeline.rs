@@ -40,7 +40,7 @@ pub(super) enum Work {
     Local(Local),
     /// Changes the connection's read mode, or handles its session token.
     Session(session::Step),
-    /// Shows or changes the members.
+    /// An operator's command.
     Members(members::Request),
     /// The machine replies.
     Ask(Group),

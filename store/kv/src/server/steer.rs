@@ -1,0 +1,24 @@
+//! `QUORATE TRANSFER`, `QUORATE OK-TO-STOP` and `QUORATE COMPACT`.
+
+use tokio::sync::oneshot;
+
+use super::{STOPPED, Shared, desk::Task};
+use crate::{core::Steer, reply::Reply};
+
+/// Replies once the command has its outcome.
+pub(super) async fn answer(shared: &Shared, steer: Steer) -> Reply {
+    let (outcome, answered) = oneshot::channel();
+    if shared.handle.enter(move |desk, _| desk.assign(Task::Steer(steer), outcome)).await.is_err() {
+        return Reply::error(STOPPED);
+    }
+    let rejection = match answered.await {
+        Ok(Ok(replies)) => replies.into_iter().next(),
+        Ok(Err(failure)) => Some(Reply::Error(failure.to_string().into())),
+        Err(_) => Some(Reply::error(STOPPED)),
+    };
+    match rejection {
+        Some(rejection) => rejection,
+        None if steer == Steer::Compact && shared.handle.checkpoint().await.is_err() => Reply::error(STOPPED),
+        None => Reply::OK,
+    }
+}
