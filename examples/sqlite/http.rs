@@ -98,9 +98,12 @@ struct HttpError(StatusCode, Failure);
 impl From<Error> for HttpError {
     fn from(error: Error) -> Self {
         let status = match error {
-            Error::Unknown | Error::NoLeader | Error::Busy | Error::CatchingUp | Error::Stopped => {
-                StatusCode::SERVICE_UNAVAILABLE
-            }
+            Error::Unknown
+            | Error::NoLeader
+            | Error::Busy
+            | Error::CatchingUp
+            | Error::NotAMember
+            | Error::Stopped => StatusCode::SERVICE_UNAVAILABLE,
             Error::Expired => StatusCode::GONE,
             Error::Refused(_) | Error::AskLeader | Error::OtherCluster { .. } | Error::ReusedId { .. } => {
                 StatusCode::CONFLICT

@@ -46,8 +46,9 @@ where
     /// Writes wait until the successor has caught up, for at most an election timeout.
     ///
     /// # Errors
-    /// [`Failure::NotLeader`] or [`Failure::NoLeader`] on another node, [`Failure::Refused`] if there is no
-    /// eligible successor, [`Failure::Busy`] during another transfer, and [`Failure::TransferTimedOut`].
+    /// [`Failure::NotLeader`] or [`Failure::NoLeader`] on another node, [`Failure::Refused`] if the successor
+    /// is not a voter or is known to be down, [`Failure::Busy`] during another transfer, and
+    /// [`Failure::TransferTimedOut`].
     #[doc(alias("transfer_leader", "move_leader", "step_down"))]
     pub async fn transfer_leadership(&self, to: Option<u64>) -> Result<(), Failure> {
         self.ask(Command::TransferLeadership(to.map(NodeId)), Failure::Unknown).await.map(drop)

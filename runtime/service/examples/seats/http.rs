@@ -133,9 +133,12 @@ impl From<Error> for Refused {
 impl IntoResponse for Refused {
     fn into_response(self) -> Response {
         let code = match self.0 {
-            Error::NoLeader | Error::NotLeader { .. } | Error::CatchingUp | Error::Busy | Error::Stopped => {
-                StatusCode::SERVICE_UNAVAILABLE
-            }
+            Error::NoLeader
+            | Error::NotLeader { .. }
+            | Error::NotAMember
+            | Error::CatchingUp
+            | Error::Busy
+            | Error::Stopped => StatusCode::SERVICE_UNAVAILABLE,
             Error::Unknown | Error::TransferTimedOut => StatusCode::GATEWAY_TIMEOUT,
             Error::NeededForQuorum { .. } | Error::Refused(_) => StatusCode::CONFLICT,
             Error::Expired => StatusCode::GONE,
