@@ -29,7 +29,8 @@ struct Member {
     address: String,
     /// How much of the log it has, if the leader was asked.
     log: Option<u64>,
-    /// How many committed entries it lacks. Only a leader of version 0.1.2 or later reports this and the rest.
+    /// How many committed entries it lacks. Only a leader of version 0.1.2 or later reports this and the
+    /// rest.
     lag: Option<u64>,
     /// `None` as well if it has never responded to this leader.
     last_contact_ms: Option<u64>,

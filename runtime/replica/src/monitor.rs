@@ -45,8 +45,8 @@ pub struct MemberProgress {
     pub match_index: u64,
     /// How many committed entries come after `match_index`.
     pub lag: u64,
-    /// The time since its last response, accurate to a heartbeat interval. `None` if it has never responded to
-    /// this leader, and zero for the leader itself.
+    /// The time since its last response, accurate to a heartbeat interval. `None` if it has never responded
+    /// to this leader, and zero for the leader itself.
     pub last_contact: Option<Duration>,
     /// Whether it is receiving a snapshot, because the entries that it needs are compacted.
     pub is_receiving_snapshot: bool,
@@ -77,8 +77,8 @@ impl MemberRole {
 }
 
 impl Member {
-    /// The metrics of these members in the Prometheus text format. For `quorate-service` and `quorate-kv`; not
-    /// part of the public API.
+    /// The metrics of these members in the Prometheus text format. For `quorate-service` and `quorate-kv`;
+    /// not part of the public API.
     #[doc(hidden)]
     pub fn prometheus(members: &[Self]) -> String {
         let mut page = String::from(

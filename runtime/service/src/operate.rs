@@ -28,20 +28,21 @@ where
     /// Checks that the cluster stays available if member `id` is stopped now. Call it on the leader.
     ///
     /// It succeeds once a quorum of the other voters has responded after this call, with all entries that the
-    /// leader had at the call. That takes about two heartbeat intervals. It reserves nothing, so stop one node
-    /// at a time.
+    /// leader had at the call. That takes about two heartbeat intervals. It reserves nothing, so stop one
+    /// node at a time.
     ///
     /// # Errors
-    /// [`Failure::NeededForQuorum`] after about an election timeout, and always for a voter if there are fewer
-    /// than three. [`Failure::NotLeader`] or [`Failure::NoLeader`] on another node, and [`Failure::Refused`]
-    /// if `id` is not a member.
+    /// [`Failure::NeededForQuorum`] after about an election timeout, and always for a voter if there are
+    /// fewer than three. [`Failure::NotLeader`] or [`Failure::NoLeader`] on another node, and
+    /// [`Failure::Refused`] if `id` is not a member.
     #[doc(alias("can_stop", "failure_tolerance"))]
     pub async fn ok_to_stop(&self, id: u64) -> Result<(), Failure> {
         self.ask(Command::OkToStop(NodeId(id)), Failure::Stopped).await.map(drop)
     }
 
-    /// Transfers leadership to the voter `to`, or with `None` to the first one that has the whole log. Call it
-    /// on the leader. It returns once this node follows the successor, or immediately if `to` is this node.
+    /// Transfers leadership to the voter `to`, or with `None` to the first one that has the whole log. Call
+    /// it on the leader. It returns once this node follows the successor, or immediately if `to` is this
+    /// node.
     ///
     /// Writes wait until the successor has caught up, for at most an election timeout.
     ///

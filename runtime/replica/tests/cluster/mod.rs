@@ -403,8 +403,13 @@ impl<K: Kind> App<Driven<K>> for Client {
 
     fn on_client(&mut self, _: u64, tag: Tag, command: &Asked, answers: &mut Answers<'_, Asked, Op>) {
         let op = match command {
-            Command::Change(_) | Command::Move(_) | Command::HandOver | Command::AddLearner(..) => return,
-            Command::TransferLeadership(_) | Command::OkToStop(_) | Command::Compact => return,
+            Command::Change(_)
+            | Command::Move(_)
+            | Command::HandOver
+            | Command::AddLearner(..)
+            | Command::TransferLeadership(_)
+            | Command::OkToStop(_)
+            | Command::Compact => return,
             Command::Read(_) | Command::Snapshot => CounterOp::Read,
             Command::Write(Request::Plain(by)) => CounterOp::Add(*by),
             Command::Write(Request::Open { sessions_max }) => {
