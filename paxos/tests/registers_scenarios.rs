@@ -318,7 +318,7 @@ pub(crate) fn an_answer_to_an_earlier_ballot_does_not_count() {
     let mut lab = Lab::new(3);
     lab.submit(1, swap(0, "x"));
     let first = prepared(&lab)[0];
-    lab.send(2, 1, Body::Answer(Answer::Outdated { ballot: first, promised: ballot(first.round + 1, 2) }));
+    lab.send(2, 1, Body::Answer(Answer::Outdated { ballot: first, promised: ballot(first.round, 2) }));
     lab.flight.clear();
     lab.pass();
     let second = prepared(&lab)[0];
@@ -617,4 +617,52 @@ pub(crate) fn a_stored_vote_is_a_promise() {
     lab.flight.clear();
     lab.send(2, 1, Body::Request(Request::Accept { ballot: lower, cell: Cell::default() }));
     assert!(matches!(lab.flight[0].2.body, Body::Answer(Answer::Outdated { .. })), "{:?}", lab.flight);
+}
+
+/// The responses to the first read are older than a swap that has ended before the second read begins.
+#[test]
+pub(crate) fn a_read_uses_no_answer_that_was_sent_before_it() {
+    let mut lab = Lab::new(3);
+    let first = lab.submit(1, read());
+    lab.deliver(|_, to, _| to != 1);
+    let late = core::mem::take(&mut lab.flight);
+    lab.run(2, swap(0, "x"), &[2, 3]);
+    let second = lab.submit(1, read());
+    lab.flight = [late.clone(), late].concat();
+    lab.deliver(|_, to, _| to == 1);
+    assert!(lab.outcome(first).is_some());
+    assert_eq!(lab.outcome(second), None);
+}
+
+/// Neither vote is chosen, and that of the higher node is the later one.
+#[test]
+pub(crate) fn votes_of_one_round_differ_by_their_node() {
+    let mut lab = Lab::new(3);
+    for (from, to, value) in [(2, 1, "x"), (3, 2, "y")] {
+        let ballot = ballot(5, from);
+        let cell = Cell { version: 1, value: Some(value.into()), origin: ballot };
+        lab.send(from, to, Body::Request(Request::Accept { ballot, cell }));
+    }
+    let tag = lab.submit(1, read());
+    lab.deliver(|from, to, body| from != 3 && to != 3 && !is_accept(body));
+    assert_eq!(lab.outcome(tag), None);
+    lab.deliver_among(&[1, 2]);
+    assert_eq!(lab.outcome(tag), Some(Event::Value { tag, version: 1, value: Some("y".into()) }));
+}
+
+/// A second reservation is issued while the first one is being synced.
+#[test]
+pub(crate) fn a_durable_reservation_does_not_cover_the_next_one() {
+    let mut lab = Lab::new(3);
+    lab.net.delay_disk(NodeId(1), Duration::from_millis(10));
+    for step in 1..=40 {
+        if [1, 6, 12].contains(&step) {
+            let promised = ballot(step << 20, 2);
+            lab.send(2, 1, Body::Answer(Answer::Outdated { ballot: Ballot::ZERO, promised }));
+            lab.submit(1, Command::Swap { key: step.to_string().into(), version: 0, value: None });
+        }
+        lab.work(Duration::from_millis(1));
+        assert!(prepared(&lab).iter().all(|ballot| ballot.round <= lab.image(1).rounds), "after {step} ms");
+    }
+    assert!(!prepared(&lab).is_empty());
 }
