@@ -165,8 +165,7 @@ pub struct Folder {
     identity: Identity,
     id: FolderId,
     incarnation: u64,
-    /// Holds the lock, which ends when the file is closed.
-    _lock: File,
+    _lock: Lock,
 }
 
 impl Folder {
@@ -299,16 +298,27 @@ fn create(path: &Path) -> Result<(), FolderError> {
     platform::sync_directory(parent).map_err(FolderError::unwritable(parent))
 }
 
-fn lock(path: &Path) -> Result<File, FolderError> {
+/// A locked file. Closing it is not enough to unlock it: a child process that another thread is starting has a
+/// duplicate of its descriptor until it executes its program.
+#[derive(Debug)]
+pub(crate) struct Lock(File);
+
+impl Drop for Lock {
+    fn drop(&mut self) {
+        let _ = FileExt::unlock(&self.0);
+    }
+}
+
+fn lock(path: &Path) -> Result<Lock, FolderError> {
     let file = path.join(LOCK);
     let lock = OpenOptions::new().create(true).truncate(false).write(true).open(&file);
     let lock = lock.map_err(FolderError::unwritable(&file))?;
     FileExt::try_lock(&lock).map_err(|error| not_locked(path, error))?;
-    Ok(lock)
+    Ok(Lock(lock))
 }
 
 /// Locks the directory against writers. Returns `None` if it has no lock file, which this does not create.
-pub(crate) fn lock_shared(path: &Path) -> Result<Option<File>, FolderError> {
+pub(crate) fn lock_shared(path: &Path) -> Result<Option<Lock>, FolderError> {
     let file = path.join(LOCK);
     let lock = match File::open(&file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -316,7 +326,7 @@ pub(crate) fn lock_shared(path: &Path) -> Result<Option<File>, FolderError> {
         opened => opened.map_err(FolderError::unwritable(&file))?,
     };
     FileExt::try_lock_shared(&lock).map_err(|error| not_locked(path, error))?;
-    Ok(Some(lock))
+    Ok(Some(Lock(lock)))
 }
 
 fn not_locked(path: &Path, error: TryLockError) -> FolderError {
@@ -405,4 +415,17 @@ fn publish_through(folder: &Path, temporary: &str, name: &str, text: &str) -> io
     file.sync_all()?;
     fs::rename(&temporary, folder.join(name))?;
     platform::sync_directory(folder)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{lock, lock_shared};
+
+    #[test]
+    fn a_duplicate_descriptor_does_not_keep_a_directory_locked() {
+        let directory = tempfile::tempdir().unwrap();
+        let _of_writer = lock(directory.path()).unwrap().0.try_clone().unwrap();
+        let _of_reader = lock_shared(directory.path()).unwrap().unwrap().0.try_clone().unwrap();
+        lock(directory.path()).unwrap();
+    }
 }

@@ -2,7 +2,6 @@
 
 use std::{
     fmt,
-    fs::File,
     path::{Path, PathBuf},
 };
 
@@ -32,7 +31,7 @@ pub struct ReadOnlyFolder {
     path: PathBuf,
     identity: Identity,
     /// Holds a shared lock. A copy of a directory may lack the lock file.
-    _lock: Option<File>,
+    _lock: Option<folder::Lock>,
 }
 
 /// The end of a write-ahead log (WAL) that was left out because it is torn or corrupt. The file still
