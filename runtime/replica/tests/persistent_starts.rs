@@ -1,10 +1,13 @@
-//! A node whose database and WAL do not belong together does not run.
+//! A node whose database and WAL do not belong together does not run, and a rescue does not mix them.
 
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 use quorate_replica::{
     Broken, Event, RecoverError,
-    persistent::{Applier, DatabaseError, Owner, Persistent, initialize},
+    persistent::{
+        Applier, DatabaseError, Owner, Persistent, initialize,
+        offline::{Export, RescueError},
+    },
 };
 
 use crate::{
@@ -54,8 +57,24 @@ pub(crate) fn an_older_database_is_rejected() {
     cluster.start(absent).unwrap();
     cluster.run(2 * SECOND, 1000);
     cluster.kill(absent);
+    let rescued =
+        Export::with_log(&older, &Owner::new("test", absent, absent.0), cluster.lab.disk(absent).unwrap());
+    assert!(matches!(rescued, Err(RescueError::Database(DatabaseError::BehindLog { .. }))), "{rescued:?}");
     cluster.closed.insert(absent, older);
     assert!(matches!(cluster.start(absent), Err(RecoverError::Database(DatabaseError::BehindLog { .. }))));
+}
+
+/// A deposed leader has such a log after a snapshot stream, until it gets the marker.
+#[test]
+pub(crate) fn a_rescue_ignores_a_log_that_has_another_entry_at_the_applied_index() {
+    let (cluster, _, id) = with_absent_follower(0);
+    let (ledger, mut wal) = (&cluster.closed[&id], cluster.lab.disk(id).unwrap().clone());
+    let rescued = |wal: &_| Export::with_log(ledger, &Owner::new("test", id, id.0), wal).unwrap().last.index;
+    wal.entries.extend(vec![wal.entries.back().unwrap().clone(); 10]);
+    assert_eq!(rescued(&wal), wal.last());
+    wal.base.term.0 += 1;
+    wal.entries.iter_mut().for_each(|entry| entry.term.0 += 1);
+    assert_eq!(rescued(&wal).0, ledger.applied);
 }
 
 /// All nodes are down, and their WALs are copies from before the last writes. Also returns the databases of

@@ -13,6 +13,7 @@ pub(crate) mod driver;
 mod late;
 pub(crate) mod marks;
 pub(crate) mod options;
+pub(crate) mod rescues;
 mod travellers;
 
 use core::{marker::PhantomData, time::Duration};
@@ -103,6 +104,7 @@ impl StateMachine for Counter {
 use driver::{Driven, Start};
 pub(crate) use late::Late;
 use options::{Options, pick};
+use rescues::Rescues;
 use travellers::Travellers;
 
 pub(crate) type Counters = Sessions<Counter>;
@@ -331,6 +333,7 @@ impl<K: Kind> Subject for Cluster<K> {
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         let mut invariants: Vec<Box<dyn Invariant<Self>>> = vec![
             Box::new(SameStateAtSameIndex::default()),
+            Box::new(Rescues::default()),
             invariant("reads ask a quorum unless leases are on", |view: &View<'_, Self>, step| {
                 let node = view.node(step.node).and_then(|node| node.machine());
                 if node.is_some_and(|node| node.has_read_by_lease()) && !Options::of(view.plan()).uses_leases

@@ -7,7 +7,7 @@ use quorate_machine::{Effect, NodeId};
 use quorate_replica::Event;
 use quorate_sim::{Invariant, Linearizable, Marks, Node, Step, StepKind, View, invariant};
 
-use super::{Cluster, node::Told};
+use super::{Cluster, node::Told, rescues};
 
 pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
     let marker = invariant("the database has synced up to the marker", |view: &View<'_, Cluster>, step| {
@@ -38,7 +38,8 @@ pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
         let has_lost = view.node(step.node).is_some_and(|node| node.app().lost_session);
         if has_lost && !cluster.sessions_expire(view.plan()) { Err(step.node.to_string()) } else { Ok(()) }
     });
-    vec![marker, no_stop, sessions, same_states, Box::new(Linearizable::new(spec::Counter { initial: 0 }))]
+    let linearizable = Box::new(Linearizable::new(spec::Counter { initial: 0 }));
+    vec![marker, no_stop, sessions, same_states, rescues::have_all_writes(), linearizable]
 }
 
 /// No member's database lacks more than so many entries of the most advanced one.

@@ -13,7 +13,7 @@ pub(crate) type Cells = [i64; ROWS];
 #[derive(Clone, Debug)]
 pub(crate) struct Database(pub(crate) Rc<RefCell<Disk>>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Disk {
     pub(crate) visible: Contents,
     /// What any power failure leaves.
@@ -77,6 +77,11 @@ impl Database {
         let (visible, synced, unsynced, reached) = Default::default();
         let padding = snapshot_bytes / ROWS;
         Self(Rc::new(RefCell::new(Disk { visible, synced, unsynced, padding, is_flaky, rng, reached })))
+    }
+
+    /// Another database with the same transactions, whose snapshots are small and never fail.
+    pub(crate) fn copy(&self, rng: Rng) -> Self {
+        Self(Rc::new(RefCell::new(Disk { padding: 0, is_flaky: false, rng, ..self.0.borrow().clone() })))
     }
 
     pub(crate) fn sum(&self) -> i64 {

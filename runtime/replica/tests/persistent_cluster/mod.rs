@@ -12,6 +12,7 @@ mod checks;
 mod client;
 mod database;
 mod node;
+mod rescues;
 
 use core::time::Duration;
 

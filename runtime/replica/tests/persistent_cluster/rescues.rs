@@ -1,0 +1,70 @@
+//! Rescues a node's database and WAL, restores the result, and does the same with the restored node.
+
+use core::error::Error;
+
+use quorate_machine::{Durable as _, NodeId, Rng};
+use quorate_raft::{Image, Index, LogId};
+use quorate_replica::persistent::{
+    Persistent,
+    offline::{Export, Import},
+};
+use quorate_sim::{Invariant, View, invariant};
+
+use super::{Cluster, database::Database, node::Node, options::pick, owner};
+use crate::cluster::rescues::{NAME, Rescues};
+
+pub(super) fn have_all_writes() -> Box<dyn Invariant<Cluster>> {
+    let (mut rescues, mut rng) = (Rescues::default(), Rng::new(0));
+    invariant(NAME, move |view: &View<'_, Cluster>, step| {
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        let database = &node.app().database;
+        if let Some(machine) = node.machine() {
+            let applied = Index(database.0.borrow().visible.applied);
+            rescues.observe(machine.inner.raft(), applied, database.sum())?;
+        }
+        if !rescues.is_due(step.kind) {
+            return Ok(());
+        }
+        let (mut database, mut wal) = (database.copy(Rng::new(rng.draw())), node.image().clone());
+        for generation in 0..2 {
+            database.crash();
+            let id = NodeId(step.node.0 + generation);
+            let (last, restored, first) =
+                restore(&database, id, &wal, &mut rng).map_err(|why| why.to_string())?;
+            // The first entry of a restored log stands for the backup, even if that is empty.
+            if last.index == Index::ZERO {
+                return rescues.check(&wal, last, restored.sum());
+            }
+            if last.index.0 < database.0.borrow().visible.applied || first.base != last {
+                return Err(format!("it ends with {last:?}, and the new log follows {:?}", first.base));
+            }
+            rescues.check(&wal, last, restored.sum())?;
+            (database, wal) = (restored, first);
+        }
+        Ok(())
+    })
+}
+
+/// Restores the rescue of node `id` as the next node. Returns its last entry, and that node's database and WAL.
+fn restore(
+    database: &Database,
+    id: NodeId,
+    wal: &Image,
+    rng: &mut Rng,
+) -> Result<(LogId, Database, Image), Box<dyn Error>> {
+    let mut export = Export::with_log(database, &owner(id), wal)?;
+    let (restored, mut first) = (Database::new(0, false, Rng::new(rng.draw())), Image::default());
+    let mut state = Persistent::new(restored.clone());
+    let (mut import, chunk_bytes) = (Import::new(&mut state), pick(rng, [40, 300, 1 << 20]));
+    loop {
+        let chunk = export.read(chunk_bytes).map_err(|why| why.to_string())?;
+        if chunk.is_empty() {
+            break;
+        }
+        import.write(&chunk)?;
+    }
+    for record in import.finish(&owner(NodeId(id.0 + 1)))? {
+        Node::absorb(&mut first, record)?;
+    }
+    Ok((export.last, restored, first))
+}
