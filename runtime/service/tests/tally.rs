@@ -3,6 +3,8 @@
 
 use std::{
     collections::BTreeMap,
+    fs,
+    path::PathBuf,
     sync::{Arc, Mutex, MutexGuard},
 };
 
@@ -15,6 +17,8 @@ pub(crate) struct Tables {
     pub(crate) counts: Counts,
     metadata: BTreeMap<u32, Vec<u8>>,
     synced: (Counts, BTreeMap<u32, Vec<u8>>),
+    /// Where the synced tables outlive the process.
+    file: Option<PathBuf>,
     /// How many transactions and syncs succeed before the disk is full.
     pub(crate) writes_left: Option<u64>,
 }
@@ -29,6 +33,15 @@ impl Tally {
         Self(Arc::new(Mutex::new(Tables { counts, synced, ..Tables::default() })))
     }
 
+    /// A database that syncs to this file.
+    #[allow(dead_code, reason = "for the tests with processes")]
+    pub(crate) fn open(file: PathBuf) -> Self {
+        let synced = fs::read(&file).map(|bytes| serde_json::from_slice(&bytes).unwrap()).unwrap_or_default();
+        let tally = Self(Arc::new(Mutex::new(Tables { synced, file: Some(file), ..Tables::default() })));
+        tally.lose_power(|| {});
+        tally
+    }
+
     pub(crate) fn tables(&self) -> MutexGuard<'_, Tables> {
         self.0.lock().unwrap()
     }
@@ -38,7 +51,7 @@ impl Tally {
     }
 
     pub(crate) fn copy(&self) -> Self {
-        Self(Arc::new(Mutex::new(self.tables().clone())))
+        Self(Arc::new(Mutex::new(Tables { file: None, ..self.tables().clone() })))
     }
 
     /// Runs `end`, which must stop the node, while nothing can be written. Then loses what was not synced.
@@ -65,6 +78,10 @@ impl Tables {
 
     fn sync(&mut self) {
         self.synced = (self.counts.clone(), self.metadata.clone());
+        if let Some(file) = &self.file {
+            fs::write(file.with_extension("new"), serde_json::to_vec(&self.synced).unwrap()).unwrap();
+            fs::rename(file.with_extension("new"), file).unwrap();
+        }
     }
 }
 

@@ -1,0 +1,143 @@
+//! One interface to the sessions, backups and rescues of both kinds of state machine.
+
+use std::time::Duration;
+
+use quorate_service::{
+    Backup, BackupStream, Config, Error, Node, Persistent, Replicated, Request, Response, Session, Sessions,
+    SnapshotReader, SnapshotWriter, StartError, StateMachine, Unreadable, block_on,
+};
+
+use crate::tally::{Counts, Tally};
+
+/// The service of [`Tally`], with its state in memory.
+#[derive(Default)]
+pub(crate) struct InMemory(pub(crate) Counts);
+
+impl StateMachine for InMemory {
+    type Command = String;
+    type Reply = ();
+
+    fn apply(&mut self, name: String) {
+        *self.0.entry(name).or_default() += 1;
+    }
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
+pub(crate) fn in_memory() -> Sessions<InMemory> {
+    Sessions::new(InMemory::default())
+}
+
+/// Short timeouts, and several chunks and checkpoints for a small state.
+pub(crate) fn quick(mut config: Config) -> Config {
+    let raft = &mut config.replica.raft;
+    [raft.heartbeat, raft.election_timeout, raft.outcome_timeout, config.host.drain_max] =
+        [10, 60, 600, 10].map(Duration::from_millis);
+    config.replica.give_up_after = raft.outcome_timeout;
+    (raft.snapshot_part_bytes_max, config.host.checkpoint_bytes_min) = (200, 1 << 10);
+    config
+}
+
+pub(crate) fn retry<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
+    (0..500).find_map(|_| attempt()).unwrap()
+}
+
+pub(crate) struct Rescued {
+    pub(crate) last: (u64, u64),
+    pub(crate) has_dropped_tail: bool,
+    pub(crate) file: Vec<u8>,
+}
+
+/// A state in memory ignores the database.
+pub(crate) trait Kind: Replicated<Command: Send, Reply: Send> + Sized + 'static {
+    fn start(config: Config, database: &Tally) -> Result<Node<Self>, StartError>;
+    fn restore(file: &[u8], config: Config, database: &Tally) -> Result<Node<Self>, StartError>;
+    fn backup(node: &Node<Self>) -> Option<Vec<u8>>;
+    fn rescue(config: &Config, database: &Tally) -> Rescued;
+    fn counts(state: &Self::State) -> Counts;
+    /// The id of a new session, and the number before that of its first command.
+    fn open_session(node: &Node<Self>) -> Option<(u64, u64)>;
+    async fn write(node: &Node<Self>, session: u64, number: u64, name: String) -> Result<(), Error>;
+}
+
+impl Kind for Sessions<InMemory> {
+    fn start(config: Config, _: &Tally) -> Result<Node<Self>, StartError> {
+        Node::start(config, in_memory())
+    }
+
+    fn restore(file: &[u8], config: Config, _: &Tally) -> Result<Node<Self>, StartError> {
+        Node::start_from(&Backup::read_from(file)?, config, in_memory())
+    }
+
+    fn backup(node: &Node<Self>) -> Option<Vec<u8>> {
+        let mut file = Vec::new();
+        block_on(node.backup()).ok()?.write_to(&mut file).unwrap();
+        Some(file)
+    }
+
+    fn rescue(config: &Config, _: &Tally) -> Rescued {
+        let (backup, mut file) = (Backup::rescue(config, in_memory()).unwrap(), Vec::new());
+        backup.write_to(&mut file).unwrap();
+        Rescued { last: backup.last(), has_dropped_tail: backup.dropped_tail().is_some(), file }
+    }
+
+    fn counts(state: &Self) -> Counts {
+        state.state().0.clone()
+    }
+
+    fn open_session(node: &Node<Self>) -> Option<(u64, u64)> {
+        block_on(Session::open(node, 1_000)).ok().map(|session| (session.id, session.number))
+    }
+
+    async fn write(node: &Node<Self>, session: u64, number: u64, command: String) -> Result<(), Error> {
+        let response = node.write(Request::Once { session, number, command }).await?;
+        if response == Response::Reply(()) { Ok(()) } else { Err(Error::Expired) }
+    }
+}
+
+/// Only log compaction and a stop sync the database.
+fn persistent(config: &Config, database: &Tally) -> Persistent<Tally> {
+    let state = Persistent::new(database.clone()).with_sync_interval(Duration::from_secs(3_600));
+    state.with_trailing_log_bytes(2 * config.replica.snapshot_log_bytes_min)
+}
+
+impl Kind for Persistent<Tally> {
+    fn start(config: Config, database: &Tally) -> Result<Node<Self>, StartError> {
+        let state = persistent(&config, database);
+        Node::start_persistent(config, state)
+    }
+
+    fn restore(file: &[u8], config: Config, database: &Tally) -> Result<Node<Self>, StartError> {
+        let state = persistent(&config, database);
+        Node::start_persistent_from(file, config, state)
+    }
+
+    fn backup(node: &Node<Self>) -> Option<Vec<u8>> {
+        let mut file = Vec::new();
+        block_on(node.stream_backup()).ok()?.write_to(&mut file).unwrap();
+        Some(file)
+    }
+
+    fn rescue(config: &Config, database: &Tally) -> Rescued {
+        let (backup, mut file) = (BackupStream::rescue(config, database).unwrap(), Vec::new());
+        let (last, has_dropped_tail) = (backup.last(), backup.dropped_tail().is_some());
+        backup.write_to(&mut file).unwrap();
+        Rescued { last, has_dropped_tail, file }
+    }
+
+    fn counts(state: &Tally) -> Counts {
+        state.counts()
+    }
+
+    fn open_session(node: &Node<Self>) -> Option<(u64, u64)> {
+        block_on(node.open_session()).ok().map(|session| (session, 0))
+    }
+
+    async fn write(node: &Node<Self>, session: u64, number: u64, name: String) -> Result<(), Error> {
+        node.write_once(session, number, name).await.map(drop)
+    }
+}

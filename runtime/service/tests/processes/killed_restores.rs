@@ -1,0 +1,102 @@
+//! A process that restores a backup is killed at each of its writes and syncs in turn.
+
+use std::{any::type_name, env, fs, path::Path, process::Command};
+
+use quorate_service::{BackupError, Config, Node, StartError, block_on};
+
+use crate::{
+    kinds::{Kind, quick, retry},
+    tally::{Counts, Tally},
+};
+
+/// The first argument of the process that is killed is the type of its state. The second is a directory.
+pub(crate) fn restore_if_asked<K: Kind>() -> bool {
+    let [_, state, directory] = &env::args().collect::<Vec<_>>()[..] else { return false };
+    let is_asked = state == type_name::<K>();
+    if is_asked {
+        block_on(restore::<K>(directory.as_ref()).unwrap().stop()).unwrap();
+    }
+    is_asked
+}
+
+pub(crate) fn a_restore_can_be_retried_after_each_step<K: Kind>() {
+    let (backup, session, number) = rescue::<K>();
+    let (complete, mut interrupted) = (Counts::from([("kept".into(), 1)]), 0);
+    for call in ["write", "fsync", "fdatasync"] {
+        for nth in 1.. {
+            let directory = tempfile::tempdir().unwrap();
+            let directory = directory.path();
+            fs::write(directory.join("backup"), &backup).unwrap();
+            if !is_killed::<K>(directory, call, nth) {
+                break;
+            }
+            // Without the backup, a node starts only if the restore is complete or has stored nothing.
+            let (data, database) = (directory.join("data"), Tally::open(directory.join("database")));
+            if data.exists() {
+                let copied = Command::new("cp").arg("-R").arg(&data).arg(directory.join("copy")).status();
+                assert!(copied.unwrap().success());
+                let has_begun = data.join("journal-0").exists() || !database.counts().is_empty();
+                match K::start(config(&directory.join("copy")), &database.copy()) {
+                    Ok(node) => assert!(counts_at_stop(&node) == complete || !has_begun, "{call} {nth}"),
+                    Err(StartError::Backup(BackupError::Interrupted { .. })) => interrupted += 1,
+                    Err(error) => panic!("{call} {nth}: {error}"),
+                }
+            }
+            let node = match restore::<K>(directory) {
+                Err(StartError::Backup(BackupError::NotNew { .. })) => K::start(config(&data), &database),
+                restored => restored,
+            };
+            let node = node.unwrap_or_else(|error| panic!("{call} {nth}: {error}"));
+            assert_eq!(retry(|| block_on(node.read(K::counts)).ok()), complete, "{call} {nth}");
+            retry(|| block_on(K::write(&node, session, number, "kept".into())).ok());
+            assert_eq!(counts_at_stop(&node), complete, "{call} {nth}");
+        }
+    }
+    assert!(interrupted > 10, "only {interrupted} kills have interrupted the restore");
+}
+
+/// A backup with one write, and that write's session and number. A database has lost it, and the WAL has it.
+fn rescue<K: Kind>() -> (Vec<u8>, u64, u64) {
+    let (directory, database) = (tempfile::tempdir().unwrap(), Tally::default());
+    let config = config(directory.path());
+    let node = K::start(config.clone(), &database).unwrap();
+    let (session, number) = retry(|| K::open_session(&node));
+    retry(|| block_on(K::write(&node, session, number + 1, "kept".into())).ok());
+    database.lose_power(|| drop(block_on(node.stop())));
+    (K::rescue(&config, &database).file, session, number + 1)
+}
+
+/// Runs the restore in a process that is killed when one of its threads makes this system call for the `nth`
+/// time.
+fn is_killed<K: Kind>(directory: &Path, call: &str, nth: u32) -> bool {
+    let mut strace = Command::new("strace");
+    strace.args([
+        "-f",
+        "-e",
+        &format!("trace={call}"),
+        "-e",
+        &format!("inject={call}:signal=KILL:when={nth}"),
+    ]);
+    strace.arg(env::current_exe().unwrap()).arg(type_name::<K>()).arg(directory);
+    let output = strace.output().expect("strace");
+    assert!(
+        output.status.success() || String::from_utf8_lossy(&output.stderr).contains("killed by SIGKILL"),
+        "{output:?}"
+    );
+    !output.status.success()
+}
+
+fn restore<K: Kind>(directory: &Path) -> Result<Node<K>, StartError> {
+    let (backup, database) = (fs::read(directory.join("backup")).unwrap(), directory.join("database"));
+    K::restore(&backup, config(&directory.join("data")), &Tally::open(database))
+}
+
+fn config(data: &Path) -> Config {
+    quick(Config::new("killed", 1, data, [(1, "127.0.0.1:0")]).unwrap())
+}
+
+fn counts_at_stop<K: Kind>(node: &Node<K>) -> Counts {
+    let counts = retry(|| block_on(node.read(K::counts)).ok());
+    block_on(node.stop()).unwrap();
+    counts
+}

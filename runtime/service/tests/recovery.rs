@@ -1,0 +1,417 @@
+//! Random schedules of writes, power failures, backups, rescues and restores, over real sockets and files. Each
+//! cluster is lost, and the next one is restored from a rescue or an earlier backup while the clients keep
+//! their sessions. No write is applied twice, and one that a disk has is lost only if that is reported.
+//!
+//! The seed fixes the schedule, but not the timing of the threads. The simulations of `quorate-replica` rescue
+//! many more states of a disk.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    future::ready,
+    path::{Path, PathBuf},
+};
+
+use quorate_machine::Rng;
+use quorate_service::{BackupError, Config, Error, Node, Persistent, Sessions, StartError, block_on};
+use quorate_sim::{depth::is_full, ports::free_addresses};
+use quorate_wire::journal::HEADER_BYTES;
+use tempfile::TempDir;
+
+use crate::{
+    kinds::{InMemory, Kind, Rescued, quick, retry},
+    node::name,
+    tally::{Counts, Tally},
+};
+
+const RESTORES: u64 = 3;
+const STEPS: u64 = 25;
+
+type Writes = BTreeSet<String>;
+type Marks = BTreeSet<&'static str>;
+
+const MARKS: [&str; 8] = [
+    "a backup was restored twice",
+    "a leftover node ran under the same cluster name",
+    "a majority was rescued",
+    "a rescue reported a corrupt tail",
+    "a restore was retried",
+    "a retry was deduplicated after a restore",
+    "a session expired in a restore",
+    "an online backup was restored",
+];
+
+#[test]
+fn a_state_in_memory_survives_its_clusters() {
+    run::<Sessions<InMemory>>();
+}
+
+#[test]
+fn a_persistent_state_survives_its_clusters() {
+    run::<Persistent<Tally>>();
+}
+
+#[expect(clippy::print_stdout, reason = "a failure shows its seed")]
+fn run<K: Kind>() {
+    let mut marks = Marks::new();
+    for seed in 0..if is_full() { 8 } else { 1 } {
+        println!("seed {seed}");
+        marks.append(&mut Run::<K>::new(seed).run());
+    }
+    assert!(!is_full() || marks == MARKS.into(), "the runs have reached only {marks:?}");
+}
+
+struct Run<K: Kind> {
+    rng: Rng,
+    directory: TempDir,
+    addresses: [String; 3],
+    name: String,
+    members: BTreeMap<u64, Member<K>>,
+    /// The backup that this cluster starts from.
+    origin: Option<Saved>,
+    /// A node of the previous cluster with its id, and the writes that were sent to that cluster.
+    leftover: Option<(u64, Node<K>, Writes)>,
+    /// The writes that this cluster may have, and those that it must have.
+    sent: Writes,
+    acknowledged: Writes,
+    clients: Vec<Client>,
+    backups: Vec<Saved>,
+    marks: Marks,
+}
+
+struct Member<K: Kind> {
+    config: Config,
+    data: PathBuf,
+    database: Tally,
+    node: Option<Node<K>>,
+    has_run: bool,
+    /// Writes that its disks are known to have.
+    stored: Writes,
+}
+
+#[derive(Clone)]
+struct Saved {
+    file: Vec<u8>,
+    writes: Writes,
+    is_online: bool,
+    was_restored: bool,
+}
+
+struct Client {
+    session: u64,
+    number: u64,
+    /// How many writes it has begun.
+    writes: u64,
+    /// Whether this cluster must have its session.
+    is_known: bool,
+}
+
+impl<K: Kind> Run<K> {
+    fn new(seed: u64) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        Self {
+            rng: Rng::new(seed),
+            name: name(directory.path()),
+            directory,
+            addresses: free_addresses(),
+            members: BTreeMap::new(),
+            origin: None,
+            leftover: None,
+            sent: Writes::new(),
+            acknowledged: Writes::new(),
+            clients: Vec::new(),
+            backups: Vec::new(),
+            marks: Marks::new(),
+        }
+    }
+
+    fn run(mut self) -> Marks {
+        self.begin_cluster(0);
+        for cluster in 1..=RESTORES {
+            (0..STEPS).for_each(|_| self.step());
+            self.lose_cluster();
+            self.begin_cluster(cluster);
+        }
+        self.stop_cluster();
+        self.marks
+    }
+
+    /// Between two writes of a new client, all earlier clients retry their latest write.
+    fn begin_cluster(&mut self, cluster: u64) {
+        let size = if self.one_in(4) { 1 } else { 3 };
+        let mut ids: Vec<u64> = (1..=size).collect();
+        ids.retain(|id| self.leftover.as_ref().is_none_or(|(taken, ..)| taken != id || size == 1));
+        self.members = (1..=size).map(|id| (id, self.new_member(cluster, id, size))).collect();
+        for id in &ids {
+            self.start(*id);
+        }
+        self.open_session(ids[0]);
+        let new = self.clients.len() - 1;
+        (0..new).rev().for_each(|client| self.send(client, ids[0], true));
+        self.clients[new].writes += 1;
+        self.send(new, ids[0], true);
+        assert_eq!(self.read(ids[ids.len() - 1]), self.acknowledged);
+    }
+
+    fn new_member(&mut self, cluster: u64, id: u64, size: u64) -> Member<K> {
+        let data = self.directory.path().join(format!("{cluster}-{id}"));
+        let nodes = (1..=size).zip(self.addresses.iter().map(String::as_str));
+        let mut config = quick(Config::new(&self.name, id, &data, nodes).unwrap());
+        config.replica.snapshot_log_bytes_min = if self.one_in(2) { 500 } else { 1 << 20 };
+        Member { config, data, database: Tally::default(), node: None, has_run: false, stored: Writes::new() }
+    }
+
+    fn step(&mut self) {
+        let id = 1 + self.rng.below(self.members.len() as u64);
+        let (action, client) = (self.rng.below(12), self.rng.below(3));
+        let is_running = self.members[&id].node.is_some();
+        if !is_running && action < 4 {
+            self.start(id);
+        } else if !is_running {
+            return;
+        }
+        let has_quorum =
+            2 * self.members.values().filter(|it| it.node.is_some()).count() > self.members.len();
+        match action {
+            // Often on a node that has just returned, and lags.
+            0 if has_quorum => self.back_up(id),
+            1 if has_quorum => self.open_session(id),
+            11 => self.stop(id),
+            _ => {
+                let client = self.clients.len().saturating_sub(1 + usize::try_from(client).unwrap());
+                if action != 2 {
+                    self.clients[client].writes += 1;
+                }
+                self.send(client, id, has_quorum && action != 10);
+            }
+        }
+    }
+
+    fn open_session(&mut self, id: u64) {
+        let (session, number) = retry(|| K::open_session(self.node(id)));
+        self.clients.push(Client { session, number, writes: 1, is_known: true });
+        self.send(self.clients.len() - 1, id, true);
+    }
+
+    /// Sends a client's latest write, which may be a retry. Without `waits`, the outcome stays unknown.
+    fn send(&mut self, nth: usize, id: u64, waits: bool) {
+        let Client { session, number, writes, is_known } = self.clients[nth];
+        let name = format!("{nth}/{writes}");
+        self.sent.insert(name.clone());
+        let write = || K::write(self.node(id), session, number + writes, name.clone());
+        if !waits {
+            return block_on(async {
+                tokio::select! { biased; _ = write() => {}, () = ready(()) => {} }
+            });
+        }
+        if retry(|| Some(block_on(write())).filter(|it| matches!(it, Ok(()) | Err(Error::Expired)))).is_err()
+        {
+            // Two restores of one backup in memory issue the same ids, and the later client keeps the session.
+            let is_reissued = self.clients[nth + 1..].iter().any(|later| later.session == session);
+            assert!(!is_known || is_reissued, "the session of {name} has expired");
+            self.marks.insert("a session expired in a restore");
+            return;
+        }
+        if self.origin.as_ref().is_some_and(|origin| origin.writes.contains(&name)) {
+            self.marks.insert("a retry was deduplicated after a restore");
+        }
+        self.acknowledged.insert(name);
+    }
+
+    fn back_up(&mut self, id: u64) {
+        let file = retry(|| K::backup(self.node(id)));
+        let writes = self.inspect(&file);
+        assert_has(&writes, &self.acknowledged, "an online backup");
+        self.backups.push(Saved { file, writes, is_online: true, was_restored: false });
+    }
+
+    fn start(&mut self, id: u64) {
+        if self.leftover.as_ref().is_some_and(|(taken, ..)| *taken == id) {
+            self.stop_leftover();
+        }
+        let member = self.members.get_mut(&id).unwrap();
+        let node = match self.origin.as_ref().filter(|_| !member.has_run) {
+            Some(origin) => member.restore(&origin.file, &mut self.rng, &mut self.marks),
+            None => K::start(member.config.clone(), &member.database).unwrap(),
+        };
+        (member.node, member.has_run) = (Some(node), true);
+    }
+
+    fn stop(&mut self, id: u64) {
+        let (is_graceful, member) = (self.one_in(3), self.members.get_mut(&id).unwrap());
+        let Some(node) = member.node.take() else { return };
+        let applied = once_each(block_on(node.read_stale(K::counts)).unwrap_or_default(), &self.sent);
+        // The entries of a snapshot stream's backlog are in no WAL, so a power failure can lose them.
+        let has_streamed =
+            |line: &str| line.starts_with("quorate_stream_bytes_received") && !line.ends_with(" 0");
+        if is_graceful || !block_on(node.metrics()).unwrap().lines().any(has_streamed) {
+            member.stored.extend(applied);
+        }
+        if is_graceful {
+            block_on(node.stop()).unwrap();
+        }
+        member.database.lose_power(|| drop(block_on(node.stop())));
+    }
+
+    fn stop_leftover(&mut self) {
+        let Some((_, node, sent)) = self.leftover.take() else { return };
+        once_each(block_on(node.read_stale(K::counts)).unwrap_or_default(), &sent);
+        block_on(node.stop()).unwrap();
+    }
+
+    /// Returns the ids of the nodes that have run.
+    fn stop_cluster(&mut self) -> Vec<u64> {
+        self.stop_leftover();
+        let ids: Vec<u64> = self.members.iter().filter(|(_, it)| it.has_run).map(|(id, _)| *id).collect();
+        for id in &ids {
+            self.stop(*id);
+        }
+        ids
+    }
+
+    /// Stops all nodes, and chooses the backup that the next cluster starts from.
+    fn lose_cluster(&mut self) {
+        let ids = self.stop_cluster();
+        let kept = self.pick(ids.len());
+        let survivors: Vec<u64> =
+            ids.iter().copied().filter(|id| *id == ids[kept] || self.one_in(2)).collect();
+        let best = self.rescue(&survivors);
+        self.backups.push(best);
+
+        let (is_rescue, restored) = (self.one_in(2), self.backups.iter().rposition(|it| it.was_restored));
+        let chosen = match restored {
+            _ if is_rescue => self.backups.len() - 1,
+            Some(restored) if self.one_in(2) => restored,
+            _ => self.pick(self.backups.len()),
+        };
+        let origin = self.backups[chosen].clone();
+        self.backups[chosen].was_restored = true;
+        // With the same name and backup, only nodes that have met a leftover node can recognize it.
+        let keeps_name = is_rescue && !self.one_in(3);
+        if !keeps_name {
+            self.name.push('n');
+        }
+        let has_leftover = !self.one_in(3);
+        if has_leftover {
+            let Member { config, database, .. } = &self.members[&ids[kept]];
+            self.leftover = Some((ids[kept], K::start(config.clone(), database).unwrap(), self.sent.clone()));
+        }
+        self.mark(has_leftover && keeps_name, "a leftover node ran under the same cluster name");
+        self.mark(origin.was_restored, "a backup was restored twice");
+        self.mark(origin.is_online, "an online backup was restored");
+        for (nth, client) in self.clients.iter_mut().enumerate() {
+            client.is_known = origin.writes.iter().any(|name| name.starts_with(&format!("{nth}/")));
+        }
+        (self.sent, self.acknowledged) = (origin.writes.clone(), origin.writes.clone());
+        self.origin = Some(origin);
+    }
+
+    /// Rescues each survivor, and returns the backup with the highest last entry.
+    fn rescue(&mut self, survivors: &[u64]) -> Saved {
+        let mut results = Vec::new();
+        for id in survivors {
+            let is_corrupt = self.one_in(6) && corrupt_tail(&self.members[id].data);
+            let Member { config, database, stored, .. } = &self.members[id];
+            let rescued = K::rescue(config, database);
+            let writes = self.inspect(&rescued.file);
+            assert_eq!(rescued.has_dropped_tail, is_corrupt, "a dropped tail must be reported");
+            if !is_corrupt {
+                assert_has(&writes, stored, "a rescue");
+            }
+            self.mark(is_corrupt, "a rescue reported a corrupt tail");
+            results.push((rescued, writes));
+        }
+        results.sort_by_key(|(rescued, _)| rescued.last);
+        let intact = results.iter().filter(|(rescued, _)| !rescued.has_dropped_tail).count();
+        let (Rescued { last, file, .. }, writes) = results.pop().unwrap();
+        for (_, others) in results.iter().filter(|(other, _)| other.last.0 == last.0) {
+            assert_has(&writes, others, "the longest rescue of a term");
+        }
+        if 2 * intact > self.members.len() {
+            assert_has(&writes, &self.acknowledged, "the best rescue of a majority");
+            self.marks.insert("a majority was rescued");
+        }
+        Saved { file, writes, is_online: false, was_restored: false }
+    }
+
+    /// The writes of a backup, as a node that is restored from it has them.
+    fn inspect(&self, file: &[u8]) -> Writes {
+        let directory = tempfile::tempdir().unwrap();
+        let config = Config::new("inspect", 1, directory.path().join("1"), [(1, "127.0.0.1:0")]).unwrap();
+        let node = K::restore(file, quick(config), &Tally::default()).unwrap();
+        let counts = retry(|| block_on(node.read_stale(K::counts)).ok());
+        block_on(node.stop()).unwrap();
+        once_each(counts, &self.sent)
+    }
+
+    fn read(&self, id: u64) -> Writes {
+        once_each(retry(|| block_on(self.node(id).read(K::counts)).ok()), &self.sent)
+    }
+
+    fn node(&self, id: u64) -> &Node<K> {
+        self.members[&id].node.as_ref().unwrap()
+    }
+
+    fn mark(&mut self, is_reached: bool, mark: &'static str) {
+        self.marks.extend(is_reached.then_some(mark));
+    }
+
+    fn one_in(&mut self, cases: u64) -> bool {
+        self.rng.below(cases) == 0
+    }
+
+    fn pick(&mut self, len: usize) -> usize {
+        usize::try_from(self.rng.below(len as u64)).unwrap()
+    }
+}
+
+impl<K: Kind> Member<K> {
+    /// Some attempts get an incomplete file, or end with a power failure at a write of the database.
+    fn restore(&self, file: &[u8], rng: &mut Rng, marks: &mut Marks) -> Node<K> {
+        let start = || K::start(self.config.clone(), &self.database);
+        for _ in 0..rng.below(3) {
+            let bytes = if rng.below(3) == 0 { rng.below(file.len() as u64) } else { file.len() as u64 };
+            self.database.tables().writes_left = Some(rng.below(4));
+            let node =
+                K::restore(&file[..usize::try_from(bytes).unwrap()], self.config.clone(), &self.database);
+            self.database.lose_power(|| drop(node.map(|node| block_on(node.stop()))));
+            // An operator restarts the node without the backup.
+            match self.data.exists().then(start) {
+                Some(Ok(node)) => return node,
+                None | Some(Err(StartError::Backup(BackupError::Interrupted { .. }))) => {}
+                Some(Err(error)) => panic!("{error}"),
+            }
+            marks.insert("a restore was retried");
+        }
+        K::restore(file, self.config.clone(), &self.database).unwrap()
+    }
+}
+
+fn once_each(counts: Counts, sent: &Writes) -> Writes {
+    for (name, count) in &counts {
+        assert!(sent.contains(name), "{name} was sent to another cluster");
+        assert_eq!(*count, 1, "{name} was applied more than once");
+    }
+    counts.into_keys().collect()
+}
+
+fn assert_has(writes: &Writes, expected: &Writes, what: &str) {
+    assert!(
+        writes.is_superset(expected),
+        "{what} lacks {:?}",
+        expected.difference(writes).collect::<Vec<_>>()
+    );
+}
+
+/// Changes the last byte of the WAL's latest record. Returns `false` if a checkpoint has replaced all records.
+fn corrupt_tail(data: &Path) -> bool {
+    let number =
+        |file: fs::DirEntry| file.file_name().to_str()?.strip_prefix("journal-")?.parse::<u64>().ok();
+    let latest = fs::read_dir(data).unwrap().filter_map(|file| number(file.unwrap())).max().unwrap();
+    let path = data.join(format!("journal-{latest}"));
+    let mut bytes = fs::read(&path).unwrap();
+    let Some(last) = bytes[HEADER_BYTES..].iter_mut().rfind(|byte| **byte != 0) else { return false };
+    *last ^= 0x80;
+    fs::write(path, bytes).unwrap();
+    true
+}
