@@ -18,8 +18,8 @@ pub(crate) enum Steer {
 
 impl Core {
     /// Begins a membership change. Like a command, this ends in one event with its tag:
-    /// [`Event::Answered`](super::Event::Answered) without replies once the change has begun, or
-    /// [`Event::Failed`](super::Event::Failed).
+    /// [`Event::Answered`] without replies once the change has begun, or
+    /// [`Event::Failed`].
     /// [`Raft::are_members_settled`](quorate_raft::Raft::are_members_settled) reports when it is complete.
     #[doc(alias = "membership change")]
     pub fn change(&mut self, now: Time, tag: Tag, change: Change, out: &mut OutboxOf<Self>) {
@@ -32,7 +32,7 @@ impl Core {
     }
 
     /// Begins a leadership transfer, if this node is the leader. Ends in
-    /// [`Event::Answered`](super::Event::Answered) without replies, even if no other member can lead.
+    /// [`Event::Answered`] without replies, even if no other member can lead.
     #[doc(alias("transfer_leader", "leadership transfer"))]
     pub fn hand_over(&mut self, now: Time, tag: Tag, out: &mut OutboxOf<Self>) {
         self.submit(now, tag, Command::HandOver, out);
