@@ -87,6 +87,22 @@ pub fn restarts_do_not_raise_the_limit_of_the_uncommitted_log() -> bool {
     node(&lab, A).status().log_bytes < 10_500
 }
 
+/// `B` accepts proposals while its log is short. They wait during a transfer, in which it receives a full log.
+pub fn waiting_proposals_are_not_added_to_a_full_log() -> bool {
+    let mut lab = cluster(|builder| builder.configure(|config| config.log_bytes_max = 10_000));
+    lab.lose(|_, to, message| to == B && matches!(message.body, Body::Append { .. }));
+    for id in [A, B] {
+        for _ in 0..50 {
+            lab.submit(id, Command::Propose(vec![0; 200].into()));
+        }
+        lab.submit(A, Command::TransferLeadership(Some(B)));
+        lab.run(10 * MILLI);
+    }
+    lab.lose(|_, _, _| false);
+    lab.run(SECOND);
+    node(&lab, B).role() == Role::Leader && node(&lab, B).status().log_bytes < 10_500
+}
+
 /// A deposed leader with a long uncommitted tail is removed, and the others compact their logs into the range
 /// of that tail. Then it returns.
 fn with_removed_leader() -> Lab<RaftNode> {
@@ -283,6 +299,7 @@ tests! {
     a_new_leader_answers_although_older_proposals_have_higher_indices,
     a_deposed_leader_returns_its_proposals_when_the_next_term_commits,
     restarts_do_not_raise_the_limit_of_the_uncommitted_log,
+    waiting_proposals_are_not_added_to_a_full_log,
     a_leader_does_not_flood_a_removed_node,
     a_removed_node_rejects_commands_until_it_is_added_again,
     a_leader_is_added_again_as_soon_as_it_has_left,
