@@ -1,4 +1,5 @@
 //! Faults and commands that are aimed at moments of a run.
+#![expect(clippy::disallowed_types, reason = "the observer of a run and its driver share the pending actions")]
 
 use alloc::collections::BTreeMap;
 use core::{cell::RefCell, fmt, panic::AssertUnwindSafe, time::Duration};
