@@ -27,14 +27,14 @@ mod scenarios;
 #[path = "../../tests/paper/transfer.rs"]
 mod transfer;
 
-use std::panic;
+use std::{fs, panic};
 
 use quorate_raft::mutants::{self, plant};
 use quorate_sim::{
     Plan,
     explore::explore,
     hunt::{Bag, Generator, Hunt, Row, Seeded},
-    laws,
+    laws, run, shrink,
 };
 use quorate_subjects_mutants::{
     endurance,
@@ -46,6 +46,13 @@ type Scenario = fn() -> bool;
 
 /// Scenarios for mutants that need a rare coincidence, or that affect only performance.
 const SCENARIOS: &[(&str, Scenario)] = quorate_raft::named_tests!();
+
+/// How many plans with aimed faults the full tier runs.
+const AIMED_SEEDS: u64 = 1_500;
+
+fn aimed_plan(seed: u64) -> Plan {
+    members::Cluster.aimed_plan(seed)
+}
 
 #[test]
 fn every_scenario_passes_without_a_mutant() {
@@ -60,6 +67,7 @@ fn every_mutant_is_caught() {
     let generators = [
         ("plans", plans::plan as fn(u64) -> Plan),
         ("changes", members::plan),
+        ("aimed", aimed_plan),
         ("leases", members::lease_plan),
         ("endurance", endurance::plan),
     ];
@@ -76,11 +84,39 @@ fn every_mutant_is_caught() {
     }
 }
 
+/// The quick tier runs too few random plans to find these faults, so it replays one for each. A change to
+/// Raft's timing can make such a plan miss its fault. This test then prints a replacement.
+#[test]
+fn the_corpus_catches_its_mutants() {
+    let corpus = [
+        ("OldProposalsBlockNew", "late-outcome", "leaders answer promptly"),
+        ("RestartExemptsUncommitted", "overfull-log", "the uncommitted log is bounded"),
+        ("FloodsRemovedNode", "flooded-node", "idle traffic"),
+        ("LeaderWaitsForItself", "endless-change", "membership changes end"),
+    ];
+    let outdated = corpus.into_iter().filter_map(|(mutant, file, invariant)| {
+        plant(mutant);
+        let verdict = |plan: &Plan| run(&members::Cluster, plan).verdict;
+        let is_caught = |plan: &Plan| verdict(plan).invariant() == Some(invariant);
+        let path = format!("../tests/corpus/members/{file}.plan");
+        if fs::read_to_string(&path).is_ok_and(|text| text.parse().is_ok_and(|plan| is_caught(&plan))) {
+            return None;
+        }
+        let plan = (0..10 * AIMED_SEEDS).map(aimed_plan).find(is_caught);
+        let plan = plan.unwrap_or_else(|| panic!("`{invariant}` does not catch {mutant}"));
+        let plan = shrink(&members::Cluster, &plan, &verdict(&plan), 1_000).plan;
+        Some(format!("{path} does not catch {mutant}. Replace it with:\n{plan}"))
+    });
+    let outdated: Vec<_> = outdated.collect();
+    assert!(outdated.is_empty(), "{}", outdated.join("\n"));
+}
+
 /// The test that must catch a mutant: random simulated clusters, a property test, or a scenario.
 fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
     match by {
         "plans" => Seeded::in_plans(mutant, Cluster),
         "changes" | "leases" => Seeded::in_plans(mutant, members::Cluster),
+        "aimed" => Seeded::in_plans(mutant, members::Cluster).within(AIMED_SEEDS),
         "endurance" => Seeded::in_plans(mutant, endurance::Cluster::<quorate_raft::Raft>::default()),
         "deterministic" => Seeded::by_law(mutant, Cluster, by, laws::deterministic),
         "total_on_garbage" => Seeded::by_law(mutant, Cluster, by, laws::total_on_garbage),

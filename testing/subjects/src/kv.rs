@@ -20,6 +20,8 @@ use quorate_sim::{
     View, generate,
 };
 
+use crate::raft_spec::{self, Settings};
+
 /// A node of the store with its clients.
 #[derive(Clone, Copy, Debug)]
 pub struct Kv;
@@ -106,7 +108,9 @@ impl Subject for Kv {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
+        let settings = |plan: &Plan| Settings { voters: plan.nodes.into(), leases: None };
         vec![
+            raft_spec::invariant::<Self>(settings, Core::raft, |_| None),
             Box::new(OncePerCommand),
             Box::new(AlikeAtTheSameIndex::default()),
             Box::new(Linearizable::new(spec::Kv::new(None))),

@@ -30,11 +30,12 @@ use quorate_sim::{Invariant, Plan, View};
 use self::cluster::Protocol;
 pub use self::cluster::Service;
 pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
+use crate::raft_spec::{self, Report, Settings};
 
 /// The interface of the replicated log, for the files that several clusters share.
 mod api {
     use quorate_machine::NodeId;
-    use quorate_sim::{Node, View};
+    use quorate_sim::View;
 
     pub(super) use quorate_raft::{
         Command, Config, Entry, Event, Image, Index, LogId, Message, Payload, Raft as Log, Record, Refusal,
@@ -46,14 +47,7 @@ mod api {
         view: &View<'_, super::Cluster>,
         is_in: impl Fn(NodeId) -> bool,
     ) -> bool {
-        is_quorum(view, |node| is_in(node.id()))
-    }
-
-    pub(super) fn is_quorum(
-        view: &View<'_, super::Cluster>,
-        is_in: impl Fn(&Node<super::Cluster>) -> bool,
-    ) -> bool {
-        view.nodes().iter().filter(|node| is_in(node)).count() > view.nodes().len() / 2
+        view.nodes().iter().filter(|node| is_in(node.id())).count() > view.nodes().len() / 2
     }
 
     pub(super) const fn uses_leases(_: &quorate_sim::Plan) -> bool {
@@ -92,6 +86,10 @@ pub struct Cluster;
 /// The limit of all nodes.
 const PARTS_MAX: u32 = 20;
 
+/// A heartbeat or its response, and a query about the membership entries that a node supports, or its
+/// response.
+const MESSAGES_PER_HEARTBEAT: u32 = 2;
+
 fn uncommitted_bytes(raft: &Raft) -> usize {
     let committed = raft.status().committed;
     let proposals =
@@ -128,7 +126,16 @@ impl Protocol for Cluster {
     }
 
     fn rules(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        [invariants::all(), elections::all(), reads::all(), timing::all()].into_iter().flatten().collect()
+        let settings = |plan: &Plan| Settings { voters: plan.nodes.into(), leases: None };
+        let spec = vec![raft_spec::invariant::<Self>(settings, |raft| raft, |event| Report::of(event))];
+        [spec, invariants::all(), elections::all(), reads::all(), timing::all()]
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    fn messages_per_heartbeat(&self) -> Option<u32> {
+        Some(MESSAGES_PER_HEARTBEAT)
     }
 
     fn uncommitted_bytes(&self, raft: &Raft, plan: &Plan) -> Option<(usize, usize)> {

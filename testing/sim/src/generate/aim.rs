@@ -1,5 +1,8 @@
 //! Faults and commands that are aimed at moments of a run.
-#![expect(clippy::disallowed_types, reason = "the observer of a run and its driver share the pending actions")]
+#![expect(
+    clippy::disallowed_types,
+    reason = "the observer of a run and its driver share the pending actions"
+)]
 
 use alloc::collections::BTreeMap;
 use core::{cell::RefCell, fmt, panic::AssertUnwindSafe, time::Duration};
@@ -27,10 +30,10 @@ const CANDIDATES_MAX: u64 = 1_024;
 /// Adds faults and commands to a plan at moments that `choose` picks, such as an election or a membership
 /// change. Faults at random times rarely hit states that last for one round trip.
 ///
-/// This simulates the plan's safety phase without invariants, and calls `choose` after each step. What it adds
-/// takes effect in that simulation, so later additions react to earlier ones. The result is an ordinary plan
-/// with timed faults and commands, which repeats that run, and can be printed, replayed and shrunk. If the
-/// subject derives its configuration from the plan's faults, the run may differ.
+/// This simulates the plan's safety phase without invariants, and calls `choose` after each step. What it
+/// adds takes effect in that simulation, so later additions react to earlier ones. The result is an ordinary
+/// plan with timed faults and commands, which repeats that run, and can be printed, replayed and shrunk. If
+/// the subject derives its configuration from the plan's faults, the run may differ.
 #[doc(alias("adversary", "nemesis"))]
 pub fn aimed<S: Subject>(
     subject: &S,
@@ -97,8 +100,8 @@ impl<S: Subject> Aim<'_, S> {
         self.fault(delay, fault);
     }
 
-    /// Adds a client command for `node`: the next [command](Subject::command) of the subject that is `wanted`.
-    /// Adds nothing if none of the next 1,024 is.
+    /// Adds a client command for `node`: the next [command](Subject::command) of the subject that is
+    /// `wanted`. Adds nothing if none of the next 1,024 is.
     pub fn command(&mut self, delay: Duration, node: NodeId, wanted: impl Fn(&CommandOf<S>) -> bool) {
         let mut candidates = self.next_command..self.next_command.saturating_add(CANDIDATES_MAX);
         if let Some(k) = candidates.find(|k| wanted(&world::command(self.subject, self.plan.seed, *k))) {

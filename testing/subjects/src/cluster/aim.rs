@@ -5,7 +5,7 @@ use core::time::Duration;
 use litemap::LiteMap;
 use quorate_machine::{NodeId, Rng};
 use quorate_sim::{
-    Bounds, NodeSet, Plan, StepKind,
+    Bounds, Fault, Loss, NodeSet, Plan, StepKind, Who,
     generate::{self, Aim},
 };
 
@@ -13,7 +13,7 @@ use super::{
     Cluster, Protocol,
     api::{Command, Index, Role, term},
 };
-use crate::plans::{ELECTION_TIMEOUT, HEARTBEAT, churn};
+use crate::plans::{ELECTION_TIMEOUT, HEARTBEAT, churn, has_short_log};
 
 /// Where a node is in a membership change or a leadership transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,25 +31,29 @@ pub(crate) struct Stage {
 const BURST_MAX: u64 = 48;
 
 impl Cluster {
-    /// A plan for five nodes with few faults at random times, and many that are aimed at elections, membership
-    /// changes and leadership transfers.
+    /// A plan for five nodes with few faults at random times, and many that are aimed at elections,
+    /// membership changes and leadership transfers.
     pub fn aimed_plan(&self, seed: u64) -> Plan {
-        let safety = Duration::from_secs(5);
+        // Short plans leave the cluster to recover from a state that later commands would have replaced.
+        let (safety, commands_max) = if seed % 2 == 0 { (5_000, 60) } else { (2_500, 10) };
+        let safety = Duration::from_millis(safety);
         let bounds =
-            Bounds { nodes: 5..=5, disks_lost_max: 0, faults_max: 2, commands_max: 60, safety, ..churn() };
+            Bounds { nodes: 5..=5, disks_lost_max: 0, faults_max: 2, commands_max, safety, ..churn() };
         let mut plan = generate::swarm(seed, &bounds);
         self.prepare(&mut plan);
-        aimed(self, plan)
+        aimed(*self, plan)
     }
 }
 
 /// Adds faults and commands whenever a node reaches a new term, role or [`Stage`]. Each plan draws how often.
-fn aimed(cluster: &Cluster, plan: Plan) -> Plan {
+fn aimed(cluster: Cluster, plan: Plan) -> Plan {
     let mut rng = Rng::new(plan.seed).fork(0x6169_6d73);
     let (calm, mut bursts, nodes) = (2 + rng.below(4), rng.below(4), NodeSet::first(plan.nodes));
     let mut seen: LiteMap<_, _> = LiteMap::new();
-    generate::aimed(cluster, plan, |view, step, aim| {
-        let Some(log) = view.node(step.node).and_then(|node| node.machine()) else { return };
+    generate::aimed(&cluster, plan, |view, step, aim| {
+        let Some((node, log)) = view.node(step.node).and_then(|node| Some((node, node.machine()?))) else {
+            return;
+        };
         let (status, stage) = (log.status(), cluster.stage(log));
         let leads = status.role == Role::Leader;
         let before = seen.insert(step.node, (leads, term(&status), stage));
@@ -77,17 +81,35 @@ fn aimed(cluster: &Cluster, plan: Plan) -> Plan {
                 aim.command(delay + later, node, |command| matches!(command, Command::Read));
             }
         }
-        if leads && bursts > 0 && (is_elected || is_disturbed) && aim.rng().below(2) == 0 {
+        if is_elected && node.incarnation() > 0 && has_short_log(view.plan()) {
+            // The log is full before the entries from before the restart are committed.
+            write(aim, Duration::ZERO, step.node, BURST_MAX);
+        } else if leads && bursts > 0 && (is_elected || is_disturbed) && aim.rng().below(2) == 0 {
             bursts -= 1;
             let node = if aim.rng().below(4) == 0 { any(aim, nodes) } else { step.node };
-            for _ in 0..BURST_MAX >> aim.rng().below(3) {
-                aim.command(delay, node, |command| matches!(command, Command::Propose(_)));
+            let count = BURST_MAX >> aim.rng().below(3);
+            write(aim, delay, node, count);
+            if !is_disturbed && has_short_log(view.plan()) {
+                cut_power(aim, delay + HEARTBEAT / 2, nodes);
             }
         } else if leads {
             let node = if is_elected { step.node } else { any(aim, nodes) };
             aim.command(delay, node, |command| matches!(command, Command::Propose(_) | Command::Read));
         }
     })
+}
+
+fn write(aim: &mut Aim<'_, Cluster>, delay: Duration, node: NodeId, count: u64) {
+    for _ in 0..count {
+        aim.command(delay, node, |command| matches!(command, Command::Propose(_)));
+    }
+}
+
+/// Restarts all nodes together, so that none knows any longer what was committed last.
+fn cut_power(aim: &mut Aim<'_, Cluster>, delay: Duration, nodes: NodeSet) {
+    for node in nodes.iter() {
+        aim.fault(delay, Fault::Crash { who: Who::Node(node), down: HEARTBEAT, loss: Loss::Suffix });
+    }
 }
 
 /// Asks the leader for a membership change or a leadership transfer soon.

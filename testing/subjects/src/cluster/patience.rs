@@ -98,6 +98,9 @@ impl Invariant<Cluster> for LeadersAreFit {
         if oldest.is_some_and(|(_, since)| now.since(elected.max(*since)) >= DISK_TIMEOUT + HEARTBEAT) {
             return Err(format!("{} leads, and its disk does not answer", step.node));
         }
+        if is_alone {
+            self.elected.insert(step.node, now); // its disk is judged from when other voters join
+        }
         Ok(())
     }
 }

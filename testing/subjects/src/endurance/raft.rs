@@ -1,9 +1,15 @@
 use bytes::Bytes;
-use quorate_machine::{OutboxOf, Tag, Time};
+use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 use quorate_quorum::Voters;
 use quorate_raft::{Command, Config, Event, Image, Index, Message, Raft, Record, RecoverError, Role};
+use quorate_sim::{Invariant, Plan};
 
-use super::{CHUNK_BYTES, JOINING, LOG_BYTES_MAX, Log, Meaning, Progress, Settings};
+use super::{CHUNK_BYTES, Cluster, JOINING, LOG_BYTES_MAX, Log, Meaning, Progress, Settings};
+use crate::raft_spec::{self, Report};
+
+const fn uses_leases(settings: &Settings) -> bool {
+    settings.options & 1 == 1
+}
 
 impl Log for Raft {
     fn start(settings: &Settings, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
@@ -19,7 +25,7 @@ impl Log for Raft {
             ..Config::new(settings.id, voters)
         };
         let mut raft = Self::recover_member(config, image, seed, now)?;
-        if settings.options & 1 == 1 {
+        if uses_leases(settings) {
             raft.use_leases(now);
         }
         // Otherwise a member that is broken from the beginning rightly blocks the first change.
@@ -87,5 +93,14 @@ impl Log for Raft {
 
     fn are_equivalent(checkpoint: &Image, records: &Image) -> bool {
         crate::raft::are_equivalent(checkpoint, records)
+    }
+
+    fn rules() -> Vec<Box<dyn Invariant<Cluster<Self>>>> {
+        let settings = |plan: &Plan| {
+            let defaults = Config::new(JOINING, Voters::majority([JOINING]).expect("one id"));
+            let leases = uses_leases(&Settings::of(NodeId(1), plan)).then_some(defaults.election_timeout);
+            raft_spec::Settings { voters: 3, leases }
+        };
+        vec![raft_spec::invariant::<Cluster<Self>>(settings, |server| &server.log, |event| Report::of(event))]
     }
 }

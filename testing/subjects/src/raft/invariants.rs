@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use litemap::LiteMap;
 use quorate_machine::{Effect, NodeId};
 use quorate_raft::{Body, Entry, Event, Image, Index, Message, Role, Term};
-use quorate_sim::{Invariant, Step, View};
+use quorate_sim::{Invariant, Node, Step, View};
 
 use super::{
     Cluster,
-    api::is_quorum,
+    api::has_quorum,
     cluster::{Settled, events, holds},
 };
 
@@ -23,8 +23,10 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     ]
 }
 
-fn quorum_of_disks(view: &View<'_, Cluster>, holds: impl Fn(&Image) -> bool) -> bool {
-    is_quorum(view, |node| holds(node.image()))
+/// Whether the disks of a quorum of this leader's voters qualify.
+fn quorum_of_disks(view: &View<'_, Cluster>, leader: NodeId, holds: impl Fn(&Image) -> bool) -> bool {
+    let qualifies = |id| view.node(id).is_some_and(|node| holds(node.image()));
+    view.node(leader).and_then(Node::machine).is_some_and(|leader| has_quorum(leader, view, qualifies))
 }
 
 /// Election Safety (Raft §5.2): one leader per term. Also the reason for it: a leader has the votes of a
@@ -43,7 +45,7 @@ impl Invariant<Cluster> for OneLeaderPerTerm {
                 let voted = |image: &Image| {
                     image.term > *term || (image.term == *term && image.vote == Some(step.node))
                 };
-                if !quorum_of_disks(view, voted) {
+                if !quorum_of_disks(view, step.node, voted) {
                     return Err(format!("{} leads term {term} without a quorum of votes", step.node));
                 }
                 let first = *self.0.entry(*term).or_insert(step.node);
@@ -130,15 +132,33 @@ fn term_on(image: &Image, index: Index) -> Option<Term> {
     image.entries.get(usize::try_from(nth).ok()?).map(|entry| entry.term)
 }
 
-/// All nodes deliver the same entries. Each one is on the disks of a quorum at that time, and in the log of
-/// every later leader (Raft §5.4.3, Leader Completeness and State Machine Safety).
+/// All nodes deliver the same entries. Each one is on the disks of a quorum when it is committed, and in the
+/// log of every later leader (Raft §5.4.3, Leader Completeness and State Machine Safety).
 #[derive(Default)]
 struct Committed {
     known: BTreeMap<Index, (Entry, Term)>,
+    /// The highest commit index of any leader.
+    highest: Index,
     settled: Settled,
 }
 
 impl Committed {
+    /// Only the leader that commits an entry knows which voters decide, and they may change soon after.
+    fn commit(&mut self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
+        let leader = view.node(node).and_then(Node::machine).filter(|raft| raft.role() == Role::Leader);
+        let Some((raft, status)) = leader.map(|raft| (raft, raft.status())) else { return Ok(()) };
+        let index = status.committed;
+        if index <= self.highest {
+            return Ok(());
+        }
+        self.highest = index;
+        let entry = raft.entries().find(|(at, _)| *at == index);
+        if entry.is_some_and(|(_, entry)| quorum_of_disks(view, node, |image| holds(image, index, entry))) {
+            return Ok(());
+        }
+        Err(format!("{node} commits {index:?}, which no quorum has on disk"))
+    }
+
     fn deliver(
         &mut self,
         view: &View<'_, Cluster>,
@@ -155,10 +175,10 @@ impl Committed {
         let term =
             view.node(node).and_then(|node| node.machine()).map_or(Term(u64::MAX), |raft| raft.status().term);
         self.known.insert(index, (entry.clone(), term));
-        if quorum_of_disks(view, |image| holds(image, index, entry)) {
+        if index <= self.highest {
             return Ok(());
         }
-        Err(format!("{node} delivers {index:?} {entry:?}, which no quorum has on disk"))
+        Err(format!("{node} delivers {index:?} {entry:?}, which no leader has committed"))
     }
 
     /// A leader has all entries that were committed in earlier terms. One that was elected after a later term
@@ -184,6 +204,7 @@ impl Invariant<Cluster> for Committed {
     }
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
+        self.commit(view, step.node)?;
         for event in events(step) {
             match event {
                 Event::Committed { first, entries } => {

@@ -8,7 +8,7 @@ mod elections;
 mod invariants;
 mod joint;
 mod learners;
-mod leases;
+pub(super) mod leases;
 mod machine;
 mod marks;
 mod node;
@@ -29,11 +29,15 @@ pub use self::{
     machine::{Command, Config, Member},
 };
 use super::cluster::Protocol as _;
+use crate::{
+    plans::ELECTION_TIMEOUT,
+    raft_spec::{self, Report, Settings},
+};
 
 /// The interface of the replicated log, for the files that several clusters share.
 mod api {
     use quorate_machine::NodeId;
-    use quorate_sim::{Node, View};
+    use quorate_sim::View;
 
     pub(super) use quorate_raft::{
         Entry, Event, Image, Index, LogId, Message, Payload, Record, Refusal, Role, Status, Term,
@@ -62,22 +66,6 @@ mod api {
         is_in: impl Fn(NodeId) -> bool,
     ) -> bool {
         log.members().voters().has_quorum(is_in)
-    }
-
-    /// Whether these nodes are a majority of some voters, on one side of a change. Which voters decided is
-    /// known only to the leader of that time, and the members may have changed since.
-    pub(super) fn is_quorum(
-        view: &View<'_, super::Cluster>,
-        is_in: impl Fn(&Node<super::Cluster>) -> bool,
-    ) -> bool {
-        let is_majority = |voters: Vec<NodeId>| {
-            let count = voters.iter().filter(|id| view.node(**id).is_some_and(&is_in)).count();
-            count > voters.len() / 2
-        };
-        super::informed(view).any(|member| {
-            let voters = member.members().voters();
-            is_majority(voters.incoming().collect()) || is_majority(voters.outgoing().collect())
-        })
     }
 }
 
@@ -161,8 +149,20 @@ impl Protocol for Cluster {
     }
 
     fn rules(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        let rules =
-            [invariants::all(), elections::all(), reads::all(), learners::all(), leases::all(), joint::all()];
+        let settings = |plan: &Plan| Settings {
+            voters: FOUNDING.min(plan.nodes.into()),
+            leases: leases::are_used(plan).then_some(ELECTION_TIMEOUT),
+        };
+        let spec = vec![raft_spec::invariant::<Self>(settings, |member| member, |event| Report::of(event))];
+        let rules = [
+            spec,
+            invariants::all(),
+            elections::all(),
+            reads::all(),
+            learners::all(),
+            leases::all(),
+            joint::all(),
+        ];
         rules.into_iter().flatten().collect()
     }
 
@@ -181,8 +181,8 @@ impl Protocol for Cluster {
         }
     }
 
-    /// When a membership is committed, asks for one in which this node votes. It may just have been removed or
-    /// demoted.
+    /// When a membership is committed, asks for one in which this node votes. It may just have been removed
+    /// or demoted.
     fn react(event: &Event, node: NodeId, rng: &mut Rng) -> Option<Command> {
         let Event::Committed { entries, .. } = event else { return None };
         let reacts = entries.iter().any(api::names_voters) && rng.below(3) == 0;
@@ -207,6 +207,10 @@ impl Protocol for Cluster {
     fn unfinished_change(&self, leader: &Member) -> Option<(Voters, Vec<NodeId>)> {
         let members = Some(leader.members()).filter(|members| members.are_changing())?;
         Some((Voters::majority(members.target()).expect("distinct ids"), members.joining().collect()))
+    }
+
+    fn messages_per_heartbeat(&self) -> Option<u32> {
+        Some(super::MESSAGES_PER_HEARTBEAT)
     }
 
     fn uncommitted_bytes(&self, member: &Member, plan: &Plan) -> Option<(usize, usize)> {

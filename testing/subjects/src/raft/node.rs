@@ -1,5 +1,5 @@
-//! A cluster of `RaftNode`s, with invariants for the commands and events that `Raft` lacks. Elections,
-//! commits and reads are checked by [`members`](super::members), in which half of the nodes are of this type.
+//! A cluster of `RaftNode`s, with invariants for the commands and events that `Raft` lacks. Half of the nodes
+//! of [`members`](super::members), which has more invariants, are also of this type.
 
 use bytes::Bytes;
 use litemap::LiteMap;
@@ -17,8 +17,10 @@ use quorate_sim::{
 use super::{
     ELECTION_TIMEOUT,
     draw::{self, Scene},
+    members::leases,
     script,
 };
+use crate::raft_spec::{self, Report, Settings};
 
 /// Three initial members, and up to two nodes that join.
 #[derive(Clone, Copy, Debug, Default)]
@@ -85,6 +87,16 @@ fn events<'a>(step: &Step<'a, Cluster>) -> impl Iterator<Item = &'a Event> {
     step.effects.iter().filter_map(|effect| if let Effect::Emit(event) = effect { Some(event) } else { None })
 }
 
+const fn report(event: &Event) -> Option<Report<'_>> {
+    match event {
+        Event::Committed { first, entries } => Some(Report::Delivered(*first, entries)),
+        Event::Restore { snapshot } => Some(Report::Reached(snapshot.last)),
+        Event::Proposed { at, .. } => Some(Report::Reached(*at)),
+        Event::Readable { tag, index } => Some(Report::Readable(*tag, *index)),
+        _ => None,
+    }
+}
+
 impl Subject for Cluster {
     type Machine = RaftNode;
     type App = Recorder;
@@ -93,7 +105,7 @@ impl Subject for Cluster {
         let initial = (1..=u64::from(plan.nodes.min(3))).map(NodeId).map(|id| (id, address(id)));
         let mut pick = crate::plans::limits(plan);
         let builder = Builder::new(id, initial).expect("distinct ids").election_timeout(ELECTION_TIMEOUT);
-        let builder = builder.max_message_bytes(pick(&[300, 4_000])).lease_reads(pick(&[0, 1]) == 1);
+        let builder = builder.max_message_bytes(pick(&[300, 4_000])).lease_reads(leases::are_used(plan));
         builder.configure(|config| (config.log_bytes_max, config.log_keep_entries) = (pick(&[600, 2_000]), 2))
     }
 
@@ -131,7 +143,12 @@ impl Subject for Cluster {
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         let mut states: LiteMap<Index, Vec<u8>> = LiteMap::new();
         let mut memberships: LiteMap<Index, Members> = LiteMap::new();
+        let settings = |plan: &Plan| Settings {
+            voters: plan.nodes.min(3).into(),
+            leases: leases::are_used(plan).then_some(ELECTION_TIMEOUT),
+        };
         vec![
+            raft_spec::invariant::<Self>(settings, |node| node, report),
             invariant("one state per index", move |view: &View<'_, Self>, step| {
                 let Some(app) = view.node(step.node).map(quorate_sim::Node::app) else { return Ok(()) };
                 let first = states.entry(app.applied).or_insert_with(|| app.state.clone());

@@ -2,14 +2,11 @@
 
 use litemap::LiteMap;
 use quorate_machine::{Effect, NodeId, Tag, Time};
+use quorate_quorum::Voters;
 use quorate_raft::{Body, Event, Role, Term};
 use quorate_sim::{Invariant, Node, Step, StepKind, Subject, View};
 
-use super::{
-    Cluster,
-    api::{is_quorum, uses_leases},
-    cluster::events,
-};
+use super::{Cluster, api::uses_leases, cluster::events};
 use crate::plans::ELECTION_TIMEOUT;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
@@ -58,6 +55,8 @@ struct ReadsAreConfirmed {
     opened: LiteMap<(NodeId, Term), Vec<(u64, Time)>>,
     /// The latest round that each other node has answered.
     answered: LiteMap<(NodeId, Term, NodeId), u64>,
+    /// The latest round that a quorum of each leader's voters has answered, while they were its voters.
+    confirmed: LiteMap<(NodeId, Term), Option<u64>>,
     /// The latest round that is too old for each read of a leader.
     asked: LiteMap<Tag, (Term, Option<u64>)>,
 }
@@ -79,6 +78,9 @@ impl Invariant<Cluster> for ReadsAreConfirmed {
             self.asked.insert(tag, (term, too_old.map(|(round, _)| *round)));
         }
         self.note(step);
+        if let Some((raft, term)) = raft.zip(term) {
+            self.confirm(leader, term, raft.members().voters());
+        }
         for event in events(step) {
             if let Event::Proposed { tag, .. }
             | Event::Refused { tag, .. }
@@ -91,8 +93,7 @@ impl Invariant<Cluster> for ReadsAreConfirmed {
             let Some((of, before)) = self.asked.remove(tag).filter(|(of, _)| Some(*of) == term) else {
                 continue;
             };
-            let confirms = |peer| peer == leader || self.answered.get(&(leader, of, peer)).copied() > before;
-            if !is_quorum(view, |node| confirms(node.id())) {
+            if self.confirmed.get(&(leader, of)).copied().flatten() <= before {
                 return Err(format!("{leader} answers {tag:?} with nothing newer than round {before:?}"));
             }
         }
@@ -101,6 +102,16 @@ impl Invariant<Cluster> for ReadsAreConfirmed {
 }
 
 impl ReadsAreConfirmed {
+    fn confirm(&mut self, leader: NodeId, term: Term, voters: &Voters) {
+        // The only voter confirms a round that it has not announced.
+        let latest = self.opened.get(&(leader, term)).and_then(|opened| opened.last());
+        let own = Some(latest.map_or(0, |(round, _)| round + 1));
+        let answered = |id| if id == leader { own } else { self.answered.get(&(leader, term, id)).copied() };
+        let round = voters.committed(answered);
+        let confirmed = self.confirmed.entry((leader, term)).or_default();
+        *confirmed = round.max(*confirmed);
+    }
+
     fn note(&mut self, step: &Step<'_, Cluster>) {
         for effect in step.effects {
             let Effect::Send { to, message } = effect else { continue };

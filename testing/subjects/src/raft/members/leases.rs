@@ -3,11 +3,11 @@
 use core::time::Duration;
 
 use litemap::LiteMap;
-use quorate_machine::{Chance, Effect, NodeId, Rng, Time};
-use quorate_raft::{Body, Record};
+use quorate_machine::{Chance, Effect, EffectOf, Machine, NodeId, OutboxOf, Rng, Time};
+use quorate_raft::{Body, Message, Record, Status};
 use quorate_sim::{Fault, Invariant, Node, Plan, Step, StepKind, Trigger, View, Who};
 
-use super::Cluster;
+use super::{Cluster, Member};
 use crate::plans::ELECTION_TIMEOUT;
 
 /// The largest drift, in either direction, at which no clock runs a third faster than another.
@@ -22,7 +22,7 @@ pub(super) fn are_drawn(seed: u64) -> bool {
 }
 
 /// Whether the nodes use leases: in half of the plans whose clocks allow it.
-pub(super) fn are_used(plan: &Plan) -> bool {
+pub(crate) fn are_used(plan: &Plan) -> bool {
     let jumps = || plan.faults.iter().any(|(_, fault)| matches!(fault, Fault::Jump { .. }));
     are_drawn(plan.seed) && plan.clocks.drift_ppm <= DRIFT_PPM_MAX && !jumps()
 }
@@ -37,7 +37,9 @@ pub(super) fn allow(plan: &mut Plan) {
 /// hold its lease.
 pub(super) fn strain(plan: &mut Plan) {
     let mut rng = Rng::new(plan.seed).fork(0x7374_7261);
-    (plan.network.replay, plan.network.replay_span) = (Chance::ppm(400_000), 2 * ELECTION_TIMEOUT);
+    // A heartbeat that returns late enough arrives in the middle of the next election.
+    let (ppm, timeouts) = if rng.below(4) == 0 { (400_000, 2) } else { (100_000, 5) };
+    (plan.network.replay, plan.network.replay_span) = (Chance::ppm(ppm), timeouts * ELECTION_TIMEOUT);
     plan.network.latency = Duration::from_millis(1)..Duration::from_millis(50);
     plan.disk.sync = Duration::from_millis(1)..Duration::from_millis(120);
     let mut at = 2 * ELECTION_TIMEOUT;
@@ -101,6 +103,35 @@ impl Invariant<Cluster> for PromisesAreKept {
                 _ => {}
             }
         }
+        let is_bound =
+            self.promised_at.get(&step.node).is_some_and(|at| step.local.since(*at) < ELECTION_TIMEOUT);
+        let may_forget = step.kind == StepKind::Started || step.effects.iter().any(is_vote_record);
+        let member = view.node(step.node).and_then(Node::machine);
+        if is_bound
+            && may_forget
+            && are_used(view.plan())
+            && member.is_some_and(|it| would_vote(it, step.local))
+        {
+            return Err(format!("{} would vote, although it has just confirmed a leader", step.node));
+        }
         Ok(())
     }
+}
+
+const fn is_vote_record(effect: &EffectOf<Member>) -> bool {
+    matches!(effect, Effect::Persist { record: Record::Vote { .. }, .. })
+}
+
+/// Asks a copy of the node for its vote. A real request rarely arrives between a restart or a new term and
+/// the end of the promise.
+fn would_vote(member: &Member, now: Time) -> bool {
+    let Status { id, term, leader, last, .. } = member.status();
+    let mut candidates =
+        member.members().voters().ids().iter().filter(|it| **it != id && Some(**it) != leader);
+    let Some(&from) = candidates.next() else { return false };
+    [term, term.next()].into_iter().any(|term| {
+        let mut out = OutboxOf::<Member>::new();
+        member.clone().receive(now, from, Message { term, body: Body::Vote { last } }, &mut out);
+        out.drain().any(|it| matches!(it, Effect::Persist { record: Record::Vote { vote: Some(_), .. }, .. }))
+    })
 }

@@ -1,0 +1,279 @@
+//! An abstract Raft with joint consensus, reads and leases, against which every step of a simulated node is
+//! checked (a refinement check). It is the specification of `quorate-raft`.
+//!
+//! Each [`rule`] forbids a step that could break safety, whether or not it does in this run. So a bug is
+//! found when it first matters, without the coincidences that it takes to lose data. The rules see what a
+//! node has received, what is on its disk, its public state and its effects.
+#![cfg_attr(
+    not(any(feature = "raft", feature = "simulation")),
+    expect(dead_code, reason = "the store has events of its own, and reports nothing")
+)]
+
+mod elections;
+mod logs;
+mod membership;
+mod reads;
+mod replication;
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Tag, Time};
+use quorate_quorum::Voters;
+use quorate_raft::{Entries, Event, Image, Index, LogId, Message, Raft, Record, Role, Status, Term};
+use quorate_sim::{EventOf, Invariant, Plan, StepKind, Subject, View};
+
+use self::logs::Logs;
+
+/// What all nodes of a cluster are configured with.
+pub(crate) struct Settings {
+    /// The initial voters are the nodes from 1 to this one.
+    pub(crate) voters: u64,
+    /// The election timeout, if the nodes use leases.
+    pub(crate) leases: Option<Duration>,
+}
+
+/// What a node tells its application.
+#[derive(Clone, Copy)]
+pub(crate) enum Report<'a> {
+    Delivered(Index, &'a Entries),
+    /// A proposal has succeeded, or the state was restored from a snapshot, up to this entry.
+    Reached(LogId),
+    Readable(Tag, Index),
+}
+
+impl<'a> Report<'a> {
+    pub(crate) const fn of(event: &'a Event) -> Option<Self> {
+        match event {
+            Event::Committed { first, entries } => Some(Self::Delivered(*first, entries)),
+            Event::Restore { snapshot } => Some(Self::Reached(snapshot.last)),
+            Event::Proposed { at, .. } => Some(Self::Reached(*at)),
+            Event::Readable { tag, index } => Some(Self::Readable(*tag, *index)),
+            _ => None,
+        }
+    }
+}
+
+/// The invariant for a subject whose state machine contains a `Raft`. A verdict has the name of the rule.
+pub(crate) fn invariant<S>(
+    settings: fn(&Plan) -> Settings,
+    raft: fn(&S::Machine) -> &Raft,
+    report: fn(&EventOf<S>) -> Option<Report<'_>>,
+) -> Box<dyn Invariant<S>>
+where
+    S: Subject + 'static,
+    S::Machine: Machine<Message = Message, Record = Record> + Durable<Image = Image>,
+{
+    Box::new(Refinement { settings, raft, report, received: None, spec: None, broken: "Raft specification" })
+}
+
+/// Notices are encoded as requests and responses of this incarnation.
+const NOTICE: u64 = u64::MAX;
+
+/// The error is the rule that forbids a step.
+type Checked = Result<(), &'static str>;
+
+const fn rule(name: &'static str, holds: bool) -> Checked {
+    if holds { Ok(()) } else { Err(name) }
+}
+
+/// The state of the abstract Raft.
+struct Spec {
+    initial_voters: Voters,
+    leases: Option<Duration>,
+    /// How many steps all nodes have taken. It orders events without a clock.
+    steps: u64,
+    logs: Logs,
+    /// The last entry that any leader has committed.
+    committed: LogId,
+    nodes: BTreeMap<NodeId, Node>,
+    votes: BTreeMap<(Term, NodeId), NodeId>,
+}
+
+/// A node after its latest step.
+#[derive(Default)]
+struct Node {
+    term: Term,
+    log: LogId,
+    committed: Index,
+    is_leader: bool,
+    snapshot_on_disk: LogId,
+    in_term: InTerm,
+    reads: reads::Reads,
+    /// The term of the last leader that it has followed, and when it last received that leader's message.
+    promise: Option<(Term, Time)>,
+}
+
+/// What a node has received in its term. It is lost in a crash.
+#[derive(Default)]
+struct InTerm {
+    votes: Vec<NodeId>,
+    acknowledged: BTreeMap<NodeId, Index>,
+    rounds: reads::Rounds,
+}
+
+/// One step of a real node.
+struct Step<'a> {
+    /// The node after the step, and its status.
+    raft: &'a Raft,
+    now: Status,
+    /// What it would recover from, and the last entry there.
+    disk: &'a Image,
+    log_on_disk: LogId,
+    local: Time,
+    kind: StepKind,
+    received: Option<(NodeId, &'a Message)>,
+}
+
+enum Output<'a> {
+    Send(NodeId, &'a Message),
+    Persist(&'a Record),
+    Report(Report<'a>),
+}
+
+impl Spec {
+    /// How many steps pass before the specification forgets what no longer matters.
+    const FORGET_EVERY: u64 = 1_024;
+
+    fn new(settings: &Settings) -> Self {
+        Self {
+            initial_voters: Voters::majority((1..=settings.voters).map(NodeId)).expect("distinct ids"),
+            leases: settings.leases,
+            steps: 0,
+            logs: Logs::default(),
+            committed: LogId::ZERO,
+            nodes: BTreeMap::new(),
+            votes: BTreeMap::new(),
+        }
+    }
+
+    /// Checks a step, and takes it.
+    fn step(&mut self, step: &Step<'_>, outputs: &mut dyn Iterator<Item = Output<'_>>) -> Checked {
+        self.steps += 1;
+        let mut node = core::mem::take(self.nodes.entry(step.now.id).or_default());
+        self.input(&mut node, step)?;
+        self.transition(&mut node, step)?;
+        for output in outputs {
+            self.election_output(&node, step, &output)?;
+            self.replication_output(&node, step, &output)?;
+            self.read_output(&mut node, step, &output)?;
+        }
+        self.nodes.insert(step.now.id, node);
+        Ok(())
+    }
+
+    fn input(&self, node: &mut Node, step: &Step<'_>) -> Checked {
+        let now = &step.now;
+        if step.kind == StepKind::Started {
+            let is_as_on_disk = (now.term, now.last) == (step.disk.term, step.log_on_disk);
+            rule(
+                "a node restarts as a follower, from its disk",
+                is_as_on_disk && now.role == Role::Follower,
+            )?;
+            let (reads, promise) = (core::mem::take(&mut node.reads).restarted(), node.promise);
+            *node = Node { term: now.term, log: now.last, reads, promise, ..Node::default() };
+        }
+        rule("the term never decreases", now.term >= node.term)?;
+        rule("the commit index never decreases", now.committed >= node.committed)?;
+        if now.term > node.term {
+            (node.term, node.is_leader, node.in_term) = (now.term, false, InTerm::default());
+        }
+        // Messages of other terms count for nothing (§5.1).
+        if let Some((from, message)) = step.received.filter(|(_, message)| message.term == node.term) {
+            node.in_term.count_vote(from, &message.body);
+            node.in_term.count_acknowledgement(from, &message.body);
+            node.count_read_message(step, from, &message.body);
+        }
+        self.note_submission(node, step);
+        Ok(())
+    }
+
+    fn transition(&mut self, node: &mut Node, step: &Step<'_>) -> Checked {
+        let now = &step.now;
+        self.confirm_leadership(node, step);
+        if node.is_leader && now.committed > node.committed {
+            self.commit(node, step)?;
+        }
+        if now.role == Role::Leader && !node.is_leader {
+            self.elect(node, step)?;
+            node.is_leader = true;
+        }
+        if now.last != node.log {
+            if node.is_leader { self.append(node, step) } else { self.follow(node, step) }?;
+        }
+        (node.log, node.committed, node.is_leader) = (now.last, now.committed, now.role == Role::Leader);
+        self.confirm_leadership(node, step);
+        self.check_indices(node, step)?;
+        self.check_membership(node, step)
+    }
+
+    /// The voters of a node with this log.
+    fn voters(&self, log: LogId) -> &Voters {
+        self.logs.members(log).map_or(&self.initial_voters, |members| members.voters())
+    }
+
+    fn is_committed(&self, id: LogId) -> bool {
+        self.logs.contains(self.committed, id)
+    }
+}
+
+/// Feeds the steps of a simulation to the specification.
+struct Refinement<S: Subject> {
+    settings: fn(&Plan) -> Settings,
+    raft: fn(&S::Machine) -> &Raft,
+    report: fn(&EventOf<S>) -> Option<Report<'_>>,
+    received: Option<(NodeId, Message)>,
+    spec: Option<Spec>,
+    broken: &'static str,
+}
+
+impl<S> Invariant<S> for Refinement<S>
+where
+    S: Subject,
+    S::Machine: Machine<Message = Message, Record = Record> + Durable<Image = Image>,
+{
+    fn name(&self) -> &'static str {
+        self.broken
+    }
+
+    fn before(&mut self, _: NodeId, input: &InputOf<S::Machine>) {
+        if let Input::Receive { from, message } = input {
+            self.received = Some((*from, message.clone()));
+        }
+    }
+
+    fn after(&mut self, view: &View<'_, S>, step: &quorate_sim::Step<'_, S>) -> Result<(), String> {
+        let received = self.received.take();
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        let Some(raft) = node.machine().map(self.raft) else { return Ok(()) };
+        let spec = self.spec.get_or_insert_with(|| Spec::new(&(self.settings)(view.plan())));
+        let mut outputs = step.effects.iter().filter_map(|effect| match effect {
+            Effect::Send { to, message } => Some(Output::Send(*to, message)),
+            Effect::Persist { record, .. } => Some(Output::Persist(record)),
+            Effect::Emit(event) => (self.report)(event).map(Output::Report),
+        });
+        let (disk, now) = (node.image(), raft.status());
+        let term = disk.entries.back().map_or(disk.base.term, |entry| entry.term);
+        let log_on_disk = LogId { term, index: disk.last() };
+        let received = received.as_ref().map(|(from, message)| (*from, message));
+        let seen = Step { raft, now, disk, log_on_disk, local: step.local, kind: step.kind, received };
+        spec.step(&seen, &mut outputs).map_err(|rule| {
+            self.broken = rule;
+            let Status { id, role, term, last, committed, .. } = now;
+            format!(
+                "the specification forbids a step of {id}, after which it is {role:?} in {term:?}, has \
+                 committed {committed:?} of {last:?}, and has {log_on_disk:?} on disk and the voters {:?}",
+                raft.members().voters()
+            )
+        })?;
+        if spec.steps % Spec::FORGET_EVERY == 0 {
+            spec.logs.forget(view.nodes().iter().map(|it| it.image().base.index).min().unwrap_or_default());
+            for (id, known) in &mut spec.nodes {
+                known
+                    .reads
+                    .keep_only(&mut view.node(*id).into_iter().flat_map(quorate_sim::Node::unanswered));
+            }
+        }
+        Ok(())
+    }
+}

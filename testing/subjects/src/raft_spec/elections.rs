@@ -1,0 +1,60 @@
+//! Leader election (§5.2, §5.4.1).
+
+use quorate_machine::NodeId;
+use quorate_raft::{Body, Image, Message, Record, Term};
+
+use super::{Checked, InTerm, Node, Output, Spec, Step, rule};
+
+impl InTerm {
+    pub(super) fn count_vote(&mut self, from: NodeId, body: &Body) {
+        if matches!(body, Body::Voted { granted: true }) {
+            self.votes.push(from);
+        }
+    }
+}
+
+impl Spec {
+    /// A candidate becomes the leader.
+    pub(super) fn elect(&mut self, node: &Node, step: &Step<'_>) -> Checked {
+        let (me, term) = (step.now.id, node.term);
+        rule("a leader's own vote is on disk", has_vote(step.disk, term, me))?;
+        let has_voted = |id| id == me || node.in_term.votes.contains(&id);
+        rule("a leader has the votes of a quorum", self.voters(node.log).has_quorum(has_voted))?;
+        rule("Election Safety", !self.logs.terms.contains_key(&term))?;
+        let mut earlier = self.logs.terms.range(..term);
+        rule("Leader Completeness", earlier.all(|(_, it)| self.logs.contains(node.log, it.committed)))?;
+        self.logs.begin_term(term, me, node.log);
+        Ok(())
+    }
+
+    pub(super) fn election_output(&mut self, node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
+        match *output {
+            Output::Persist(Record::Vote { term, vote: Some(candidate) }) if *candidate != step.now.id => {
+                let is_up_to_date = step.received.is_some_and(|(from, request)| {
+                    (from, request.term) == (*candidate, *term)
+                        && matches!(request.body, Body::Vote { last } if last >= node.log)
+                });
+                rule("a vote goes to a candidate whose log is at least as up to date", is_up_to_date)
+            }
+            Output::Send(_, Message { term, body: Body::Vote { last } }) => {
+                rule("a candidate names its last entry", *last == node.log)?;
+                self.vote(step, *term, step.now.id)
+            }
+            Output::Send(to, Message { term, body: Body::Voted { granted: true } }) => {
+                self.vote(step, *term, to)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn vote(&mut self, step: &Step<'_>, term: Term, candidate: NodeId) -> Checked {
+        rule("a vote is on disk before it is sent", has_vote(step.disk, term, candidate))?;
+        let first = *self.votes.entry((term, step.now.id)).or_insert(candidate);
+        rule("a node votes once per term", first == candidate)
+    }
+}
+
+/// Whether a node with this disk can vote for no other candidate in this term.
+fn has_vote(disk: &Image, term: Term, candidate: NodeId) -> bool {
+    disk.term > term || (disk.term, disk.vote) == (term, Some(candidate))
+}

@@ -1,0 +1,62 @@
+//! Membership changes (§6; thesis §4). In joint consensus, a quorum is a majority of the old voters and a
+//! majority of the new ones.
+
+use quorate_machine::{NodeId, Time};
+use quorate_raft::{Config, Image, Index, LogId, Members, Raft, Snapshot};
+
+use super::{Checked, Node, Spec, Step, rule};
+
+impl Spec {
+    /// A leader appends a membership at `index`.
+    pub(super) fn change_membership(&self, node: &Node, step: &Step<'_>, index: Index) -> Checked {
+        let (log, new) = (self.logs.of_leader(node.term), step.raft.members());
+        rule("a membership takes effect when it is appended", new.at() == index)?;
+        let old = self.logs.members(log);
+        let committed = self.logs.entry(log, step.now.committed).unwrap_or_default();
+        rule(
+            "a leader commits an entry of its term before a membership change",
+            committed.term == node.term,
+        )?;
+        let is_last_committed = old.is_none_or(|old| old.at() <= committed.index);
+        rule("a membership is committed before the next one is appended", is_last_committed)?;
+        let (before, after) = (self.voters(log), new.voters());
+        let is_allowed = match (before.is_joint(), after.is_joint()) {
+            (false, true) => {
+                after.outgoing().eq(before.incoming())
+                    && old.is_some_and(|old| after.incoming().eq(old.target()))
+            }
+            (true, false) => after.incoming().eq(before.incoming()),
+            _ => after == before,
+        };
+        rule("voters change only through joint consensus", is_allowed)
+    }
+
+    pub(super) fn check_membership(&self, node: &mut Node, step: &Step<'_>) -> Checked {
+        let (me, members) = (step.now.id, step.raft.members());
+        rule("a node uses the last membership in its log", self.is_last_of(node.log, members, me))?;
+        let Some(snapshot) = step.disk.snapshot.as_ref().filter(|it| it.last != node.snapshot_on_disk) else {
+            return Ok(());
+        };
+        node.snapshot_on_disk = snapshot.last;
+        let is_right =
+            self.members_in(snapshot, me).is_some_and(|it| self.is_last_of(snapshot.last, &it, me));
+        rule("a snapshot has the membership as of its last entry", is_right)
+    }
+
+    fn is_last_of(&self, log: LogId, members: &Members, node: NodeId) -> bool {
+        match self.logs.members(log) {
+            Some(last) => members == last,
+            // A joining node knows only its contacts.
+            None if !self.initial_voters.contains(node) => members.at() == Index::ZERO,
+            None => members.at() == Index::ZERO && *members.voters() == self.initial_voters,
+        }
+    }
+
+    /// The membership of a node that has only this snapshot.
+    fn members_in(&self, snapshot: &Snapshot, node: NodeId) -> Option<Members> {
+        let (base, snapshot) = (snapshot.last, Some(snapshot.clone()));
+        let image = Image { term: base.term, base, committed: base.index, snapshot, ..Image::default() };
+        let config = Config::new(node, self.initial_voters.clone());
+        Some(Raft::recover_member(config, image, 0, Time::ZERO).ok()?.members().clone())
+    }
+}

@@ -1,0 +1,168 @@
+//! Linearizable reads, by ReadIndex and by leases (thesis §6.4).
+//!
+//! A leader is *confirmed* as of a step if no later leader can have been elected before it. That is the step
+//! which began a round that a quorum has echoed, and every step during the lease that began with that round.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use quorate_machine::{NodeId, Tag, Time};
+use quorate_raft::{Body, Index, Message, Record};
+use quorate_sim::StepKind;
+
+use super::{Checked, NOTICE, Node, Output, Report, Spec, Step, rule};
+
+/// How many requests of a follower are remembered. Responses to older ones are not checked.
+const REQUESTS_MAX: usize = 1_024;
+
+#[derive(Default)]
+pub(super) struct Reads {
+    /// The latest step as of which this node knows that it, or a leader that has responded to it, was
+    /// confirmed.
+    confirmed: u64,
+    submitted: BTreeMap<Tag, Moment>,
+    /// When each request for a read index was first sent, by incarnation and sequence number.
+    requested: BTreeMap<(u64, u64), Moment>,
+}
+
+/// A step, and the last index that any leader had committed by then.
+#[derive(Clone, Copy)]
+struct Moment {
+    step: u64,
+    committed: Index,
+}
+
+#[derive(Default)]
+pub(super) struct Rounds {
+    /// The latest round that this node has sent as the leader, or received as a follower.
+    latest: u64,
+    /// A leader's unconfirmed rounds, with the step and the time at which each began.
+    open: VecDeque<(u64, u64, Time)>,
+    echoed: BTreeMap<NodeId, u64>,
+    /// When the latest confirmed round began.
+    lease_begun: Option<Time>,
+}
+
+impl Reads {
+    pub(super) fn restarted(self) -> Self {
+        Self { requested: self.requested, ..Self::default() }
+    }
+
+    pub(super) fn keep_only(&mut self, unanswered: &mut dyn Iterator<Item = Tag>) {
+        let unanswered: BTreeSet<Tag> = unanswered.collect();
+        self.submitted.retain(|tag, _| unanswered.contains(tag));
+    }
+}
+
+impl Node {
+    pub(super) fn count_read_message(&mut self, step: &Step<'_>, from: NodeId, body: &Body) {
+        let rounds = &mut self.in_term.rounds;
+        match *body {
+            Body::Append { round, .. } | Body::Snapshot { round, .. } => {
+                rounds.latest = rounds.latest.max(round);
+                if step.now.leader == Some(from) {
+                    self.promise = Some((self.term, step.local));
+                }
+            }
+            Body::Appended { round, .. } | Body::Rejected { round, .. } | Body::Received { round, .. } => {
+                let echoed = rounds.echoed.entry(from).or_default();
+                *echoed = round.max(*echoed);
+            }
+            Body::AnsweredRead { incarnation, sequence, .. } => {
+                if let Some(request) = self.reads.requested.get(&(incarnation, sequence)) {
+                    self.reads.confirmed = self.reads.confirmed.max(request.step);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Spec {
+    const fn moment(&self) -> Moment {
+        Moment { step: self.steps, committed: self.committed.index }
+    }
+
+    pub(super) fn note_submission(&self, node: &mut Node, step: &Step<'_>) {
+        if let StepKind::Submit(tag) = step.kind {
+            node.reads.submitted.insert(tag, self.moment());
+        }
+    }
+
+    pub(super) fn confirm_leadership(&self, node: &mut Node, step: &Step<'_>) {
+        if !node.is_leader {
+            return;
+        }
+        let (voters, Rounds { open, echoed, lease_begun, .. }) =
+            (self.voters(node.log), &mut node.in_term.rounds);
+        let is_echoed = |round| voters.has_quorum(|id| id == step.now.id || echoed.get(&id) >= Some(&round));
+        while let Some((_, begun, at)) = open.front().copied().filter(|(round, ..)| is_echoed(*round)) {
+            (node.reads.confirmed, *lease_begun) = (node.reads.confirmed.max(begun), Some(at));
+            open.pop_front();
+        }
+        let is_only_voter = voters.ids() == [step.now.id];
+        if is_only_voter {
+            *lease_begun = Some(step.local);
+        }
+        // The rest of the election timeout allows for clock drift.
+        let lease = self.leases.zip(*lease_begun);
+        if is_only_voter || lease.is_some_and(|(timeout, at)| step.local.since(at) < timeout / 4 * 3) {
+            node.reads.confirmed = self.steps;
+        }
+    }
+
+    pub(super) fn read_output(&self, node: &mut Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
+        match *output {
+            Output::Send(to, message) => self.send_read_message(node, step, to, message),
+            Output::Report(Report::Readable(tag, index)) => {
+                let read = node.reads.submitted.remove(&tag).ok_or("a read was submitted")?;
+                rule("a leader is confirmed after a read is submitted", node.reads.confirmed >= read.step)?;
+                rule("a read index covers what was committed before the read", index >= read.committed)?;
+                rule("a read waits until its index is delivered", step.now.delivered >= index)
+            }
+            Output::Persist(Record::Vote { vote: Some(_), .. }) => {
+                rule("a node does not vote during its leader's lease", !self.is_bound_by_lease(node, step))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn send_read_message(&self, node: &mut Node, step: &Step<'_>, to: NodeId, message: &Message) -> Checked {
+        let rounds = &mut node.in_term.rounds;
+        match message.body {
+            Body::Append { round, .. } | Body::Snapshot { round, .. } if round > rounds.latest => {
+                rounds.latest = round;
+                rounds.open.push_back((round, self.steps, step.local));
+            }
+            Body::Appended { round, .. } | Body::Rejected { round, .. } | Body::Received { round, .. } => {
+                rule("a follower echoes a round that it has received in this term", round <= rounds.latest)?;
+            }
+            Body::AskRead { incarnation, sequence } if incarnation != NOTICE => {
+                node.reads.requested.entry((incarnation, sequence)).or_insert(self.moment());
+                if node.reads.requested.len() > REQUESTS_MAX {
+                    node.reads.requested.pop_first();
+                }
+            }
+            Body::AnsweredRead { incarnation, sequence, index } => {
+                let request =
+                    self.nodes.get(&to).and_then(|it| it.reads.requested.get(&(incarnation, sequence)));
+                let Some(request) = request else { return Ok(()) };
+                rule(
+                    "a leader is confirmed after a follower's request",
+                    node.reads.confirmed >= request.step,
+                )?;
+                rule("a read index covers what was committed before the read", index >= request.committed)?;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Whether the latest leader still leads, and this node has received its message within an election
+    /// timeout. Neither a restart nor a higher term releases the node.
+    fn is_bound_by_lease(&self, node: &Node, step: &Step<'_>) -> bool {
+        let Some((timeout, (term, at))) = self.leases.zip(node.promise) else { return false };
+        let latest = self.logs.terms.last_key_value().filter(|(latest, _)| **latest == term);
+        let leader = latest.and_then(|(_, branch)| self.nodes.get(&branch.leader));
+        leader.is_some_and(|leader| leader.is_leader && leader.term == term) && step.local.since(at) < timeout
+    }
+}

@@ -1,0 +1,140 @@
+//! Log replication, commitment and snapshots (§5.3, §5.4.2, §7).
+
+use quorate_machine::NodeId;
+use quorate_raft::{Body, Index, Message, Record};
+
+use super::{Checked, InTerm, NOTICE, Node, Output, Report, Spec, Step, rule};
+
+impl InTerm {
+    pub(super) fn count_acknowledgement(&mut self, from: NodeId, body: &Body) {
+        if let Body::Appended { matched, .. } = body {
+            self.acknowledged.insert(from, self.match_index(from).max(*matched));
+        }
+    }
+
+    fn match_index(&self, follower: NodeId) -> Index {
+        self.acknowledged.get(&follower).copied().unwrap_or_default()
+    }
+}
+
+impl Spec {
+    /// A leader's log changes.
+    pub(super) fn append(&mut self, node: &Node, step: &Step<'_>) -> Checked {
+        let new = usize::try_from(step.now.last.index.distance_from(node.log.index)).unwrap_or(usize::MAX);
+        let old = usize::try_from(node.log.index.next().distance_from(step.now.first)).unwrap_or(0);
+        for (index, entry) in step.raft.entries().skip(old).take(new) {
+            rule("a leader appends entries of its term", entry.term == node.term)?;
+            let is_membership = !entry.payload.is_empty() && entry.payload.data().is_none();
+            if is_membership {
+                self.change_membership(node, step, index)?;
+            }
+            self.logs.append(node.term, &entry.payload, is_membership.then(|| step.raft.members()));
+        }
+        rule("Leader Append-Only", step.now.last == self.logs.of_leader(node.term))
+    }
+
+    /// A follower's log changes.
+    pub(super) fn follow(&self, node: &Node, step: &Step<'_>) -> Checked {
+        let (leader, log) = (self.logs.of_leader(node.term), step.now.last);
+        let last_sent = match step.received.filter(|(_, message)| message.term == node.term) {
+            Some((_, Message { body: Body::Append { prev, entries, .. }, .. })) => {
+                rule(
+                    "a follower has the entry before those it appends",
+                    self.logs.contains(node.log, *prev),
+                )?;
+                Some(prev.index.plus(entries.len() as u64))
+            }
+            Some((_, Message { body: Body::Snapshot { last, .. }, .. })) => Some(last.index),
+            _ => None,
+        };
+        let is_sent = last_sent == Some(log.index) && self.logs.contains(leader, log);
+        rule("a follower takes what the leader of its term has sent", is_sent)?;
+        rule("a follower removes only conflicting entries", log.index > self.logs.common(node.log, leader))
+    }
+
+    /// A leader's commit index advances.
+    pub(super) fn commit(&mut self, node: &Node, step: &Step<'_>) -> Checked {
+        let id = self.logs.entry(node.log, step.now.committed).filter(|id| id.term == node.term);
+        let id = id.ok_or("a leader counts replicas only for an entry of its term")?;
+        let has_it = |voter| {
+            if voter == step.now.id {
+                self.logs.contains(step.log_on_disk, id)
+            } else {
+                node.in_term.match_index(voter) >= id.index
+            }
+        };
+        rule("a leader commits what a quorum has acknowledged", self.voters(node.log).has_quorum(has_it))?;
+        let mut later = self.logs.terms.range(node.term.next()..);
+        rule("Leader Completeness", later.all(|(_, branch)| self.logs.contains(branch.base, id)))?;
+        if !self.is_committed(id) {
+            rule("State Machine Safety", self.logs.contains(id, self.committed))?;
+            self.committed = id;
+        }
+        self.logs.terms.entry(node.term).and_modify(|branch| branch.committed = id);
+        Ok(())
+    }
+
+    /// What a node believes after a step is true.
+    pub(super) fn check_indices(&self, node: &Node, step: &Step<'_>) -> Checked {
+        let is_committed = |log, index| self.logs.entry(log, index).is_some_and(|id| self.is_committed(id));
+        rule("the commit index covers only committed entries", is_committed(node.log, node.committed))?;
+        let on_disk = step.disk.committed.min(step.log_on_disk.index).max(step.disk.base.index);
+        rule("a disk marks only committed entries as committed", is_committed(step.log_on_disk, on_disk))?;
+        rule("a snapshot covers only committed entries", self.is_committed(step.now.snapshot))?;
+        let is_durable = step.now.durable <= self.logs.common(node.log, step.log_on_disk);
+        rule("what a node counts as durable is on its disk", is_durable)?;
+        let is_acknowledged = step.raft.progress().all(|it| it.matched <= node.in_term.match_index(it.id));
+        rule("a follower's match index is one that it has acknowledged", is_acknowledged)
+    }
+
+    pub(super) fn replication_output(&self, node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
+        match *output {
+            Output::Send(_, message) => self.send(node, step, message),
+            Output::Persist(Record::Append { first, entries, .. }) => {
+                let log =
+                    self.logs.of_leader(entries.iter().last().map(|entry| entry.term).unwrap_or_default());
+                rule("a node writes the entries of a leader", self.logs.contains_all(log, *first, entries))
+            }
+            Output::Report(Report::Delivered(first, entries)) => {
+                rule("State Machine Safety", self.logs.contains_all(self.committed, first, entries))?;
+                let last = first.plus(entries.len() as u64).previous();
+                rule("an entry is on disk before it is delivered", last <= step.now.durable)
+            }
+            Output::Report(Report::Reached(id)) => {
+                rule("State Machine Safety", self.is_committed(id))?;
+                rule("an entry is on disk before it is delivered", id.index <= step.now.durable)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn send(&self, node: &Node, step: &Step<'_>, Message { term, body }: &Message) -> Checked {
+        let has_led = || self.logs.terms.get(term).is_some_and(|branch| branch.leader == step.now.id);
+        match body {
+            Body::Append { prev, entries, committed, .. } => {
+                let log = self.logs.of_leader(*term);
+                let is_its_log =
+                    self.logs.contains(log, *prev) && self.logs.contains_all(log, prev.index.next(), entries);
+                rule("a leader sends its log", has_led() && is_its_log)?;
+                rule("a leader sends its commit index", *committed <= node.committed)
+            }
+            Body::Commit { committed } => {
+                rule("a leader sends its commit index", has_led() && *committed <= node.committed)
+            }
+            Body::Snapshot { last, .. } => {
+                rule("a leader sends a snapshot of committed entries", has_led() && self.is_committed(*last))
+            }
+            Body::Appended { matched, .. } => {
+                let equal = self.logs.common(self.logs.of_leader(*term), step.log_on_disk);
+                rule("a follower acknowledges the leader's entries on its disk", *matched <= equal)?;
+                rule("a follower's term is on disk before it acknowledges", step.disk.term >= *term)
+            }
+            Body::Forward { incarnation, .. } | Body::AskRead { incarnation, .. }
+                if *incarnation != NOTICE =>
+            {
+                rule("a request has an incarnation that is on disk", *incarnation <= step.disk.incarnation)
+            }
+            _ => Ok(()),
+        }
+    }
+}
