@@ -2,12 +2,20 @@
 
 use std::{
     future::{pending, ready},
+    io,
+    pin::Pin,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    task::{Context, Poll},
     time::Duration,
 };
 
 use quorate_host::{AcceptError, Connection, Dialer};
+use quorate_machine::Tag;
 use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _, duplex, join},
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, DuplexStream, ReadBuf, duplex, join},
     sync::mpsc,
 };
 
@@ -88,4 +96,94 @@ fn waiting_connections_are_limited() {
     let opened = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap();
     let accept = || opened.host.handle().accept(Connection::authenticated_as(2, duplex(1).0));
     assert_eq!([accept(), accept(), accept()], [Ok(()), Ok(()), Err(AcceptError::Busy)]);
+}
+
+/// A flush need not deliver anything: QUIC discards what is unsent when its connection is dropped.
+#[test]
+fn a_rejected_connection_is_shut_down_and_kept_until_the_peer_closes_it() {
+    run(async {
+        let mut cluster = Cluster::new(2);
+        let introduction = capture_introduction(&cluster).await; // of node 2
+        cluster.limits.handshake_max = Duration::from_secs(3_600);
+        let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+        let ((mut near, far), probe) = (duplex(1_024), Arc::<Probe>::default());
+        near.write_all(&introduction).await.unwrap();
+        node.handle.accept(Connection::authenticated_as(3, Probed(far, Arc::clone(&probe)))).unwrap();
+        assert_ne!(soon("the reason", near.read_to_end(&mut Vec::new())).await.unwrap(), 0);
+        assert!(probe.is_shut_down.load(Relaxed));
+        assert_eq!(Arc::strong_count(&probe), 2, "the stream was dropped");
+        drop(near);
+        until("the stream is dropped", || Arc::strong_count(&probe) == 1).await;
+        node.stop().await;
+    });
+}
+
+#[test]
+fn a_node_reconnects_after_a_panic_in_a_dialed_stream() {
+    run(async {
+        let (cluster, probe) = (Cluster::new(2), Arc::<Probe>::default());
+        let receiver = cluster.open_with_dialer(2, Dialer::new(|_, _| pending())).unwrap().start();
+        let (handle, shared) = (receiver.handle.clone(), Arc::clone(&probe));
+        let dialer = Dialer::new(move |peer, _| {
+            let (near, far) = duplex(1_024);
+            handle.accept(Connection::authenticated_as(1, far)).unwrap();
+            ready(Ok(Connection::authenticated_as(peer, Probed(near, Arc::clone(&shared)))))
+        });
+        let node = cluster.open_with_dialer(1, dialer).unwrap().start();
+        node.handle.submit(Tag(1), 1).await.unwrap(); // it is resent, since no response arrives
+        for (made, call) in (1..).zip(["read", "write", "flush"]) {
+            until("a connection", || node.metrics.connections_made() >= made).await;
+            *probe.panics_in.lock().unwrap() = vec![call, "drop"];
+        }
+        until("a connection", || node.metrics.connections_made() >= 4).await;
+        node.stop().await;
+        receiver.stop().await;
+    });
+}
+
+#[derive(Default)]
+struct Probe {
+    is_shut_down: AtomicBool,
+    /// The calls that panic, once each.
+    panics_in: Mutex<Vec<&'static str>>,
+}
+
+struct Probed(DuplexStream, Arc<Probe>);
+
+impl Probed {
+    fn enter(&mut self, call: &str) -> Pin<&mut DuplexStream> {
+        let mut calls = self.1.panics_in.lock().unwrap();
+        let panics = calls.contains(&call);
+        calls.retain(|it| *it != call);
+        drop(calls);
+        assert!(!panics, "a bug in the transport's {call}");
+        Pin::new(&mut self.0)
+    }
+}
+
+impl AsyncRead for Probed {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, to: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        self.get_mut().enter("read").poll_read(cx, to)
+    }
+}
+
+impl AsyncWrite for Probed {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.get_mut().enter("write").poll_write(cx, bytes)
+    }
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.get_mut().enter("flush").poll_flush(cx)
+    }
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.1.is_shut_down.store(true, Relaxed);
+        self.get_mut().enter("shutdown").poll_shutdown(cx)
+    }
+}
+
+impl Drop for Probed {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            self.enter("drop");
+        }
+    }
 }

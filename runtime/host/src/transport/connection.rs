@@ -13,7 +13,7 @@ use std::{
 use quorate_machine::NodeId;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::Address;
+use super::{Address, guarded::Guarded};
 
 pub(crate) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -23,6 +23,8 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 ///
 /// It can be a TLS connection, an upgraded HTTP request, or a QUIC stream (see [`tokio::io::join`]). The node
 /// polls it on its own thread, so the runtime that drives its socket must keep running.
+///
+/// No write is longer than 1 MiB. A panic in the stream ends only this connection.
 pub struct Connection {
     pub(crate) peer: NodeId,
     pub(crate) stream: Box<dyn ByteStream>,
@@ -35,7 +37,7 @@ impl Connection {
     /// **Nothing else checks that, and a peer can read and change all data.** The node only rejects the
     /// connection if the other end introduces itself as another node, or is not a member.
     pub fn authenticated_as(peer: u64, stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Self {
-        Self { peer: NodeId(peer), stream: Box::new(stream) }
+        Self { peer: NodeId(peer), stream: Box::new(Guarded::new(Box::new(stream))) }
     }
 }
 
@@ -113,5 +115,19 @@ impl fmt::Debug for Connection {
 impl fmt::Debug for Dialer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Dialer").finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncWriteExt as _, duplex};
+
+    use super::Connection;
+
+    #[tokio::test]
+    async fn a_stream_gets_at_most_one_mebibyte_per_write() {
+        let (near, _far) = duplex(8 << 20);
+        let mut connection = Connection::authenticated_as(1, near);
+        assert_eq!(connection.stream.write(&vec![0; 5 << 20]).await.unwrap(), 1 << 20);
     }
 }

@@ -5,7 +5,7 @@ use std::{fmt, io, net::SocketAddr, time::Duration};
 use bytes::BytesMut;
 use quorate_tls::Stream;
 use tokio::{
-    io::AsyncReadExt as _,
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
     sync::mpsc,
     time::{sleep, timeout},
@@ -58,6 +58,14 @@ impl Inbound {
             Self::Socket(stream, _) => stream,
             Self::Authenticated(connection) => &mut connection.stream,
         }
+    }
+
+    /// Shuts a custom stream down, and waits until the peer closes it. Unlike a socket, it may discard what
+    /// was flushed when it is dropped, as QUIC does.
+    pub(crate) async fn linger(&mut self) -> io::Result<()> {
+        let Self::Authenticated(Connection { stream, .. }) = self else { return Ok(()) };
+        stream.shutdown().await?;
+        stream.read(&mut [0]).await.map(drop)
     }
 
     /// Reads more bytes. Fails if the peer is unreachable: TCP detects that on the host's own sockets. On
