@@ -15,6 +15,7 @@
 mod applier;
 mod batch;
 mod catch_up;
+mod contract;
 mod database;
 mod error;
 mod item;
@@ -38,6 +39,7 @@ pub use self::{
     applier::Applier,
     batch::{Batch, Replies},
     catch_up::StreamCounters,
+    contract::{ContractError, check_contract},
     error::DatabaseError,
     message::Message,
     metadata::{Metadata, Owner},

@@ -6,14 +6,13 @@
 use alloc::{string::String, vec::Vec};
 use core::fmt;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use quorate_raft::{Entries, Image, Index, LogId, Record, Term};
 
 use super::{
     Batch, DatabaseError, Owner, Persistent, PersistentStateMachine,
     applier::entries::decode,
     database::{self, Staged, call, owned_by},
-    item::Item,
     metadata::Catalog,
     setup::marker,
     sink::Sink,
@@ -39,8 +38,10 @@ pub fn initialize<S: PersistentStateMachine>(
     owner: &Owner,
 ) -> Result<Vec<Record>, DatabaseError> {
     let last = check_new(state, config, owner)?;
-    let batch = Batch { requests: Vec::new(), catalog: Catalog::new(owner.clone(), last) };
-    database::apply(&mut state.state, batch).map_err(DatabaseError::Failed)?;
+    let batch = Batch::new(Vec::new(), Catalog::new(owner.clone(), last));
+    database::apply(&mut state.state, batch).map_err(|error| {
+        DatabaseError::Failed(if let Broken::Database(why) = error { why } else { error.into() })
+    })?;
     call(|| state.state.sync()).map_err(DatabaseError::Failed)?;
     Ok(first_records(last))
 }
@@ -93,8 +94,6 @@ pub struct Export<S: PersistentStateMachine> {
     /// Whether log entries follow the snapshot.
     pub has_entries: bool,
     source: Source<S>,
-    /// The beginning of an item that the next chunk continues.
-    unchecked: BytesMut,
 }
 
 impl<S: PersistentStateMachine> Export<S> {
@@ -112,13 +111,7 @@ impl<S: PersistentStateMachine> Export<S> {
                 "it has changed while the snapshot was taken: stop its node first, or use `Node::stream_backup`",
             ));
         }
-        Ok(Self {
-            cluster: catalog.owner.cluster,
-            last: catalog.applied,
-            has_entries: false,
-            source,
-            unchecked: BytesMut::new(),
-        })
+        Ok(Self { cluster: catalog.owner.cluster, last: catalog.applied, has_entries: false, source })
     }
 
     /// Takes the snapshot of a stopped node's database, and adds the later entries of its log.
@@ -146,10 +139,7 @@ impl<S: PersistentStateMachine> Export<S> {
     /// # Errors
     /// If the database fails, or a row could not be restored.
     pub fn read(&mut self, bytes_max: usize) -> Result<Bytes, Unreadable> {
-        let chunk = self.source.read(bytes_max)?;
-        self.unchecked.extend_from_slice(&chunk);
-        while Item::<S::Row>::decode(&mut self.unchecked)?.is_some() {}
-        Ok(chunk)
+        self.source.read(bytes_max)
     }
 }
 
@@ -209,7 +199,7 @@ impl<'a, S: PersistentStateMachine> Import<'a, S> {
     /// Replaces the state and applies the log entries. Returns the records that the node's log must begin with.
     ///
     /// # Errors
-    /// As [`write`](Self::write), and [`Broken::Command`].
+    /// As [`write`](Self::write), [`Broken::Command`] and [`Broken::Panicked`].
     pub fn finish(self, owner: &Owner) -> Result<Vec<Record>, Broken> {
         let incomplete = || Broken::Snapshot(Unreadable::because("it has no end"));
         let staged = self.staged.ok_or_else(incomplete)?;
@@ -220,8 +210,8 @@ impl<'a, S: PersistentStateMachine> Import<'a, S> {
         for entries in &self.batches {
             let (applied, signed) = decode(entries, catalog.applied, None)?;
             let requests = signed.into_iter().map(|(index, it)| (index.0, it.command)).collect();
-            let batch = Batch { requests, catalog: Catalog { applied, ..catalog } };
-            catalog = database::apply(self.state, batch).map_err(Broken::Database)?.catalog;
+            let batch = Batch::new(requests, Catalog { applied, ..catalog });
+            catalog = database::apply(self.state, batch)?.catalog;
         }
         call(|| self.state.sync()).map_err(Broken::Database)?;
         Ok(first_records(catalog.applied))

@@ -1,0 +1,341 @@
+//! Persistent state machines with bugs: what `check_contract` finds, and what a running node reports.
+#![expect(clippy::wildcard_enum_match_arm, reason = "each method has only some of the bugs")]
+
+use std::{
+    collections::BTreeMap,
+    path::Path,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use quorate_service::{
+    Batch, Broken, Config, ContractError, Ended, Metadata, Node, Persistent, PersistentStateMachine, Replies,
+    Rows, block_on, check_contract,
+};
+use quorate_sim::ports::free_addresses;
+use serde::{Deserialize, Serialize};
+
+use crate::node::name;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Bug {
+    /// These three are correct.
+    None,
+    SyncsEachBatch,
+    InstallFailsSnapshots,
+
+    IgnoresName,
+    NeverEmpty,
+    AlwaysEmpty,
+    MetadataCountsAsData,
+    KeepsFirstMetadata,
+    DropsOtherMetadata,
+    SyncsNothing,
+    SyncsOnlyData,
+    WritesDataThrough,
+    WritesMetadataThrough,
+    LocalReply,
+    LocalData,
+    ReadsBeforeBatch,
+    BadReply,
+    BadRow,
+    SnapshotLacksRow,
+    SnapshotLacksTotal,
+    SnapshotStartsLate,
+    SnapshotPagesLiveData,
+    InstallEndsSnapshots,
+    InstallSkipsSession,
+    InstallIsNotSynced,
+    InstallSyncsOnlyData,
+    InstallMerges,
+    StagesInPlace,
+    RecoversStaged,
+    KeepsStaged,
+    KeepsStagedOfEarlierProcess,
+    PanicsInCommit,
+    PanicsInMidBatch,
+}
+
+/// It cannot be decoded if it is `None`.
+#[derive(Serialize, Deserialize)]
+struct Number(#[serde(skip_serializing_if = "Option::is_none")] Option<u64>, ());
+
+#[derive(Serialize, Deserialize)]
+struct Reply(Number);
+
+type Counts = BTreeMap<String, u64>;
+
+#[derive(Clone, Default)]
+struct Tables {
+    /// The count under the empty name is the total, which only replies show.
+    counts: Counts,
+    staged: Counts,
+    metadata: BTreeMap<u32, Vec<u8>>,
+    installs: u64,
+}
+
+type Shared = Arc<Mutex<Tables>>;
+
+/// Counts names, and buffers its transactions until `sync`.
+struct Db {
+    bug: Bug,
+    visible: Shared,
+    disk: Shared,
+    /// A number that differs between databases.
+    local: u64,
+    has_staged: bool,
+}
+
+impl Db {
+    fn open(bug: Bug, disk: Shared, local: u64) -> Self {
+        let mut tables = disk.lock().unwrap().clone();
+        if bug == Bug::RecoversStaged {
+            tables.counts.append(&mut tables.staged);
+        }
+        Self { bug, visible: Arc::new(Mutex::new(tables)), disk, local, has_staged: false }
+    }
+
+    fn read(&self) -> Counts {
+        let mut counts = self.visible.lock().unwrap().counts.clone();
+        counts.remove("");
+        counts
+    }
+
+    fn persist(&self, data: bool, metadata: bool) {
+        let (visible, disk) = (self.visible.lock().unwrap().clone(), &mut *self.disk.lock().unwrap());
+        if data {
+            (disk.counts, disk.staged) = (visible.counts, visible.staged);
+        }
+        if metadata {
+            disk.metadata = visible.metadata;
+        }
+    }
+}
+
+impl PersistentStateMachine for Db {
+    type Command = String;
+    type Reply = Reply;
+    type Row = (String, Number);
+    type Staging = (Bug, Shared);
+    type Error = &'static str;
+
+    fn metadata(&self, key: u32) -> Result<Option<Vec<u8>>, Self::Error> {
+        Ok(self.visible.lock().unwrap().metadata.get(&key).cloned())
+    }
+
+    fn apply(&mut self, batch: Batch<String>) -> Result<Replies<Reply>, Self::Error> {
+        let (bug, mut tables) = (self.bug, self.visible.lock().unwrap().clone());
+        let before = tables.counts.clone();
+        let replies = batch.try_map(|index, name| {
+            assert!(name != "poison", "a bug at {index}");
+            assert!(bug != Bug::PanicsInMidBatch || tables.counts == before, "a bug at {index}");
+            let old = if bug == Bug::ReadsBeforeBatch { &before } else { &tables.counts }.get(&name);
+            let new = old.unwrap_or(&0) + if bug == Bug::LocalData { self.local } else { 1 };
+            tables.counts.insert(name, new);
+            let total = *tables.counts.entry(String::new()).and_modify(|it| *it += 1).or_insert(1);
+            let reply = if bug == Bug::LocalReply { self.local } else { total };
+            Ok::<_, Self::Error>(Reply(Number((bug != Bug::BadReply).then_some(reply), ())))
+        })?;
+        assert!(bug != Bug::PanicsInCommit || tables.counts.is_empty(), "a bug in the commit");
+        if bug == Bug::DropsOtherMetadata {
+            tables.metadata.clear();
+        }
+        for (key, value) in replies.metadata().iter() {
+            if bug != Bug::KeepsFirstMetadata || !tables.metadata.contains_key(&key) {
+                tables.metadata.insert(key, value.to_vec());
+            }
+        }
+        *self.visible.lock().unwrap() = tables;
+        let both = bug == Bug::SyncsEachBatch;
+        self.persist(both || bug == Bug::WritesDataThrough, both || bug == Bug::WritesMetadataThrough);
+        Ok(replies)
+    }
+
+    fn sync(&mut self) -> Result<(), Self::Error> {
+        self.persist(self.bug != Bug::SyncsNothing, self.bug != Bug::SyncsOnlyData);
+        Ok(())
+    }
+
+    fn snapshot(&self) -> Result<Rows<Self::Row, Self::Error>, Self::Error> {
+        let (bug, live) = (self.bug, Arc::clone(&self.visible));
+        let (mut seen, mut previous) = (live.lock().unwrap().clone(), None::<String>);
+        let rows = std::iter::from_fn(move || {
+            let live = live.lock().unwrap();
+            match bug {
+                Bug::SnapshotStartsLate if previous.is_none() => seen = live.clone(),
+                Bug::SnapshotPagesLiveData if previous.is_some() => seen = live.clone(),
+                Bug::InstallEndsSnapshots if live.installs != seen.installs => return None,
+                Bug::InstallFailsSnapshots if live.installs != seen.installs => return Some(Err("replaced")),
+                _ => {}
+            }
+            let (name, count) = seen.counts.iter().find(|(name, _)| Some(*name) > previous.as_ref())?;
+            previous = Some(name.clone());
+            Some(Ok((name.clone(), Number((bug != Bug::BadRow).then_some(*count), ()))))
+        });
+        let omitted = [(Bug::SnapshotLacksRow, "b"), (Bug::SnapshotLacksTotal, "")];
+        Ok(Box::new(rows.filter(move |row| !row.as_ref().is_ok_and(|row| omitted.contains(&(bug, &row.0))))))
+    }
+
+    fn is_empty(&self) -> Result<bool, Self::Error> {
+        let tables = self.visible.lock().unwrap();
+        Ok(match self.bug {
+            Bug::NeverEmpty => false,
+            Bug::AlwaysEmpty => true,
+            Bug::MetadataCountsAsData => tables.metadata.is_empty(),
+            _ => tables.counts.is_empty(),
+        })
+    }
+
+    fn begin_install(&mut self) -> Result<Self::Staging, Self::Error> {
+        let has_staged = std::mem::replace(&mut self.has_staged, true);
+        if self.bug != Bug::KeepsStaged && (has_staged || self.bug != Bug::KeepsStagedOfEarlierProcess) {
+            self.visible.lock().unwrap().staged.clear();
+        }
+        Ok((self.bug, Arc::clone(&self.visible)))
+    }
+
+    fn write_chunk((bug, tables): &mut Self::Staging, chunk: Vec<Self::Row>) -> Result<(), Self::Error> {
+        let tables = &mut *tables.lock().unwrap();
+        tables.staged.extend(chunk.into_iter().map(|(name, count)| (name, count.0.unwrap())));
+        if *bug == Bug::StagesInPlace {
+            tables.counts.clone_from(&tables.staged);
+        }
+        Ok(())
+    }
+
+    fn finish_install(&mut self, _: Self::Staging, metadata: &Metadata) -> Result<(), Self::Error> {
+        let (bug, mut tables) = (self.bug, self.visible.lock().unwrap());
+        if bug != Bug::InstallMerges {
+            tables.counts.clear();
+        }
+        let staged = std::mem::take(&mut tables.staged);
+        tables.counts.extend(staged);
+        let stored = metadata.iter().filter(|(key, _)| bug != Bug::InstallSkipsSession || *key != 1);
+        tables.metadata.extend(stored.map(|(key, value)| (key, value.to_vec())));
+        tables.installs += 1;
+        drop(tables);
+        self.persist(bug != Bug::InstallIsNotSynced, bug != Bug::InstallSyncsOnlyData);
+        Ok(())
+    }
+}
+
+const COMMANDS: &[&str] = &["a", "b", "a", "c", "b", "d"];
+
+fn check(bug: Bug, commands: &[&str]) -> Result<(), ContractError> {
+    let disks = Mutex::new(BTreeMap::<String, Shared>::new());
+    let open = |name: &str| {
+        let disks = &mut *disks.lock().unwrap();
+        let disk =
+            Arc::clone(disks.entry(if bug == Bug::IgnoresName { "" } else { name }.into()).or_default());
+        Ok(Db::open(bug, disk, disks.len() as u64))
+    };
+    check_contract(open, commands.iter().map(|it| (*it).to_owned()), |db| Ok(db.read()))
+}
+
+#[test]
+fn correct_implementations_pass() {
+    for bug in [Bug::None, Bug::SyncsEachBatch, Bug::InstallFailsSnapshots] {
+        assert_eq!(check(bug, COMMANDS), Ok(()), "{bug:?}");
+    }
+    assert_eq!(check(Bug::None, &["a", "a"]), Ok(()));
+}
+
+#[test]
+fn each_bug_violates_its_rule() {
+    for (bug, rule) in [
+        (Bug::IgnoresName, "a database with a new name must have no metadata"),
+        (Bug::NeverEmpty, "must be true for a new database"),
+        (Bug::AlwaysEmpty, "must be false if there is data"),
+        (Bug::MetadataCountsAsData, "must ignore the metadata"),
+        (Bug::KeepsFirstMetadata, "`metadata(0)` does not return the latest value"),
+        (Bug::DropsOtherMetadata, "keep the other keys: key 1"),
+        (Bug::SyncsNothing, "data must survive `sync` and reopening: expected"),
+        (Bug::SyncsOnlyData, "metadata must survive `sync`"),
+        (Bug::WritesDataThrough, "kept or lost together"),
+        (Bug::WritesMetadataThrough, "kept or lost together"),
+        (Bug::LocalReply, "earlier writes of their batch: the reply to commands[0]"),
+        (Bug::LocalData, "earlier writes of their batch: expected"),
+        (Bug::ReadsBeforeBatch, "earlier writes of their batch: expected"),
+        (Bug::BadReply, "Reply cannot be read back"),
+        (Bug::BadRow, "Number) cannot be read back"),
+        (Bug::SnapshotLacksRow, "must have all data of its source"),
+        (Bug::SnapshotLacksTotal, "all that later commands depend on"),
+        (Bug::SnapshotStartsLate, "must not show later commands"),
+        (Bug::SnapshotPagesLiveData, "must not show later commands"),
+        (Bug::InstallEndsSnapshots, "the old rows or an error"),
+        (Bug::InstallSkipsSession, "`finish_install` must store all of its metadata"),
+        (Bug::InstallIsNotSynced, "an install must survive reopening: expected"),
+        (Bug::InstallSyncsOnlyData, "the metadata of an install must survive"),
+        (Bug::InstallMerges, "must replace all data"),
+        (Bug::StagesInPlace, "staged rows must be invisible:"),
+        (Bug::RecoversStaged, "invisible after reopening"),
+        (Bug::KeepsStaged, "the rows of an abandoned one"),
+        (Bug::KeepsStagedOfEarlierProcess, "that an earlier process has staged"),
+        (Bug::PanicsInCommit, "a bug in the commit"),
+    ] {
+        let result = check(bug, COMMANDS);
+        assert!(result.as_ref().is_err_and(|error| error.to_string().contains(rule)), "{bug:?}: {result:?}");
+    }
+}
+
+#[test]
+fn commands_that_would_check_nothing_are_rejected() {
+    for commands in [&[][..], &["a"], &["a", ""], &["", "a"]] {
+        assert!(check(Bug::None, commands).unwrap_err().to_string().contains("both halves"), "{commands:?}");
+    }
+}
+
+fn start_alone(directory: &Path, bug: Bug) -> Node<Persistent<Db>> {
+    let config = Config::new(&name(directory), 1, directory.join("1"), [(1, "127.0.0.1:0")]).unwrap();
+    Node::start_persistent(config, Persistent::new(Db::open(bug, Shared::default(), 0))).unwrap()
+}
+
+#[test]
+fn a_panic_in_a_command_is_reported_with_its_index() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = start_alone(directory.path(), Bug::None);
+    assert!((0..20).any(|_| block_on(node.write("a".into())).is_ok()));
+    assert!(block_on(node.write("poison".into())).is_err());
+    let ended = block_on(node.ended());
+    let Ended::Broken(Broken::Panicked { at, message }) = ended else { panic!("{ended}") };
+    assert_eq!(message, format!("a bug at {}", at.0));
+
+    let in_a_batch = check(Bug::PanicsInMidBatch, COMMANDS).unwrap_err().to_string();
+    assert!(in_a_batch.ends_with("4: a bug at 4"), "{in_a_batch}");
+}
+
+/// The other nodes may continue, so it is a failure of this database.
+#[test]
+fn a_panic_outside_the_commands_is_reported_with_its_batch() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = start_alone(directory.path(), Bug::PanicsInCommit);
+    assert!((0..20).all(|_| block_on(node.write("a".into())).is_err()));
+    let ended = block_on(node.ended());
+    let Ended::Broken(Broken::Database(why)) = ended else { panic!("{ended}") };
+    assert!(why.to_string().contains("in the batch that ends at"), "{why}");
+}
+
+#[tokio::test]
+async fn a_row_that_cannot_be_decoded_fails_its_stream_at_the_sender() {
+    let (directory, addresses) = (tempfile::tempdir().unwrap(), free_addresses::<2>());
+    let (path, nodes) = (directory.path(), [(1, &addresses[0][..]), (2, &addresses[1][..])]);
+    let start = |config: Result<Config, _>, counts| {
+        let (mut config, disk) = (config.unwrap(), Tables { counts, ..Tables::default() });
+        config.host.drain_max = Duration::from_millis(1); // `add` never ends
+        Node::start_persistent(config, Persistent::new(Db::open(Bug::BadRow, Arc::new(disk.into()), 0)))
+            .unwrap()
+    };
+    let leader = start(Config::new(&name(path), 1, path.join("1"), [nodes[0]]), [("a".into(), 1)].into());
+    let joining = start(Config::joining(&name(path), 2, path.join("2"), nodes), Counts::new());
+    let add = async { while leader.add(2, addresses[1].parse().unwrap()).await.is_err() {} };
+    let failure =
+        async { while leader.metrics().await.unwrap().contains("\nquorate_streams_failed_total 0\n") {} };
+    tokio::select! {
+        () = add => panic!("the node has joined"),
+        ended = joining.ended() => panic!("{ended}"),
+        () = failure => {}
+    }
+    assert!(leader.metrics().await.unwrap().contains("\nquorate_streams_failed_total "));
+    leader.stop().await.unwrap();
+    joining.stop().await.unwrap();
+}
