@@ -138,3 +138,14 @@ fn store_metadata(txn: &WriteTransaction, metadata: &Metadata) -> Result<(), Err
     }
     Ok(())
 }
+
+#[test]
+fn fulfills_the_contract() -> Result<(), Error> {
+    let directory = tempfile::tempdir()?;
+    let put = |key: &str, value: &str| Command::Put(vec![(key.into(), value.into())]);
+    let increment = |key: &str| Command::Increment(key.into());
+    let commands =
+        [put("a", "text"), increment("b"), increment("a"), put("a", "7"), increment("a"), increment("c")];
+    let read = |kv: &Kv| Ok([kv.get("a")?, kv.get("b")?, kv.get("c")?]);
+    Ok(quorate_service::check_contract(|name| Kv::open(&directory.path().join(name)), commands, read)?)
+}

@@ -160,15 +160,19 @@ impl Client {
 }
 
 /// Retries an idempotent call until a leader responds.
+///
+/// An error describes only the last attempt. If an earlier one may have applied, the outcome is unknown.
 #[allow(clippy::disallowed_methods, reason = "a client, not a state machine")]
-fn retry<T>(call: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
+fn retry<T>(mut call: impl FnMut() -> Result<T, Failure>) -> Result<T, Failure> {
+    let mut may_have_applied = false;
     loop {
         match call() {
-            Err(Failure::Unknown | Failure::NoLeader | Failure::Busy | Failure::CatchingUp) => {
-                std::thread::sleep(Duration::from_millis(10));
-            }
+            Err(Failure::Unknown) => may_have_applied = true,
+            Err(Failure::NoLeader | Failure::Busy | Failure::CatchingUp) => {}
+            Err(failure) if may_have_applied && failure.had_no_effect() => return Err(Failure::Unknown),
             result => return result,
         }
+        std::thread::sleep(Duration::from_millis(10));
     }
 }
 
@@ -181,4 +185,12 @@ fn checksum(kv: &Kv) -> Result<String, Error> {
         rows += 1;
     }
     Ok(format!("{rows} rows, checksum {:016x}", hasher.finish()))
+}
+
+#[test]
+fn a_failed_retry_does_not_hide_an_earlier_attempt() {
+    for (first, outcome) in [(Failure::Unknown, Failure::Unknown), (Failure::Busy, Failure::NotAMember)] {
+        let mut failures = [first, Failure::NoLeader, Failure::NotAMember].into_iter();
+        assert_eq!(retry(|| failures.next().map_or(Ok(()), Err)), Err(outcome));
+    }
 }

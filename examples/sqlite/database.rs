@@ -50,9 +50,12 @@ impl PersistentStateMachine for Database {
         Ok(replies)
     }
 
-    /// With `synchronous = FULL`, each commit is synced.
+    /// Each commit is synced, but a process that is killed in mid-commit can leave it visible and unsynced.
+    /// Another commit syncs SQLite's whole WAL, which a checkpoint may skip while a snapshot is open. It must
+    /// change something, so it counts in a row that no `u32` names.
     fn sync(&mut self) -> Result<()> {
-        Ok(())
+        self.writer
+            .execute_batch("INSERT INTO metadata VALUES (-1, 0) ON CONFLICT DO UPDATE SET value = value + 1")
     }
 
     fn snapshot(&self) -> Result<Rows<Row, Self::Error>> {
@@ -82,6 +85,10 @@ impl PersistentStateMachine for Database {
 fn connect(path: &Path) -> Result<Connection> {
     let mut connection = Connection::open(path)?;
     connection.execute_batch("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL")?;
+    // On macOS, a plain `fsync` leaves the data in the drive's cache.
+    connection.pragma_update(None, "fullfsync", true)?;
+    // An install or a long snapshot grows SQLite's WAL, which would otherwise keep that size.
+    connection.pragma_update(None, "journal_size_limit", 64 << 20)?;
     // Only a transaction that locks at its start waits for a lock instead of failing.
     connection.set_transaction_behavior(rusqlite::TransactionBehavior::Immediate);
     Ok(connection)
@@ -110,4 +117,38 @@ impl Reader {
     fn connect(&self) -> Result<Connection> {
         Connection::open_with_flags(&self.0, OpenFlags::SQLITE_OPEN_READ_ONLY)
     }
+}
+
+#[test]
+fn fulfills_the_contract() -> Result<(), Failure> {
+    let directory = tempfile::tempdir()?;
+    let adjust = |item: &str, by| Command::Adjust { item: item.into(), by };
+    let restock = |token| Command::Restock { item: "nut".into(), token };
+    let claim = |term| Command::Claim { term };
+    let commands = [adjust("bolt", 5), claim(2), adjust("nut", -1), claim(1), adjust("bolt", -5), restock(4)];
+    let read = |database: &Database| {
+        let sql = database.reader().connect()?;
+        let changes = stock::changes_after(&sql, 0)?.into_iter().map(|it| (it.index, it.item, it.count));
+        let claim = stock::latest_claim(&sql)?.map(|it| (it.token, it.term));
+        Ok((stock::count(&sql, "bolt")?, stock::count(&sql, "nut")?, changes.collect::<Vec<_>>(), claim))
+    };
+    Ok(quorate_service::check_contract(|name| Database::open(directory.path().join(name)), commands, read)?)
+}
+
+/// The contract check cannot see whether anything reaches the disk.
+#[test]
+fn sync_makes_a_durable_commit_while_a_snapshot_is_open() -> Result<(), Failure> {
+    let directory = tempfile::tempdir()?;
+    let mut database = Database::open(directory.path().join("stock.db"))?;
+    let (_snapshot, reader) = (database.snapshot()?, database.reader().connect()?);
+    let pragma = |sql: &Connection, name| sql.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
+    for _ in 0..3 {
+        let before = pragma(&reader, "data_version")?;
+        database.sync()?;
+        assert_ne!(pragma(&reader, "data_version")?, before);
+    }
+    for (name, value) in [("synchronous", 2), ("fullfsync", 1), ("journal_size_limit", 64 << 20)] {
+        assert_eq!(pragma(&database.writer, name)?, value, "{name}");
+    }
+    Ok(())
 }
