@@ -4,7 +4,8 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
-    Body, Config, Durable, Lab, NodeId, Raft, Refusal, Role, Tag, Voters,
+    Body, Config, Durable, Entry, Lab, Message, NodeId, Payload, Raft, Refusal, Role, Status, Stepper, Tag,
+    Voters,
     node::{Builder, Change, Command, Event, RaftNode},
 };
 
@@ -87,6 +88,27 @@ pub fn restarts_do_not_raise_the_limit_of_the_uncommitted_log() -> bool {
     node(&lab, A).status().log_bytes < 10_500
 }
 
+/// `B` restarts with three times the log that its limit allows, and receives an entry before it has delivered any.
+pub fn a_long_replay_ends_before_the_log_grows() -> bool {
+    let mut lab = cluster(|builder| builder);
+    for _ in 0..30 {
+        outcome(&mut lab, A, Command::Propose(vec![0; 1_000].into()));
+    }
+    lab.run(SECOND);
+    let small = builder(B).configure(|config| config.log_bytes_max = 10_000);
+    let mut follower = small.start(lab.disk(B).unwrap().clone(), 1, lab.now()).unwrap();
+    follower.expect_checkpoints();
+    let Status { term, last: prev, committed, .. } = follower.status();
+    let entries = [Entry { term, payload: Payload::Noop }].into_iter().collect();
+    let append = Message { term, body: Body::Append { prev, entries, committed, round: 0 } };
+    let mut follower = Stepper::new(follower);
+    [false, true].into_iter().all(|is_accepted| {
+        follower.receive(lab.now(), A, append.clone());
+        while follower.poll(lab.now()).is_some() {}
+        (follower.machine().status().last > prev) == is_accepted
+    })
+}
+
 /// `B` accepts proposals while its log is short. They wait during a transfer, in which it receives a full log.
 pub fn waiting_proposals_are_not_added_to_a_full_log() -> bool {
     let mut lab = cluster(|builder| builder.configure(|config| config.log_bytes_max = 10_000));
@@ -133,7 +155,7 @@ pub fn a_leader_does_not_flood_a_removed_node() -> bool {
     let status = node(&lab, leader_of(&lab, B)).status();
     let (prev, hint) = (status.last.index, node(&lab, A).status().last);
     let rejected = Body::Rejected { prev, hint, round: 0 };
-    lab.send(A, status.id, quorate_raft::Message { term: status.term, body: rejected });
+    lab.send(A, status.id, Message { term: status.term, body: rejected });
     lab.run(SECOND);
     sent.get() < 20
 }
@@ -300,6 +322,7 @@ tests! {
     a_deposed_leader_returns_its_proposals_when_the_next_term_commits,
     restarts_do_not_raise_the_limit_of_the_uncommitted_log,
     waiting_proposals_are_not_added_to_a_full_log,
+    a_long_replay_ends_before_the_log_grows,
     a_leader_does_not_flood_a_removed_node,
     a_removed_node_rejects_commands_until_it_is_added_again,
     a_leader_is_added_again_as_soon_as_it_has_left,
