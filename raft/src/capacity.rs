@@ -45,6 +45,12 @@ impl Raft {
         Some(Refusal::TooLarge { bytes, max })
     }
 
+    /// The size of the entries after `index`. For `quorate-replica`; not part of the public API.
+    #[doc(hidden)]
+    pub fn log_bytes_after(&self, index: Index) -> usize {
+        self.log.bytes_after(index)
+    }
+
     #[inline]
     pub(crate) fn check_capacity(&mut self, bytes: usize) -> Result<(), Refusal> {
         match self.capacity.admit(&self.log, self.proposals.queued.bytes(), bytes) {

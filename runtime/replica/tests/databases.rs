@@ -11,7 +11,10 @@ use quorate_replica::{
     persistent::{Applier, Owner, Persistent, StreamCounters, initialize},
 };
 
-use crate::ledger::{Ledger, Line};
+use crate::{
+    archive::SharedArchive,
+    ledger::{Ledger, Line},
+};
 
 pub(crate) type Look = fn(&Ledger) -> u64;
 pub(crate) type Node = Detached<Persistent<Ledger>, Look>;
@@ -19,7 +22,7 @@ pub(crate) type Node = Detached<Persistent<Ledger>, Look>;
 pub(crate) const TICK: Duration = Duration::from_millis(2);
 pub(crate) const LOG_BYTES_MAX: usize = 32 << 10;
 pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_secs(5);
-/// Each link carries 200 kB in a second.
+/// By default, each link carries 200 kB in a second.
 const BYTE_TAKES: Duration = Duration::from_micros(5);
 
 pub(crate) struct Cluster {
@@ -27,6 +30,15 @@ pub(crate) struct Cluster {
     pub(crate) rng: Rng,
     clock: Rc<Cell<Time>>,
     appliers: BTreeMap<NodeId, Applier<Ledger, Look>>,
+    /// The result of each database's latest call, until its time has passed.
+    results: BTreeMap<NodeId, detached::Done<u64, u64>>,
+    config: fn(NodeId) -> Config,
+    archives: BTreeMap<NodeId, SharedArchive>,
+    /// Gives nodes an archive, from their next start on.
+    pub(crate) archive_bytes_max: Option<u64>,
+    pub(crate) byte_takes: Rc<Cell<Duration>>,
+    /// A node whose links have more latency.
+    pub(crate) far: Rc<Cell<Option<(NodeId, Duration)>>>,
     /// The databases of nodes that are down.
     pub(crate) closed: BTreeMap<NodeId, Ledger>,
     /// A node that never compacts its log, from its next start on.
@@ -45,6 +57,8 @@ pub(crate) struct Cluster {
     /// The ids of acknowledged writes by their log index, and of writes that had no effect.
     pub(crate) acknowledged: BTreeMap<u64, u64>,
     refused: Vec<u64>,
+    /// Why commands have failed.
+    pub(crate) failures: Vec<Failure>,
     /// How the commands that are neither reads nor writes have ended.
     pub(crate) outcomes: BTreeMap<Tag, Result<(), Failure>>,
     /// Broken nodes and failed streams.
@@ -75,10 +89,19 @@ pub(crate) fn config(id: NodeId) -> Config {
 impl Cluster {
     /// Nodes 1, 2 and 3.
     pub(crate) fn new(seed: u64) -> Self {
+        Self::with(seed, config, |ledger| ledger)
+    }
+
+    pub(crate) fn with(
+        seed: u64,
+        config: fn(NodeId) -> Config,
+        settings: fn(Persistent<Ledger>) -> Persistent<Ledger>,
+    ) -> Self {
         let (mut lab, clock) = (Lab::<Node>::with_seed(seed), Rc::new(Cell::new(Time::ZERO)));
         let (now, mut free_at) = (Rc::clone(&clock), BTreeMap::new());
         let slow_link_to = Rc::new(Cell::new(None));
-        let slow = Rc::clone(&slow_link_to);
+        let (byte_takes, far) = (Rc::new(Cell::new(BYTE_TAKES)), Rc::new(Cell::new(None)));
+        let (slow, per_byte, distant) = (Rc::clone(&slow_link_to), Rc::clone(&byte_takes), Rc::clone(&far));
         lab.delay(move |from, to, message| {
             let free_at: &mut Time = free_at.entry((from, to)).or_insert(Time::ZERO);
             let is_slow = slow.get() == Some(to);
@@ -87,17 +110,24 @@ impl Cluster {
             } else {
                 message.bytes_bound()
             };
-            *free_at = now.get().max(*free_at) + BYTE_TAKES * u32::try_from(bytes).unwrap();
-            free_at.since(now.get()) + TICK
+            *free_at = now.get().max(*free_at) + per_byte.get() * u32::try_from(bytes).unwrap();
+            let far = distant.get().filter(|(node, _)| [from, to].contains(node));
+            free_at.since(now.get()) + far.map_or(TICK, |(_, latency)| latency)
         });
         let mut cluster = Self {
             lab,
             rng: Rng::new(seed),
             clock,
             appliers: BTreeMap::new(),
+            results: BTreeMap::new(),
+            config,
+            archives: BTreeMap::new(),
+            archive_bytes_max: None,
+            byte_takes,
+            far,
             closed: BTreeMap::new(),
             hoarder: None,
-            settings: |ledger| ledger,
+            settings,
             slow_link_to,
             busy_until: BTreeMap::new(),
             waiting: BTreeMap::new(),
@@ -105,6 +135,7 @@ impl Cluster {
             compared: BTreeMap::new(),
             acknowledged: BTreeMap::new(),
             refused: Vec::new(),
+            failures: Vec::new(),
             outcomes: BTreeMap::new(),
             troubles: Vec::new(),
             installed_before: 0,
@@ -115,7 +146,8 @@ impl Cluster {
     }
 
     pub(crate) fn start(&mut self, id: NodeId) -> Result<(), RecoverError> {
-        let (mut config, owner, closed) = (config(id), Owner::new("test", id, id.0), self.closed.remove(&id));
+        let (mut config, owner, closed) =
+            ((self.config)(id), Owner::new("test", id, id.0), self.closed.remove(&id));
         let is_new = closed.is_none();
         let mut ledger = Persistent::new(closed.unwrap_or_default()).with_stream_timeout(STREAM_TIMEOUT);
         if is_new {
@@ -124,7 +156,11 @@ impl Cluster {
         if self.hoarder == Some(id) {
             (config.raft.log_bytes_max, config.snapshot_log_bytes_min) = (1 << 30, 1 << 29);
         }
-        let applier = Applier::open((self.settings)(ledger), config, &owner)?;
+        let ledger = (self.settings)(ledger).with_archive_bytes_max(self.archive_bytes_max.unwrap_or(0));
+        let mut applier = Applier::open(ledger, config, &owner)?;
+        if self.archive_bytes_max.is_some() {
+            applier = applier.with_archive(|bytes_max| self.archives.entry(id).or_default().open(bytes_max));
+        }
         self.lab.start(id, applier.setup())?;
         self.appliers.insert(id, applier);
         Ok(())
@@ -135,6 +171,7 @@ impl Cluster {
         let Some(applier) = self.appliers.remove(&id) else { return };
         self.installed_before += self.counters(id).installed;
         self.lab.crash(id);
+        self.results.remove(&id);
         self.closed.insert(id, applier.state().clone());
         self.waiting.retain(|_, (node, _)| *node != id);
         self.compared.remove(&id);
@@ -143,6 +180,7 @@ impl Cluster {
     pub(crate) fn cut_power(&mut self, id: NodeId) {
         self.kill(id);
         self.closed.get_mut(&id).unwrap().lose_power(&mut self.rng);
+        self.archives.entry(id).or_default().lose_power(&mut self.rng);
     }
 
     pub(crate) fn running(&self) -> Vec<NodeId> {
@@ -205,15 +243,26 @@ impl Cluster {
 
     fn work(&mut self, id: NodeId) {
         let (now, applier) = (self.lab.now(), self.appliers.get_mut(&id).unwrap());
-        if self.busy_until.get(&id).is_none_or(|until| *until <= now) {
-            for done in std::iter::from_fn(|| applier.work(now)).take(8) {
+        let free_at = self.busy_until.entry(id).or_insert(now);
+        *free_at = now.max(*free_at);
+        for nth in 0.. {
+            if *free_at >= now + TICK {
+                break;
+            }
+            if let Some(done) = self.results.remove(&id) {
                 self.lab.submit(id, detached::Command::Done(done));
             }
+            let Some(done) = (nth < 8).then(|| applier.work(*free_at)).flatten() else { break };
+            self.results.insert(id, done);
+            *free_at = *free_at + applier.state().take_time_spent();
         }
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "the other events end no command")]
     fn on_event(&mut self, node: NodeId, event: Event<u64, u64>) {
+        if let Event::Failed { failure, .. } = event {
+            self.failures.push(failure);
+        }
         let mut asked = |tag| self.waiting.remove(&tag).map(|(_, asked)| asked);
         match event {
             Event::Applied { tag, at, reply } => {

@@ -1,6 +1,12 @@
 //! A persistent state machine that lists all commands, and loses unsynced transactions in a power failure.
 
-use std::collections::BTreeMap;
+#![allow(clippy::disallowed_types, reason = "snapshots share the time that a database has spent")]
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use quorate_machine::Rng;
 use quorate_replica::persistent::{Batch, Metadata, PersistentStateMachine, Replies, Rows};
@@ -16,6 +22,21 @@ pub(crate) struct Ledger {
     /// The number of lines, the applied index and the metadata before each transaction that is not synced.
     unsynced: Vec<(usize, u64, BTreeMap<u32, Vec<u8>>)>,
     pub(crate) fault: Option<Fault>,
+    /// The costs, and the simulated time that the latest calls have taken.
+    clock: Arc<Mutex<(Costs, Duration)>>,
+}
+
+/// How long a database takes. Rates are in bytes per second, and 0 is without limit.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Costs {
+    pub(crate) apply_rate: u64,
+    pub(crate) scan_rate: u64,
+    pub(crate) sync: Duration,
+}
+
+fn spend(clock: &Mutex<(Costs, Duration)>, bytes: usize, rate: fn(Costs) -> u64) {
+    let (costs, spent) = &mut *clock.lock().unwrap();
+    *spent += Duration::from_nanos((bytes as u64 * 1_000_000_000).checked_div(rate(*costs)).unwrap_or(0));
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +47,14 @@ pub(crate) enum Fault {
 }
 
 impl Ledger {
+    pub(crate) fn set_costs(&self, costs: Costs) {
+        self.clock.lock().unwrap().0 = costs;
+    }
+
+    pub(crate) fn take_time_spent(&self) -> Duration {
+        std::mem::take(&mut self.clock.lock().unwrap().1)
+    }
+
     /// The applied index that any power failure leaves.
     pub(crate) fn synced(&self) -> u64 {
         self.unsynced.first().map_or(self.applied, |(_, applied, _)| *applied)
@@ -69,6 +98,7 @@ impl PersistentStateMachine for Ledger {
         self.unsynced.push((self.lines.len(), self.applied, self.metadata.clone()));
         let replies = batch.try_map(|index, (id, padding)| {
             self.lines.push((index, id, padding.len()));
+            spend(&self.clock, padding.len(), |costs| costs.apply_rate);
             Ok::<_, Self::Error>(id)
         })?;
         if self.fault != Some(Fault::ForgetsIndex) {
@@ -79,13 +109,17 @@ impl PersistentStateMachine for Ledger {
 
     fn sync(&mut self) -> Result<(), Self::Error> {
         self.unsynced.clear();
+        let (costs, spent) = &mut *self.clock.lock().unwrap();
+        *spent += costs.sync;
         Ok(())
     }
 
     /// The latest line comes first, so that no two snapshots begin alike.
     fn snapshot(&self) -> Result<Rows<Self::Row, Self::Error>, Self::Error> {
         self.check(Fault::FailsToSnapshot)?;
+        let clock = Arc::clone(&self.clock);
         let lines = self.lines.clone().into_iter().rev();
+        let lines = lines.inspect(move |(_, _, bytes)| spend(&clock, *bytes, |costs| costs.scan_rate));
         Ok(Box::new(lines.map(|(index, id, bytes)| Ok((index, id, " ".repeat(bytes))))))
     }
 

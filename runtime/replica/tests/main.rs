@@ -3,6 +3,7 @@
 
 extern crate alloc;
 
+mod archive;
 mod behind;
 mod cluster;
 mod databases;
@@ -15,9 +16,11 @@ mod members;
 mod on_leader;
 mod operating;
 mod persistent;
+mod persistent_archive;
 mod persistent_cluster;
 mod persistent_faults;
 mod persistent_sessions;
+mod persistent_slow;
 mod persistent_starts;
 mod persistent_streams;
 mod read_back;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_machine::{NodeId, Rng};
 use quorate_replica::{
-    Event,
+    Change, Command, Event,
     persistent::{Message, Persistent},
 };
 
@@ -122,12 +122,40 @@ pub(crate) fn a_stream_survives_a_link_on_which_a_chunk_outlasts_an_election_tim
 }
 
 #[test]
-pub(crate) fn a_leader_whose_database_hangs_transfers_its_leadership() {
-    let mut cluster = Cluster::new(1);
-    cluster.run(SECOND, 0);
-    let leader = cluster.leader().unwrap();
-    cluster.busy_until.insert(leader, cluster.lab.now() + 60 * SECOND);
-    cluster.run(6 * SECOND, 1000);
-    assert_ne!(cluster.leader(), Some(leader));
-    assert!(cluster.acknowledged.len() > 50);
+pub(crate) fn leaders_whose_databases_hang_transfer_their_leadership() {
+    for healthy in ALL {
+        let mut cluster = Cluster::new(1);
+        cluster.run(SECOND, 0);
+        for id in ALL.into_iter().filter(|id| *id != healthy) {
+            cluster.busy_until.insert(id, cluster.lab.now() + 60 * SECOND);
+        }
+        cluster.write(cluster.leader().unwrap(), 10);
+        cluster.run(7 * SECOND, 0);
+        assert_eq!(cluster.leader(), Some(healthy));
+    }
+}
+
+#[test]
+pub(crate) fn the_snapshot_of_a_follower_whose_database_hangs_is_released() {
+    let (mut cluster, follower) = with_stream(|ledger| ledger);
+    cluster.busy_until.insert(follower, cluster.lab.now() + 10 * STREAM_TIMEOUT + 2 * SECOND);
+    cluster.run(10 * STREAM_TIMEOUT + 2 * SECOND, 0);
+    let [(_, Event::StreamFailed { to, why })] = &cluster.troubles[..] else {
+        panic!("{:?}", cluster.troubles);
+    };
+    assert!(*to == follower && why.to_string().contains("accepted nothing"), "{why}");
+    cluster.check_end(&ALL);
+}
+
+#[test]
+pub(crate) fn a_node_that_is_removed_during_its_stream_receives_no_more() {
+    let (mut cluster, follower) = with_stream(|ledger| ledger);
+    cluster.run(SECOND / 4, 0);
+    assert_eq!(opened(&cluster), 1);
+    cluster
+        .ask(cluster.leader().unwrap(), Command::Change(Change { add: Vec::new(), remove: vec![follower] }));
+    cluster.run(SECOND, 100);
+    let received = cluster.counters(follower).bytes_received;
+    cluster.run(SECOND, 100);
+    assert_eq!(cluster.counters(follower).bytes_received, received);
 }

@@ -17,9 +17,11 @@ fn start(folder: &Path, addresses: &[String; 2], id: u64, data: &str) -> Node<Co
     Node::start(config.unwrap(), Counter(0)).unwrap()
 }
 
-/// The length of the files in a directory.
+/// The length of the files in a data directory, without the archive.
 pub(crate) fn bytes_in(directory: &Path) -> u64 {
-    fs::read_dir(directory).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).sum()
+    let files = fs::read_dir(directory).unwrap().map(Result::unwrap);
+    let files = files.filter(|file| !file.file_name().to_string_lossy().starts_with("archive-"));
+    files.map(|file| file.metadata().unwrap().len()).sum()
 }
 
 #[test]

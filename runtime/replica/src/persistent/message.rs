@@ -2,6 +2,7 @@
 //! count and ignore them.
 
 use bytes::Bytes;
+use quorate_raft::Index;
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 
 use crate::replicated::Envelope;
@@ -51,6 +52,8 @@ pub enum StreamMessage {
     Closed { stream: u64 },
     /// The receiver needs no more of the stream.
     Close { stream: u64 },
+    /// Like `Open`, for a receiver that has applied the entries up to `applied`, and so may need no snapshot.
+    Resume { request: u64, applied: Index },
 }
 
 impl Message {

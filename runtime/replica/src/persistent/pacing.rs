@@ -19,6 +19,9 @@ pub(super) struct Pacing {
     /// How many bytes may be unacknowledged. It doubles in each round trip until chunks queue up, and then
     /// halves.
     window: u64,
+    /// Since when the window is the smallest one, if it is.
+    minimal_since: Option<Time>,
+    /// The round trip without a queue.
     shortest_round_trip: Duration,
     /// When the rate limit allows the next chunk.
     next_at: Time,
@@ -31,6 +34,7 @@ impl Pacing {
             bytes_per_second,
             delay_max: election_timeout / 4,
             window: WINDOW_MIN,
+            minimal_since: None,
             shortest_round_trip: Duration::MAX,
             next_at: Time::ZERO,
         }
@@ -55,10 +59,15 @@ impl Pacing {
         self.next_at = if now.since(self.next_at) > self.delay_max { now } else { self.next_at } + takes;
     }
 
-    pub(super) fn on_acknowledged(&mut self, bytes: u64, round_trip: Duration) {
-        self.shortest_round_trip = self.shortest_round_trip.min(round_trip);
+    pub(super) fn on_acknowledged(&mut self, now: Time, bytes: u64, sent_at: Time) {
+        let round_trip = now.since(sent_at);
+        // The smallest window builds no queue. If such a chunk is still late, the path has become longer.
+        let is_path = self.minimal_since.is_some_and(|since| since <= sent_at);
+        self.shortest_round_trip =
+            if is_path { round_trip } else { self.shortest_round_trip.min(round_trip) };
         let is_queued = round_trip.saturating_sub(self.shortest_round_trip) > self.delay_max;
         let window = if is_queued { self.window.saturating_sub(bytes / 2) } else { self.window + bytes };
         self.window = window.min(WINDOW_CHUNKS * self.chunk_bytes_max).max(WINDOW_MIN);
+        self.minimal_since = (self.window == WINDOW_MIN).then(|| self.minimal_since.unwrap_or(now));
     }
 }

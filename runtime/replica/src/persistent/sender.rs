@@ -8,6 +8,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, Time};
+use quorate_raft::Index;
 
 use super::{
     Task,
@@ -18,6 +19,9 @@ use super::{
 };
 use crate::Config;
 
+/// After how many stream timeouts a follower that responds, but accepts nothing, counts as stalled.
+const STALLED_TIMEOUTS: u32 = 10;
+
 #[derive(Clone, Debug)]
 pub(super) struct Sender {
     timeout: Duration,
@@ -27,6 +31,13 @@ pub(super) struct Sender {
     /// At most one stream for each follower.
     streams: BTreeMap<NodeId, Outgoing>,
     opened: u64,
+}
+
+/// The fields of [`StreamMessage::Open`] or [`StreamMessage::Resume`].
+#[derive(Clone, Copy)]
+pub(super) struct Open {
+    pub(super) request: u64,
+    pub(super) applied: Option<Index>,
 }
 
 /// The fields of [`StreamMessage::Pull`].
@@ -57,6 +68,8 @@ struct Outgoing {
     reading: u64,
     pacing: Pacing,
     expires_at: Time,
+    /// When it was opened, or the follower last acknowledged new bytes.
+    progress_at: Time,
 }
 
 impl Sender {
@@ -98,17 +111,18 @@ impl Sender {
     }
 
     /// `origin` is random for each run of the node, so that ids are not used again after a restart.
-    pub(super) fn on_open(&mut self, now: Time, from: NodeId, request: u64, origin: u64, out: &mut Effects) {
+    pub(super) fn on_open(&mut self, now: Time, from: NodeId, open: Open, origin: u64, out: &mut Effects) {
+        let Open { request, applied } = open;
         if let Some(stream) = self.streams.get(&from).filter(|stream| stream.request == request) {
             return out.send(from, StreamMessage::Opened { request, stream: stream.id });
         }
         self.opened += 1;
         let id = origin.wrapping_add(self.opened);
-        let new = Outgoing::new(request, id, self.pacing.clone(), now + self.timeout);
+        let new = Outgoing::new(request, id, self.pacing.clone(), now, self.timeout);
         if let Some(old) = self.streams.insert(from, new) {
             out.emit(Task::Close { stream: old.id });
         }
-        out.emit(Task::Open { stream: id });
+        out.emit(Task::Open { stream: id, after: applied });
         out.send(from, StreamMessage::Opened { request, stream: id });
     }
 
@@ -117,6 +131,12 @@ impl Sender {
             return out.send(from, StreamMessage::Closed { stream: id });
         };
         (stream.expires_at, stream.allowed) = (now + self.timeout, stream.allowed.max(pull.until));
+        if pull.next > stream.acknowledged {
+            stream.progress_at = now;
+        } else if now.since(stream.progress_at) > self.timeout.saturating_mul(STALLED_TIMEOUTS) {
+            stream.progress_at = now;
+            out.emit(Task::Stalled { stream: id });
+        }
         stream.acknowledge(now, pull.next);
         if pull.attempt > stream.attempt {
             stream.rewind(pull.attempt);
@@ -139,6 +159,16 @@ impl Sender {
         }
     }
 
+    /// Closes the streams of nodes that are no longer members, which would otherwise receive all later writes.
+    pub(super) fn close_unless(&mut self, is_member: impl Fn(NodeId) -> bool, out: &mut Effects) {
+        self.streams.retain(|to, stream| {
+            if !is_member(*to) {
+                out.emit(Task::Close { stream: stream.id });
+            }
+            is_member(*to)
+        });
+    }
+
     pub(super) fn on_read(&mut self, now: Time, id: u64, bytes: Bytes, out: &mut Effects) {
         let Some((to, stream)) = self.streams.iter_mut().find(|(_, stream)| stream.id == id) else { return };
         stream.reading -= 1;
@@ -157,7 +187,7 @@ impl Sender {
 }
 
 impl Outgoing {
-    fn new(request: u64, id: u64, pacing: Pacing, expires_at: Time) -> Self {
+    fn new(request: u64, id: u64, pacing: Pacing, now: Time, timeout: Duration) -> Self {
         let (inflight, unsent) = (VecDeque::new(), VecDeque::new());
         Self {
             request,
@@ -171,7 +201,8 @@ impl Outgoing {
             allowed: 0,
             reading: 0,
             pacing,
-            expires_at,
+            expires_at: now + timeout,
+            progress_at: now,
         }
     }
 
@@ -213,7 +244,7 @@ impl Outgoing {
                 self.inflight.push_front((bytes.split_off(length), sent_at));
             }
             self.acknowledged += bytes.len() as u64;
-            self.pacing.on_acknowledged(bytes.len() as u64, now.since(sent_at));
+            self.pacing.on_acknowledged(now, bytes.len() as u64, sent_at);
         }
     }
 

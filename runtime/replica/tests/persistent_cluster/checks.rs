@@ -63,6 +63,7 @@ pub(super) fn have_caught_up(view: &View<'_, Cluster>, lag_max: u64) -> Result<(
 const OPENED: &str = "opened a snapshot stream";
 const INSTALLED: &str = "installed a snapshot";
 const BACKLOG: &str = "applied entries of a backlog";
+const ARCHIVED: &str = "applied archived entries";
 const FAILED: &str = "a snapshot stream failed";
 const INTERRUPTED: &str = "crashed with a staged snapshot";
 const LOST: &str = "lost transactions in a power failure";
@@ -80,8 +81,8 @@ pub(super) const fn marks(cluster: Cluster) -> &'static [&'static str] {
         };
     }
     match cluster {
-        Cluster::Fixed => common_and![FAILED, AHEAD, EXPIRED],
-        Cluster::Changing => common_and![FAILED, AHEAD, EXPIRED, JOINED],
+        Cluster::Fixed => common_and![ARCHIVED, FAILED, AHEAD, EXPIRED],
+        Cluster::Changing => common_and![ARCHIVED, FAILED, AHEAD, EXPIRED, JOINED],
         Cluster::Enduring => common_and![
             JOINED,
             "down",
@@ -103,10 +104,12 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, declared:
     let (disk, streams) = (clients.database.0.borrow(), machine.inner.stream_counters().unwrap());
     let is_barrier = |effect: &Effect<_, _, Told>| matches!(effect, Effect::Emit(Event::Readable { .. }));
     let has_joined = step.node > NodeId(3) && raft.members().voters().contains(step.node);
+    let is_streamed = disk.reached.ends_with_batch && disk.visible.applied > raft.status().delivered.0;
     let reached = [
         (OPENED, streams.opened > 0),
         (INSTALLED, streams.installed > 0),
-        (BACKLOG, disk.reached.ends_with_batch && disk.visible.applied > raft.status().delivered.0),
+        (BACKLOG, is_streamed && streams.installed > 0),
+        (ARCHIVED, is_streamed && streams.installed == 0 && streams.bytes_received > 0),
         (FAILED, streams.failed > 0),
         (INTERRUPTED, disk.reached.crashed_while_staging),
         (LOST, disk.reached.lost_transactions),

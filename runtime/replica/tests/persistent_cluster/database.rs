@@ -5,6 +5,8 @@ use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 use quorate_machine::Rng;
 use quorate_replica::persistent::{Batch, Metadata, PersistentStateMachine, Replies, Rows};
 
+use crate::archive::SharedArchive;
+
 /// The counter is the sum of so many rows, so that a mix of two snapshots shows.
 const ROWS: usize = 8;
 pub(crate) type Cells = [i64; ROWS];
@@ -23,6 +25,8 @@ pub(crate) struct Disk {
     padding: usize,
     /// Whether some snapshots end with an error.
     is_flaky: bool,
+    /// It is on the same disk.
+    pub(crate) archive: SharedArchive,
     rng: Rng,
     pub(crate) reached: Reached,
 }
@@ -74,9 +78,18 @@ impl Disk {
 
 impl Database {
     pub(crate) fn new(snapshot_bytes: usize, is_flaky: bool, rng: Rng) -> Self {
-        let (visible, synced, unsynced, reached) = Default::default();
+        let (visible, synced, unsynced, archive, reached) = Default::default();
         let padding = snapshot_bytes / ROWS;
-        Self(Rc::new(RefCell::new(Disk { visible, synced, unsynced, padding, is_flaky, rng, reached })))
+        Self(Rc::new(RefCell::new(Disk {
+            visible,
+            synced,
+            unsynced,
+            padding,
+            is_flaky,
+            archive,
+            rng,
+            reached,
+        })))
     }
 
     /// Another database with the same transactions, whose snapshots are small and never fail.
@@ -98,6 +111,7 @@ impl Database {
             disk.reached.kept_unsynced |= !disk.unsynced.is_empty();
             return;
         }
+        disk.archive.lose_power(&mut disk.rng);
         let kept = disk.rng.below(2) * disk.rng.below(disk.unsynced.len() as u64 + 1);
         disk.reached.lost_transactions |= kept < disk.unsynced.len() as u64;
         disk.lose_power(usize::try_from(kept).unwrap());

@@ -104,6 +104,7 @@ impl Cluster {
         };
         Persistent::new(database)
             .with_trailing_log_bytes(pick(rng, [0, 0, 200, 32 << 20]))
+            .with_archive_bytes_max(pick(rng, [0, 300, 1 << 30]))
             .with_sync_interval(pick(rng, [0, 100, 1_000, 3_600_000].map(Duration::from_millis)))
             .with_stream_bytes_per_second(rate)
             .with_stream_timeout(pick(rng, [0, 60].map(Duration::from_secs)))
@@ -124,8 +125,12 @@ impl Subject for Cluster {
         let (cluster, plan, database) = (*self, plan.clone(), clients.database.clone());
         Box::new(move |image, seed, now| {
             let (options, mut rng) = (Options::of(&plan), Rng::new(seed).fork(2));
+            let archive = database.0.borrow().archive.clone();
             let state = cluster.settings(database, &plan, &mut rng);
-            let applier = Applier::open(state, cluster.limits(id, &plan), &owner(id))?;
+            let mut applier = Applier::open(state, cluster.limits(id, &plan), &owner(id))?;
+            if rng.below(4) > 0 {
+                applier = applier.with_archive(|bytes_max| archive.open(bytes_max));
+            }
             let slowest = if cluster == Self::Enduring { 200 } else { 1_000 };
             let pause_max = Duration::from_millis(pick(&mut rng, [1, slowest]));
             let mut node = Node::recover((applier, pause_max), image, seed, now)?;

@@ -6,14 +6,17 @@ use std::{
     convert::Infallible,
     fmt,
     hash::{BuildHasher as _, RandomState},
-    io::{Read, Write},
+    io::{self, Read, Write},
+    sync::{Arc, Mutex, PoisonError},
+    thread::{self, JoinHandle},
+    time::Duration,
 };
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use quorate_journal::DroppedTail;
-use quorate_raft::Record;
+use quorate_raft::{LogId, Record};
 use quorate_replica::{
-    Broken,
+    Broken, Unreadable,
     persistent::{
         DatabaseError, Owner, Persistent, PersistentStateMachine,
         offline::{Export, Import, RescueError},
@@ -35,6 +38,7 @@ const MAGIC: &[u8] = b"quorate stream 1\n";
 const MAGIC_WITH_ENTRIES: &[u8] = b"quorate stream 2\n";
 const CHUNK_BYTES: usize = 256 << 10;
 const FRAME_BYTES_MAX: u32 = 1 << 20;
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The cluster's name and the applied index, for information, and a random id for this backup.
 type Head = (String, u64, u64);
@@ -50,7 +54,9 @@ pub(crate) fn is_magic(bytes: &[u8]) -> bool {
 /// [`rescue`](Self::rescue) from a stopped one.
 /// [`Node::start_persistent_from`](crate::Node::start_persistent_from) restores it.
 pub struct BackupStream<S: PersistentStateMachine> {
-    export: Export<S>,
+    /// `None` once the node has dropped the snapshot to protect its disk.
+    export: Arc<Mutex<Option<Export<S>>>>,
+    last: LogId,
     dropped_tail: Option<DroppedTail>,
 }
 
@@ -91,7 +97,7 @@ impl<S: PersistentStateMachine> BackupStream<S> {
             RescueError::Database(error) => BackupError::Mismatch(error),
             RescueError::Log(why) => why.into(),
         })?;
-        Ok(Self { export, dropped_tail })
+        Ok(Self::new(export, dropped_tail))
     }
 
     /// Takes a snapshot of a database alone, such as a copy of its files, or one whose WAL is lost.
@@ -104,12 +110,49 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// [`BackupError::Database`], including if no node has used the database, or a running node writes to it
     /// during this call.
     pub fn of_database(state: &S) -> Result<Self, BackupError> {
-        Ok(Self { export: Export::new(state).map_err(BackupError::Database)?, dropped_tail: None })
+        Ok(Self::new(Export::new(state).map_err(BackupError::Database)?, None))
+    }
+
+    fn new(export: Export<S>, dropped_tail: Option<DroppedTail>) -> Self {
+        Self { last: export.last, export: Arc::new(Mutex::new(Some(export))), dropped_tail }
+    }
+
+    /// Many databases reuse no space while a snapshot is open. So a thread drops the snapshot if the disk is
+    /// filling up, however slow the backup's reader is. The thread ends soon after the backup.
+    pub(super) fn guard(
+        &self,
+        available: impl Fn() -> u64 + Send + 'static,
+        reserve: u64,
+    ) -> io::Result<JoinHandle<()>>
+    where
+        S: 'static,
+    {
+        // A disk that is nearly full already must still allow a backup.
+        let (export, needed) = (Arc::downgrade(&self.export), reserve.min(available() / 2));
+        let watch = move || {
+            while export.strong_count() > 0 && available() >= needed {
+                thread::sleep(SPACE_CHECK_INTERVAL);
+            }
+            if let Some(export) = export.upgrade() {
+                export.lock().unwrap_or_else(PoisonError::into_inner).take();
+            }
+        };
+        thread::Builder::new().name("backup".into()).spawn(watch)
+    }
+
+    fn with_export<T>(
+        &self,
+        act: impl FnOnce(&mut Export<S>) -> Result<T, Unreadable>,
+    ) -> Result<T, BackupError> {
+        let dropped =
+            || Err(Unreadable::because("the snapshot was dropped, because the node's disk is nearly full"));
+        let mut export = self.export.lock().unwrap_or_else(PoisonError::into_inner);
+        export.as_mut().map_or_else(dropped, act).map_err(BackupError::Database)
     }
 
     /// The index of the last log entry that the backup includes.
     pub const fn applied_index(&self) -> u64 {
-        self.export.last.index.0
+        self.last.index.0
     }
 
     /// The term and the index of the last log entry that the backup includes.
@@ -120,7 +163,7 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// - If they differ, **the backup with the lower term can have acknowledged writes that the other lacks**
     ///   (figure 8 of the Raft paper). Keep both, and compare their restored states.
     pub const fn last(&self) -> (u64, u64) {
-        (self.export.last.term.0, self.applied_index())
+        (self.last.term.0, self.applied_index())
     }
 
     /// The torn or corrupt end of the WAL that [`rescue`](Self::rescue) has left out.
@@ -136,14 +179,15 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// # Errors
     /// [`BackupError::Output`] or [`BackupError::Database`]. What was written is then incomplete, and a
     /// restore rejects it.
-    pub fn write_to(mut self, mut to: impl Write) -> Result<(), BackupError> {
-        let head: Head = (self.export.cluster.clone(), self.applied_index(), RandomState::new().hash_one(0));
-        let mut bytes = if self.export.has_entries { MAGIC_WITH_ENTRIES } else { MAGIC }.to_vec();
-        let not_encoded = |error| BackupError::Output(std::io::Error::other(error));
+    pub fn write_to(self, mut to: impl Write) -> Result<(), BackupError> {
+        let (cluster, has_entries) = self.with_export(|it| Ok((it.cluster.clone(), it.has_entries)))?;
+        let head: Head = (cluster, self.applied_index(), RandomState::new().hash_one(0));
+        let mut bytes = if has_entries { MAGIC_WITH_ENTRIES } else { MAGIC }.to_vec();
+        let not_encoded = |error| BackupError::Output(io::Error::other(error));
         frame::encode(FRAME_BYTES_MAX, &mut bytes, |body| Postcard::encode(&head, body))
             .map_err(|error| not_encoded(error.to_string()))?;
         for number in 0_u64.. {
-            let chunk = self.export.read(CHUNK_BYTES).map_err(BackupError::Database)?;
+            let chunk = self.with_export(|export| export.read(CHUNK_BYTES))?;
             let copy = |body: &mut Vec<u8>| {
                 body.extend_from_slice(&head.2.wrapping_add(number).to_le_bytes());
                 body.extend_from_slice(&chunk);
@@ -236,5 +280,72 @@ impl<R: Read> BackupReader<R> {
         self.from.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut bytes)?;
         self.buffer.extend_from_slice(&bytes);
         Ok(!bytes.is_empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    use quorate_machine::NodeId;
+    use quorate_replica::persistent::{Applier, Batch, Metadata, Replies, Rows, initialize};
+
+    use super::*;
+
+    /// Has only its metadata. Each open snapshot holds a clone of the `Arc`.
+    #[derive(Default)]
+    struct Empty(Vec<u8>, Arc<()>);
+
+    impl PersistentStateMachine for Empty {
+        type Command = ();
+        type Reply = ();
+        type Row = ();
+        type Staging = ();
+        type Error = Infallible;
+
+        fn metadata(&self, _: u32) -> Result<Option<Vec<u8>>, Infallible> {
+            Ok(Some(self.0.clone()).filter(|bytes| !bytes.is_empty()))
+        }
+        fn apply(&mut self, batch: Batch<()>) -> Result<Replies<()>, Infallible> {
+            let replies = batch.try_map(|_, ()| Ok::<_, Infallible>(()))?;
+            self.finish_install((), replies.metadata()).map(|()| replies)
+        }
+        fn sync(&mut self) -> Result<(), Infallible> {
+            Ok(())
+        }
+        fn snapshot(&self) -> Result<Rows<(), Infallible>, Infallible> {
+            Ok(Box::new([Arc::clone(&self.1)].into_iter().filter_map(|_| None)))
+        }
+        fn begin_install(&mut self) -> Result<(), Infallible> {
+            Ok(())
+        }
+        fn write_chunk((): &mut (), _: Vec<()>) -> Result<(), Infallible> {
+            Ok(())
+        }
+        fn finish_install(&mut self, (): (), metadata: &Metadata) -> Result<(), Infallible> {
+            self.0 = metadata.iter().flat_map(|(_, value)| value).copied().collect();
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn the_snapshot_of_a_backup_is_dropped_only_if_the_disk_fills_up() {
+        let config = Config::new("test", 1, "unused", [(1, "localhost:1")]).unwrap().replica;
+        let (mut state, owner) = (Persistent::new(Empty::default()), Owner::new("test", NodeId(1), 0));
+        initialize(&mut state, &config, &owner).unwrap();
+        let applier = Applier::<_, fn(&Empty)>::open(state, config, &owner).unwrap();
+        let state = applier.state();
+
+        let backup = BackupStream::of_database(state).unwrap();
+        let guard = backup.guard(|| 10, 1_000).unwrap();
+        backup.write_to(io::sink()).unwrap();
+        guard.join().unwrap();
+
+        let (backup, free) = (BackupStream::of_database(state).unwrap(), AtomicU64::new(5_000));
+        assert_eq!(Arc::strong_count(&state.1), 2);
+        backup.guard(move || free.swap(999, Ordering::Relaxed), 1_000).unwrap().join().unwrap();
+        assert_eq!(Arc::strong_count(&state.1), 1);
+        let error = backup.write_to(io::sink()).unwrap_err();
+        assert!(error.to_string().contains("disk is nearly full"), "{error}");
     }
 }

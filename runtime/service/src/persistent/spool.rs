@@ -5,19 +5,17 @@ use std::{
     collections::VecDeque,
     fs::File,
     io::{Read as _, Seek as _, SeekFrom, Write as _},
-    path::PathBuf,
 };
 
 use quorate_replica::{Unreadable, persistent::Spool};
+
+use super::space::Space;
 
 /// A file takes no more bytes once it has this many.
 const SEGMENT_BYTES: u64 = 32 << 20;
 
 pub(super) struct FileSpool {
-    directory: PathBuf,
-    /// How much disk space must stay free for the WAL. Otherwise one follower that lags could fill the disk
-    /// of one leader after the other.
-    reserve: u64,
+    space: Space,
     segments: VecDeque<Segment>,
 }
 
@@ -29,28 +27,30 @@ struct Segment {
 }
 
 impl FileSpool {
-    pub(super) const fn new(directory: PathBuf, reserve: u64) -> Self {
-        Self { directory, reserve, segments: VecDeque::new() }
+    pub(super) const fn new(space: Space) -> Self {
+        Self { space, segments: VecDeque::new() }
     }
 
-    fn new_segment(&self) -> Result<Segment, Unreadable> {
-        // Some file systems report no size.
-        let disk = fs4::statvfs(&self.directory).ok().filter(|disk| disk.total_space() > 0);
-        let needed = self.reserve.saturating_add(SEGMENT_BYTES);
-        if disk.is_some_and(|disk| disk.available_space() < needed) {
-            let directory = self.directory.display();
+    /// Checked for each transaction, because a database with an open snapshot may grow a thousand times as
+    /// fast as the backlog.
+    fn check_space(&self) -> Result<(), Unreadable> {
+        let needed = self.space.reserve.saturating_add(SEGMENT_BYTES);
+        if self.space.available() < needed {
+            let directory = self.space.directory.display();
             return Err(Unreadable::because(format!(
-                "{directory} has less than {needed} bytes free for the backlog"
+                "{directory} has less than {needed} bytes free for the backlog and the open snapshot"
             )));
         }
-        Ok(Segment { file: tempfile::tempfile_in(&self.directory)?, start: 0, end: 0 })
+        Ok(())
     }
 }
 
 impl Spool for FileSpool {
     fn push(&mut self, bytes: &[u8]) -> Result<(), Unreadable> {
+        self.check_space()?;
         if self.segments.back().is_none_or(|last| last.end >= SEGMENT_BYTES) {
-            self.segments.push_back(self.new_segment()?);
+            let file = tempfile::tempfile_in(&self.space.directory)?;
+            self.segments.push_back(Segment { file, start: 0, end: 0 });
         }
         let Some(last) = self.segments.back_mut() else { unreachable!("one was just added") };
         last.file.seek(SeekFrom::Start(last.end))?;
@@ -78,12 +78,12 @@ impl Spool for FileSpool {
 
 #[cfg(test)]
 mod tests {
-    use super::{FileSpool, SEGMENT_BYTES, Spool as _};
+    use super::{FileSpool, SEGMENT_BYTES, Space, Spool as _};
 
     #[test]
     fn bytes_come_back_in_order_and_sent_segments_are_freed() {
         let directory = tempfile::tempdir().unwrap();
-        let mut spool = FileSpool::new(directory.path().to_owned(), 0);
+        let mut spool = FileSpool::new(Space { directory: directory.path().to_owned(), reserve: 0 });
         let first = vec![1; usize::try_from(SEGMENT_BYTES).unwrap()];
         for bytes in [&first[..], b"abc", b"de"] {
             spool.push(bytes).unwrap();
@@ -95,9 +95,12 @@ mod tests {
     }
 
     #[test]
-    fn the_reserve_stays_free() {
+    fn the_reserve_stays_free_although_the_backlog_is_small() {
         let directory = tempfile::tempdir().unwrap();
-        let error = FileSpool::new(directory.path().to_owned(), u64::MAX / 2).push(b"a").unwrap_err();
+        let mut spool = FileSpool::new(Space { directory: directory.path().to_owned(), reserve: 0 });
+        spool.push(b"a").unwrap();
+        spool.space.reserve = u64::MAX / 2;
+        let error = spool.push(b"b").unwrap_err();
         assert!(error.to_string().contains("bytes free for the backlog"), "{error}");
     }
 }

@@ -2,7 +2,9 @@
 //! lagging follower could stop one leader after the other.
 
 use alloc::{boxed::Box, format, vec::Vec};
+use core::ops::RangeInclusive;
 
+use bytes::{Bytes, BytesMut};
 use quorate_raft::{Entries, Index};
 
 use super::Applier;
@@ -14,19 +16,37 @@ use crate::{
     },
 };
 
-/// An outgoing stream: a snapshot, then the entries that were applied since.
-pub(super) struct Outgoing<S: PersistentStateMachine> {
-    snapshot: Source<S>,
-    backlog: Box<dyn Spool>,
-    backlog_bytes: u64,
+/// An outgoing stream.
+pub(super) enum Outgoing<S: PersistentStateMachine> {
+    /// The archived entries from `next` on, after the rest of the last record. If the archive lacks one, the
+    /// stream continues with a snapshot.
+    Archived { rest: BytesMut, next: Index },
+    /// A snapshot, then the entries that were applied since.
+    Whole { snapshot: Source<S>, backlog: Box<dyn Spool>, backlog_bytes: u64 },
+}
+
+impl<S: PersistentStateMachine> Outgoing<S> {
+    const fn backlog_bytes(&self) -> Option<u64> {
+        if let Self::Whole { backlog_bytes, .. } = self { Some(*backlog_bytes) } else { None }
+    }
 }
 
 impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
     pub(super) fn do_task(&mut self, task: Task) -> Result<(), Broken> {
         match task {
             Task::Sync => self.sync()?,
-            Task::Open { stream } => self.open_stream(stream).unwrap_or_else(|why| self.fail(stream, why)),
-            Task::Read { stream } => self.read_stream(stream).unwrap_or_else(|why| self.fail(stream, why)),
+            Task::Open { stream, after: Some(after) } if self.archive.is_some() => {
+                self.outgoing
+                    .insert(stream, Outgoing::Archived { rest: BytesMut::new(), next: after.next() });
+            }
+            Task::Open { stream, .. } => {
+                self.take_snapshot(stream).unwrap_or_else(|why| self.fail(stream, why))
+            }
+            Task::Read { stream } => match self.read_stream(stream) {
+                Ok(bytes) => self.report(Report::Read { stream, bytes }),
+                Err(why) => self.fail(stream, why),
+            },
+            Task::Stalled { stream } => self.fail_if_snapshot_is_open(stream),
             Task::Close { stream } => drop(self.outgoing.remove(&stream)),
             Task::Consume(chunk) => self.consume(&chunk)?,
             Task::Discard => self.sink = Sink::new(),
@@ -34,27 +54,56 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
         Ok(())
     }
 
-    fn open_stream(&mut self, stream: u64) -> Result<(), Unreadable> {
+    fn take_snapshot(&mut self, stream: u64) -> Result<(), Unreadable> {
         let backlog = (self.new_spool)()?;
         let snapshot = Source::new(self.database.state(), self.database.catalog())?;
-        self.outgoing.insert(stream, Outgoing { snapshot, backlog, backlog_bytes: 0 });
+        self.outgoing.insert(stream, Outgoing::Whole { snapshot, backlog, backlog_bytes: 0 });
         Ok(())
     }
 
-    fn read_stream(&mut self, stream: u64) -> Result<(), Unreadable> {
-        let Some(outgoing) = self.outgoing.get_mut(&stream) else { return Ok(()) };
-        let bytes_max = self.config.raft.snapshot_part_bytes_max;
-        let mut bytes = outgoing.snapshot.read(bytes_max)?;
-        if bytes.is_empty() {
-            bytes = outgoing.backlog.pop(bytes_max)?.into();
-            outgoing.backlog_bytes = outgoing.backlog_bytes.saturating_sub(bytes.len() as u64);
+    /// The next chunk. It is empty if the stream has nothing more for now.
+    fn read_stream(&mut self, stream: u64) -> Result<Bytes, Unreadable> {
+        let (bytes_max, applied) = (self.config.raft.snapshot_part_bytes_max, self.applied());
+        match self.outgoing.get_mut(&stream) {
+            Some(Outgoing::Archived { rest, next }) => {
+                while rest.len() < bytes_max && *next <= applied {
+                    let record = self.archive.as_mut().and_then(|archive| archive.read(next.0));
+                    let Some((last, bytes)) = record.filter(|(last, _)| *last >= next.0) else { break };
+                    rest.extend_from_slice(&bytes);
+                    *next = Index(last).next();
+                }
+                if rest.is_empty() && *next <= applied {
+                    self.take_snapshot(stream)?;
+                    return self.read_stream(stream);
+                }
+                Ok(rest.split_to(bytes_max.min(rest.len())).freeze())
+            }
+            Some(Outgoing::Whole { snapshot, backlog, backlog_bytes }) => {
+                let mut bytes = snapshot.read(bytes_max)?;
+                if bytes.is_empty() {
+                    bytes = backlog.pop(bytes_max)?.into();
+                    *backlog_bytes = backlog_bytes.saturating_sub(bytes.len() as u64);
+                }
+                Ok(bytes)
+            }
+            None => Ok(Bytes::new()),
         }
-        self.report(Report::Read { stream, bytes });
-        Ok(())
     }
 
-    pub(super) fn extend_backlogs(&mut self, batches: &[(Index, Entries)]) {
-        if self.outgoing.is_empty() {
+    /// Many databases reuse no space while a snapshot is open, so they grow with each transaction.
+    fn fail_if_snapshot_is_open(&mut self, stream: u64) {
+        if matches!(self.outgoing.get(&stream), Some(Outgoing::Whole { snapshot, .. }) if snapshot.is_open())
+        {
+            self.fail(
+                stream,
+                Unreadable::because("the follower has accepted nothing for ten stream timeouts"),
+            );
+        }
+    }
+
+    /// Adds the entries of a transaction to the archive and to each backlog. `indexes` are the new ones.
+    pub(super) fn retain_entries(&mut self, indexes: RangeInclusive<u64>, batches: &[(Index, Entries)]) {
+        if self.archive.is_none() && self.outgoing.is_empty() {
             return;
         }
         let items =
@@ -63,18 +112,24 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
             Ok(items) => items.concat(),
             Err(why) => return self.fail_streams(|_| Err(why.clone())),
         };
+        if let Some(archive) = &mut self.archive {
+            archive.append(indexes, &bytes);
+        }
         self.free_backlog_space(bytes.len() as u64);
         self.fail_streams(|outgoing| {
-            outgoing.backlog_bytes += bytes.len() as u64;
-            outgoing.backlog.push(&bytes)
+            let Outgoing::Whole { backlog, backlog_bytes, .. } = outgoing else { return Ok(()) };
+            *backlog_bytes += bytes.len() as u64;
+            backlog.push(&bytes)
         });
     }
 
     /// Ends the streams with the longest backlogs until the others can grow by this much.
     fn free_backlog_space(&mut self, bytes: u64) {
         let max = self.settings.backlog_bytes_max;
-        while self.outgoing.values().map(|it| it.backlog_bytes + bytes).sum::<u64>() > max {
-            let Some((&stream, _)) = self.outgoing.iter().max_by_key(|(_, it)| it.backlog_bytes) else {
+        while self.outgoing.values().filter_map(Outgoing::backlog_bytes).map(|it| it + bytes).sum::<u64>()
+            > max
+        {
+            let Some((&stream, _)) = self.outgoing.iter().max_by_key(|(_, it)| it.backlog_bytes()) else {
                 return;
             };
             let why = format!(

@@ -1,0 +1,203 @@
+//! Databases that take time, and links whose latency changes. Clients are slowed down, but never cut off.
+//!
+//! The settings are the default ones, except that all sizes are divided by `SCALE`.
+
+use std::time::Duration;
+
+use quorate_machine::{NodeId, Rng};
+use quorate_replica::{Command, Config, Failure};
+use quorate_sim::depth::scaled;
+
+use crate::{
+    databases::{Asked, Cluster, TICK, config},
+    ledger::Costs,
+    persistent::{ALL, SECOND},
+};
+
+const SCALE: usize = 16;
+const MB: u64 = 1_000_000 / SCALE as u64;
+const WRITE_BYTES: u64 = MB / 10;
+const LOG_BYTES_MAX: usize = (256 << 20) / SCALE;
+
+fn scaled_defaults(id: NodeId) -> Config {
+    let mut config = Config::new(quorate_raft::Config::new(id, config(id).raft.voters));
+    config.snapshot_log_bytes_min /= SCALE as u64;
+    let raft = &mut config.raft;
+    for bytes in [
+        &mut raft.log_bytes_max,
+        &mut raft.proposal_bytes_max,
+        &mut raft.batch_bytes_max,
+        &mut raft.inflight_bytes_max,
+        &mut raft.snapshot_part_bytes_max,
+    ] {
+        *bytes /= SCALE;
+    }
+    config
+}
+
+/// What happens to the third node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Third {
+    #[default]
+    Runs,
+    IsDown,
+    /// It needs a snapshot of 150 MB.
+    Returns,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Schedule {
+    seed: u64,
+    /// Of the leader, a follower and the third node.
+    costs: [Costs; 3],
+    third: Third,
+    /// The one-way latency of the third node's links, from half a second after its return.
+    later_latency: Option<Duration>,
+    /// The bytes per second that clients submit without waiting for results.
+    load: u64,
+}
+
+impl Schedule {
+    fn draw(seed: u64) -> Self {
+        let mut rng = Rng::new(seed);
+        let mut pick = |choices: &[u64]| choices[usize::try_from(rng.below(choices.len() as u64)).unwrap()];
+        let is_uniform = pick(&[0, 1]) == 1;
+        let mut costs = [(); 3].map(|()| Costs {
+            apply_rate: pick(&[0, 0, 0, 3, 10]) * MB,
+            scan_rate: pick(&[0, 30, 100]) * MB,
+            sync: Duration::from_millis(pick(&[0, 20, 1_000])),
+        });
+        if is_uniform {
+            costs = [costs[0]; 3];
+        }
+        let third =
+            [Third::Runs, Third::IsDown, Third::Returns, Third::Returns][usize::try_from(seed % 4).unwrap()];
+        let later_latency = (pick(&[0, 1]) == 1).then_some(Duration::from_millis(50));
+        Self { seed, costs, third, later_latency, load: pick(&[1, 5, 20]) * MB }
+    }
+
+    /// A cluster with these costs, its leader, a follower and the third node.
+    fn start(&self) -> (Cluster, [NodeId; 3]) {
+        let mut cluster = Cluster::with(self.seed, scaled_defaults, |ledger| {
+            let ledger = ledger.with_trailing_log_bytes((32 << 20) / SCALE as u64);
+            ledger.with_stream_bytes_per_second((100 << 20) / SCALE as u64).with_stream_timeout(60 * SECOND)
+        });
+        cluster.byte_takes.set(Duration::ZERO);
+        cluster.run(2 * SECOND, 0);
+        let mut nodes = ALL;
+        nodes.sort_by_key(|id| Some(*id) != cluster.leader());
+        if self.third != Third::Runs {
+            cluster.kill(nodes[2]);
+        }
+        if self.third == Third::Returns {
+            run_second(&mut cluster, 75 * MB, false);
+            run_second(&mut cluster, 75 * MB, false);
+            cluster.run(SECOND, 0);
+            cluster.start(nodes[2]).unwrap();
+        }
+        for (id, costs) in nodes.into_iter().zip(self.costs) {
+            if cluster.running().contains(&id) {
+                cluster.ledger(id).set_costs(costs);
+            }
+        }
+        cluster.run(SECOND / 2, 0);
+        cluster.far.set(self.later_latency.map(|latency| (nodes[2], latency)));
+        (cluster, nodes)
+    }
+
+    /// Whether a node could apply four times the load.
+    fn keeps_up(&self, node: usize) -> bool {
+        self.costs[node].apply_rate == 0 || self.costs[node].apply_rate >= 4 * self.load
+    }
+
+    fn check(&self, seconds: u32) {
+        let (mut cluster, [leader, _, third]) = self.start();
+        let status = |cluster: &Cluster, id| cluster.lab.node(id).unwrap().raft().status();
+        let (term, mut idle_seconds) = (status(&cluster, leader).term, 0);
+        let is_responsive = self.keeps_up(0) && self.keeps_up(1) && self.costs[0].sync < SECOND;
+        for _ in 0..seconds {
+            let (writes, reads) = run_second(&mut cluster, self.load, true);
+            idle_seconds = if writes == 0 { idle_seconds + 1 } else { 0 };
+            assert!(idle_seconds < 5, "no write is acknowledged: {self:?}");
+            assert!(!is_responsive || reads > 20, "only {reads} reads in a second: {self:?}");
+            assert_eq!(status(&cluster, leader).term, term, "the leader has changed: {self:?}");
+            for id in cluster.running() {
+                assert!(
+                    status(&cluster, id).log_bytes < LOG_BYTES_MAX * 3 / 4,
+                    "{id} has a long log: {self:?}"
+                );
+            }
+        }
+        let failed = |failure| cluster.failures.iter().filter(|it| **it == failure).count() as u64;
+        // When a cluster first slows down, it has admitted the writes of about a second.
+        assert!(failed(Failure::Unknown) <= self.load / WRITE_BYTES, "writes time out: {self:?}");
+        if (0..3).all(|node| self.keeps_up(node)) {
+            assert_eq!(cluster.failures, [], "{self:?}");
+            // A stream has at most 2 MiB in flight.
+            if self.third != Third::IsDown && (self.later_latency.is_none() || self.load < 20 * MB) {
+                let lag =
+                    status(&cluster, leader).last.index.distance_from(status(&cluster, third).last.index);
+                assert!(lag <= self.load / WRITE_BYTES, "the third node lacks {lag} entries: {self:?}");
+            }
+        }
+    }
+}
+
+/// Writes these bytes on the leader. Returns how many writes were acknowledged, and how many reads one client
+/// has completed.
+fn run_second(cluster: &mut Cluster, bytes: u64, is_read: bool) -> (usize, u64) {
+    let (leader, before) = (cluster.leader().unwrap(), cluster.acknowledged.len());
+    let ticks = u64::try_from(SECOND.as_millis() / TICK.as_millis()).unwrap();
+    let (writes, mut reads) = (bytes / WRITE_BYTES, 0);
+    for tick in 0..ticks {
+        for _ in writes * tick / ticks..writes * (tick + 1) / ticks {
+            cluster.write(leader, usize::try_from(WRITE_BYTES).unwrap());
+        }
+        if is_read && tick % 5 == 0 && !cluster.waiting.values().any(|it| matches!(it.1, Asked::Read { .. }))
+        {
+            cluster.read(leader, Command::Read(|ledger| ledger.applied));
+            reads += 1;
+        }
+        cluster.tick();
+    }
+    (cluster.acknowledged.len() - before, reads)
+}
+
+#[test]
+pub(crate) fn random_costs_slow_clients_down_but_never_cut_them_off() {
+    for seed in 0..scaled(48) {
+        Schedule::draw(seed).check(40);
+    }
+}
+
+const FREE: Costs = Costs { apply_rate: 0, scan_rate: 0, sync: Duration::ZERO };
+
+#[test]
+pub(crate) fn a_slow_follower_that_the_quorum_needs_throttles_writes() {
+    let costs = [FREE, Costs { apply_rate: 10 * MB, ..FREE }, FREE];
+    Schedule { costs, third: Third::IsDown, load: 20 * MB, ..Schedule::default() }.check(20);
+}
+
+#[test]
+pub(crate) fn an_overloaded_cluster_keeps_its_leader() {
+    Schedule { costs: [Costs { apply_rate: 5 * MB, ..FREE }; 3], load: 20 * MB, ..Schedule::default() }
+        .check(20);
+}
+
+#[test]
+pub(crate) fn a_follower_catches_up_although_syncs_take_a_second() {
+    let costs = [Costs { sync: SECOND, ..FREE }; 3];
+    Schedule { costs, third: Third::Returns, load: 20 * MB, ..Schedule::default() }.check(20);
+}
+
+#[test]
+pub(crate) fn a_slow_scan_does_not_starve_the_leaders_clients() {
+    let costs = [Costs { scan_rate: 30 * MB, ..FREE }; 3];
+    Schedule { costs, third: Third::Returns, load: MB, ..Schedule::default() }.check(20);
+}
+
+#[test]
+pub(crate) fn a_stream_recovers_its_speed_after_the_latency_has_risen() {
+    let later_latency = Some(Duration::from_millis(50));
+    Schedule { third: Third::Returns, later_latency, load: MB, ..Schedule::default() }.check(20);
+}

@@ -1,0 +1,284 @@
+//! The latest applied entries, in the data directory.
+//!
+//! A segment is a file `archive-N`, where N is its first index. Each of its frames has the first and the last
+//! index of a record, and its bytes. Nothing is synced, and a segment is never appended to after a restart: a
+//! frame that is missing or corrupt only means that a follower receives the whole database.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    convert::Infallible,
+    fs::{self, File},
+    io::{self, Read as _, Write as _},
+    ops::RangeInclusive,
+    path::PathBuf,
+};
+
+use bytes::{Buf as _, BytesMut};
+use quorate_replica::persistent::Archive;
+use quorate_wire::frame;
+
+use super::space::Space;
+
+const PREFIX: &str = "archive-";
+const SEGMENT_BYTES_MAX: u64 = 16 << 20;
+/// After how many bytes to check the free space. A record counts as at least a 64th of that, because the
+/// database grows with each transaction too.
+const CHECK_BYTES: u64 = 4 << 20;
+const READ_BYTES: u64 = 256 << 10;
+/// How many followers can read without searching their segment for each record.
+const READERS_MAX: usize = 8;
+
+pub(super) struct FileArchive {
+    space: Space,
+    bytes_max: u64,
+    /// What the disk has space for, as of the last check, and the bytes appended since.
+    capacity: u64,
+    unchecked_bytes: u64,
+    /// The size of each segment by its first index, and their sum.
+    segments: BTreeMap<u64, u64>,
+    bytes: u64,
+    /// The last segment, and the index that continues it.
+    writer: Option<(File, u64)>,
+    readers: VecDeque<Reader>,
+    has_warned: bool,
+}
+
+/// A position in a segment.
+struct Reader {
+    segment: u64,
+    file: File,
+    buffer: BytesMut,
+    /// The index after the record that was returned last.
+    next: u64,
+}
+
+impl FileArchive {
+    pub(super) fn open(space: Space, bytes_max: u64) -> Self {
+        let segment = |file: fs::DirEntry| {
+            Some((
+                file.file_name().to_str()?.strip_prefix(PREFIX)?.parse().ok()?,
+                file.metadata().ok()?.len(),
+            ))
+        };
+        let files = fs::read_dir(&space.directory).into_iter().flatten().flatten();
+        let segments: BTreeMap<u64, u64> = files.filter_map(segment).collect();
+        let mut archive = Self {
+            space,
+            bytes_max,
+            capacity: 0,
+            unchecked_bytes: 0,
+            bytes: segments.values().sum(),
+            segments,
+            writer: None,
+            readers: VecDeque::new(),
+            has_warned: false,
+        };
+        archive.check_space();
+        archive.shrink_to(archive.capacity);
+        archive
+    }
+
+    fn path(&self, segment: u64) -> PathBuf {
+        self.space.directory.join(format!("{PREFIX}{segment}"))
+    }
+
+    /// The archive leaves twice the reserve, so it is empty before a stream or the WAL lacks space.
+    fn check_space(&mut self) {
+        let usable = self.space.available().saturating_add(self.bytes);
+        self.capacity = usable.saturating_sub(self.space.reserve.saturating_mul(2)).min(self.bytes_max);
+        self.unchecked_bytes = 0;
+    }
+
+    fn shrink_to(&mut self, bytes: u64) {
+        while let Some((&oldest, _)) =
+            self.segments.first_key_value().filter(|_| self.bytes > bytes || bytes == 0)
+        {
+            self.remove(oldest);
+        }
+    }
+
+    fn remove(&mut self, segment: u64) {
+        self.bytes -= self.segments.remove(&segment).unwrap_or(0);
+        self.readers.retain(|reader| reader.segment != segment);
+        self.writer.take_if(|_| self.segments.range(segment..).next().is_none());
+        let _ = fs::remove_file(self.path(segment)); // an operator may have deleted it
+    }
+
+    fn write(&mut self, (first, last): (u64, u64), framed: &[u8]) -> io::Result<()> {
+        let has_room = |size: &u64| *size < SEGMENT_BYTES_MAX.min(self.capacity / 16);
+        let is_open = self.segments.values().next_back().is_some_and(has_room);
+        let mut file = match self.writer.take() {
+            Some((file, next)) if next == first && is_open => file,
+            Some((_, next)) if next < first => {
+                self.shrink_to(0); // no follower could catch up across the gap
+                self.create(first)?
+            }
+            _ => self.create(first)?,
+        };
+        file.write_all(framed)?;
+        self.writer = Some((file, last.saturating_add(1)));
+        self.segments.values_mut().next_back().into_iter().for_each(|size| *size += framed.len() as u64);
+        self.bytes += framed.len() as u64;
+        Ok(())
+    }
+
+    /// After a crash, the database may apply entries again. Their old segments would hide the new one.
+    fn create(&mut self, first: u64) -> io::Result<File> {
+        while let Some((&later, _)) = self.segments.range(first..).next() {
+            self.remove(later);
+        }
+        self.segments.insert(first, 0);
+        File::create(self.path(first))
+    }
+
+    fn open_reader(&self, index: u64) -> Option<Reader> {
+        let (&segment, _) = self.segments.range(..=index).next_back()?;
+        Some(Reader {
+            segment,
+            file: File::open(self.path(segment)).ok()?,
+            buffer: BytesMut::new(),
+            next: segment,
+        })
+    }
+}
+
+impl Archive for FileArchive {
+    fn append(&mut self, indexes: RangeInclusive<u64>, bytes: &[u8]) {
+        self.unchecked_bytes += (bytes.len() as u64).max(CHECK_BYTES / 64);
+        if self.unchecked_bytes >= CHECK_BYTES && self.bytes_max > 0 {
+            self.check_space();
+        }
+        let ((first, last), mut framed) = (indexes.into_inner(), Vec::new());
+        let body = |body: &mut Vec<u8>| {
+            body.extend([first, last].map(u64::to_le_bytes).as_flattened());
+            body.extend_from_slice(bytes);
+            Ok::<_, Infallible>(())
+        };
+        if bytes.len() as u64 >= self.capacity || frame::encode(u32::MAX, &mut framed, body).is_err() {
+            return self.shrink_to(0);
+        }
+        self.shrink_to(self.capacity.saturating_sub(framed.len() as u64));
+        if let Err(error) = self.write((first, last), &framed) {
+            self.capacity = 0; // until the next check
+            self.shrink_to(0);
+            if !std::mem::replace(&mut self.has_warned, true) {
+                let directory = self.space.directory.display();
+                tracing::warn!(%directory, %error, "cannot archive entries, so lagging followers receive the whole database");
+            }
+        }
+    }
+
+    fn read(&mut self, index: u64) -> Option<(u64, Vec<u8>)> {
+        let advance = |mut reader: Reader| Some((reader.find(index)?, reader));
+        let known = self.readers.iter().position(|reader| reader.next == index);
+        let known = known.and_then(|nth| self.readers.remove(nth)).and_then(advance);
+        let (record, reader) = known.or_else(|| self.open_reader(index).and_then(advance))?;
+        self.readers.truncate(READERS_MAX - 1);
+        self.readers.push_front(reader);
+        Some(record)
+    }
+}
+
+impl Reader {
+    /// The record with this index, if it is in the rest of the segment.
+    fn find(&mut self, index: u64) -> Option<(u64, Vec<u8>)> {
+        loop {
+            let Some(mut body) = frame::decode(u32::MAX, &mut self.buffer).ok()? else {
+                let mut bytes = Vec::new();
+                (&self.file).take(READ_BYTES).read_to_end(&mut bytes).ok().filter(|count| *count > 0)?;
+                self.buffer.extend_from_slice(&bytes);
+                continue;
+            };
+            let (first, last) = (body.try_get_u64_le().ok()?, body.try_get_u64_le().ok()?);
+            if index <= last {
+                self.next = last.saturating_add(1);
+                return (first <= index).then(|| (last, body.to_vec()));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, ops::Range, path::Path};
+
+    use super::{Archive as _, FileArchive, Space};
+
+    fn open(directory: &Path, bytes_max: u64) -> FileArchive {
+        FileArchive::open(Space { directory: directory.to_owned(), reserve: 0 }, bytes_max)
+    }
+
+    /// Record `n` has the indexes `2n` and `2n + 1`, and takes 129 bytes.
+    fn append(archive: &mut FileArchive, records: Range<u8>) {
+        records.for_each(|n| archive.append(2 * u64::from(n)..=2 * u64::from(n) + 1, &[n; 100]));
+    }
+
+    /// The records that can be read, by either index.
+    fn records(archive: &mut FileArchive) -> Vec<u8> {
+        let has = |n: &u8| {
+            let (index, record) = (2 * u64::from(*n), (2 * u64::from(*n) + 1, vec![*n; 100]));
+            let found = [index + 1, index].map(|index| archive.read(index));
+            assert!(found[0] == found[1] && found[0].as_ref().is_none_or(|it| *it == record));
+            found[0].is_some()
+        };
+        (0..=u8::MAX).filter(has).collect()
+    }
+
+    fn bytes_on_disk(directory: &Path) -> u64 {
+        fs::read_dir(directory).unwrap().map(|it| it.unwrap().metadata().unwrap().len()).sum()
+    }
+
+    #[test]
+    fn the_latest_records_survive_a_restart_within_the_limit() {
+        let directory = tempfile::tempdir().unwrap();
+        append(&mut open(directory.path(), 12_900), 1..200);
+        let kept = records(&mut open(directory.path(), 12_900));
+        assert!(
+            kept.len() > 90 && kept.iter().rev().copied().eq((0..200).rev().take(kept.len())),
+            "{kept:?}"
+        );
+        assert!(bytes_on_disk(directory.path()) <= 12_900);
+        assert_eq!(records(&mut open(directory.path(), 0)), [0_u8; 0]);
+        assert_eq!(bytes_on_disk(directory.path()), 0);
+    }
+
+    #[test]
+    fn entries_that_are_applied_again_replace_their_segments_and_a_gap_drops_all() {
+        let directory = tempfile::tempdir().unwrap();
+        append(&mut open(directory.path(), 30_000), 1..50);
+        let mut archive = open(directory.path(), 30_000);
+        append(&mut archive, 40..60);
+        assert!(records(&mut archive).into_iter().eq(1..60));
+        append(&mut archive, 70..72);
+        assert_eq!(records(&mut archive), [70, 71]);
+    }
+
+    #[test]
+    fn a_corrupt_or_torn_segment_returns_no_wrong_bytes() {
+        let directory = tempfile::tempdir().unwrap();
+        append(&mut open(directory.path(), 1 << 20), 1..4);
+        let path = directory.path().join("archive-2");
+        let whole = fs::read(&path).unwrap();
+        for at in (0..whole.len()).step_by(43) {
+            let mut flipped = whole.clone();
+            flipped[at] ^= 1;
+            for bytes in [&flipped[..], &whole[..at]] {
+                fs::write(&path, bytes).unwrap();
+                assert_eq!(records(&mut open(directory.path(), 1 << 20)).len(), at / 129);
+            }
+        }
+    }
+
+    #[test]
+    fn a_full_disk_empties_the_archive() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut archive = open(directory.path(), 1 << 20);
+        append(&mut archive, 1..10);
+        archive.space.reserve = u64::MAX / 2;
+        append(&mut archive, 10..80);
+        assert_eq!((records(&mut archive).len(), bytes_on_disk(directory.path())), (0, 0));
+        archive.space.reserve = 0;
+        append(&mut archive, 80..200);
+        assert_eq!(records(&mut archive).last(), Some(&199));
+    }
+}

@@ -1,0 +1,24 @@
+//! Free space on the file system of the data directory. Whatever a node stores for followers and backups must
+//! leave enough for the WAL.
+
+use std::path::PathBuf;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Space {
+    pub(super) directory: PathBuf,
+    /// How many bytes the WAL may need. If they were used up, one follower that lags could fill the disk of
+    /// one leader after the other.
+    pub(super) reserve: u64,
+}
+
+impl Space {
+    pub(crate) fn of(config: &crate::Config) -> Self {
+        Self { directory: config.data.clone(), reserve: config.replica.raft.log_bytes_max as u64 }
+    }
+
+    /// The free bytes; [`u64::MAX`] if the file system reports no size.
+    pub(super) fn available(&self) -> u64 {
+        let disk = fs4::statvfs(&self.directory).ok().filter(|disk| disk.total_space() > 0);
+        disk.map_or(u64::MAX, |disk| disk.available_space())
+    }
+}
