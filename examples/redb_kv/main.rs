@@ -34,7 +34,7 @@ use quorate_service::{
 use self::kv::{Command, Error, Kv, Reply};
 
 const USAGE: &str = "the arguments are: new|join|restore=FILE|rescue=FILE DIRECTORY ID ID=ADDRESS...";
-const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, backup FILE, metrics";
+const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, backup FILE, retries, metrics";
 
 fn main() -> Result<(), Error> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -74,7 +74,7 @@ pub(crate) fn run(
     };
 
     println!("Node {id} is running. Commands: {COMMANDS}");
-    let mut client = Client { node, kv, session: None, number: 0 };
+    let mut client = Client { node, kv, session: None, number: 0, retries: 0 };
     for line in io::stdin().lines() {
         println!("{}", client.answer(&line?).unwrap_or_else(|error| format!("error: {error}")));
     }
@@ -109,6 +109,8 @@ struct Client {
     session: Option<u64>,
     /// The number of the session's latest command.
     number: u64,
+    /// How many attempts of writes have failed.
+    retries: u64,
 }
 
 impl Client {
@@ -124,6 +126,7 @@ impl Client {
                 Ok("ok".into())
             }
             ["backup", path] => save(block_on(self.node.stream_backup())?, path).map(|()| "ok".into()),
+            ["retries"] => Ok(self.retries.to_string()),
             ["metrics"] => Ok(block_on(self.node.metrics())?),
             _ => Err(format!("the commands are: {COMMANDS}").into()),
         }
@@ -139,7 +142,8 @@ impl Client {
         let open = || retry(|| block_on(self.node.open_session()));
         let session = self.session.take().map_or_else(open, Ok)?;
         self.number += 1;
-        let reply = retry(|| block_on(self.node.write_once(session, self.number, command.clone())))?;
+        let attempt = || block_on(self.node.write_once(session, self.number, command.clone()));
+        let reply = retry(|| attempt().inspect_err(|_| self.retries += 1))?;
         // After an error the session may have expired, so the next write opens a new one.
         self.session = Some(session);
         match reply {

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Measures memory and restart time of the example `redb_kv`, with processes that are killed. Needs Linux, and prints Markdown.
 
-Three nodes are loaded in stages, and after each stage every node is killed under writes and restarted. Then a fourth node joins under
-writes, and is killed in mid-stream. Fails if the checksums differ or a node exceeds the memory limit.
+Three nodes are loaded in stages, and after each stage every node is killed under writes and restarted. Then a follower misses some
+writes. At last a fourth node joins under writes, and is killed in mid-stream. Fails if the checksums differ, a node exceeds the memory
+limit, or the follower receives much more than it has missed.
 """
 
 import argparse
@@ -19,6 +20,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 RSS_MIB_MAX = 300
+MISSED_MB, RECEIVED_MB_MAX = 70, 100
 
 
 class Node:
@@ -78,8 +80,9 @@ def free_addresses(count: int) -> list[str]:
 
 
 @contextmanager
-def steady_writes(node: Node, prefix: str) -> Iterator[None]:
-    """Writes 1 MB of new rows per second through the node, or as much of that as the cluster accepts."""
+def steady_writes(node: Node, prefix: str, rate: int = 1) -> Iterator[list[float]]:
+    """Writes `rate` MB of new rows per second through the node, or as much as the cluster accepts. Yields the seconds of each MB."""
+    took: list[float] = []
     done = threading.Event()
 
     def write() -> None:
@@ -87,12 +90,13 @@ def steady_writes(node: Node, prefix: str) -> Iterator[None]:
         while not done.wait(pause):
             began = time.monotonic()
             node.ask(f"load {prefix}-{megabytes}- 1")
-            megabytes, pause = megabytes + 1, max(0.0, began + 1 - time.monotonic())
+            took.append(time.monotonic() - began)
+            megabytes, pause = megabytes + 1, max(0.0, 1 / rate - took[-1])
 
     with ThreadPoolExecutor() as pool:
         writer = pool.submit(write)
         try:
-            yield
+            yield took
         finally:
             done.set()
         writer.result()
@@ -120,10 +124,38 @@ def restart_each(nodes: list[Node], megabytes: int) -> None:
     print(f"| {megabytes} | {file_mb} | {' | '.join(cells)} | {peaks(nodes)} |")
 
 
+def leader_of(nodes: list[Node]) -> Node:
+    nodes[0].ask("get nothing")
+    return max(nodes, key=lambda node: node.metric("quorate_leads"))
+
+
+def absence(nodes: list[Node]) -> None:
+    """A follower misses writes. With `restart`, both other nodes are killed and restarted before it returns."""
+    print()
+    for restart in (False, True):
+        leader = leader_of(nodes)
+        follower = next(node for node in nodes if node is not leader)
+        follower.ask("get nothing")
+        follower.kill()
+        leader.ask(f"load absence-{restart}- {MISSED_MB}")
+        for node in nodes:
+            if restart and node is not follower:
+                node.kill()
+                node.start()
+        began = time.monotonic()
+        follower.start()
+        follower.ask("get nothing")
+        received = follower.metric("quorate_stream_bytes_received_total") / 10**6
+        others = ", after the others had restarted" if restart else ""
+        print(f"A follower that had missed {MISSED_MB} MB received a stream of {received:.0f} MB in {time.monotonic() - began:.1f} s{others}.")
+        if received > RECEIVED_MB_MAX:
+            sys.exit("It has received too much.")
+
+
 def join(nodes: list[Node], address: str, megabytes: int) -> None:
     """Adds the last node, and kills it when it has received a third of the data."""
-    joining, began = nodes[-1], time.monotonic()
-    with steady_writes(nodes[0], "join"):
+    joining, began, failed_before = nodes[-1], time.monotonic(), int(nodes[0].ask("retries"))
+    with steady_writes(nodes[0], "join", rate=5) as took:
         nodes[1].send(f"add {joining.number} {address}")
         while (received := joining.metric("quorate_stream_bytes_received_total") / 10**6) < megabytes / 3:
             time.sleep(0.1)
@@ -136,6 +168,8 @@ def join(nodes: list[Node], address: str, megabytes: int) -> None:
         nodes[1].read()
         joining.ask("get nothing")
         print(f"It was a voter and answered a read {time.monotonic() - began:.0f} s after its restart.")
+    failed = nodes[0].ask("retries")
+    print(f"Meanwhile {len(took)} MB were written. The slowest MB took {max(took):.2f} s, and {int(failed) - failed_before} attempts failed.")
 
 
 def main() -> None:
@@ -157,10 +191,10 @@ def main() -> None:
         print("| data, MB | file, MB | started, s | first read, s | CPU until then, s | peak RSS so far, MiB |\n|---|---|---|---|---|---|")
         loaded = 0
         for megabytes in sorted(arguments.megabytes):
-            leader = max(nodes, key=lambda node: node.metric("quorate_leads"))
-            leader.ask(f"load stage-{megabytes}- {megabytes - loaded}")
+            leader_of(nodes).ask(f"load stage-{megabytes}- {megabytes - loaded}")
             loaded = megabytes
             restart_each(nodes, megabytes)
+        absence(nodes)
         start(4)
         join(nodes, addresses[3], loaded)
 
