@@ -59,9 +59,10 @@ impl Raft {
         self.removed_at > self.committed || (self.is_excluded() && self.leading().is_none() && was_member())
     }
 
-    /// Why a command has timed out. After a compaction, a removed node cannot tell that it was a member.
+    /// Why a command has timed out. After a compaction, a removed node cannot tell that it was a member. It
+    /// differs from a joining node that is still behind only in that no leader contacts it.
     pub(crate) fn timeout_reason(&self, usual: Refusal) -> Refusal {
-        let is_removed = self.removed_at > self.committed || self.is_excluded();
+        let is_removed = self.removed_at > self.committed || (self.is_excluded() && self.leader.is_none());
         if is_removed { Refusal::NotAMember { node: self.config.id } } else { usual }
     }
 

@@ -188,6 +188,22 @@ fn a_write_on_a_joining_node_waits_until_it_is_added() {
     assert!(matches!(wait_for(&mut lab, tag), Event::Proposed { .. }));
 }
 
+/// `D` has received only the start of the log, whose membership does not have it yet.
+#[test]
+fn a_node_that_is_catching_up_does_not_claim_to_be_removed() {
+    let mut lab = cluster(|builder| builder.configure(|config| config.batch_entries_max = 1));
+    (0..5).for_each(|_| assert!(is_written_promptly(&mut lab, A)));
+    let end = node(&lab, A).status().last.index;
+    lab.lose(move |_, to, message| {
+        let Body::Append { prev, entries, .. } = &message.body else { return false };
+        to == D && prev.index >= end && !entries.is_empty()
+    });
+    lab.submit(A, change(add_learner(D)));
+    lab.run(SECOND);
+    assert_eq!(node(&lab, D).status().committed, end);
+    assert_eq!(rejection(&mut lab, D, &Command::Read), Refusal::Unconfirmed);
+}
+
 pub fn a_leader_is_added_again_as_soon_as_it_has_left() -> bool {
     [Change::Remove { id: A }, add_learner(A)].into_iter().all(|leave| {
         let mut lab = cluster(|builder| builder);
