@@ -93,7 +93,23 @@ fn a_bootstrap_that_could_lose_the_state_is_rejected() {
     for builder in [builder(A), Builder::new(A, [(B, "b")]).unwrap()] {
         assert_eq!(builder.bootstrap(LogId::ZERO, "s"), Err(RecoverError::NotSoleMember { id: A }));
     }
-    assert!(matches!(sole.bootstrap(id(1, u64::MAX), "s"), Err(RecoverError::Record(_))));
+    for last in [id(u64::MAX, 1), id(1, u64::MAX - 1)] {
+        assert_eq!(sole.bootstrap(last, "s"), Err(RecoverError::InvalidStart { last }));
+    }
     let invalid = sole.configure(|config| config.snapshot_part_bytes_max = 0);
     assert!(matches!(invalid.bootstrap(LogId::ZERO, "s"), Err(RecoverError::Config(_))));
+}
+
+/// Otherwise the node would lead a cluster without the state.
+#[test]
+fn a_node_does_not_start_from_an_interrupted_bootstrap() {
+    let sole = Builder::new(A, [(A, "a")]).unwrap().max_message_bytes(500);
+    let mut image = Image::default();
+    let mut starts = Vec::new();
+    for record in sole.bootstrap(LogId::ZERO, vec![7; 1_000]).unwrap() {
+        RaftNode::absorb(&mut image, record).unwrap();
+        starts.push(sole.clone().start(image.clone(), 1, Time::ZERO).is_ok());
+    }
+    assert_eq!(starts.pop(), Some(true));
+    assert!(!starts.contains(&true), "{starts:?}");
 }

@@ -255,10 +255,4 @@ pub enum ConfigError {
         /// The space that an empty proposal takes, in bytes.
         needed: usize,
     },
-    /// [`Config::bootstrap`] needs this node to be the only initial voter.
-    #[error("a cluster that starts from existing state must have this node, {id}, as its only initial voter")]
-    NotTheOnlyVoter {
-        /// This node.
-        id: NodeId,
-    },
 }

@@ -61,7 +61,7 @@ pub enum Record {
         bytes: Bytes,
     },
     /// Completes the snapshot made of the preceding chunks, and shortens the log. All that it covers is
-    /// committed.
+    /// committed. If `parts` is 0, it has no chunks whatever precedes it, and only stores the voters.
     Snapshot {
         /// The last entry that it covers.
         last: LogId,
@@ -145,7 +145,8 @@ pub enum RecordError {
         /// How many chunks precede it.
         before: usize,
     },
-    /// A snapshot does not fit the log that it should shorten, or a shortened log has no snapshot.
+    /// A snapshot does not fit the log that it should shorten, or a shortened log has no snapshot with
+    /// chunks, as after an interrupted [`Config::bootstrap`](super::Config::bootstrap).
     #[error("a snapshot up to {last} does not fit the log")]
     Unfit {
         /// The last index that the snapshot covers.
@@ -170,7 +171,9 @@ impl Image {
         let last = self.snapshot.as_ref().map_or(LogId::ZERO, |snapshot| snapshot.last);
         let fits = match &self.snapshot {
             Some(snapshot) if last.index > Index::ZERO => {
-                self.ballot_at(last.index) == Some(last.ballot) && snapshot.epoch.since <= last.index
+                let has_state = !snapshot.parts().is_empty() || last.index <= applied;
+                let is_in_log = self.ballot_at(last.index) == Some(last.ballot);
+                has_state && is_in_log && snapshot.epoch.since <= last.index
             }
             Some(snapshot) if !snapshot.parts().is_empty() => false, // it would never be delivered
             Some(_) | None => self.base.index <= applied,

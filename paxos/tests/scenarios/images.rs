@@ -67,6 +67,7 @@ pub fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
         (LogId::ZERO, Some(snapshot(LogId::ZERO)), 0),
         (at(5), Some(snapshot(at(4))), 4),
         (at(5), Some(snapshot(other)), 5),
+        (at(5), Some(Snapshot::new(at(5), snapshot(at(5)).epoch, Vec::new())), 5),
         (at(5), None, 0),
     ] {
         let (config, image) =
@@ -82,7 +83,7 @@ pub fn a_new_cluster_starts_from_existing_state() {
     for (state, chunks) in [("", 1), ("four", 1), ("more state", 3)] {
         let config = Config { snapshot_part_bytes_max: 4, ..Config::new(id(1), voters(&[1])) };
         let mut image = Image::default();
-        for record in config.bootstrap(at(10), state.into()).expect("a valid start") {
+        for record in config.bootstrap(at(10), state).expect("a valid start") {
             Log::absorb(&mut image, record).expect("records that fit");
         }
         let mut lab = Lab::new(1);
@@ -115,12 +116,12 @@ pub fn a_new_cluster_starts_from_existing_state() {
 #[test]
 pub fn a_start_that_could_lose_the_state_is_rejected() {
     let alone = Config::new(id(1), voters(&[1]));
-    let error = |config: &Config, last| config.bootstrap(last, "state".into()).err();
+    let error = |config: &Config, last| config.bootstrap(last, "state").err();
     for ids in [&[1, 2, 3][..], &[2]] {
         let config = Config { joins: true, ..Config::new(id(1), voters(ids)) };
-        assert_eq!(error(&config, at(1)), Some(ConfigError::NotTheOnlyVoter { id: id(1) }.into()));
+        assert_eq!(error(&config, at(1)), Some(RecoverError::NotSoleMember { id: id(1) }));
     }
-    for last in [at(0), at(u64::MAX), LogId { ballot: Ballot { round: 1 << 32, ..BALLOT }, ..at(1) }] {
+    for last in [at(u64::MAX), LogId { ballot: Ballot { round: 1 << 32, ..BALLOT }, ..at(1) }] {
         assert_eq!(error(&alone, last), Some(RecoverError::InvalidStart { last }));
     }
     let field = "snapshot_part_bytes_max";
@@ -128,4 +129,18 @@ pub fn a_start_that_could_lose_the_state_is_rejected() {
         error(&Config { snapshot_part_bytes_max: 0, ..alone }, at(1)),
         Some(ConfigError::Zero { field }.into())
     );
+}
+
+/// Otherwise the node would lead a cluster without the state.
+#[test]
+pub fn a_node_does_not_start_from_an_interrupted_bootstrap() {
+    let config = Config { snapshot_part_bytes_max: 4, ..Config::new(id(1), voters(&[1])) };
+    let mut image = Image::default();
+    let mut starts = Vec::new();
+    for record in config.bootstrap(at(10), "more state").expect("a valid start") {
+        Log::absorb(&mut image, record).expect("records that fit");
+        starts.push(Log::recover(config.clone(), image.clone(), 1, Time::ZERO).is_ok());
+    }
+    assert_eq!(starts.pop(), Some(true));
+    assert!(!starts.contains(&true), "{starts:?}");
 }

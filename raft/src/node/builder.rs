@@ -145,11 +145,12 @@ impl Builder {
     /// majority](crate::guide#starting-from-existing-state).
     ///
     /// The log continues after `last`, or after index 1 of term 1 if that is later. If the state does not come
-    /// from a log, pass [`LogId::ZERO`].
+    /// from a log, pass [`LogId::ZERO`]. A node does not start from only some of the records.
     ///
     /// # Errors
     /// If the settings are invalid, or this node is not the only initial member. Other initial members would
-    /// start empty, and could elect one of themselves and overwrite the state.
+    /// start empty, and could elect one of themselves and overwrite the state. If `last` is so high that the
+    /// log could not continue.
     #[doc(alias("force_new_cluster", "unsafe_recovery", "RecoverCluster"))]
     pub fn bootstrap(&self, last: LogId, state: impl Into<Bytes>) -> Result<Vec<Record>, RecoverError> {
         let Config { id, voters, snapshot_part_bytes_max, .. } = &self.config;
@@ -157,6 +158,9 @@ impl Builder {
             return Err(RecoverError::NotSoleMember { id: *id });
         }
         self.config.validate()?;
+        if last.term.0.max(last.index.0) > u64::MAX / 2 {
+            return Err(RecoverError::InvalidStart { last });
+        }
         let last = LogId { term: last.term.max(Term(1)), index: last.index.max(Index(1)) };
         let mut members = Members::initial(voters.clone());
         members.set_initial_addresses(&self.initial);
@@ -164,12 +168,10 @@ impl Builder {
         chunks.push(members.placed_at(last.index).encode());
 
         let parts = u32::try_from(chunks.len()).unwrap_or(u32::MAX);
-        let mut records = alloc::vec![Record::Vote { term: last.term, vote: None }];
-        records.extend((0..parts).zip(chunks).map(|(part, bytes)| Record::Part { last, part, bytes }));
-        records.push(Record::Snapshot { last, parts, base: last, keep: false });
-        let mut image = Image::default();
-        records.iter().try_for_each(|record| image.absorb(record.clone()))?; // `last` may be out of range
-        Ok(records)
+        let chunks = (0..parts).zip(chunks).map(|(part, bytes)| Record::Part { last, part, bytes });
+        // The term comes last, because recovery rejects the other records without it.
+        let vote = Record::Vote { term: last.term, vote: None };
+        Ok(chunks.chain([Record::Snapshot { last, parts, base: last, keep: false }, vote]).collect())
     }
 }
 
