@@ -71,6 +71,16 @@ pub fn a_candidate_does_not_adopt_a_response_to_its_earlier_ballot() {
     assert_eq!(lab.status(id(1)).role, Role::Leader);
 }
 
+/// Node 3 has promised the ballot too, and responds to an earlier request with a log of a lower vote.
+#[test]
+pub fn a_candidate_adopts_only_the_log_of_the_highest_vote() {
+    let (mut lab, own) = adopting();
+    receive(&mut lab, 3, own, 0, fetched(&[ballot(1, 3)]));
+    assert_eq!(lab.status(id(1)).role, Role::Candidate);
+    receive(&mut lab, 2, own, 0, fetched(&[ballot(5, 2)]));
+    assert_eq!(lab.status(id(1)).last.ballot, ballot(5, 2));
+}
+
 #[test]
 pub fn a_candidate_keeps_what_is_committed_while_it_adopts_a_shorter_log() {
     let (mut lab, own) = adopting();

@@ -356,3 +356,56 @@ pub fn own_parts_are_never_completed_by_a_leader() -> bool {
     lab.feed(id(3), Input::Receive { from: id(1), message: Message { term, body } });
     lab.status(id(3)).counters.installs == 0
 }
+
+/// The first entry of a list is committed, and the next leader's no-op replaces the second. A snapshot covers
+/// both, so n1 cannot tell whether any was committed.
+pub fn a_list_that_a_snapshot_covers_in_part_is_not_returned() -> bool {
+    let mut lab = Lab::with(&[&[], &[], &[]], |it| (it.batch_entries_max, it.log_keep_entries) = (1, 0));
+    lab.elect(id(1));
+    lab.lose(|packet| matches!(packet.message.body, Body::Append { prev, .. } if prev.index > Index(1)));
+    let tag = lab.submit(id(1), Command::ProposeAll(vec!["a".into(), "b".into(), "c".into()]));
+    lab.run();
+    lab.isolate(id(1));
+    lab.elect(id(2));
+    lab.compact(id(2), &["a"]);
+    lab.run();
+    lab.heal();
+    lab.beat(id(2), 4);
+    assert_eq!(lab.applied(id(2)), ["a"]);
+    lab.outcome(tag) == Some(&Event::Unknown { tag })
+}
+
+/// The leader of term 2 sends n1 a snapshot of one chunk.
+fn receive_snapshot(lab: &mut Lab, last: quorate_raft::LogId) {
+    let body = Body::Snapshot { last, part: 0, parts: 1, bytes: "state".into(), round: 0 };
+    lab.feed(id(1), Input::Receive { from: id(2), message: Message { term: Term(2), body } });
+}
+
+fn highest_acknowledged(lab: &Lab) -> Index {
+    let matched = lab.wire.iter().filter_map(|packet| match packet.message.body {
+        Body::Appended { matched, .. } => Some(matched),
+        _ => None,
+    });
+    matched.max().unwrap_or_default()
+}
+
+/// The entries after the snapshot's last one may differ from the leader's.
+pub fn a_snapshot_verifies_no_later_entries() -> bool {
+    let mut lab = Lab::of_logs(&[&[1, 1, 1], &[1], &[1]]);
+    receive_snapshot(&mut lab, at(1, 1));
+    lab.sync(id(1));
+    highest_acknowledged(&lab) == Index(1)
+}
+
+/// Entries of term 1 are still being written when a snapshot replaces them.
+pub fn replaced_entries_do_not_make_a_snapshot_durable() -> bool {
+    let mut lab = Lab::of_logs(&[&[1], &[1], &[1]]);
+    let entries = [Entry { term: Term(1), payload: Payload::Noop }].into_iter().cycle().take(2).collect();
+    let body = Body::Append { prev: at(1, 1), entries, committed: Index::ZERO, round: 0 };
+    lab.feed(id(1), Input::Receive { from: id(3), message: Message { term: Term(1), body } });
+    receive_snapshot(&mut lab, at(2, 3));
+    lab.sync_first(id(1), lab.unsynced(id(1)).len() - 1);
+    let early = highest_acknowledged(&lab);
+    lab.sync(id(1));
+    early < Index(3) && highest_acknowledged(&lab) == Index(3)
+}
