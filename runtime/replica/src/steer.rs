@@ -127,9 +127,13 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         self.write_snapshot_if_worth_it();
     }
 
-    /// The index up to which no follower needs this node's log.
+    /// The index up to which no follower needs this node's log. It is of no use to one that is down and known
+    /// to need a snapshot. A match index of zero is unknown.
     fn replicated(&self) -> Index {
-        self.raft.progress().map(|peer| peer.matched).min().unwrap_or(Index(u64::MAX))
+        let first = self.raft.status().first;
+        let needs_snapshot = |matched: Index| Index::ZERO < matched && matched.next() < first;
+        let served = self.raft.progress().filter(|it| self.raft.hears(it.id) || !needs_snapshot(it.matched));
+        served.map(|peer| peer.matched).min().unwrap_or(Index(u64::MAX))
     }
 
     /// The highest index that a caller wants compacted, and that a state with the log up to `applied` covers.

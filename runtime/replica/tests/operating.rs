@@ -161,6 +161,19 @@ fn a_compaction_empties_the_log_and_can_be_repeated() {
 }
 
 #[test]
+fn a_compaction_keeps_nothing_for_a_dead_follower_that_needs_a_snapshot_anyway() {
+    let (mut cluster, leader, absent) = with_absent_follower(1);
+    let status = |cluster: &Cluster| node(cluster, leader).raft().status();
+    let before = status(&cluster);
+    assert!(progress(&cluster, leader, absent).match_index + 1 < before.first.0);
+    cluster.run(SECOND / 4, 0);
+    assert_eq!(execute(&mut cluster, leader, Command::Compact), Ok(()));
+    assert_eq!(status(&cluster).first, status(&cluster).committed.next());
+    cluster.start(absent).unwrap();
+    cluster.check_end(&ALL);
+}
+
+#[test]
 pub(crate) fn a_compaction_keeps_the_entries_that_a_follower_lacks() {
     let (mut cluster, leader, [down, _]) = three();
     cluster.kill(down);

@@ -58,8 +58,9 @@ where
     /// Takes a snapshot and compacts this node's log. Returns once the old files of the write-ahead log (WAL)
     /// are deleted. Until then, the disk must hold both them and the snapshot. The node continues to serve.
     ///
-    /// A leader keeps the entries that a member still lacks, within the limits of automatic compaction. Any
-    /// other node keeps none, so if it becomes the leader, a member that is behind needs its snapshot.
+    /// A leader keeps the entries that a member may still lack, within the limits of automatic compaction,
+    /// unless that member is down and known to need a snapshot. Any other node keeps none, so if it becomes
+    /// the leader, a member that is behind needs its snapshot.
     ///
     /// # Errors
     /// [`Failure::Stopped`], including if the disk is full.
