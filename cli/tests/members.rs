@@ -366,19 +366,22 @@ fn an_operator_sees_and_steers_the_cluster() {
     let until = |words: &str, field: &str, value: serde_json::Value| {
         eventually(words, || Some(json(words)).filter(|printed| printed[field] == value))
     };
+    // Like a hung node, this accepts connections and never responds. No command waits for it.
+    let hung = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let hung = format!("--client {} --timeout 3600s", hung.local_addr().unwrap());
     let next = nodes.leader() % 3 + 1;
-    until(&format!("member transfer {next} --json"), "leader", next.into());
+    until(&format!("member transfer {next} --json {hung}"), "leader", next.into());
     eventually("a rejection", || {
         stderr(&run("member transfer 9")).contains("9 is not a voter").then_some(())
     });
 
     eventually("a write", || nodes.client(1).call(&["SET", "key", "value"]).filter(|reply| reply == "OK"));
-    let compacted = until("member compact 1 --json", "log_entries", 0.into());
+    let compacted = until(&format!("member compact 1 --json {hung}"), "log_entries", 0.into());
     assert_eq!((&compacted["keys"], &compacted["catching_up"]), (&1.into(), &false.into()));
     assert_eq!(compacted["snapshot_index"], compacted["last_index"]);
 
     eventually("a quorum", || {
-        (stdout(&run("member ok-to-stop 3")) == "node 3 can be stopped\n").then_some(())
+        (stdout(&run(&format!("member ok-to-stop 3 {hung}"))) == "node 3 can be stopped\n").then_some(())
     });
     nodes.kill(3);
     eventually("a write", || nodes.client(1).call(&["SET", "key", "later"]).filter(|reply| reply == "OK"));
@@ -387,4 +390,6 @@ fn an_operator_sees_and_steers_the_cluster() {
     assert_eq!(run("member ok-to-stop 2").status.code(), Some(1));
     assert!(until("member list --json", "leads", true.into())["members"][2]["lag"].as_u64() > Some(0));
     assert!(stderr(&run("member compact 3")).contains("node 3 responds at none of the addresses"));
+    nodes.kill(2);
+    until("member ok-to-stop 1 --json --timeout 100ms", "reason", "no reachable node knows a leader".into());
 }

@@ -1,8 +1,11 @@
 use std::time::Duration;
 
-use tokio::task::JoinSet;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
 
-use super::view::View;
+use super::{LOOK_EVERY, view::View};
 use crate::{
     connection::{Connection, Pass},
     problem::Problem,
@@ -65,46 +68,78 @@ impl Cluster {
 
     /// The client address of a node.
     pub(super) async fn address_of(&self, id: u64) -> Result<String, Problem> {
-        let found = self.views().await.0.into_iter().find(|(_, view)| view.node == id);
-        found.map(|(address, _)| address).ok_or_else(|| {
-            Problem::new(format!("node {id} responds at none of the addresses")).hint("name it with --client")
-        })
+        let (address, view) = self.find(move |view| view.node == id, Duration::ZERO).await?;
+        if view.node == id { Ok(address) } else { Err(not_found(id)) }
+    }
+
+    /// The client address of the leader. Waits for an election.
+    pub(super) async fn leader(&self) -> Result<String, Problem> {
+        let (address, view) = self.find(|view| view.leads, self.timeout).await?;
+        match view.leader {
+            _ if view.leads => Ok(address),
+            Some(id) => Err(not_found(id).also(", and it is the leader")),
+            None => Err(Problem::new("no reachable node knows a leader")
+                .hint("is a majority of the nodes running? `quorate status` shows them")),
+        }
+    }
+
+    /// The members according to one node.
+    pub(super) async fn look_at(&self, address: &str) -> Result<View, Problem> {
+        view_at(address, &self.pass, self.timeout).await.map_err(Problem::new)
     }
 
     async fn best(&self) -> Result<(String, View), Problem> {
-        let (views, silent) = self.views().await;
+        self.find(|_| false, Duration::ZERO).await
+    }
+
+    /// The address and view of the first node whose view is wanted, without waiting for nodes that hang. Polls
+    /// each node that responds for `poll_for`, and then returns the latest view instead.
+    async fn find(
+        &self,
+        is_wanted: impl Fn(&View) -> bool + Copy + Send + 'static,
+        poll_for: Duration,
+    ) -> Result<(String, View), Problem> {
+        let (mut asked, begun_at) = (JoinSet::new(), Instant::now());
+        for address in self.clients.clone() {
+            let (pass, timeout) = (self.pass.clone(), self.timeout);
+            asked.spawn(async move {
+                loop {
+                    match view_at(&address, &pass, timeout).await {
+                        Ok(view) if !is_wanted(&view) && begun_at.elapsed() < poll_for => {
+                            sleep(LOOK_EVERY).await
+                        }
+                        view => return (address, view),
+                    }
+                }
+            });
+        }
+        let (mut views, mut silent) = (Vec::new(), Vec::new());
+        while let Some(answer) = asked.join_next().await {
+            match answer.map_err(Problem::new)? {
+                (address, Ok(view)) if is_wanted(&view) => return Ok((address, view)),
+                (address, Ok(view)) => views.push((address, view)),
+                (address, Err(why)) => silent.push(format!("{address}: {why}")),
+            }
+        }
+        silent.sort();
         views.into_iter().max_by_key(|(_, view)| view.rank()).ok_or_else(|| {
             Problem::new(format!("no node responds ({})", silent.join("; ")))
                 .hint("--client ADDRESS says where the nodes are")
         })
     }
+}
 
-    /// The address and view of each node that responds, and the errors of the others.
-    async fn views(&self) -> (Vec<(String, View)>, Vec<String>) {
-        let mut asked = JoinSet::new();
-        for address in self.clients.clone() {
-            let (pass, timeout) = (self.pass.clone(), self.timeout);
-            asked.spawn(async move {
-                let view = match ask(&address, &pass, timeout, &["QUORATE", "MEMBERS"]).await {
-                    Ok(Reply::Error(line)) => Err(line),
-                    Ok(reply) => reply.into_text().and_then(|text| View::parse(&text)).ok_or_else(|| {
-                        "it is not a quorate node with support for membership changes".to_owned()
-                    }),
-                    Err(why) => Err(why),
-                };
-                (address, view)
-            });
-        }
-        let (mut views, mut silent) = (Vec::new(), Vec::new());
-        for (address, view) in asked.join_all().await {
-            match view {
-                Ok(view) => views.push((address, view)),
-                Err(why) => silent.push(format!("{address}: {why}")),
-            }
-        }
-        silent.sort();
-        (views, silent)
+fn not_found(id: u64) -> Problem {
+    Problem::new(format!("node {id} responds at none of the addresses")).hint("name it with --client")
+}
+
+async fn view_at(address: &str, pass: &Pass, timeout: Duration) -> Result<View, String> {
+    let reply = ask(address, pass, timeout, &["QUORATE", "MEMBERS"]).await?;
+    if let Reply::Error(line) = reply {
+        return Err(line);
     }
+    let view = reply.into_text().and_then(|text| View::parse(&text));
+    view.ok_or_else(|| "it is not a quorate node with support for membership changes".to_owned())
 }
 
 /// Whether a rejection is transient.

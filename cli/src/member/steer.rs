@@ -3,9 +3,8 @@
 use std::process::ExitCode;
 
 use serde_json::json;
-use tokio::time::{Instant, sleep};
 
-use super::{LOOK_EVERY, Nodes, cluster::Cluster, show};
+use super::{Nodes, cluster::Cluster};
 use crate::{
     info,
     problem::Problem,
@@ -15,15 +14,23 @@ use crate::{
 pub(super) async fn transfer(to: Option<u64>, nodes: &Nodes) -> Result<ExitCode, Problem> {
     let (cluster, to) = (nodes.cluster()?, to.map(|id| id.to_string()));
     let words: Vec<&str> = ["TRANSFER"].into_iter().chain(to.as_deref()).collect();
-    on_leader(&cluster, &words).await?.map_err(Problem::new)?;
-    show(&cluster.look().await?, nodes)?;
+    let former = cluster.leader().await?;
+    cluster.steer(&former, &words).await?.map_err(Problem::new)?;
+    // A table of the members would mislead: the new leader has not heard from them yet.
+    let leader = cluster.look_at(&former).await?.leader;
+    let leader = leader.ok_or_else(|| Problem::new("another election has begun since the transfer"))?;
+    if nodes.json {
+        terminal::say(format_args!("{:#}", json!({ "leader": leader })));
+    } else {
+        terminal::say(format_args!("node {leader} is the leader"));
+    }
     Ok(ExitCode::SUCCESS)
 }
 
 pub(super) async fn ok_to_stop(id: u64, nodes: &Nodes) -> Result<ExitCode, Problem> {
-    let outcome = on_leader(&nodes.cluster()?, &["OK-TO-STOP", &id.to_string()]).await?;
+    let outcome = check_stop(&nodes.cluster()?, id).await;
     if nodes.json {
-        let reason = outcome.as_ref().err();
+        let reason = outcome.as_ref().err().map(Problem::what);
         terminal::say(format_args!(
             "{:#}",
             json!({ "node": id, "ok_to_stop": reason.is_none(), "reason": reason })
@@ -31,10 +38,14 @@ pub(super) async fn ok_to_stop(id: u64, nodes: &Nodes) -> Result<ExitCode, Probl
     } else if outcome.is_ok() {
         terminal::say(format_args!("node {id} can be stopped"));
     }
+    outcome.map(|()| ExitCode::SUCCESS)
+}
+
+async fn check_stop(cluster: &Cluster, id: u64) -> Result<(), Problem> {
+    let outcome = cluster.steer(&cluster.leader().await?, &["OK-TO-STOP", &id.to_string()]).await?;
     outcome.map_err(|why| {
         Problem::new(why).hint("`quorate member list` shows each member's lag and last contact")
-    })?;
-    Ok(ExitCode::SUCCESS)
+    })
 }
 
 pub(super) async fn compact(id: u64, nodes: &Nodes) -> Result<ExitCode, Problem> {
@@ -51,22 +62,4 @@ pub(super) async fn compact(id: u64, nodes: &Nodes) -> Result<ExitCode, Problem>
         ));
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// Sends a command to the leader, and returns its outcome. Waits for an election first.
-async fn on_leader(cluster: &Cluster, words: &[&str]) -> Result<Result<(), String>, Problem> {
-    let begun_at = Instant::now();
-    let leader = loop {
-        match cluster.look().await?.leader {
-            Some(leader) => break leader,
-            None if begun_at.elapsed() < cluster.timeout => sleep(LOOK_EVERY).await,
-            None => {
-                let hint = "is a majority of the nodes running? `quorate status` shows them";
-                return Err(Problem::new("no reachable node knows a leader").hint(hint));
-            }
-        }
-    };
-    let address =
-        cluster.address_of(leader).await.map_err(|problem| problem.also(", and it is the leader"))?;
-    cluster.steer(&address, words).await
 }
