@@ -1,6 +1,6 @@
 //! The calls for operators.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path, thread, time::Duration};
 
 use quorate_service::{Config, Error, MemberRole, Node, Role, block_on};
 use quorate_sim::ports::free_addresses;
@@ -71,7 +71,28 @@ fn a_compaction_shrinks_the_wal_and_keeps_the_state() {
     block_on(node.stop()).unwrap();
 }
 
+/// The second check takes as long as the first promotion would need to fail.
 #[test]
+fn a_promotion_waits_for_a_learner_that_is_down_but_a_reused_id_fails() {
+    let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses());
+    let start = |id, data| start(folder.path(), &addresses, id, data);
+    let (leader, address) = (start(1, "1"), || addresses[1].parse().unwrap());
+    assert_eq!(block_on(leader.add_learner(2, address())), Ok(()));
+    let learner = start(2, "2");
+    assert!((0..20).any(|_| block_on(learner.read(|_| ())).is_ok()));
+    block_on(learner.stop()).unwrap();
+
+    let (promoting, at) = (leader.clone(), address());
+    let promotion = thread::spawn(move || block_on(promoting.add(2, at)));
+    block_on(leader.watch().wait_for(|view| view.members == [1, 2])).unwrap();
+    an_id_can_be_added_again_only_with_its_data_directory();
+    let learner = start(2, "2");
+    assert_eq!(promotion.join().unwrap(), Ok(()));
+    for node in [learner, leader] {
+        block_on(node.stop()).unwrap();
+    }
+}
+
 fn an_id_can_be_added_again_only_with_its_data_directory() {
     let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses());
     let start = |id, data| start(folder.path(), &addresses, id, data);
