@@ -92,8 +92,8 @@ impl Cluster {
         self.find(|_| false, Duration::ZERO).await
     }
 
-    /// The address and view of the first node whose view is wanted, without waiting for nodes that hang. Polls
-    /// each node that responds for `poll_for`, and then returns the latest view instead.
+    /// The address and view of the first node whose view is wanted, without waiting for nodes that hang.
+    /// Polls each node that responds for `poll_for`, and then returns the latest view instead.
     async fn find(
         &self,
         is_wanted: impl Fn(&View) -> bool + Copy + Send + 'static,
