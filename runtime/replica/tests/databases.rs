@@ -33,7 +33,7 @@ pub(crate) struct Cluster {
     /// The result of each database's latest call, until its time has passed.
     results: BTreeMap<NodeId, detached::Done<u64, u64>>,
     config: fn(NodeId) -> Config,
-    archives: BTreeMap<NodeId, SharedArchive>,
+    pub(crate) archives: BTreeMap<NodeId, SharedArchive>,
     /// Gives nodes an archive, from their next start on.
     pub(crate) archive_bytes_max: Option<u64>,
     pub(crate) byte_takes: Rc<Cell<Duration>>,
@@ -57,6 +57,8 @@ pub(crate) struct Cluster {
     /// The ids of acknowledged writes by their log index, and of writes that had no effect.
     pub(crate) acknowledged: BTreeMap<u64, u64>,
     refused: Vec<u64>,
+    /// How many writes each node has acknowledged.
+    pub(crate) acknowledged_on: BTreeMap<NodeId, u64>,
     /// Why commands have failed.
     pub(crate) failures: Vec<Failure>,
     /// How the commands that are neither reads nor writes have ended.
@@ -135,6 +137,7 @@ impl Cluster {
             compared: BTreeMap::new(),
             acknowledged: BTreeMap::new(),
             refused: Vec::new(),
+            acknowledged_on: BTreeMap::new(),
             failures: Vec::new(),
             outcomes: BTreeMap::new(),
             troubles: Vec::new(),
@@ -268,6 +271,7 @@ impl Cluster {
             Event::Applied { tag, at, reply } => {
                 assert!(matches!(asked(tag), Some(Asked::Write { id }) if id == reply), "a wrong reply");
                 assert_eq!(self.acknowledged.insert(at.0, reply), None);
+                *self.acknowledged_on.entry(node).or_default() += 1;
             }
             Event::Answered { tag, answer } => {
                 assert!(matches!(asked(tag), Some(Asked::Read { after }) if after <= answer), "a stale read");

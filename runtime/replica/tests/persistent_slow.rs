@@ -201,3 +201,35 @@ pub(crate) fn a_stream_recovers_its_speed_after_the_latency_has_risen() {
     let later_latency = Some(Duration::from_millis(50));
     Schedule { third: Third::Returns, later_latency, load: MB, ..Schedule::default() }.check(20);
 }
+
+/// In each second, a follower gets 20 MB of writes, and the leader ten small ones.
+fn check_light_client_is_served(schedule: Schedule) {
+    let (mut cluster, [leader, follower, _]) = schedule.start();
+    for period in 0..4 {
+        for tick in 0..5 * SECOND.as_millis() / TICK.as_millis() {
+            if tick % 5 < 2 {
+                cluster.write(follower, usize::try_from(WRITE_BYTES).unwrap());
+            }
+            if tick % 50 == 0 {
+                cluster.write(leader, 10);
+            }
+            cluster.tick();
+        }
+        let acknowledged = cluster.acknowledged_on.remove(&leader).unwrap_or(0);
+        assert!(acknowledged >= 10, "{acknowledged} of 50 writes in period {period}");
+        assert!(cluster.lab.node(leader).unwrap().raft().status().log_bytes < LOG_BYTES_MAX * 3 / 4);
+    }
+    assert!(!cluster.failures.contains(&Failure::Unknown));
+}
+
+#[test]
+pub(crate) fn the_clients_of_one_node_do_not_cut_off_those_of_another() {
+    let costs = [FREE, Costs { apply_rate: 10 * MB, ..FREE }, FREE];
+    check_light_client_is_served(Schedule { costs, third: Third::IsDown, ..Schedule::default() });
+}
+
+#[test]
+pub(crate) fn a_slow_leader_throttles_forwarded_writes() {
+    let costs = [Costs { apply_rate: 10 * MB, ..FREE }, FREE, FREE];
+    check_light_client_is_served(Schedule { costs, ..Schedule::default() });
+}

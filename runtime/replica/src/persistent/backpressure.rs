@@ -28,6 +28,9 @@ pub(super) struct Admission {
     /// The bytes that were committed in time since `measured_at`, and in the interval before.
     completed: usize,
     completed_before: usize,
+    /// The same for the whole log, whichever node has proposed the entries.
+    committed: usize,
+    committed_before: usize,
     measured_at: Time,
     limited_until: Time,
 }
@@ -41,16 +44,25 @@ impl Admission {
             bytes: 0,
             completed: 0,
             completed_before: 0,
+            committed: 0,
+            committed_before: 0,
             measured_at: Time::ZERO,
             limited_until: Time::ZERO,
         }
     }
 
-    /// `uncommitted` is the size of that part of the log. It includes writes that have timed out.
+    pub(super) const fn on_committed(&mut self, bytes: usize) {
+        self.committed = self.committed.saturating_add(bytes);
+    }
+
+    /// `uncommitted` is the size of that part of the log. It includes writes that have timed out, and those of
+    /// other nodes. Its limit is higher than any node's own, so that a busy node cannot cut off the others.
     fn admit(&mut self, now: Time, number: Tag, bytes: usize, uncommitted: usize) -> bool {
         let is_late = self.waiting.front().is_some_and(|(_, at, _)| now.since(*at) > self.interval / 2);
         let limit = self.completed.max(self.completed_before).max(self.bytes_min);
-        if self.bytes.max(uncommitted) > limit && (is_late || now < self.limited_until) {
+        let log_limit = self.committed.max(self.committed_before).max(self.bytes_min).saturating_mul(2);
+        let is_full = self.bytes > limit || uncommitted > log_limit;
+        if is_full && (is_late || now < self.limited_until) {
             self.limited_until = now + self.interval;
             return false;
         }
@@ -62,6 +74,7 @@ impl Admission {
     fn measure(&mut self, now: Time, writes: &mut Writes) {
         if now.since(self.measured_at) >= self.interval {
             (self.completed_before, self.completed, self.measured_at) = (self.completed, 0, now);
+            (self.committed_before, self.committed) = (self.committed, 0);
         }
         while let Some(&(number, at, bytes)) = self.waiting.front() {
             if writes.get_mut(number).is_some_and(|write| write.at.is_none()) {
@@ -82,12 +95,15 @@ impl<S, Q> Protocol<S, Q> {
         if self.catch_up.is_none() {
             return true;
         }
-        let is_behind =
-            self.raft.role() == Role::Leader && self.unapplied_bytes() > self.unapplied_bytes_max();
-        let uncommitted = self.uncommitted_bytes();
+        let (is_behind, uncommitted) = (self.is_lagging_leader(), self.uncommitted_bytes());
         let Some(catch_up) = self.catch_up.as_mut().filter(|_| !is_behind) else { return false };
         catch_up.admission.measure(now, &mut self.pending.writes);
         catch_up.admission.admit(now, number, bytes, uncommitted)
+    }
+
+    /// Whether this node leads, and its database lags too far to accept writes, including forwarded ones.
+    pub(super) fn is_lagging_leader(&self) -> bool {
+        self.raft.role() == Role::Leader && self.unapplied_bytes() > self.unapplied_bytes_max()
     }
 
     /// The highest index that this follower may acknowledge, if its database lags. A lower acknowledgement
