@@ -25,6 +25,10 @@ impl SharedArchive {
         Self { shared: Arc::clone(&self.shared), bytes_max }
     }
 
+    pub(crate) fn bytes(&self) -> u64 {
+        self.shared.lock().unwrap().1
+    }
+
     /// Loses a tenth of the records.
     pub(crate) fn lose_power(&self, rng: &mut Rng) {
         let (records, total) = &mut *self.shared.lock().unwrap();
@@ -50,5 +54,9 @@ impl Archive for SharedArchive {
     fn read(&mut self, index: u64) -> Option<(u64, Vec<u8>)> {
         let (records, _) = &*self.shared.lock().unwrap();
         records.range(..=index).next_back().map(|(_, it)| it.clone()).filter(|(last, _)| index <= *last)
+    }
+
+    fn clear(&mut self) {
+        *self.shared.lock().unwrap() = Default::default();
     }
 }

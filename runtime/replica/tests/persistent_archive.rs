@@ -84,3 +84,14 @@ pub(crate) fn a_follower_that_is_killed_after_an_install_continues_from_its_data
     assert_eq!(catch_up(&mut cluster, follower).0, 0);
     assert!(cluster.counters(follower).bytes_received > 0);
 }
+
+#[test]
+pub(crate) fn a_follower_frees_its_archive_for_the_rows_that_it_stages() {
+    let (mut cluster, follower) = with_absent_follower(50_000);
+    assert!(cluster.archives[&follower].bytes() > 40_000);
+    cluster.start(follower).unwrap();
+    while cluster.counters(follower).bytes_received < 100_000 {
+        cluster.tick();
+    }
+    assert_eq!((cluster.counters(follower).installed, cluster.archives[&follower].bytes()), (0, 0));
+}

@@ -82,11 +82,14 @@ impl FileArchive {
         self.space.directory.join(format!("{PREFIX}{segment}"))
     }
 
-    /// The archive leaves twice the reserve, so it is empty before a stream or the WAL lacks space.
     fn check_space(&mut self) {
-        let usable = self.space.available().saturating_add(self.bytes);
-        self.capacity = usable.saturating_sub(self.space.reserve.saturating_mul(2)).min(self.bytes_max);
-        self.unchecked_bytes = 0;
+        (self.capacity, self.unchecked_bytes) = (self.capacity_with(self.space.available()), 0);
+    }
+
+    /// The archive leaves twice what a stream needs, so it is empty before a stream or the WAL lacks space.
+    fn capacity_with(&self, available: u64) -> u64 {
+        let usable = available.saturating_add(self.bytes);
+        usable.saturating_sub(self.space.needed_for_stream().saturating_mul(2)).min(self.bytes_max)
     }
 
     fn shrink_to(&mut self, bytes: u64) {
@@ -176,6 +179,10 @@ impl Archive for FileArchive {
         self.readers.truncate(READERS_MAX - 1);
         self.readers.push_front(reader);
         Some(record)
+    }
+
+    fn clear(&mut self) {
+        self.shrink_to(0);
     }
 }
 
@@ -267,6 +274,25 @@ mod tests {
                 assert_eq!(records(&mut open(directory.path(), 1 << 20)).len(), at / 129);
             }
         }
+    }
+
+    #[test]
+    fn the_archive_is_empty_before_a_stream_lacks_space_although_the_log_is_small() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut archive = open(directory.path(), 1 << 30);
+        archive.space.reserve = 1 << 20;
+        assert_eq!(archive.capacity_with(archive.space.needed_for_stream() + super::CHECK_BYTES), 0);
+    }
+
+    #[test]
+    fn a_cleared_archive_has_no_files_and_takes_new_records() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut archive = open(directory.path(), 1 << 20);
+        append(&mut archive, 1..10);
+        archive.clear();
+        assert_eq!(bytes_on_disk(directory.path()), 0);
+        append(&mut archive, 10..12);
+        assert_eq!(records(&mut archive), [10, 11]);
     }
 
     #[test]

@@ -3,6 +3,8 @@
 
 use std::path::PathBuf;
 
+use super::spool::SEGMENT_BYTES;
+
 #[derive(Clone, Debug)]
 pub(crate) struct Space {
     pub(super) directory: PathBuf,
@@ -14,6 +16,11 @@ pub(crate) struct Space {
 impl Space {
     pub(crate) fn of(config: &crate::Config) -> Self {
         Self { directory: config.data.clone(), reserve: config.replica.raft.log_bytes_max as u64 }
+    }
+
+    /// A stream with a backlog ends if less is free.
+    pub(super) const fn needed_for_stream(&self) -> u64 {
+        self.reserve.saturating_add(SEGMENT_BYTES)
     }
 
     /// The free bytes; [`u64::MAX`] if the file system reports no size.

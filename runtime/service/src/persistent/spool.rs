@@ -12,7 +12,7 @@ use quorate_replica::{Unreadable, persistent::Spool};
 use super::space::Space;
 
 /// A file takes no more bytes once it has this many.
-const SEGMENT_BYTES: u64 = 32 << 20;
+pub(super) const SEGMENT_BYTES: u64 = 32 << 20;
 
 pub(super) struct FileSpool {
     space: Space,
@@ -34,7 +34,7 @@ impl FileSpool {
     /// Checked for each transaction, because a database with an open snapshot may grow a thousand times as
     /// fast as the backlog.
     fn check_space(&self) -> Result<(), Unreadable> {
-        let needed = self.space.reserve.saturating_add(SEGMENT_BYTES);
+        let needed = self.space.needed_for_stream();
         if self.space.available() < needed {
             let directory = self.space.directory.display();
             return Err(Unreadable::because(format!(

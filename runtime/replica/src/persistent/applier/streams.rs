@@ -154,6 +154,10 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
 
     fn consume(&mut self, chunk: &[u8]) -> Result<(), Broken> {
         let received = self.sink.consume(chunk, self.database.state_mut())?;
+        // The rows need disk space, and no follower can catch up across the gap that the install leaves.
+        if let Some(archive) = self.archive.as_mut().filter(|_| self.sink.is_staging()) {
+            archive.clear();
+        }
         // The staging area may be in the database, which should not collect gigabytes for one sync.
         self.is_dirty = true;
         // Raft may have delivered entries during the transfer, and the state must never regress.
