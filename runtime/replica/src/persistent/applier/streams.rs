@@ -40,7 +40,7 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
                     .insert(stream, Outgoing::Archived { rest: BytesMut::new(), next: after.next() });
             }
             Task::Open { stream, .. } => {
-                self.take_snapshot(stream).unwrap_or_else(|why| self.fail(stream, why))
+                self.take_snapshot(stream).unwrap_or_else(|why| self.fail(stream, why));
             }
             Task::Read { stream } => match self.read_stream(stream) {
                 Ok(bytes) => self.report(Report::Read { stream, bytes }),
