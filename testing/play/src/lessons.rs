@@ -113,8 +113,8 @@ pub const LESSONS: &[Lesson] = &[
             stop(0, "A majority has B", "Four of five nodes are still a majority, so writes continue."),
             stop(
                 0,
-                "n1 follows n5",
-                "The old leader rejoins as a follower, and gets the missing entries from n5.",
+                "n1 follows n4",
+                "The old leader rejoins as a follower, and gets the missing entries from n4.",
             ),
         ],
     },
