@@ -106,7 +106,7 @@ impl Cluster {
                 loop {
                     match view_at(&address, &pass, timeout).await {
                         Ok(view) if !is_wanted(&view) && begun_at.elapsed() < poll_for => {
-                            sleep(LOOK_EVERY).await
+                            sleep(LOOK_EVERY).await;
                         }
                         view => return (address, view),
                     }
