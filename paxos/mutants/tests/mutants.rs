@@ -39,6 +39,7 @@ fn every_mutant_is_caught() {
                 Generator::new("log plans", log::plans::plan),
                 Generator::new("plans with other voters", log::joins::plan),
                 Generator::new("aimed plans", |seed| CHANGING.aimed_plan(seed)),
+                Generator::new("catch-up", |seed| log::Cluster::default().catch_up_plan(seed)),
                 Generator::new("endurance", endurance::plan),
             ],
         )
@@ -51,7 +52,7 @@ fn every_mutant_is_caught() {
 fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
     match by {
         "plans" => return Seeded::in_plans(mutant, registers::Cluster).only_with(by),
-        "log plans" => return Seeded::in_plans(mutant, log::Cluster::default()).only_with(by),
+        "log plans" | "catch-up" => return Seeded::in_plans(mutant, log::Cluster::default()).only_with(by),
         "plans with other voters" | "aimed plans" => return Seeded::in_plans(mutant, CHANGING).only_with(by),
         "endurance" => {
             let cluster = endurance::Cluster::<quorate_paxos::log::Log>::default();
@@ -66,7 +67,8 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
 
 fn line(row: &Row) -> String {
     let caught: Vec<_> = row.caught().into_iter().map(|(by, times)| format!("{by} ({times})")).collect();
-    let generators = ["plans", "log plans", "plans with other voters", "aimed plans", "endurance"];
+    let generators =
+        ["plans", "log plans", "plans with other voters", "aimed plans", "catch-up", "endurance"];
     let seeds = generators.into_iter().find_map(|name| row.bag(name).and_then(Bag::median_seeds));
     let seeds = seeds.map(|seeds| seeds.to_string());
     format!("| `{}` | {} | {} |", row.bug, caught.join(", "), seeds.unwrap_or_default())

@@ -48,7 +48,9 @@ type Scenario = fn() -> bool;
 const SCENARIOS: &[(&str, Scenario)] = quorate_raft::named_tests!();
 
 /// How many plans with aimed faults the full tier runs.
-const AIMED_SEEDS: u64 = 1_500;
+const AIMED_SEEDS: u64 = 1_200;
+/// How many plans with nodes that catch up it runs.
+const CATCH_UP_SEEDS: u64 = 400;
 
 fn aimed_plan(seed: u64) -> Plan {
     members::Cluster.aimed_plan(seed)
@@ -68,6 +70,7 @@ fn every_mutant_is_caught() {
         ("plans", plans::plan as fn(u64) -> Plan),
         ("changes", members::plan),
         ("aimed", aimed_plan),
+        ("catch-up", |seed| members::Cluster.catch_up_plan(seed)),
         ("leases", members::lease_plan),
         ("endurance", endurance::plan),
     ];
@@ -117,6 +120,7 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
         "plans" => Seeded::in_plans(mutant, Cluster),
         "changes" | "leases" => Seeded::in_plans(mutant, members::Cluster),
         "aimed" => Seeded::in_plans(mutant, members::Cluster).within(AIMED_SEEDS),
+        "catch-up" => Seeded::in_plans(mutant, members::Cluster).within(CATCH_UP_SEEDS),
         "endurance" => Seeded::in_plans(mutant, endurance::Cluster::<quorate_raft::Raft>::default()),
         "deterministic" => Seeded::by_law(mutant, Cluster, by, laws::deterministic),
         "total_on_garbage" => Seeded::by_law(mutant, Cluster, by, laws::total_on_garbage),

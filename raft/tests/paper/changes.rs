@@ -56,6 +56,28 @@ pub fn a_replaced_change_is_undone() -> bool {
     begun && lab.raft(id(1)).members().target().len() == 3
 }
 
+/// n1 alone has the entry that completes its removal, and n2's no-op replaces that. Elected again, n1 is one of
+/// the voters, and not its own follower.
+pub fn a_node_whose_removal_is_replaced_is_a_voter_again() -> bool {
+    let mut lab = led(3, 3);
+    lab.change(id(1), |members| members.remove(id(1)));
+    while let Some(packet) = lab.next().filter(|_| lab.voters(id(1)) != [2, 3]) {
+        lab.deliver(packet);
+    }
+    lab.wire.clear();
+    lab.lose(|packet| packet.to == id(1) || matches!(packet.message.body, Body::Append { .. }));
+    lab.elect(id(2));
+    lab.lose(|packet| packet.to == id(3) && matches!(packet.message.body, Body::Append { .. }));
+    lab.beat(id(2), 2);
+    assert_eq!(lab.voters(id(1)), [1, 2, 3]);
+    lab.crash(id(2), usize::MAX);
+    lab.restart(id(2));
+    lab.elect(id(1));
+    lab.expire(id(1));
+    let is_sent_to = |node| lab.wire.iter().any(|packet| packet.to == id(node));
+    is_sent_to(2) && !is_sent_to(1)
+}
+
 /// n2 is down. If n3 left, n1 could not decide alone. So n3 stays until n2 is back.
 pub fn a_change_waits_for_a_majority() -> bool {
     let mut lab = led(3, 3);

@@ -18,6 +18,7 @@ use crate::{
 fn s4_1_changes_follow_the_log() {
     assert!(changes::a_new_leader_changes_nothing_yet());
     assert!(changes::a_replaced_change_is_undone());
+    assert!(changes::a_node_whose_removal_is_replaced_is_a_voter_again());
 }
 
 #[test]

@@ -13,7 +13,24 @@ pub const DISK_TIMEOUT: Duration = Duration::from_millis(200);
 /// Chooses one of several limits by the plan's seed, so that the tests reach the small ones.
 pub fn limits(plan: &Plan) -> impl FnMut(&[usize]) -> usize {
     let mut rng = Rng::new(plan.seed).fork(0x636f_6e66);
-    move |choices| choices[usize::try_from(rng.below(choices.len() as u64)).unwrap_or(0)]
+    let is_tight = has_tight_limits(plan);
+    move |choices| {
+        let nth = if is_tight && rng.below(3) > 0 { 0 } else { rng.below(choices.len() as u64) };
+        choices[usize::try_from(nth).unwrap_or(0)]
+    }
+}
+
+/// The upper half of the seeds of plans with tight limits.
+const TIGHT: u64 = 0x7469_6768;
+
+/// A seed for which [`has_tight_limits`] holds.
+pub const fn with_tight_limits(seed: u64) -> u64 {
+    TIGHT << 32 | seed & 0xffff_ffff
+}
+
+/// Whether most [`limits`] are the first choice, and the application takes a snapshot after almost every entry.
+pub const fn has_tight_limits(plan: &Plan) -> bool {
+    plan.seed >> 32 == TIGHT
 }
 
 /// Whether the log can hold only a few entries, so that the application must compact it often.

@@ -109,6 +109,8 @@ struct Node {
 struct InTerm {
     votes: Vec<NodeId>,
     acknowledged: BTreeMap<NodeId, Index>,
+    /// Up to where the leader's messages have shown that its log equals this node's.
+    verified: Index,
     rounds: reads::Rounds,
 }
 
@@ -182,6 +184,7 @@ impl Spec {
         if let Some((from, message)) = step.received.filter(|(_, message)| message.term == node.term) {
             node.in_term.count_vote(from, &message.body);
             node.in_term.count_acknowledgement(from, &message.body);
+            self.verify(node, step, &message.body);
             node.count_read_message(step, from, &message.body);
         }
         self.note_submission(node, step);
@@ -191,8 +194,12 @@ impl Spec {
     fn transition(&mut self, node: &mut Node, step: &Step<'_>) -> Checked {
         let now = &step.now;
         self.confirm_leadership(node, step);
-        if node.is_leader && now.committed > node.committed {
-            self.commit(node, step)?;
+        if now.committed > node.committed {
+            if node.is_leader {
+                self.commit(node, step)?;
+            } else if now.role != Role::Leader {
+                Self::learn(node, step)?;
+            }
         }
         if now.role == Role::Leader && !node.is_leader {
             self.elect(node, step)?;

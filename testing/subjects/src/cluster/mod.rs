@@ -3,6 +3,7 @@
 //! `api` module.
 
 pub(super) mod aim;
+mod catch_up;
 mod cost;
 mod invariants;
 mod outcomes;
@@ -122,8 +123,8 @@ impl Subject for Cluster {
     }
 
     fn app(&self, id: NodeId, plan: &Plan) -> Service {
-        let snapshot_every =
-            [u64::MAX, 1, 4, 12][usize::try_from(Rng::new(plan.seed).fork(1).below(4)).unwrap_or(0)];
+        let choices = if plans::has_tight_limits(plan) { [1, 1, 1, 3] } else { [u64::MAX, 1, 4, 12] };
+        let snapshot_every = choices[usize::try_from(Rng::new(plan.seed).fork(1).below(4)).unwrap_or(0)];
         let snapshot_every = if plans::has_short_log(plan) { snapshot_every.min(12) } else { snapshot_every };
         let has_disk = Rng::new(plan.seed).fork(2).below(4) == 0;
         // Each node uses a different chunk size for its snapshots. One-byte chunks take several messages or

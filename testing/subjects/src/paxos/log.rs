@@ -97,6 +97,9 @@ impl Protocol for Cluster {
         let is_initial = initial.contains(id);
         let voters = if is_initial { initial } else { joins::contacts(id, &initial, plan) };
         let mut pick = plans::limits(plan);
+        // With tight limits, proposals must still be waiting when a partition ends.
+        let outcome_millis =
+            if plans::has_tight_limits(plan) { [2_000; 4] } else { [200, 2_000, 2_000, 2_000] };
         Config {
             election_timeout: ELECTION_TIMEOUT,
             heartbeat: HEARTBEAT,
@@ -111,7 +114,7 @@ impl Protocol for Cluster {
             // Enough memory for any state, but not for as many chunks as some nodes split it into.
             snapshot_parts_max: PARTS_MAX,
             log_keep_entries: [pick(&[0, 1, 5, 4_096]), pick(&[0, 1, 5])][usize::from(!is_initial)] as u64,
-            outcome_timeout: Duration::from_millis(pick(&[200, 2_000, 2_000, 2_000]) as u64),
+            outcome_timeout: Duration::from_millis(pick(&outcome_millis) as u64),
             proposal_bytes_max: pick(&[8, 64]),
             // An initial member may set it, too.
             joins: !is_initial || pick(&[0, 0, 0, 1]) == 1,

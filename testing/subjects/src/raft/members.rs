@@ -144,7 +144,8 @@ impl Protocol for Cluster {
         let up = || informed(view);
         let can_decide =
             |voters: &Voters| voters.has_quorum(|id| core.contains(id) && !self.may_lag(view, id));
-        let latest = up().max_by_key(|member| member.members().at())?;
+        // A removed leader may keep an uncommitted membership forever, at a higher index than the real one.
+        let latest = up().max_by_key(|member| (member.status().last.term, member.members().at()))?;
         up().all(|member| can_decide(member.members().voters())).then(|| latest.members().voters().clone())
     }
 

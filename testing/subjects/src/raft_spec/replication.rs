@@ -2,6 +2,7 @@
 
 use quorate_machine::NodeId;
 use quorate_raft::{Body, Index, Message, Record};
+use quorate_sim::StepKind;
 
 use super::{Checked, InTerm, NOTICE, Node, Output, Report, Spec, Step, rule};
 
@@ -18,6 +19,24 @@ impl InTerm {
 }
 
 impl Spec {
+    /// A follower learns how much of its log is the leader's. Later entries may be too, but only by luck.
+    pub(super) fn verify(&self, node: &mut Node, step: &Step<'_>, body: &Body) {
+        let upto = match body {
+            Body::Append { prev, entries, .. } if self.logs.contains(node.log, *prev) => {
+                prev.index.plus(entries.len() as u64)
+            }
+            Body::Snapshot { last, .. } if self.logs.contains(step.now.last, *last) => last.index,
+            _ => return,
+        };
+        node.in_term.verified = node.in_term.verified.max(upto);
+    }
+
+    /// A follower's commit index advances.
+    pub(super) fn learn(node: &Node, step: &Step<'_>) -> Checked {
+        let is_verified = step.kind == StepKind::Started || step.now.committed <= node.in_term.verified;
+        rule("a follower commits only entries that it has verified", is_verified)
+    }
+
     /// A leader's log changes.
     pub(super) fn append(&mut self, node: &Node, step: &Step<'_>) -> Checked {
         let new = usize::try_from(step.now.last.index.distance_from(node.log.index)).unwrap_or(usize::MAX);
@@ -89,7 +108,10 @@ impl Spec {
 
     pub(super) fn replication_output(&self, node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
         match *output {
-            Output::Send(_, message) => self.send(node, step, message),
+            Output::Send(to, message) => {
+                rule("a node does not take itself for a peer", to != step.now.id)?;
+                self.send(node, step, message)
+            }
             Output::Persist(Record::Append { first, entries, .. }) => {
                 let log =
                     self.logs.of_leader(entries.iter().last().map(|entry| entry.term).unwrap_or_default());
@@ -127,6 +149,8 @@ impl Spec {
             Body::Appended { matched, .. } => {
                 let equal = self.logs.common(self.logs.of_leader(*term), step.log_on_disk);
                 rule("a follower acknowledges the leader's entries on its disk", *matched <= equal)?;
+                let verified = node.in_term.verified.max(node.committed);
+                rule("a follower acknowledges only entries that it has verified", *matched <= verified)?;
                 rule("a follower's term is on disk before it acknowledges", step.disk.term >= *term)
             }
             Body::Forward { incarnation, .. } | Body::AskRead { incarnation, .. }

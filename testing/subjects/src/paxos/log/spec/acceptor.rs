@@ -79,7 +79,11 @@ impl Turn<'_> {
         rule(self.entry(first) != history.prefix(last, first), "only conflicting entries are replaced")?;
         let is_proposed = self.leaders_branch().is_some_and(|branch| history.extends(branch.log, last));
         let is_learned = last.index <= self.committed && history.is_chosen(last);
-        rule(is_proposed || is_learned || self.is_adopting(), "a node accepts entries only in its ballot")
+        if is_proposed || is_learned {
+            return Ok(());
+        }
+        rule(self.is_adopting(), "a node accepts entries only in its ballot")?;
+        rule(self.is_from_best_vote(), "a candidate copies only the log of the best vote in a quorum")
     }
 
     /// Phase 2b: the first vote in a ballot. It hides all older votes, so it must cover what they may have

@@ -5,6 +5,7 @@ use quorate_paxos::{
     log::{Entries, Index, LogId, Payload, Vote},
     synod::Ballot,
 };
+use quorate_sim::StepKind;
 
 use super::{
     Checked, Turn,
@@ -84,6 +85,13 @@ impl Turn<'_> {
     /// Whether the node is between phase 1 and its own vote.
     pub(super) fn is_adopting(&self) -> bool {
         self.state().vote.ballot != self.state().promised && self.has_promises(|_| true)
+    }
+
+    /// Whether this step's message is from a node with the best promise in a quorum.
+    pub(super) fn is_from_best_vote(&self) -> bool {
+        let received = self.campaign().map_or(&[][..], |campaign| &campaign.received);
+        let mut senders = received.iter().filter(|(node, _)| self.input == StepKind::Receive(*node));
+        senders.any(|(_, best)| self.has_promises(|other| other.rank() <= best.rank()))
     }
 
     /// Phase 2a, for all entries at once: the node votes for `found`, and leads.
