@@ -156,8 +156,8 @@ impl Raft {
     }
 
     /// Retransmits until a leader is known or the election timeout passes. The invitation may be lost. And a
-    /// successor skips the pre-vote, so its vote requests can overtake the leader's notice that it has stepped
-    /// down. Nodes that still follow the leader ignore them.
+    /// successor skips the pre-vote, so its vote requests can overtake the leader's notice that it has
+    /// stepped down. Nodes that still follow the leader ignore them.
     #[cold]
     pub(crate) fn retransmit_transfer(&mut self, now: Time, out: &mut impl Effects) {
         if matches!(self.state, State::Candidate(_)) {

@@ -1,4 +1,5 @@
-//! Images that do not come from a node's own records: from the caller's tables, and from `Builder::bootstrap`.
+//! Images that do not come from a node's own records: from the caller's tables, and from
+//! `Builder::bootstrap`.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{

@@ -88,7 +88,8 @@ pub fn restarts_do_not_raise_the_limit_of_the_uncommitted_log() -> bool {
     node(&lab, A).status().log_bytes < 10_500
 }
 
-/// `B` restarts with three times the log that its limit allows, and receives an entry before it has delivered any.
+/// `B` restarts with three times the log that its limit allows, and receives an entry before it has delivered
+/// any.
 pub fn a_long_replay_ends_before_the_log_grows() -> bool {
     let mut lab = cluster(|builder| builder);
     for _ in 0..30 {
@@ -109,7 +110,8 @@ pub fn a_long_replay_ends_before_the_log_grows() -> bool {
     })
 }
 
-/// `B` accepts proposals while its log is short. They wait during a transfer, in which it receives a full log.
+/// `B` accepts proposals while its log is short. They wait during a transfer, in which it receives a full
+/// log.
 pub fn waiting_proposals_are_not_added_to_a_full_log() -> bool {
     let mut lab = cluster(|builder| builder.configure(|config| config.log_bytes_max = 10_000));
     lab.lose(|_, to, message| to == B && matches!(message.body, Body::Append { .. }));
@@ -277,7 +279,8 @@ pub fn a_learner_is_added_after_the_first_leader_has_died() -> bool {
     matches!(outcome(&mut lab, leader, change(add_learner(D))), Event::Proposed { .. })
 }
 
-/// The nodes do not wait for each other's reports, so the first membership entry does not say what `C` supports.
+/// The nodes do not wait for each other's reports, so the first membership entry does not say what `C`
+/// supports.
 pub fn the_log_records_support_that_is_reported_later() -> bool {
     let start = |lab: &mut Lab<Raft>, id| {
         lab.start_with(id, |image, seed, now| {

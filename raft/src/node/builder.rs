@@ -144,8 +144,8 @@ impl Builder {
     /// then add the others. It migrates existing data, or [continues after a lost
     /// majority](crate::guide#starting-from-existing-state).
     ///
-    /// The log continues after `last`, or after index 1 of term 1 if that is later. If the state does not come
-    /// from a log, pass [`LogId::ZERO`]. A node does not start from only some of the records.
+    /// The log continues after `last`, or after index 1 of term 1 if that is later. If the state does not
+    /// come from a log, pass [`LogId::ZERO`]. A node does not start from only some of the records.
     ///
     /// # Errors
     /// If the settings are invalid, or this node is not the only initial member. Other initial members would

@@ -56,8 +56,8 @@ pub fn a_replaced_change_is_undone() -> bool {
     begun && lab.raft(id(1)).members().target().len() == 3
 }
 
-/// n1 alone has the entry that completes its removal, and n2's no-op replaces that. Elected again, n1 is one of
-/// the voters, and not its own follower.
+/// n1 alone has the entry that completes its removal, and n2's no-op replaces that. Elected again, n1 is one
+/// of the voters, and not its own follower.
 pub fn a_node_whose_removal_is_replaced_is_a_voter_again() -> bool {
     let mut lab = led(3, 3);
     lab.change(id(1), |members| members.remove(id(1)));

@@ -298,8 +298,8 @@ fn create(path: &Path) -> Result<(), FolderError> {
     platform::sync_directory(parent).map_err(FolderError::unwritable(parent))
 }
 
-/// A locked file. Closing it is not enough to unlock it: a child process that another thread is starting has a
-/// duplicate of its descriptor until it executes its program.
+/// A locked file. Closing it is not enough to unlock it: a child process that another thread is starting has
+/// a duplicate of its descriptor until it executes its program.
 #[derive(Debug)]
 pub(crate) struct Lock(File);
 

@@ -7,9 +7,9 @@
 //!
 //! Raft's snapshot is only a *marker*, which states that the database has synced the log up to its index. A
 //! follower whose next entry is compacted pulls a *snapshot stream*. It has the entries that the follower
-//! lacks, if they are in the leader's [`Archive`]. Otherwise it has the rows of the leader's database, then the
-//! *backlog* of entries that the leader has applied since. The follower's Raft gets the marker only when its
-//! own database has synced that far. So this invariant holds on every node:
+//! lacks, if they are in the leader's [`Archive`]. Otherwise it has the rows of the leader's database, then
+//! the *backlog* of entries that the leader has applied since. The follower's Raft gets the marker only when
+//! its own database has synced that far. So this invariant holds on every node:
 //!
 //! **index of the marker in the write-ahead log (WAL) ≤ applied index that the database has synced**
 

@@ -1,9 +1,9 @@
-//! Random schedules of writes, power failures, backups, rescues and restores, over real sockets and files. Each
-//! cluster is lost, and the next one is restored from a rescue or an earlier backup while the clients keep
-//! their sessions. No write is applied twice, and one that a disk has is lost only if that is reported.
+//! Random schedules of writes, power failures, backups, rescues and restores, over real sockets and files.
+//! Each cluster is lost, and the next one is restored from a rescue or an earlier backup while the clients
+//! keep their sessions. No write is applied twice, and one that a disk has is lost only if that is reported.
 //!
-//! The seed fixes the schedule, but not the timing of the threads. The simulations of `quorate-replica` rescue
-//! many more states of a disk.
+//! The seed fixes the schedule, but not the timing of the threads. The simulations of `quorate-replica`
+//! rescue many more states of a disk.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -206,7 +206,8 @@ impl<K: Kind> Run<K> {
         }
         if retry(|| Some(block_on(write())).filter(|it| matches!(it, Ok(()) | Err(Error::Expired)))).is_err()
         {
-            // Two restores of one backup in memory issue the same ids, and the later client keeps the session.
+            // Two restores of one backup in memory issue the same ids, and the later client keeps the
+            // session.
             let is_reissued = self.clients[nth + 1..].iter().any(|later| later.session == session);
             assert!(!is_known || is_reissued, "the session of {name} has expired");
             self.marks.insert("a session expired in a restore");
@@ -403,7 +404,8 @@ fn assert_has(writes: &Writes, expected: &Writes, what: &str) {
     );
 }
 
-/// Changes the last byte of the WAL's latest record. Returns `false` if a checkpoint has replaced all records.
+/// Changes the last byte of the WAL's latest record. Returns `false` if a checkpoint has replaced all
+/// records.
 fn corrupt_tail(data: &Path) -> bool {
     let number =
         |file: fs::DirEntry| file.file_name().to_str()?.strip_prefix("journal-")?.parse::<u64>().ok();

@@ -22,8 +22,8 @@ const MACHINES: &[&str] = &["raft"];
 /// Longer than any election timeout in the simulator.
 const PATIENCE: &str = "700ms";
 
-/// Returns a schedule with the same actions, which favors the same election winners, or `None` if the simulator
-/// does not support the protocol.
+/// Returns a schedule with the same actions, which favors the same election winners, or `None` if the
+/// simulator does not support the protocol.
 pub(crate) fn plan(name: &str, scene: &Scene, film: &Film) -> Option<Plan> {
     let machine = MACHINES.iter().find(|machine| **machine == name)?;
     let Scene { seed, nodes, until, .. } = scene;

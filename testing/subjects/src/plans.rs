@@ -28,7 +28,8 @@ pub const fn with_tight_limits(seed: u64) -> u64 {
     TIGHT << 32 | seed & 0xffff_ffff
 }
 
-/// Whether most [`limits`] are the first choice, and the application takes a snapshot after almost every entry.
+/// Whether most [`limits`] are the first choice, and the application takes a snapshot after almost every
+/// entry.
 pub const fn has_tight_limits(plan: &Plan) -> bool {
     plan.seed >> 32 == TIGHT
 }

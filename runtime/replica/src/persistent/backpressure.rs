@@ -55,8 +55,9 @@ impl Admission {
         self.committed = self.committed.saturating_add(bytes);
     }
 
-    /// `uncommitted` is the size of that part of the log. It includes writes that have timed out, and those of
-    /// other nodes. Its limit is higher than any node's own, so that a busy node cannot cut off the others.
+    /// `uncommitted` is the size of that part of the log. It includes writes that have timed out, and those
+    /// of other nodes. Its limit is higher than any node's own, so that a busy node cannot cut off the
+    /// others.
     fn admit(&mut self, now: Time, number: Tag, bytes: usize, uncommitted: usize) -> bool {
         let is_late = self.waiting.front().is_some_and(|(_, at, _)| now.since(*at) > self.interval / 2);
         let limit = self.completed.max(self.completed_before).max(self.bytes_min);

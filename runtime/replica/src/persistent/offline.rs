@@ -156,8 +156,8 @@ pub enum RescueError {
 
 /// The entries of the log that continue a database.
 ///
-/// After a snapshot stream, the log may end before the entry `applied`, or have another one at its index. That
-/// entry is committed, so nothing that follows the other can be (Raft paper §5.3, Log Matching).
+/// After a snapshot stream, the log may end before the entry `applied`, or have another one at its index.
+/// That entry is committed, so nothing that follows the other can be (Raft paper §5.3, Log Matching).
 fn entries_after(applied: LogId, wal: &Image) -> Result<Vec<(Index, Entries)>, DatabaseError> {
     if applied.index < wal.base.index {
         return Err(DatabaseError::BehindLog { applied: applied.index.0, compacted: wal.base.index.0 });
@@ -196,7 +196,8 @@ impl<'a, S: PersistentStateMachine> Import<'a, S> {
         Ok(())
     }
 
-    /// Replaces the state and applies the log entries. Returns the records that the node's log must begin with.
+    /// Replaces the state and applies the log entries. Returns the records that the node's log must begin
+    /// with.
     ///
     /// # Errors
     /// As [`write`](Self::write), [`Broken::Command`] and [`Broken::Panicked`].

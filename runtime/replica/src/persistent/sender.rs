@@ -159,7 +159,8 @@ impl Sender {
         }
     }
 
-    /// Closes the streams of nodes that are no longer members, which would otherwise receive all later writes.
+    /// Closes the streams of nodes that are no longer members, which would otherwise receive all later
+    /// writes.
     pub(super) fn close_unless(&mut self, is_member: impl Fn(NodeId) -> bool, out: &mut Effects) {
         self.streams.retain(|to, stream| {
             if !is_member(*to) {

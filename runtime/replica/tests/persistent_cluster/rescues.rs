@@ -45,7 +45,8 @@ pub(super) fn have_all_writes() -> Box<dyn Invariant<Cluster>> {
     })
 }
 
-/// Restores the rescue of node `id` as the next node. Returns its last entry, and that node's database and WAL.
+/// Restores the rescue of node `id` as the next node. Returns its last entry, and that node's database and
+/// WAL.
 fn restore(
     database: &Database,
     id: NodeId,
