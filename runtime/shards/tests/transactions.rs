@@ -289,7 +289,7 @@ pub(crate) fn a_delayed_transaction_costs_each_shard_the_same_however_wide_it_is
         cluster.call(1, audit(keys)).unwrap();
         bytes.get() / usize::try_from(shards).unwrap()
     });
-    assert!(many < 3 * few, "{few} bytes for each of 8 shards, but {many} for each of 96");
+    assert!(2 * many < 3 * few, "{few} bytes for each of 8 shards, but {many} for each of 96");
 }
 
 #[test]

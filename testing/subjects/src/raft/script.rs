@@ -71,7 +71,9 @@ impl Scripted for Cluster {
                 }
             },
             event: |event, by| {
-                if let Event::Role { leader: Some(id), .. } = event {
+                if let Event::Role { leader: Some(id), .. }
+                | Event::Refused { refusal: quorate_raft::Refusal::NotAMember { node: id }, .. } = event
+                {
                     by.rename(id);
                 }
             },
