@@ -82,13 +82,19 @@ fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
     let rescue = || output(&["rescue", data.to_str().unwrap(), file.to_str().unwrap()]);
     assert_eq!(stderr(&rescue()), "");
     let wal = data.join("journal-0");
-    let intact = fs::read(&wal).unwrap();
-    fs::write(&wal, [&intact[..], b"torn"].concat()).unwrap();
+    let mut bytes = fs::read(&wal).unwrap();
+    // Skip the file's header and the frames, up to the preallocated zeros.
+    let mut intact = 28;
+    while let length @ 1.. = u32::from_le_bytes(bytes[intact..][..4].try_into().unwrap()) {
+        intact += 28 + length as usize;
+    }
+    bytes[intact..][..4].copy_from_slice(b"torn");
+    fs::write(&wal, bytes).unwrap();
 
     let before = content(&data);
     let rescued = rescue();
     assert!(content(&data) == before, "the data directory has changed");
     assert!(rescued.status.success() && stdout(&rescued).starts_with("1 key"), "{}", stderr(&rescued));
-    let warning = format!("journal-0: dropped 4 bytes from byte {} on", intact.len());
+    let warning = format!("journal-0: dropped 4 bytes from byte {intact} on");
     assert!(stderr(&rescued).contains(&warning), "{}", stderr(&rescued));
 }

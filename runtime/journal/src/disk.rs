@@ -1,7 +1,12 @@
 use std::{
     fs::File,
-    io::{self, Write as _},
+    io::{self, Seek as _, SeekFrom, Write as _},
+    ops::Range,
 };
+
+/// The length of a file with preallocated space is a multiple of this. Recovery relies on that to distinguish
+/// such space from records that have turned into zeros.
+pub(crate) const PAGE_BYTES: u64 = 4096;
 
 /// The file operations that the journal's thread needs. Tests implement it with disks that fail.
 pub(crate) trait Disk: Send {
@@ -9,7 +14,10 @@ pub(crate) trait Disk: Send {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
     /// Makes the appended bytes survive a power failure.
     fn sync(&mut self) -> io::Result<()>;
-    /// Truncates the file to `length` bytes, durably.
+    /// Writes zeros from the end of the appended bytes to a page boundary. Later appends overwrite them. After
+    /// an error, the file must be [`cut`](Self::cut).
+    fn preallocate(&mut self, range: Range<u64>) -> io::Result<()>;
+    /// Truncates the file to `length` bytes and syncs it. Appends continue there.
     fn cut(&mut self, length: u64) -> io::Result<()>;
 }
 
@@ -22,8 +30,23 @@ impl Disk for File {
         self.sync_data()
     }
 
+    // `fallocate` would not do: the first write to each of its blocks changes metadata, too. One page at a
+    // time, so that the page cache does not use large folios, which make each small write slower.
+    #[allow(clippy::cast_possible_truncation, reason = "a page is short")]
+    fn preallocate(&mut self, range: Range<u64>) -> io::Result<()> {
+        static ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];
+        let mut at = range.start;
+        while at < range.end {
+            let zeros = &ZEROS[(at % PAGE_BYTES) as usize..];
+            self.write_all(zeros)?;
+            at += zeros.len() as u64;
+        }
+        self.seek(SeekFrom::Start(range.start)).map(drop)
+    }
+
     fn cut(&mut self, length: u64) -> io::Result<()> {
         self.set_len(length)?;
+        self.seek(SeekFrom::Start(length))?;
         self.sync_all()
     }
 }
@@ -32,6 +55,6 @@ impl Disk for File {
 pub(crate) struct Tail {
     pub(crate) file: Box<dyn Disk>,
     pub(crate) generation: u64,
-    /// The length of the file in bytes.
+    /// The length of the file in bytes, without preallocated space.
     pub(crate) length: u64,
 }

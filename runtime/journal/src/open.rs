@@ -12,7 +12,7 @@ use quorate_wire::journal::{End, Frame, HEADER_BYTES, Header, JournalError, Salv
 
 use crate::{
     DroppedTail, Folder, JournalFolderError,
-    disk::Disk,
+    disk::{Disk, PAGE_BYTES},
     files::{self, CURRENT, Create, Marker},
 };
 
@@ -23,7 +23,7 @@ pub struct Recovery {
     pub records: u64,
     /// How many of them came from a checkpoint.
     pub checkpoint_records: u64,
-    /// How many bytes of a torn write were truncated at the end.
+    /// How many bytes of a torn write were truncated at the end. Preallocated space does not count.
     pub torn_bytes: u64,
     /// The length of the journal since its checkpoint, in bytes.
     pub journal_bytes: u64,
@@ -238,13 +238,20 @@ impl JournalFile {
         self.read.as_ref().and_then(|(_, end)| end.torn).map(|torn| torn.offset)
     }
 
+    /// The length of what follows the valid frames, without preallocated space. A file that does not end at a
+    /// page boundary has none, so zeros at its end were meant to be records.
     fn torn_bytes(&self) -> u64 {
-        self.read.as_ref().and_then(|(_, end)| end.torn).map_or(0, |torn| torn.bytes)
+        let Some(torn) = self.read.as_ref().and_then(|(_, end)| end.torn) else { return 0 };
+        if self.bytes.len() as u64 % PAGE_BYTES != 0 {
+            return torn.bytes;
+        }
+        let zeros = self.bytes.iter().rev().take_while(|byte| **byte == 0).count();
+        torn.bytes.saturating_sub(zeros as u64)
     }
 
     fn dropped_tail(&self) -> Option<DroppedTail> {
         let offset = self.valid_bytes();
-        let bytes = self.bytes.len() as u64 - offset;
+        let bytes = if self.read.is_some() { self.torn_bytes() } else { self.bytes.len() as u64 };
         let salvage = |(scan, _): &(Scan, End)| Salvage::new(self.bytes.clone(), scan.header(), offset);
         let intact_records = self.read.as_ref().map_or(0, |read| salvage(read).count() as u64);
         (bytes > 0).then(|| DroppedTail { path: self.path.clone(), offset, bytes, intact_records })

@@ -46,7 +46,7 @@ pub struct DroppedTail {
     pub path: PathBuf,
     /// Where the first unreadable record begins, in bytes from the start of the file.
     pub offset: u64,
-    /// The number of bytes from there to the end of the file.
+    /// The number of bytes from there to the end of the file, without preallocated space.
     pub bytes: u64,
     /// How many intact records these bytes contain. They cannot be applied without the unreadable one before
     /// them.

@@ -13,7 +13,7 @@ use crate::{
     Folder, Report, WriteError,
     batch::{BUFFER_BYTES_KEPT, Batch, Rest, Rotation},
     checkpoint::{Checkpoint, Written},
-    disk::Tail,
+    disk::{PAGE_BYTES, Tail},
     files,
     thread::{Job, Shared},
 };
@@ -21,11 +21,19 @@ use crate::{
 /// How much of `Batch::rest` is encoded before it is written.
 const PIECE_BYTES: usize = 1 << 20;
 
+/// A sync of more bytes than this preallocates nothing: writing them twice would cost more than it saves.
+const SMALL_SYNC_BYTES_MAX: u64 = 64 << 10;
+/// Space is preallocated for this many syncs like the current one, and at least [`PREALLOCATED_BYTES_MIN`].
+const PREALLOCATED_SYNCS: u64 = 16;
+const PREALLOCATED_BYTES_MIN: u64 = 256 << 10;
+
 pub(crate) struct Worker {
     folder: Arc<Folder>,
     tail: Tail,
     /// How much of `tail` is synced.
     synced_length: u64,
+    /// Where the latest preallocation in `tail` ends, or would have ended if it failed. Zero if there was none.
+    preallocated_length: u64,
     shared: Arc<Shared>,
     /// The thread that writes a checkpoint.
     checkpointing: Option<JoinHandle<()>>,
@@ -35,7 +43,7 @@ impl Worker {
     /// `tail` is synced.
     pub(crate) const fn new(folder: Arc<Folder>, tail: Tail, shared: Arc<Shared>) -> Self {
         let synced_length = tail.length;
-        Self { folder, tail, synced_length, shared, checkpointing: None }
+        Self { folder, tail, synced_length, preallocated_length: 0, shared, checkpointing: None }
     }
 
     /// Works until the queue is closed and empty, or until a write fails.
@@ -54,7 +62,7 @@ impl Worker {
                 Job::Rotate(rotation) => self.rotate(rotation)?,
             }
         }
-        self.sync()
+        self.seal()
     }
 
     fn append(&mut self, mut batch: Batch) -> Result<(), WriteError> {
@@ -67,6 +75,7 @@ impl Worker {
         let (records, bytes) = (batch.records, self.tail.length - begin);
         (self.shared.observe)(Report::Written { records, bytes });
         if batch.ticket.is_some() {
+            self.preallocate()?;
             self.sync()?;
         }
         self.shared.bytes.fetch_sub(length, Ordering::Relaxed);
@@ -103,6 +112,33 @@ impl Worker {
         Ok(())
     }
 
+    /// Writes zeros ahead of the records once they have reached the end of the file. A sync that changes the
+    /// file's length must also commit the file system's journal, which flushes the device a second time.
+    fn preallocate(&mut self) -> Result<(), WriteError> {
+        let (length, unsynced) = (self.tail.length, self.tail.length - self.synced_length);
+        if length <= self.preallocated_length || unsynced > SMALL_SYNC_BYTES_MAX {
+            return Ok(());
+        }
+        // A short file only doubles, so that small segments and small disks waste little.
+        let ahead = (unsynced * PREALLOCATED_SYNCS).max(PREALLOCATED_BYTES_MIN).min(length);
+        self.preallocated_length = (length + ahead).next_multiple_of(PAGE_BYTES);
+        if self.tail.file.preallocate(length..self.preallocated_length).is_err() {
+            // The disk may be nearly full. The records need no more space, so give back what the zeros took.
+            self.tail.file.cut(length).map_err(|error| self.error(error))?;
+        }
+        Ok(())
+    }
+
+    /// Syncs the file, and durably removes its preallocated space. Recovery accepts bytes after the records
+    /// only in the last segment.
+    fn seal(&mut self) -> Result<(), WriteError> {
+        self.sync()?;
+        if mem::take(&mut self.preallocated_length) > self.tail.length {
+            self.tail.file.cut(self.tail.length).map_err(|error| self.error(error))?;
+        }
+        Ok(())
+    }
+
     fn sync(&mut self) -> Result<(), WriteError> {
         if self.synced_length == self.tail.length {
             return Ok(());
@@ -117,7 +153,7 @@ impl Worker {
     fn rotate(&mut self, rotation: Rotation) -> Result<(), WriteError> {
         // Two checkpoints at a time could publish `CURRENT` in the wrong order.
         self.join_checkpoint();
-        self.sync()?;
+        self.seal()?;
         let Rotation { generation, header, checkpoint } = rotation;
         let path = files::journal_path(self.folder.path(), generation);
         let file = files::create(self.folder.path(), generation, &header).map_err(WriteError::at(&path))?;

@@ -11,6 +11,12 @@
 )]
 
 mod folder;
+mod power_failure;
 mod read_only;
 mod readme;
 mod runner;
+
+/// In the program of the mutants, this passes the current one on to the journal's thread.
+fn inherit_mutant() -> impl Fn() + Send + Sync {
+    || {}
+}

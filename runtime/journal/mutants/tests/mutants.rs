@@ -17,12 +17,14 @@ extern crate quorate_journal_mutants as quorate_journal;
 
 #[path = "../../tests/folder.rs"]
 mod folder;
+#[path = "../../tests/power_failure.rs"]
+mod power_failure;
 #[path = "../../tests/read_only.rs"]
 mod read_only;
 #[path = "../../tests/runner.rs"]
 mod runner;
 
-use quorate_journal::mutants;
+use quorate_journal::mutants::{self, inherit_mutant};
 
 /// The tests that `mutants.toml` names.
 const TESTS: &[(&str, fn())] = quorate_journal::named_tests!();

@@ -5,6 +5,7 @@ use std::{
     collections::BTreeMap,
     fs::{self, File},
     io::{self, Write as _},
+    ops::Range,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
@@ -44,6 +45,10 @@ impl Disk for CachedFile {
             return Err(io::Error::other("I/O error"));
         }
         platter.files.entry(self.file.metadata()?.ino()).or_default().extend_from_slice(&unsynced);
+        Ok(())
+    }
+
+    fn preallocate(&mut self, _: Range<u64>) -> io::Result<()> {
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 
 use std::{
     fs, io,
+    ops::Range,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -62,6 +63,10 @@ impl Disk for FullDisk {
         Ok(())
     }
 
+    fn preallocate(&mut self, _: Range<u64>) -> io::Result<()> {
+        Err(io::ErrorKind::StorageFull.into())
+    }
+
     fn cut(&mut self, _: u64) -> io::Result<()> {
         Ok(())
     }
@@ -99,6 +104,41 @@ fn batches_are_written_in_order_and_records_without_a_ticket_cost_no_sync() {
     assert_eq!(fs::read(holder.path().join("data/journal-0")).unwrap(), expected);
 }
 
+/// A file on a disk that has space for the records, but only for a few of the zeros after them.
+struct NearlyFull(fs::File);
+
+impl Disk for NearlyFull {
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.0.append(bytes)
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        self.0.sync()
+    }
+
+    fn preallocate(&mut self, _: Range<u64>) -> io::Result<()> {
+        self.0.append(&[0; 100])?;
+        Err(io::ErrorKind::StorageFull.into())
+    }
+
+    fn cut(&mut self, length: u64) -> io::Result<()> {
+        self.0.cut(length)
+    }
+}
+
+#[test]
+fn a_failed_preallocation_is_no_failure_and_keeps_no_space() {
+    let (thread, _, holder) =
+        start(|folder| NearlyFull(fs::File::create(folder.path().join("journal-0")).unwrap()));
+    for number in 1..=10 {
+        thread.append(&mut batch(&[1; 1000], Some(number), number));
+        let progress = wait(&thread, |progress| progress.ended || progress.ticket == Ticket(number));
+        assert!(progress.failure.is_none(), "{progress:?}");
+        let file = fs::read(holder.path().join("data/journal-0")).unwrap();
+        assert!(file == [1; 1000].repeat(number.try_into().unwrap()));
+    }
+}
+
 /// A disk that reports each operation. A sync returns when the test sends its result.
 struct Puppet {
     told: mpsc::Sender<Done>,
@@ -120,6 +160,10 @@ impl Disk for Puppet {
     fn sync(&mut self) -> io::Result<()> {
         self.told.send(Done::SyncBegun).map_err(io::Error::other)?;
         self.syncs.recv().map_err(io::Error::other)?
+    }
+
+    fn preallocate(&mut self, _: Range<u64>) -> io::Result<()> {
+        Ok(())
     }
 
     fn cut(&mut self, length: u64) -> io::Result<()> {

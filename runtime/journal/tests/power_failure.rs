@@ -1,0 +1,186 @@
+//! Preallocated WAL files, and what a power failure leaves of them.
+#![allow(clippy::cast_possible_truncation, reason = "the files are short")]
+
+use std::{
+    collections::BTreeSet,
+    convert::Infallible,
+    fs,
+    path::Path,
+    sync::mpsc::{self, Receiver},
+};
+
+use quorate_journal::{
+    Bytes, Codec, Folder, Identity, Journal, JournalFolderError, Limits, NodeId, OpenError, ReadOnlyFolder,
+    Recovery, Report, Ticket, Time,
+};
+use quorate_machine::Rng;
+use quorate_quorum::Voters;
+use quorate_raft::{Config, Raft, Record, RecoverError, Term};
+
+const SECTOR_BYTES: usize = 512;
+/// A record's term is its position in the WAL, plus this for each earlier start.
+const TERMS_PER_START: u64 = 1_000;
+
+/// Pads a vote to a length that depends only on its position. So a record ends exactly where the one that it
+/// replaces did, and the stale frame after it would be the next in sequence.
+struct Padded;
+
+impl Codec<Record> for Padded {
+    type Error = Infallible;
+
+    fn encode(record: &Record, buffer: &mut Vec<u8>) -> Result<(), Infallible> {
+        let term = if let Record::Vote { term, .. } = record { term.0 } else { 0 };
+        buffer.extend(term.to_le_bytes());
+        buffer.extend(vec![0xAA; [30, 700, 100, 1_500, 1][term as usize % 5]]);
+        Ok(())
+    }
+
+    fn decode(bytes: &Bytes) -> Result<Record, Infallible> {
+        Ok(Record::Vote { term: Term(u64::from_le_bytes(bytes[..8].try_into().unwrap())), vote: None })
+    }
+}
+
+struct Node {
+    raft: Raft,
+    journal: Journal,
+    recovery: Recovery,
+    /// The term of the last record that was recovered.
+    term: u64,
+    progressed: Receiver<()>,
+}
+
+impl Node {
+    fn open(data: &Path) -> Result<Self, OpenError<RecoverError>> {
+        let folder = Folder::open(data, Identity { cluster: "test".into(), node: NodeId(1) }).unwrap();
+        let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
+        let (mut term, (notify, progressed)) = (0, mpsc::channel());
+        let recover = |image: quorate_raft::Image| {
+            term = image.term.0;
+            Raft::recover_member(config, image, 0, Time::ZERO)
+        };
+        let inherit_mutant = crate::inherit_mutant();
+        let observe = move |report: Report<'_>| {
+            inherit_mutant();
+            if matches!(report, Report::Progress) {
+                let _ = notify.send(());
+            }
+        };
+        let (raft, journal, recovery) =
+            Journal::open::<Raft, Padded>(folder, Limits::default(), recover, observe)?;
+        Ok(Self { raft, journal, recovery, term, progressed })
+    }
+
+    /// Returns when the record is written, and synced if `syncs`.
+    fn write(&mut self, term: u64, syncs: bool) {
+        let record = Record::Vote { term: Term(term), vote: None };
+        self.journal.persist::<_, Padded>(syncs.then_some(Ticket(term)), record).unwrap();
+        self.journal.flush();
+        self.progressed.recv().unwrap();
+        assert_eq!(self.journal.progress().unwrap().is_some(), syncs);
+    }
+}
+
+/// The file after a power failure during the sync that would have turned `synced` into `written`. It has the
+/// length of either or one in between, and each sector of either.
+fn interrupted(synced: &[u8], written: &[u8], rng: &mut Rng) -> Vec<u8> {
+    let mut file = synced.to_vec();
+    file.resize(written.len(), 0);
+    let surviving = rng.below(5);
+    for (old, new) in file.chunks_mut(SECTOR_BYTES).zip(written.chunks(SECTOR_BYTES)) {
+        if rng.below(4) < surviving {
+            old.copy_from_slice(new);
+        }
+    }
+    let between = synced.len() + rng.below((written.len() - synced.len()) as u64 + 1) as usize;
+    file.truncate([synced.len(), between, written.len()][rng.below(3) as usize]);
+    file
+}
+
+#[test]
+pub(crate) fn any_unsynced_sectors_may_survive() {
+    let mut frames_after_a_hole = 0;
+    for seed in 0..12 {
+        let (holder, rng) = (tempfile::tempdir().unwrap(), &mut Rng::new(seed));
+        let (data, wal) = (holder.path(), holder.path().join("journal-0"));
+        let (mut terms, mut acknowledged, mut torn_bytes) = (Vec::new(), 0, 0);
+        for start in 0..12 {
+            let mut node = Node::open(data).unwrap();
+            let recovered = node.recovery.records as usize;
+            assert!((acknowledged..=terms.len()).contains(&recovered), "seed {seed}, start {start}");
+            terms.truncate(recovered);
+            assert_eq!((node.term, node.recovery.torn_bytes), (terms.last().map_or(0, |t| *t), torn_bytes));
+
+            let (mut synced, mut written) = (Vec::new(), fs::read(&wal).unwrap());
+            for _ in 0..=rng.below(3) {
+                acknowledged = terms.len();
+                for later in (0..=rng.below(6)).rev() {
+                    terms.push(start * TERMS_PER_START + terms.len() as u64 + 1);
+                    node.write(terms[terms.len() - 1], later == 0);
+                }
+                synced = std::mem::replace(&mut written, fs::read(&wal).unwrap());
+            }
+            drop(node);
+            let file = interrupted(&synced, &written, rng);
+            fs::write(&wal, &file).unwrap();
+
+            let folder = ReadOnlyFolder::open(data).unwrap().unwrap();
+            let (_, dropped) = folder.read_image::<Raft, Padded>().unwrap();
+            assert!(dropped.is_none() || (file != synced && file != written), "seed {seed}: {dropped:?}");
+            torn_bytes = dropped.as_ref().map_or(0, |dropped| dropped.bytes);
+            frames_after_a_hole += dropped.map_or(0, |dropped| dropped.intact_records);
+        }
+    }
+    assert!(frames_after_a_hole > 10, "{frames_after_a_hole}");
+}
+
+#[test]
+pub(crate) fn zeros_in_place_of_synced_records_are_reported() {
+    let holder = tempfile::tempdir().unwrap();
+    let (data, wal) = (holder.path(), holder.path().join("journal-0"));
+    let mut node = Node::open(data).unwrap();
+    (1..=9).for_each(|term| node.write(term, true));
+    let last = node.journal.journal_bytes() as usize;
+    node.write(10, true);
+    let crashed = fs::read(&wal).unwrap();
+    drop(node);
+    let mut closed = fs::read(&wal).unwrap();
+
+    for sector in 1..last / SECTOR_BYTES {
+        let mut file = crashed.clone();
+        file[sector * SECTOR_BYTES..][..SECTOR_BYTES].fill(0);
+        fs::write(&wal, file).unwrap();
+        assert!(matches!(Node::open(data), Err(OpenError::Journal(JournalFolderError::Damaged { .. }))));
+    }
+    // No later frame vouches for the last one.
+    closed[last..].fill(0);
+    fs::write(&wal, &closed).unwrap();
+    let recovery = Node::open(data).unwrap().recovery;
+    assert_eq!((recovery.records, recovery.torn_bytes), (9, (closed.len() - last) as u64));
+}
+
+#[test]
+pub(crate) fn small_syncs_rarely_change_the_length() {
+    let holder = tempfile::tempdir().unwrap();
+    let mut node = Node::open(holder.path()).unwrap();
+    let mut lengths = BTreeSet::new();
+    for term in 1..=100 {
+        node.write(term, true);
+        lengths.insert(fs::metadata(holder.path().join("journal-0")).unwrap().len());
+    }
+    assert!(lengths.len() <= 6 && lengths.last() < Some(&(3 * node.journal.journal_bytes())), "{lengths:?}");
+}
+
+#[test]
+pub(crate) fn a_finished_segment_has_no_zeros() {
+    let holder = tempfile::tempdir().unwrap();
+    let (data, kept) = (holder.path().join("data"), holder.path().join("kept"));
+    let mut node = Node::open(&data).unwrap();
+    node.write(1, true);
+    let length = node.journal.journal_bytes();
+    // The checkpoint deletes the segment. After a crash before that, it would be read.
+    fs::hard_link(data.join("journal-0"), &kept).unwrap();
+    node.journal.request_checkpoint();
+    node.journal.checkpoint_if_due::<Raft, Padded>(&node.raft);
+    node.journal.finish().unwrap();
+    assert_eq!(fs::metadata(kept).unwrap().len(), length);
+}
