@@ -15,6 +15,8 @@
 mod cancel;
 mod compensation;
 mod config;
+#[cfg(feature = "serde")]
+mod digest;
 mod error;
 mod event;
 pub mod executor;

@@ -7,7 +7,7 @@ use core::{
     time::Duration,
 };
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, HashMap, HashSet, VecDeque},
     net::{Ipv4Addr, SocketAddr},
     sync::{Arc, Mutex},
 };
@@ -188,6 +188,38 @@ pub(crate) fn a_value_that_would_change_fails_the_call() {
     fails(&pass::<Vec<i8>, Vec<u8>>(vec![1, -1]));
     fails(&pass::<(u8, u8, u32), (u32, u8, u8)>((200, 1, 300)));
     fails(&pass::<_, Unsigned>(Payment::Voucher { value: 120 }));
+}
+
+/// Omits an absent field, as types for JSON services often do.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Quote {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    coupon: Option<u8>,
+    discount: u32,
+    prices: Vec<u32>,
+}
+
+#[test]
+pub(crate) fn a_value_with_a_skipped_field_is_neither_a_result_nor_an_input() {
+    let script = Script::new("order").stage([Act::pivot("card", |(), _: Job<Quote>| async { Ok(()) })]);
+    // These would be read as a discount of 3, as another quote with the same bytes, and not at all.
+    for (discount, prices) in [(0, vec![2, 250, 90]), (1, vec![7, 0]), (5, vec![])] {
+        let quote = Quote { coupon: None, discount, prices };
+        let outcome = pass::<_, Quote>(quote.clone());
+        let has_hint = |error: &str| error.contains("skip_serializing_if");
+        assert!(matches!(&outcome, Outcome::Failed(error) if has_hint(error)), "{outcome:?}");
+        assert!(script.begin(&quote).is_err_and(|error| has_hint(&error.to_string())));
+    }
+}
+
+#[test]
+pub(crate) fn a_value_that_is_stored_intact_is_accepted_whatever_its_type() {
+    #[derive(Clone, Serialize, Deserialize)]
+    struct Unordered(HashMap<u32, HashSet<u32>>, f64);
+    let quote = Quote { coupon: Some(1), discount: 0, prices: vec![2, 250, 90] };
+    converts(quote.clone(), &quote);
+    let unordered = Unordered((0..50).map(|key| (key, (0..key).collect())).collect(), f64::NAN);
+    assert_eq!(run([returns("price", unordered)], card::<()>()), Outcome::Ran("()".into()));
 }
 
 #[test]

@@ -13,6 +13,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
 use super::{
+    digest::digest,
     event::{Command, Key, Report, Run},
     executor::{self, Results},
     plan::{Plan, Step},
@@ -27,7 +28,9 @@ use super::{
 /// if you change one, give the plan a new name, and keep the old one until its sagas have ended.
 ///
 /// A step runs with exactly the values that the earlier steps returned, or not at all. [`Act::takes`]
-/// explains how types are checked.
+/// explains how types are checked. A value that would change when it is stored is a [`DataError`]; for a
+/// result, the outcome of its call is then [unknown](NotDone::Unknown). Fields with `serde(skip)` are neither
+/// stored nor checked.
 ///
 /// ```
 /// # use std::time::Duration;
@@ -123,11 +126,15 @@ pub enum NotDone {
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
-/// A value that postcard cannot serialize, or cannot deserialize again. That includes types that need a
-/// self-describing format, such as untagged enums, flattened structs and JSON values.
+/// A value that postcard cannot serialize, or cannot deserialize to the same value. That includes whatever
+/// needs a self-describing format: untagged enums, flattened structs, JSON values, and a value in which
+/// `skip_serializing_if` omits a field.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("postcard cannot serialize and deserialize this value")]
-pub struct DataError(#[source] Option<postcard::Error>);
+#[error("postcard cannot serialize and deserialize this value{1}")]
+pub struct DataError(#[source] Option<postcard::Error>, &'static str);
+
+/// The likely causes if a value does not survive being stored.
+const HINT: &str = "; does its type use serde's `skip_serializing_if`, `flatten`, `tag` or `untagged`?";
 
 /// Why [`Script::result`] has no value.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -297,7 +304,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     /// # Errors
     /// If the saga was not begun by this script.
     pub fn input(&self, input: &[u8]) -> Result<I, DataError> {
-        decode(input.strip_prefix(self.label.as_slice()).ok_or(DataError(None))?)
+        decode(input.strip_prefix(self.label.as_slice()).ok_or(DataError(None, ""))?)
     }
 
     /// The command that starts a saga on [`Sagas`](super::Sagas). Superseded by [`begin`](Self::begin).
@@ -573,18 +580,18 @@ fn report(key: Key, result: Result<Bytes, NotDone>, on_error: &OnError) -> Repor
     }
 }
 
-/// Serializes a value, and checks that it can be deserialized.
+/// Serializes a value, and checks that it is deserialized to the same value.
 fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, DataError> {
-    let bytes = postcard::to_allocvec(value).map_err(|error| DataError(Some(error)))?;
-    decode::<T>(&bytes)?;
-    Ok(bytes.into())
+    let bytes = postcard::to_allocvec(value).map_err(|error| DataError(Some(error), HINT))?;
+    let decoded = decode::<T>(&bytes).map_err(|error| DataError(error.0, HINT))?;
+    if digest(&decoded) == digest(value) { Ok(bytes.into()) } else { Err(DataError(None, HINT)) }
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DataError> {
     match postcard::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),
-        Ok(_) => Err(DataError(None)),
-        Err(error) => Err(DataError(Some(error))),
+        Ok(_) => Err(DataError(None, "")),
+        Err(error) => Err(DataError(Some(error), "")),
     }
 }
 
