@@ -10,8 +10,8 @@
 //! - If one of them has pre-committed, they commit.
 //! - Otherwise no node can have committed, so they abort.
 //!
-//! If all nodes have crashed, they wait for each other. Once all are back without an outcome, the first in
-//! the list aborts.
+//! A node that has restarted is no survivor: it only asks for the outcome. If all nodes have crashed, they
+//! wait for each other. Once all are back without an outcome, the first in the list aborts.
 //!
 //! This is safe only if a node that does not respond has crashed. A node on the other side of a partition
 //! also considers itself a survivor:

@@ -1,7 +1,72 @@
 //! Three-phase commit survives crashes, but not partitions.
 
+use core::time::Duration;
+
 use quorate_sim::{Verdict, depth, run, sweep};
 use quorate_subjects::txn::three_phase::{Sites, crashes, split};
+use quorate_txn::three_phase::{Command, Config, Event, Message, Site, State};
+use quorate_txn::{Lab, NodeId};
+
+const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+fn start(lab: &mut Lab<Site>, id: NodeId) {
+    lab.start(id, Config { id, nodes: NODES.into(), timeout: TIMEOUT }).expect("a valid configuration");
+}
+
+/// All vote yes. Node 1 crashes before it sends the pre-commit.
+fn coordinator_crashes() -> Lab<Site> {
+    let mut lab = Lab::new();
+    NODES.into_iter().for_each(|id| start(&mut lab, id));
+    lab.submit(NODES[0], Command::Begin("payload".into()));
+    crash_after_sync(&mut lab, NODES[0], State::Prepared);
+    lab
+}
+
+fn state(lab: &Lab<Site>, id: NodeId) -> State {
+    lab.node(id).expect("a running node").state()
+}
+
+/// Crashes a node when its disk has this state, before it has notified any other node.
+fn crash_after_sync(lab: &mut Lab<Site>, id: NodeId, wanted: State) {
+    let end = lab.now() + 60 * TIMEOUT;
+    while state(lab, id) != wanted {
+        lab.next_step(end).expect("the node reaches the state");
+        for (at, event) in lab.take_events() {
+            if matches!(event, Event::Prepare(_)) {
+                lab.submit(at, Command::Vote(true));
+            }
+        }
+    }
+    lab.pause(id);
+    lab.run(Duration::from_millis(10));
+    assert_eq!(lab.disk(id), Some(&wanted));
+    lab.crash(id);
+}
+
+#[test]
+pub(crate) fn a_restarted_node_does_not_count_as_a_survivor() {
+    let mut lab = coordinator_crashes();
+    crash_after_sync(&mut lab, NODES[1], State::Aborted); // it has taken over, and found no pre-commit
+    start(&mut lab, NODES[0]);
+    lab.run(60 * TIMEOUT); // node 3 takes over
+    start(&mut lab, NODES[1]);
+    lab.run(60 * TIMEOUT);
+    assert_eq!(NODES.map(|id| state(&lab, id)), [State::Aborted; 3]);
+}
+
+/// They could decide differently, if a pre-committed node crashed after it had responded to only one.
+#[test]
+pub(crate) fn of_two_new_coordinators_the_later_one_yields() {
+    let mut lab = coordinator_crashes();
+    lab.crash(NODES[1]);
+    lab.run(12 * TIMEOUT + TIMEOUT / 2); // node 3 has taken over, and waits for responses
+    lab.send(NODES[1], NODES[2], Message::Ask { takes_over: true });
+    lab.run(2 * TIMEOUT);
+    assert_eq!(state(&lab, NODES[2]), State::Waiting);
+    lab.run(60 * TIMEOUT);
+    assert_eq!(state(&lab, NODES[2]), State::Aborted);
+}
 
 #[test]
 fn survivors_of_crashes_decide_alike_and_do_not_wait() {

@@ -25,6 +25,8 @@ mod participant_down;
 mod scripts;
 #[path = "../../tests/stuck.rs"]
 mod stuck;
+#[path = "../../tests/three_phase.rs"]
+mod three_phase;
 #[path = "../../tests/timeouts.rs"]
 mod timeouts;
 #[path = "../../tests/types.rs"]
@@ -33,7 +35,10 @@ mod types;
 use std::panic;
 
 use quorate_sim::hunt::{Generator, Hunt, Row, Seeded};
-use quorate_subjects::txn::{three_phase, transfers, trips, vms};
+use quorate_subjects::txn::{
+    three_phase::{Sites, crashes},
+    transfers, trips, vms,
+};
 use quorate_txn::mutants::{self, plant};
 
 /// The tests that `mutants.toml` names.
@@ -49,7 +54,7 @@ fn every_mutant_is_caught() {
             &[
                 Generator::new("transfers", transfers::plan),
                 Generator::new("trips", trips::plan),
-                Generator::new("crashes", three_phase::crashes),
+                Generator::new("crashes", crashes),
             ],
         )
         .unwrap_or_else(|escaped| panic!("{escaped}"));
@@ -63,7 +68,7 @@ fn seeded(mutant: &str, by: &'static str) -> Seeded<'static> {
         "transfers" => Seeded::in_plans(mutant, transfers::Transfers).only_with(by),
         "trips" => Seeded::in_plans(mutant, trips::Trips).only_with(by),
         "vms" => Seeded::in_plans(mutant, vms::Vms).only_with("trips"),
-        "crashes" => Seeded::in_plans(mutant, three_phase::Sites).only_with(by),
+        "crashes" => Seeded::in_plans(mutant, Sites).only_with(by),
         // A test that panics has caught the mutant.
         _ => Seeded::by_story(mutant, by, move || panic::catch_unwind(test(by)).is_err()),
     }

@@ -24,7 +24,7 @@ pub struct Config {
     /// coordinator.
     pub nodes: Vec<NodeId>,
     /// A node that does not respond within this time is assumed to have crashed. If it has not, nodes can
-    /// decide differently.
+    /// decide differently. So it must exceed a round trip plus the disk syncs on both nodes.
     pub timeout: Duration,
 }
 
@@ -232,8 +232,12 @@ impl Site {
 
     /// The timeout before taking over. It grows with the node's position in the list.
     fn takeover_timeout(&self) -> Duration {
-        let place = self.config.nodes.iter().position(|node| *node == self.config.id).unwrap_or(0);
-        self.config.timeout * (4 + 4 * u32::try_from(place).unwrap_or(0))
+        self.config.timeout * (4 + 4 * u32::try_from(self.rank(self.config.id)).unwrap_or(0))
+    }
+
+    /// A node's position in the list.
+    fn rank(&self, id: NodeId) -> usize {
+        self.config.nodes.iter().position(|node| *node == id).unwrap_or(0)
     }
 
     /// Logs a new state. The caller and the peers learn of it once it is durable.
@@ -276,25 +280,33 @@ impl Site {
             Message::Finish(outcome) if self.state.outcome().is_none() => {
                 self.finish(outcome, Vec::new(), out);
             }
-            Message::Ask { takes_over } => {
-                if takes_over && self.due.is_some() && self.role == Role::Follower {
-                    self.due = Some(now + self.takeover_timeout());
-                }
-                if self.state == State::Initial && self.role == Role::Follower {
-                    // No node can commit without this node's vote.
-                    return self.finish(
-                        Outcome::Abort,
-                        alloc::vec![(from, Message::Knows(State::Aborted))],
-                        out,
-                    );
-                }
-                if let Role::Late { others } = &mut self.role {
-                    others.extend(Some(from).filter(|_| !takes_over));
-                }
-                out.send(from, Message::Knows(self.state));
-            }
+            Message::Ask { takes_over } => self.on_state_request(now, from, takes_over, out),
             Message::Knows(state) => self.on_known(from, state, out),
             Message::Prepare(_) | Message::Voted(false) | Message::Agreed | Message::Finish(_) => {}
+        }
+    }
+
+    /// The termination protocol: only survivors report an undecided state, and only one of them decides.
+    fn on_state_request(&mut self, now: Time, from: NodeId, takes_over: bool, out: &mut OutboxOf<Self>) {
+        let is_outranked = takes_over && self.rank(from) < self.rank(self.config.id);
+        match &mut self.role {
+            Role::Late { others } => {
+                others.extend(Some(from).filter(|_| !takes_over));
+                return; // it may have missed a decision, so its state must not count
+            }
+            Role::Surveying { .. } if is_outranked => self.role = Role::Follower,
+            // No node can commit without this node's vote.
+            Role::Follower if self.state == State::Initial => self.finish(Outcome::Abort, Vec::new(), out),
+            Role::Follower | Role::Asking { .. } | Role::Surveying { .. } | Role::Agreeing { .. } => {}
+        }
+        if takes_over && self.due.is_some() && self.role == Role::Follower {
+            self.due = Some(now + self.takeover_timeout());
+        }
+        let response = (from, Message::Knows(self.state));
+        match self.waits.last_mut() {
+            Some(unsynced) if unsynced.then.contains(&response) => {}
+            Some(unsynced) => unsynced.then.push(response),
+            None => out.send(from, response.1),
         }
     }
 

@@ -1,13 +1,13 @@
 //! Nodes that run one transaction with three-phase commit.
 
 use core::time::Duration;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_machine::{Effect, NodeId, Rng, Tag, Time};
+use quorate_machine::{Effect, NodeId, Rng, Tag, Ticket, Time};
 use quorate_sim::{
-    Answers, App, Fault, Invariant, Loss, Node, NodeSet, Plan, PlannedCommand, Portrait, Step, Subject,
-    Trigger, View, Who,
+    Answers, App, Fault, Invariant, Loss, Node, NodeSet, Plan, PlannedCommand, Portrait, Step, StepKind,
+    Subject, Trigger, View, Who,
 };
 use quorate_txn::{
     commit::Outcome,
@@ -52,7 +52,11 @@ impl Subject for Sites {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(SameOutcome(None)), Box::new(AskedAndTold::default())]
+        vec![
+            Box::new(SameOutcome(None)),
+            Box::new(AskedAndTold::default()),
+            Box::new(DurableFirst::default()),
+        ]
     }
 
     fn portrait(&self, site: &Site) -> Portrait {
@@ -105,6 +109,37 @@ impl Invariant<Sites> for SameOutcome {
     }
 }
 
+/// A node sends an outcome only once it is durable. Harm is rare otherwise: it takes several more crashes.
+#[derive(Debug, Default)]
+struct DurableFirst {
+    unsynced: BTreeMap<NodeId, Option<Ticket>>,
+}
+
+impl Invariant<Sites> for DurableFirst {
+    fn name(&self) -> &'static str {
+        "outcomes are durable before they are sent"
+    }
+
+    fn after(&mut self, _: &View<'_, Sites>, step: &Step<'_, Sites>) -> Result<(), String> {
+        let unsynced = self.unsynced.entry(step.node).or_default();
+        unsynced.take_if(|ticket| {
+            step.kind == StepKind::Started
+                || matches!(step.kind, StepKind::Persisted(upto) if upto >= *ticket)
+        });
+        for effect in step.effects {
+            match effect {
+                Effect::Persist { ticket, record } if record.outcome().is_some() => *unsynced = *ticket,
+                Effect::Send {
+                    message: Message::Finish(_) | Message::Knows(State::Committed | State::Aborted),
+                    ..
+                } if unsynced.is_some() => return Err(format!("{} can still lose its outcome", step.node)),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}
+
 /// An application is asked to commit only what it was asked to prepare, and is notified of the outcome that
 /// its node knows.
 #[derive(Debug, Default)]
@@ -144,14 +179,14 @@ impl Invariant<Sites> for AskedAndTold {
     }
 }
 
-/// A fault schedule with a reliable network, in which nodes crash at any moment. Either one of them survives,
-/// or all lose power at the same time.
+/// A fault schedule with a reliable network, in which any nodes crash: at any moment, repeatedly, or all at
+/// the same time.
 pub fn crashes(seed: u64) -> Plan {
     let mut rng = Rng::new(seed);
     let nodes = u8::try_from(2 + rng.below(4)).unwrap_or(2);
-    let survivor = 1 + rng.below(nodes.into());
     let begin = PlannedCommand { at: Time::ZERO, node: NodeId(1), k: 0 };
     let mut plan = Plan { seed, nodes, commands: vec![begin], ..Plan::default() };
+    plan.safety = Duration::from_secs(4); // enough for several nodes to take over in turn
     if rng.below(8) == 0 {
         let node = NodeId(2 + rng.below(u64::from(nodes) - 1)); // the first one is asked at once
         plan.commands.push(PlannedCommand { at: Time::ZERO, node, k: 1 });
@@ -163,17 +198,21 @@ pub fn crashes(seed: u64) -> Plan {
         plan.faults.extend((1..=u64::from(nodes)).map(NodeId).map(power_cut));
         return plan;
     }
-    for node in (1..=u64::from(nodes)).filter(|node| *node != survivor).map(NodeId) {
-        let trigger = match rng.below(4) {
-            0 => continue,
-            1 => Trigger::AfterPersist { node, nth: 1 + rng.below(3) },
-            2 => Trigger::AfterSend { node, nth: 1 + rng.below(12) },
-            _ => Trigger::At(Time::ZERO + rng.span(Duration::ZERO..Duration::from_millis(400))),
-        };
-        let down = rng.span(Duration::from_millis(60)..Duration::from_secs(1));
-        // A record can be on disk although the node has not heard so.
-        let loss = if rng.below(2) == 0 { Loss::All } else { Loss::Nothing };
-        plan.faults.push((trigger, Fault::Crash { who: Who::Node(node), down, loss }));
+    for node in (1..=u64::from(nodes)).map(NodeId) {
+        for _ in 0..rng.below(3) {
+            let trigger = match rng.below(6) {
+                // The second record is the first that the others cannot predict.
+                0 | 1 => Trigger::AfterPersist { node, nth: 2 },
+                2 => Trigger::AfterPersist { node, nth: 1 + rng.below(3) },
+                3 | 4 => Trigger::AfterSend { node, nth: 1 + rng.below(12) },
+                _ => Trigger::At(Time::ZERO + rng.span(Duration::ZERO..Duration::from_millis(1_500))),
+            };
+            let down_max = Duration::from_millis(if rng.below(4) == 0 { 60 } else { 1_500 });
+            let down = rng.span(Duration::from_millis(1)..down_max);
+            // A record can be on disk although its sync has not been acknowledged.
+            let loss = if rng.below(2) == 0 { Loss::All } else { Loss::Nothing };
+            plan.faults.push((trigger, Fault::Crash { who: Who::Node(node), down, loss }));
+        }
     }
     plan
 }
