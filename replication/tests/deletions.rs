@@ -2,7 +2,12 @@
 #![allow(clippy::panic, reason = "the message says why the test failed")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
-use quorate_replication::store::{Copies, Message, Refusal};
+use core::time::Duration;
+
+use quorate_replication::{
+    Seen,
+    store::{Copies, Message, Refusal},
+};
 
 use crate::lab::{KEYS, Lab, get, nobody, put, refusal, stored};
 
@@ -36,6 +41,49 @@ pub(crate) fn a_lagging_node_confirms_no_deletion_of_unread_values() {
         assert_eq!(lab.outcome(tag).as_ref().and_then(refusal), Some(Refusal::Unread));
         assert_eq!(lab.values(3, "key"), ["value"]);
     }
+}
+
+/// All nodes have "old", and node 3 misses its replacement. Returns the token of a client that knows only "old".
+fn node_3_misses(next: Option<&'static str>) -> (Lab, Seen) {
+    let mut lab = Lab::new(3);
+    let seen = stored(lab.run(1, put("key", Some("old"), Copies::All, &nobody()), &[1, 2, 3]));
+    stored(lab.run(1, put("key", next, Copies::Majority, &seen), &[1, 2]));
+    assert_eq!(lab.values(3, "key"), ["old"]);
+    (lab, seen)
+}
+
+#[test]
+pub(crate) fn every_node_rejects_the_deletion_of_an_overwritten_value() {
+    for (id, copies) in [1, 3].into_iter().flat_map(|id| [(id, Copies::Majority), (id, Copies::All)]) {
+        let (mut lab, seen) = node_3_misses(Some("new"));
+        let outcome = lab.run(id, put("key", None, copies, &seen), &[1, 2, 3]);
+        assert_eq!(refusal(&outcome), Some(Refusal::Unread), "node {id}, {copies:?}");
+    }
+}
+
+#[test]
+pub(crate) fn every_node_confirms_the_deletion_of_a_deleted_key() {
+    for id in [1, 3] {
+        let (mut lab, _) = node_3_misses(None);
+        stored(lab.run(id, put("key", None, Copies::Majority, &nobody()), &[1, 2, 3]));
+    }
+}
+
+/// Node 3 is down, so node 2 collects the tombstones of node 1.
+#[test]
+pub(crate) fn tombstones_are_not_siblings() {
+    let mut lab = Lab::with(3, |config| config.siblings_max = 2);
+    for _ in 0..3 {
+        let seen = stored(lab.run(1, put("key", Some("value"), Copies::Majority, &nobody()), &[1, 2]));
+        stored(lab.run(1, put("key", None, Copies::Majority, &seen), &[1, 2]));
+    }
+    assert_eq!(lab.status(2).deleted, 3);
+    let seen = lab.put(2, "key", "first", &nobody());
+    lab.delay_disk(2, Duration::MAX);
+    lab.submit(2, put("key", None, Copies::One, &seen));
+    lab.submit(2, put("key", Some("second"), Copies::One, &nobody()));
+    lab.delay_disk(2, Duration::ZERO);
+    assert_eq!(lab.values(2, "key"), ["second"]);
 }
 
 /// Only node 1 has the first deletion when its client retries with more replicas.

@@ -40,8 +40,8 @@ pub struct Config {
     pub key_bytes_max: usize,
     /// The largest value that this node accepts from local callers. Default: 64 KiB.
     pub value_bytes_max: usize,
-    /// The number of siblings of a key at which further local writes must merge them. All siblings are sent
-    /// in one message. Default: 32.
+    /// The number of siblings of a key at which further local writes must merge them. Tombstones do not
+    /// count. All siblings are sent in one message. Default: 32.
     pub siblings_max: usize,
     /// The size of the store beyond which this node rejects local writes. Each value counts with its key plus
     /// 128 bytes. Default: 1 GiB.

@@ -86,8 +86,8 @@ pub enum Command {
     /// Writes or deletes a key. The new value replaces the values that `seen` identifies; concurrent writes
     /// stay as siblings.
     ///
-    /// A delete removes only the values that `seen` identifies, so read a key before you delete it. If this
-    /// node has no value to delete, it first reads the key at the same consistency level.
+    /// A delete removes only the values that `seen` identifies, so read a key before you delete it. The
+    /// node checks that with a read at the same consistency level, which costs one more round trip.
     #[doc(alias("set", "insert", "delete", "remove"))]
     Put {
         /// The key.

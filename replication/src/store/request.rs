@@ -114,21 +114,20 @@ impl Store {
                 out.emit(Event::Got { tag: *tag, values, seen: self.seen(read, &seen.read) });
                 true
             }
-            // There is nothing to delete here, but this node may lag. So treat the delete as a read, which
-            // ends when enough nodes agree, or finds values.
-            Stage::Asking { command: Command::Put { key, value: None, copies, seen }, is_repairing }
-                if self.disk.keys.get(key).iter().all(|held| held.value.is_none()) =>
-            {
-                let asked = copies.of(self.config.members.len());
-                let Some(deletions) = self.read(*round, key, asked, is_repairing) else { return false };
-                let read = deletions.iter().map(|version| version.dot).collect();
-                out.emit(Event::Stored { tag: *tag, seen: self.seen(read, &seen.read) });
-                true
-            }
-            Stage::Asking { command: Command::Put { key, value, copies: asked, seen }, .. } => {
-                let Some(origin) = self.origin() else { return false };
+            Stage::Asking { command: Command::Put { key, value, copies: asked, seen }, is_repairing } => {
                 let copies = asked.of(self.config.members.len());
-                let (dot, refusal) = (next(&self.issued, origin), self.refusal(key, value.as_ref(), seen));
+                let refusal = self.refusal(key, value.as_ref(), seen);
+                // These outcomes depend on the key's values, and this node may lag. So read the key first.
+                if value.is_none() || matches!(refusal, Some(Refusal::Siblings { .. })) {
+                    let Some(versions) = self.read(*round, key, copies, is_repairing) else { return false };
+                    if value.is_none() && versions.iter().all(|version| version.value.is_none()) {
+                        let tombstones = versions.iter().map(|version| version.dot).collect();
+                        out.emit(Event::Stored { tag: *tag, seen: self.seen(tombstones, &seen.read) });
+                        return true;
+                    }
+                }
+                let Some(origin) = self.origin() else { return false };
+                let dot = next(&self.issued, origin);
                 let (Some(dot), None) = (dot, refusal) else {
                     let (key, value, seen) = (mem::take(key), value.take(), mem::take(seen));
                     let command = Command::Put { key, value, copies: *asked, seen };
@@ -148,7 +147,7 @@ impl Store {
                     replaces = held.map(|version| version.dot).collect();
                 }
                 self.issued.add(dot);
-                self.pending.add(&key, size(&key, value.as_ref()));
+                self.pending.add(&key, value.as_ref());
                 self.issue(Record::Write { key, value, replaces }, out);
                 *stage = Stage::Storing { dot, copies, earlier };
                 false
@@ -210,7 +209,7 @@ impl Store {
             return is_unread.then_some(Refusal::Unread);
         };
         let max = self.config.siblings_max;
-        let stay = held.iter().filter(|held| !seen.read.contains(&held.dot));
+        let stay = held.iter().filter(|held| held.value.is_some() && !seen.read.contains(&held.dot));
         if stay.count() + self.pending.of(key) >= max {
             return Some(Refusal::Siblings { max });
         }

@@ -5,7 +5,6 @@ use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Ticket, Time};
 
 use super::{
     event::{Command, Event},
-    keys::size,
     message::{Change, Changes, Message},
     pop_front_if,
     record::Record,
@@ -125,7 +124,7 @@ impl Store {
             match record {
                 Record::Born { .. } => self.is_origin_pending = false,
                 Record::Write { key, value, .. } => {
-                    self.pending.remove(key, size(key, value.as_ref()));
+                    self.pending.remove(key, value.as_ref());
                     pushed = pushed.or(self.disk.origin.map(|origin| (origin, self.disk.seen.get(origin))));
                 }
                 Record::Learned { changes, .. } => has_part |= changes.part.is_some(),

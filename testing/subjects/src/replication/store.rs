@@ -1,6 +1,8 @@
 //! A cluster of `quorate_replication::store`. The clients on each node add values to keys, read them, and
 //! merge what they have read.
 
+mod responses;
+
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,9 +14,10 @@ use quorate_replication::{
     store::{Command, Config, Copies, Event, Message, Record, Refusal, Store},
 };
 use quorate_sim::{
-    Answers, App, Bounds, Call, Invariant, Linearizable, Marks, Plan, Portrait, Step, StepKind, Subject,
-    View, generate,
+    Answers, App, Bounds, Call, Invariant, Marks, Plan, Portrait, Step, StepKind, Subject, View, generate,
 };
+
+use self::responses::Responses;
 
 /// Nodes of a store, each with clients.
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +50,7 @@ impl Subject for Cluster {
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Clients {
-        Clients { copies: self.copies, asked: BTreeMap::new(), wrote: BTreeMap::new() }
+        Clients { copies: self.copies, asked: BTreeMap::new(), wrote: BTreeMap::new(), deferred: None }
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
@@ -115,7 +118,7 @@ impl Subject for Cluster {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         if self.copies == Copies::Majority {
-            vec![Box::new(Gone::default()), Box::new(Linearizable::new(Merged))]
+            vec![Box::new(Gone::default()), Box::new(Responses::default())]
         } else {
             vec![Box::new(Gone::default())]
         }
@@ -239,6 +242,8 @@ pub struct Clients {
     asked: BTreeMap<Tag, Op>,
     /// Reads of clients that have just written this value to another key.
     wrote: BTreeMap<Tag, (Bytes, Bytes)>,
+    /// The key, values and token of a read whose client deletes the key later, when the values may be stale.
+    deferred: Option<(Bytes, BTreeSet<Bytes>, Seen)>,
 }
 
 impl Clients {
@@ -268,6 +273,11 @@ impl App<Store> for Clients {
             Command::Put { key, value, .. } => Op::Write { key, value, replaces: BTreeSet::new() },
         };
         self.ask(tag, op, answers);
+        if let Some((key, replaces, seen)) = self.deferred.take() {
+            let tag =
+                answers.submit(Command::Put { key: key.clone(), value: None, copies: self.copies, seen });
+            self.ask(tag, Op::Write { key, value: None, replaces }, answers);
+        }
     }
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, Self::Op>) {
@@ -293,6 +303,8 @@ impl App<Store> for Clients {
                     let (value, seen, copies) = (new.clone(), seen.clone(), self.copies);
                     let tag = answers.submit(Command::Put { key: key.clone(), value, copies, seen });
                     self.ask(tag, Op::Write { key, value: new, replaces: values }, answers);
+                } else if choice == 2 && !values.is_empty() {
+                    self.deferred = Some((key, values, seen.clone()));
                 }
             }
             Event::Unknown { .. } => answers.info(tag, Call::asked(op)),
