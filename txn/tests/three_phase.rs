@@ -17,7 +17,9 @@ fn start(lab: &mut Lab<Site>, id: NodeId) {
 /// All vote yes. Node 1 crashes before it sends the pre-commit.
 fn coordinator_crashes() -> Lab<Site> {
     let mut lab = Lab::new();
-    NODES.into_iter().for_each(|id| start(&mut lab, id));
+    for id in NODES {
+        start(&mut lab, id);
+    }
     lab.submit(NODES[0], Command::Begin("payload".into()));
     crash_after_sync(&mut lab, NODES[0], State::Prepared);
     lab
