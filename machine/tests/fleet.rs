@@ -235,3 +235,10 @@ fn a_fleet_recovers_from_its_records() {
     assert_eq!(recover(&[(1, 1)]), Err(FleetError::Orphan { key: 2 }));
     assert_eq!(recover(&[(1, 1), (2, 0)]), Err(FleetError::Member { key: 2, error: "zero" }));
 }
+
+#[test]
+fn an_event_has_the_tag_of_its_command() {
+    let member = FleetEvent::<_, (), _>::Member(Keyed { key: 1, inner: Tag(7) });
+    let orphan = FleetEvent::NoMember { tag: Tag(8), command: Keyed { key: 2, inner: () } };
+    assert_eq!([member, orphan].map(|event| event.tag(|tag| Some(*tag))), [Some(Tag(7)), Some(Tag(8))]);
+}

@@ -18,6 +18,7 @@ mod slots;
 mod tally;
 mod voters;
 
+#[doc(no_inline)]
 pub use quorate_machine::NodeId;
 
 pub use crate::{
