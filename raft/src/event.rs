@@ -10,8 +10,8 @@ use crate::{
     snapshot::Snapshot,
 };
 
-/// A command for [`Raft`](crate::Raft). Each ends in exactly one event with its tag. Superseded by
-/// [`node::Command`](crate::node::Command).
+/// A command for the low-level [`Raft`](crate::Raft). Each ends in exactly one event with its tag.
+/// Applications use [`node::Command`](crate::node::Command).
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub enum Command {
     /// Replicates one proposal. Works on any node: a follower forwards it to the leader.
@@ -32,7 +32,7 @@ pub enum Command {
     },
 }
 
-/// An event of [`Raft`](crate::Raft). Handle events in order. Superseded by
+/// An event of the low-level [`Raft`](crate::Raft). Handle events in order. Applications use
 /// [`node::Event`](crate::node::Event).
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
@@ -100,6 +100,20 @@ pub enum Event {
     },
 }
 
+impl Event {
+    /// The tag of the command that ends with this event, if any.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Proposed { tag, .. }
+            | Self::Readable { tag, .. }
+            | Self::Compacted { tag, .. }
+            | Self::Refused { tag, .. }
+            | Self::Unknown { tag } => Some(*tag),
+            Self::Committed { .. } | Self::Restore { .. } | Self::Role { .. } => None,
+        }
+    }
+}
+
 /// The role of a node in its term (Raft §5.1).
 #[doc(alias("StateRole", "ServerState"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -143,7 +157,10 @@ pub enum Refusal {
     #[error("the log is full or too many commands are outstanding")]
     Busy,
     /// A proposal, a snapshot or one of its chunks exceeds its limit.
-    #[error("{bytes} bytes exceed the limit of {max}")]
+    #[error(
+        "{bytes} bytes exceed the limit of {max}; the settings are proposal_bytes_max for a proposal, \
+         batch_bytes_max for a list, log_bytes_max for the log, and snapshot_part_bytes_max for a snapshot"
+    )]
     TooLarge {
         /// The size in bytes.
         bytes: usize,

@@ -32,7 +32,7 @@ impl HandOver {
 }
 
 impl Raft {
-    /// Leadership transfer; superseded by
+    /// Leadership transfer: the low-level form of
     /// [`Command::TransferLeadership`](crate::node::Command::TransferLeadership).
     ///
     /// If this node is the leader, another voter takes over as soon as it has the whole log. New proposals

@@ -16,8 +16,8 @@ impl Raft {
     /// another's, or stands still while a virtual machine is suspended or migrated. Without leases, clocks
     /// cannot make a read wrong.
     ///
-    /// Superseded by [`Builder::lease_reads`](crate::node::Builder::lease_reads), which cannot be forgotten
-    /// at a restart.
+    /// This is the low-level form of [`Builder::lease_reads`](crate::node::Builder::lease_reads), which cannot
+    /// be forgotten at a restart.
     pub fn use_leases(&mut self, now: Time) {
         self.quiet_until = Some(now + self.config.election_timeout);
     }

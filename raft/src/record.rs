@@ -10,7 +10,8 @@ use crate::{
     snapshot::Snapshot,
 };
 
-/// A record for the node's write-ahead log (WAL). Treat it as opaque: encode it, and append it.
+/// A record for the node's write-ahead log (WAL). Encode it and append it, or apply it to
+/// [your own tables](crate::guide#restart) as its variant describes.
 ///
 /// ```
 /// use quorate_raft::{NodeId, Record, Term};

@@ -169,7 +169,7 @@ impl Roster {
         self.newest_first().find(|members| members.at() <= upto).filter(|members| members.at() > Index::ZERO)
     }
 
-    /// The log was compacted up to `upto`: drops the memberships that were superseded by then.
+    /// The log was compacted up to `upto`: drops the memberships that were replaced by then.
     pub(crate) fn compact(&mut self, upto: Index) {
         if self.current.at() <= upto {
             return self.earlier.clear();

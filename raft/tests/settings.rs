@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_raft::{Config, Index, NodeId, Term, Voters};
+use quorate_raft::{Config, Durable, Image, Index, NodeId, Raft, Tag, Term, Time, Voters};
 
 #[test]
 fn a_file_needs_only_the_settings_that_differ() {
@@ -21,4 +21,12 @@ fn a_file_needs_only_the_settings_that_differ() {
 fn terms_and_indices_parse_as_they_are_displayed() {
     assert_eq!((Term(7).to_string().parse(), Index(9).to_string().parse()), (Ok(Term(7)), Ok(Index(9))));
     assert!("-1".parse::<Index>().is_err());
+}
+
+#[test]
+fn a_size_error_names_the_setting_to_raise() {
+    let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
+    let mut raft = Raft::recover(config, Image::default(), 0, Time::ZERO).unwrap();
+    let (_, refusal) = raft.propose(Time::ZERO, Tag(1), vec![0; 2 << 20].into()).unwrap_err();
+    assert!(refusal.to_string().contains("proposal_bytes_max for a proposal"), "{refusal}");
 }

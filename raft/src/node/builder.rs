@@ -34,9 +34,10 @@ impl Builder {
     /// The settings of node `id`, in a cluster that was bootstrapped with these `initial` members and
     /// addresses. Raft only stores the addresses, so they can have any form.
     ///
-    /// **Give every node the same list, including nodes that join later.** A node that is not on it waits
-    /// until a member [adds](super::Command::ChangeMembership) it. A joining node that lists itself could
-    /// bootstrap a second cluster. Once the log has the membership, it overrides the list.
+    /// **List only the nodes that bootstrap the cluster, and give every node that same list.** A node that
+    /// joins later is not on it, and waits until a member [adds](super::Command::ChangeMembership) it. If it
+    /// listed itself, it could bootstrap a second cluster. Once the log has the membership, that overrides the
+    /// list.
     ///
     /// # Errors
     /// If the list is empty, has an id twice or more than [`Voters::MAX`] of them, or an address is too long.
