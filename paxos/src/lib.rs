@@ -9,6 +9,7 @@
 extern crate alloc;
 
 pub mod guide;
+#[allow(deprecated, reason = "every membership change is queued as a `Command::ChangeVoters`")]
 pub mod log;
 pub mod registers;
 pub mod synod;
@@ -17,9 +18,12 @@ pub mod synod;
 use quorate_quorum::log as shared;
 
 // Types of the public interface, so that users depend on this crate alone.
+#[doc(no_inline)]
 pub use bytes::Bytes;
+#[doc(no_inline)]
 pub use quorate_machine::{
     Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, ParseNodeIdError, Rejected,
     Stepper, Tag, Ticket, Time,
 };
+#[doc(no_inline)]
 pub use quorate_quorum::{QuorumError, Voters};

@@ -1,5 +1,6 @@
 //! A replicated log by Multi-Paxos (Sequence Paxos), with snapshots, membership change and linearizable
 //! reads.
+//! Most programs need [`Log`], [`Config`], [`Command`] and [`Event`].
 //!
 //! The rules are those of [`synod`](crate::synod), with a log as the value: a leader only extends the log
 //! that it proposes, so a vote for a log is a vote for each of its prefixes. That is why one promise and one

@@ -8,10 +8,8 @@
 //! ```
 //! use std::time::Duration;
 //!
-//! use bytes::Bytes;
-//! use quorate_machine::{Lab, NodeId};
 //! use quorate_paxos::registers::{Command, Config, Event, Registers};
-//! use quorate_quorum::Voters;
+//! use quorate_paxos::{Bytes, Lab, NodeId, Voters};
 //!
 //! let ids = [1, 2, 3].map(NodeId);
 //! let mut lab: Lab<Registers> = Lab::new();
@@ -32,14 +30,14 @@
 //! ```
 //!
 //! What the caller must know:
-//!
+//! - A node that has lost its write-ahead log (WAL) must not return under its id, because it has forgotten
+//!   its votes.
 //! - A read takes one round trip if a majority agrees, and a swap takes two. A node runs the commands for one
 //!   register one after the other; consecutive reads share one result.
 //! - A deleted register keeps its version, so that an old value cannot come back. It counts towards
 //!   [`registers_max`](Config::registers_max).
 //! - After [`Event::Unknown`], read the register before you try again.
-//! - There is no membership change. A node that has lost its write-ahead log (WAL) must not return under its
-//!   id, because it has forgotten its votes.
+//! - There is no membership change.
 
 mod acceptor;
 mod attempt;

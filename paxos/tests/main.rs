@@ -7,6 +7,7 @@ mod registers;
 mod registers_laws;
 mod registers_scenarios;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
+#[allow(deprecated, reason = "`Command::ChangeVoters` must keep working")]
 mod scenarios;
 mod star;
 mod synod;

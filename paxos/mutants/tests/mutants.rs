@@ -6,6 +6,7 @@ extern crate quorate_paxos_mutants as quorate_paxos;
 extern crate quorate_subjects_mutants as quorate_subjects;
 
 #[path = "../../tests/scenarios/mod.rs"]
+#[allow(deprecated, reason = "`Command::ChangeVoters` must keep working")]
 mod log_scenarios;
 
 #[path = "../../tests/registers_scenarios.rs"]

@@ -36,58 +36,60 @@ pub struct Config {
     /// itself. A node that is in its own list is an initial member.
     pub voters: Voters,
     /// Whether this node may start without being one of `voters`, to join them later by
-    /// [`Command::ChangeVoters`](super::Command::ChangeVoters). Until then it fetches the log, but does not
-    /// vote.
+    /// [a membership change](super::Log::change_voters_when_ready). Until then it fetches the log, but does not
+    /// vote. Default: false.
     pub joins: bool,
     /// How long a follower waits for its leader before it starts an election; each wait is randomized between
     /// this and twice as long. A leader that gets no response from a quorum for this long steps down
     /// (CheckQuorum). Set it to several times `heartbeat` and the round-trip time: a shorter one causes
-    /// needless elections, a longer one delays failover.
+    /// needless elections, a longer one delays failover. Default: 300 ms.
     pub election_timeout: Duration,
-    /// The interval at which a leader sends heartbeats. A longer one delays retransmissions.
+    /// The interval at which a leader sends heartbeats. A longer one delays retransmissions. Default: 50 ms.
     pub heartbeat: Duration,
     /// A leader whose disk has not acknowledged a record for this long steps down, so that a node with a
     /// working disk can lead; the only voter stays. Set it well above the slowest sync of a healthy disk.
+    /// Default: 1 s.
     pub disk_timeout: Duration,
     /// How long a command may wait for its outcome. After that, a read is rejected. A proposal ends as
     /// unknown, or is rejected if it was never sent.
     /// [`change_voters_when_ready`](super::Log::change_voters_when_ready) may first wait as long for the
-    /// voters.
+    /// voters. Default: 3 s.
     pub outcome_timeout: Duration,
-    /// The largest proposal, in bytes.
+    /// The largest proposal, in bytes. Default: 1 MiB.
     pub proposal_bytes_max: usize,
     /// The largest message or record, as an upper bound of its encoded size. It must exceed
     /// `proposal_bytes_max` by a few hundred bytes, and be the same on every node, because a node ignores
-    /// batches above its own limit.
+    /// batches above its own limit. Default: 1 MiB + 4 KiB.
     ///
     /// It is also how much of a snapshot is written to disk at a time while promises and entries wait, unless
     /// the log is about to fill up.
     pub batch_bytes_max: usize,
-    /// The maximum number of entries in one message, record or event.
+    /// The maximum number of entries in one message, record or event. Default: 4,096.
     #[doc(alias = "batch_size")]
     pub batch_entries_max: usize,
-    /// Flow control: how many bytes of unacknowledged entries a leader sends to one follower.
+    /// Flow control: how many bytes of unacknowledged entries a leader sends to one follower. Default: 8 MiB.
     pub inflight_bytes_max: usize,
     /// How many bytes of entries since the last snapshot the log may hold in memory. When it is full,
     /// proposals are rejected as busy until a snapshot compacts it
     /// ([`Log::needs_snapshot`](super::Log::needs_snapshot)). Proposals that would not fit into an empty log
-    /// are rejected as too large.
+    /// are rejected as too large. Default: 256 MiB.
     pub log_bytes_max: usize,
-    /// How many commands may wait for their outcome on this node.
+    /// How many commands may wait for their outcome on this node. Default: 65,536.
     pub outstanding_max: usize,
-    /// The largest chunk of this node's own snapshots, in bytes.
+    /// The largest chunk of this node's own snapshots, in bytes. Default: 256 KiB.
     pub snapshot_part_bytes_max: usize,
     /// How many chunks of that size a received snapshot may occupy in memory. A node that needs a larger
     /// snapshot receives no further entries, and reports that in
     /// [`Log::refuses_snapshot`](super::Log::refuses_snapshot). Its own snapshots have no limit: the
-    /// application holds that state anyway, and without them the log would fill up.
+    /// application holds that state anyway, and without them the log would fill up. Default: 65,536.
     pub snapshot_parts_max: u32,
     /// How many trailing entries log compaction keeps, so that a node that lags a little does not need the
     /// snapshot. None are kept if they would take more than half of `log_bytes_max`. More are kept for a node
-    /// that is catching up and makes progress, up to the size of the snapshot plus `log_bytes_max`.
+    /// that is catching up and makes progress, up to the size of the snapshot plus `log_bytes_max`. Default:
+    /// 4,096.
     pub log_keep_entries: u64,
     /// The last index that the application has applied, if it persists its own state; zero if it starts
-    /// empty.
+    /// empty. Default: 0.
     pub applied: Index,
 }
 

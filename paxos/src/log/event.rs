@@ -42,7 +42,9 @@ pub enum Command {
     /// any voter.
     ///
     /// If no quorum of the new voters is up and has the log, the cluster stops until there is one.
-    /// [`Log::change_voters_when_ready`](super::Log::change_voters_when_ready) prevents that.
+    /// [`Log::change_voters_when_ready`](super::Log::change_voters_when_ready) prevents that. Its rejections
+    /// still contain this command.
+    #[deprecated(since = "0.1.2", note = "can halt the cluster; use `Log::change_voters_when_ready`")]
     ChangeVoters(Voters),
     /// Requests a linearizable read (a quorum read). Works on any voter that reaches a quorum, and ends in
     /// [`Event::Readable`].
@@ -151,6 +153,20 @@ pub enum Event {
     },
 }
 
+impl Event {
+    /// The tag of the command that ends with this event, if any.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Proposed { tag, .. }
+            | Self::Readable { tag, .. }
+            | Self::Compacted { tag, .. }
+            | Self::Refused { tag, .. }
+            | Self::Unknown { tag } => Some(*tag),
+            Self::Committed { .. } | Self::Restore { .. } | Self::Role { .. } | Self::Voters { .. } => None,
+        }
+    }
+}
+
 /// The role of a node in its ballot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Role {
@@ -180,7 +196,10 @@ pub enum Refusal {
     #[error("the log is full, too many commands are outstanding, or a membership change is in progress")]
     Busy,
     /// A proposal, a snapshot or one of its chunks exceeds its limit.
-    #[error("{bytes} bytes exceed the limit of {max}")]
+    #[error(
+        "{bytes} bytes exceed the limit of {max}; the settings are proposal_bytes_max for a proposal, \
+         batch_bytes_max for a list, log_bytes_max for the log, and snapshot_part_bytes_max for a snapshot"
+    )]
     TooLarge {
         /// The size in bytes.
         bytes: usize,

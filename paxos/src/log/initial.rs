@@ -46,7 +46,7 @@ impl Log {
         if received.is_initial() { self.epochs.at(Index::ZERO).clone() } else { received }
     }
 
-    /// The epoch with which to send a snapshot. Version 0.1.0 trusts it, so a joining node names itself
+    /// The epoch with which to send a snapshot. An older release trusts it, so a joining node names itself
     /// instead of its contacts, which turns no receiver into a voter.
     pub(crate) fn epoch_to_send(&self, own: &Epoch) -> Epoch {
         let has_contacts = own.is_initial() && !own.voters.contains(self.config.id);
@@ -57,7 +57,7 @@ impl Log {
     }
 }
 
-/// Version 0.1.0 stored snapshots with the contacts of the node that took them. If the WAL shows that the
+/// An older release stored snapshots with the contacts of the node that took them. If the WAL shows that the
 /// stored voters cannot be the initial ones, the configured voters replace them.
 pub(crate) fn repair(image: &mut Image, config: &Config) {
     let Some(snapshot) = &mut image.snapshot else { return };

@@ -271,7 +271,7 @@ impl Image {
         } else {
             self.entries.clear();
         }
-        // The record of the initial voters takes precedence. Version 0.1.0 followed it with snapshots that
+        // The record of the initial voters takes precedence. An older release followed it with snapshots that
         // had another node's contacts.
         let initial = self.snapshot.take().filter(|before| before.last == LogId::ZERO);
         if let Some(initial) = initial.filter(|_| snapshot.epoch.is_initial()) {

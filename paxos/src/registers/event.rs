@@ -71,6 +71,18 @@ pub enum Event {
     },
 }
 
+impl Event {
+    /// The tag of the command that ends with this event. It is always `Some`, and an `Option` as for the events
+    /// of other state machines.
+    pub const fn tag(&self) -> Option<Tag> {
+        let (Self::Value { tag, .. }
+        | Self::Stale { tag, .. }
+        | Self::Unknown { tag }
+        | Self::Refused { tag, .. }) = self;
+        Some(*tag)
+    }
+}
+
 /// Why a command was rejected. It has changed nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
@@ -86,7 +98,7 @@ pub enum Refusal {
     #[error("the number of registers has reached registers_max")]
     Full,
     /// The key or the value exceeds its limit.
-    #[error("{bytes} bytes exceed the limit of {max}")]
+    #[error("{bytes} bytes exceed the limit of {max}; raise key_bytes_max or value_bytes_max")]
     TooLarge {
         /// The size in bytes.
         bytes: usize,

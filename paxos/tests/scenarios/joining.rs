@@ -41,7 +41,7 @@ fn decides_alone(lab: &mut Lab, node: NodeId) -> bool {
     outcome(lab, node, tag) == Some("proposed")
 }
 
-/// Adds a snapshot that names `contacts` to a node's disk, as version 0.1.0 wrote it.
+/// Adds a snapshot that names `contacts` to a node's disk, as an older release wrote it.
 fn store(lab: &mut Lab, node: NodeId, last: LogId, contacts: &[u64], is_checkpoint: bool) {
     let mut image = lab.net.disk(node).expect("a disk").clone();
     if is_checkpoint {
@@ -54,7 +54,7 @@ fn store(lab: &mut Lab, node: NodeId, last: LogId, contacts: &[u64], is_checkpoi
     lab.net.replace_disk(node, image);
 }
 
-/// Version 0.1.0 sends the contacts of a joining node as the voters. Here the only contact is the receiver.
+/// An older release sends the contacts of a joining node as the voters. Here the only contact is the receiver.
 #[test]
 pub fn the_contacts_in_a_received_snapshot_are_not_the_voters() {
     for node in [1, 5].map(id) {
@@ -71,7 +71,7 @@ pub fn the_contacts_in_a_received_snapshot_are_not_the_voters() {
     }
 }
 
-/// Version 0.1.0 trusts the voters in a snapshot, so a joining node must not name any other node there.
+/// An older release trusts the voters in a snapshot, so a joining node must not name any other node there.
 #[test]
 pub fn a_joining_node_sends_no_contacts_as_voters() {
     let (mut lab, last) = with_a_lagging_member();

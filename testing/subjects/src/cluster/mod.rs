@@ -150,14 +150,7 @@ impl Subject for Cluster {
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
-        match event {
-            Event::Proposed { tag, .. }
-            | Event::Readable { tag, .. }
-            | Event::Compacted { tag, .. }
-            | Event::Refused { tag, .. }
-            | Event::Unknown { tag } => Some(*tag),
-            _ => None,
-        }
+        event.tag()
     }
 
     fn encode(&self, record: &Record) -> Option<Vec<u8>> {

@@ -211,6 +211,7 @@ pub(crate) fn voters_in(entry: &Entry) -> Option<&Voters> {
 }
 
 /// One to five of the first five nodes.
+#[expect(deprecated, reason = "the released command must keep working")]
 fn change_voters(rng: &mut Rng) -> Command {
     let mask = 1 + rng.below(31);
     let ids = (0..5).filter(|nth| mask >> nth & 1 == 1).map(|nth| NodeId(nth + 1));

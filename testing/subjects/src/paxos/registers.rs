@@ -67,7 +67,7 @@ impl Subject for Cluster {
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
-        Some(tag_of(event))
+        event.tag()
     }
 
     fn encode(&self, record: &Record) -> Option<Vec<u8>> {

@@ -155,6 +155,7 @@ pub(super) fn command(g: &mut Gen, scene: Scene) -> Command {
         0..4 => Command::Propose(bytes(g, 70)),
         4 => Command::ProposeAll((0..below(g, 4)).map(|_| bytes(g, 70)).collect()),
         5..8 => Command::Read,
+        #[expect(deprecated, reason = "the released command must keep working")]
         8 => Command::ChangeVoters(voters(g)),
         _ => {
             let parts = (0..below(g, 4)).map(|_| bytes(g, 26)).collect();
