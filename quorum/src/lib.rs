@@ -5,6 +5,8 @@
 
 extern crate alloc;
 
+#[cfg(feature = "serde")]
+mod encoding;
 mod entries;
 #[doc(hidden)]
 pub mod log;
@@ -12,8 +14,6 @@ mod majority;
 #[cfg(feature = "serde")]
 #[doc(hidden)]
 pub mod settings;
-#[cfg(feature = "serde")]
-mod sides;
 mod slots;
 mod tally;
 mod voters;

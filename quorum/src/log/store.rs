@@ -23,9 +23,9 @@ pub struct Store<E: LogEntry> {
     compacted_bytes: usize,
     /// The newest entries of a leader, until [`seal`](Self::seal) makes a batch of them. They have no record
     /// yet.
-    fresh: Vec<E>,
-    fresh_bytes: usize,
-    /// The latest membership change that was a fresh entry.
+    unsealed: Vec<E>,
+    unsealed_bytes: usize,
+    /// The latest membership change that was an unsealed entry.
     members_at: E::Index,
     limits: Limits,
 }
@@ -65,8 +65,8 @@ impl<E: LogEntry> Store<E> {
             batches: Vec::new(),
             batch_bytes: 0,
             compacted_bytes: 0,
-            fresh: Vec::new(),
-            fresh_bytes: 0,
+            unsealed: Vec::new(),
+            unsealed_bytes: 0,
             members_at: E::Index::default(),
             limits,
         };
@@ -98,14 +98,14 @@ impl<E: LogEntry> Store<E> {
     /// The index of the last entry that has a record, or of the base.
     #[inline]
     pub fn last_sealed(&self) -> E::Index {
-        E::Index::new(self.last.index.get() - self.fresh.len() as u64)
+        E::Index::new(self.last.index.get() - self.unsealed.len() as u64)
     }
 
     /// An upper bound of the encoded size of all entries, in bytes. A batch counts in full until its last
     /// entry is compacted, because it takes memory until then.
     #[inline]
     pub const fn bytes(&self) -> usize {
-        self.batch_bytes + self.fresh_bytes
+        self.batch_bytes + self.unsealed_bytes
     }
 
     /// The size of the entries after `index`.
@@ -116,7 +116,7 @@ impl<E: LogEntry> Store<E> {
         let first = index.max(self.base.index).next();
         let (begin, entries, offset) = match self.batches.get(self.place_of(first)) {
             Some(batch) => (batch.first, &*batch.entries, batch.offset.wrapping_sub(self.compacted_bytes)),
-            None => (self.last_sealed().next(), &*self.fresh, self.batch_bytes),
+            None => (self.last_sealed().next(), &*self.unsealed, self.batch_bytes),
         };
         self.bytes() - offset - entries.iter().take(count(begin, first)).map(E::bytes_bound).sum::<usize>()
     }
@@ -136,7 +136,7 @@ impl<E: LogEntry> Store<E> {
     pub fn entries_from(&self, first: E::Index) -> impl Iterator<Item = &E> {
         let later = &self.batches[self.place_of(first)..];
         let begin = later.first().map_or(self.last_sealed().next(), |batch| batch.first);
-        later.iter().flat_map(|batch| &*batch.entries).chain(&self.fresh).skip(count(begin, first))
+        later.iter().flat_map(|batch| &*batch.entries).chain(&self.unsealed).skip(count(begin, first))
     }
 
     /// The position of the batch that holds the entry at `index`, or the number of batches if none does.
@@ -177,8 +177,8 @@ impl<E: LogEntry> Store<E> {
     #[inline]
     pub fn push(&mut self, entry: E) {
         self.advance(entry.term(), 1);
-        self.fresh_bytes += entry.bytes_bound();
-        self.fresh.push(entry);
+        self.unsealed_bytes += entry.bytes_bound();
+        self.unsealed.push(entry);
     }
 
     /// Appends a leader's membership change, like [`push`](Self::push).
@@ -190,14 +190,14 @@ impl<E: LogEntry> Store<E> {
     /// Appends a leader's new entries of one term, like [`push`](Self::push).
     #[expect(clippy::manual_inspect, reason = "`inspect` hides the exact length from `extend`")]
     pub fn push_all(&mut self, entries: impl Iterator<Item = E>) {
-        let (before, mut bytes) = (self.fresh.len(), 0);
-        self.fresh.extend(entries.map(|entry| {
+        let (before, mut bytes) = (self.unsealed.len(), 0);
+        self.unsealed.extend(entries.map(|entry| {
             bytes += entry.bytes_bound();
             entry
         }));
-        self.fresh_bytes += bytes;
-        if let Some(first) = self.fresh.get(before) {
-            self.advance(first.term(), (self.fresh.len() - before) as u64);
+        self.unsealed_bytes += bytes;
+        if let Some(first) = self.unsealed.get(before) {
+            self.advance(first.term(), (self.unsealed.len() - before) as u64);
         }
     }
 
@@ -211,43 +211,44 @@ impl<E: LogEntry> Store<E> {
     }
 
     /// Whether a leader has appended entries that are in no batch yet.
-    pub fn has_fresh(&self) -> bool {
-        !self.fresh.is_empty()
+    pub fn has_unsealed(&self) -> bool {
+        !self.unsealed.is_empty()
     }
 
-    /// Makes a batch of the first fresh entries, as many as the limits allow, but at least one. Returns it
+    /// Makes a batch of the first unsealed entries, as many as the limits allow, but at least one. Returns it
     /// with its first index.
     #[inline]
     pub fn seal(&mut self) -> (E::Index, Batch<E>) {
         let first = self.last_sealed().next();
-        let entries = if self.fresh.len() <= self.limits.entries && self.fresh_bytes <= self.limits.bytes {
-            self.take_fresh()
-        } else {
-            let fit = fitting(&self.fresh, self.limits);
-            self.fresh.drain(..fit).collect()
-        };
-        self.fresh_bytes -= entries.bytes_bound();
+        let entries =
+            if self.unsealed.len() <= self.limits.entries && self.unsealed_bytes <= self.limits.bytes {
+                self.take_unsealed()
+            } else {
+                let fit = fitting(&self.unsealed, self.limits);
+                self.unsealed.drain(..fit).collect()
+            };
+        self.unsealed_bytes -= entries.bytes_bound();
         self.store(first, self.last_sealed(), entries.clone());
         (first, entries)
     }
 
-    /// Takes all fresh entries, which have one term. Moves the list that holds them, unless there is only
+    /// Takes all unsealed entries, which have one term. Moves the list that holds them, unless there is only
     /// one.
-    fn take_fresh(&mut self) -> Batch<E> {
-        if self.fresh.len() == 1 {
-            return self.fresh.pop().map_or_else(Batch::new, Batch::one);
+    fn take_unsealed(&mut self) -> Batch<E> {
+        if self.unsealed.len() == 1 {
+            return self.unsealed.pop().map_or_else(Batch::new, Batch::one);
         }
         let may_have_members = self.members_at > self.last_sealed();
-        let next = Vec::with_capacity(self.fresh.len());
-        let mut entries = core::mem::replace(&mut self.fresh, next);
+        let next = Vec::with_capacity(self.unsealed.len());
+        let mut entries = core::mem::replace(&mut self.unsealed, next);
         entries.shrink_to(2 * entries.len()); // the batch before may have been much larger
-        Batch::many(entries, self.fresh_bytes, Some(self.last.term), may_have_members)
+        Batch::many(entries, self.unsealed_bytes, Some(self.last.term), may_have_members)
     }
 
     /// Appends a batch that has a record.
     #[inline]
     pub fn extend(&mut self, entries: Batch<E>) {
-        debug_assert!(self.fresh.is_empty(), "a leader's own entries are in batches before it follows");
+        debug_assert!(self.unsealed.is_empty(), "a leader's own entries are in batches before it follows");
         if entries.common_term() != Some(self.last.term) {
             return self.extend_by_new_terms(entries);
         }
@@ -276,7 +277,7 @@ impl<E: LogEntry> Store<E> {
 
     /// Removes the entries from `first` on.
     pub fn truncate(&mut self, first: E::Index) {
-        debug_assert!(self.fresh.is_empty(), "a leader's own entries are in batches before it follows");
+        debug_assert!(self.unsealed.is_empty(), "a leader's own entries are in batches before it follows");
         let index = first.previous().max(self.base.index);
         let Some(term) = self.term_at(index) else { return };
         (self.last, self.last_term_from) = (Key { term, index }, self.last_term_from.min(index));
@@ -287,7 +288,7 @@ impl<E: LogEntry> Store<E> {
         }
     }
 
-    /// Removes the entries up to `upto`, which becomes the base. None of them is fresh: only entries with a
+    /// Removes the entries up to `upto`, which becomes the base. None of them is unsealed: only entries with a
     /// record are delivered, and only delivered ones are compacted.
     pub fn compact(&mut self, upto: E::Index) {
         let Some(term) = self.term_at(upto) else { return };
@@ -438,7 +439,7 @@ mod tests {
                     let new = core::iter::repeat_n(kind % 4, amount);
                     terms.extend(new.clone());
                     log.push_all(new);
-                    while log.has_fresh() {
+                    while log.has_unsealed() {
                         log.seal();
                     }
                 }
@@ -466,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn the_size_after_an_index_includes_fresh_entries() {
+    fn the_size_after_an_index_includes_unsealed_entries() {
         let mut log = Store::new((0, 0), [1_u8, 2], Limits { entries: 5, bytes: usize::MAX });
         log.push_all([4, 4].into_iter());
         assert_eq!([0, 1, 2, 3, 4].map(|index| log.bytes_after(index)), [11, 10, 8, 4, 0]);

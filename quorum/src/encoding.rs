@@ -8,25 +8,25 @@ use crate::{QuorumError, Voters};
 /// The encoded form of [`Voters`]: two lists of ids. Decoding checks them like any other lists.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Voters")]
-pub(crate) struct Sides {
+pub(crate) struct Encoded {
     incoming: Vec<NodeId>,
     #[serde(default)]
     outgoing: Vec<NodeId>,
 }
 
-impl From<Voters> for Sides {
+impl From<Voters> for Encoded {
     fn from(voters: Voters) -> Self {
         Self { incoming: voters.incoming().collect(), outgoing: voters.outgoing().collect() }
     }
 }
 
-impl TryFrom<Sides> for Voters {
+impl TryFrom<Encoded> for Voters {
     type Error = QuorumError;
 
-    fn try_from(sides: Sides) -> Result<Self, QuorumError> {
-        if sides.outgoing.is_empty() {
-            return Self::majority(sides.incoming);
+    fn try_from(encoded: Encoded) -> Result<Self, QuorumError> {
+        if encoded.outgoing.is_empty() {
+            return Self::majority(encoded.incoming);
         }
-        Self::joint(sides.outgoing, sides.incoming)
+        Self::joint(encoded.outgoing, encoded.incoming)
     }
 }
