@@ -1,7 +1,7 @@
 //! The settings of Akka's, Cassandra's and chitchat's detectors, with their names, defaults and units of φ.
 //!
-//! Each type returns an equivalent model and threshold. If another detector approximates φ or uses another
-//! unit, the threshold is converted, so that φ has the same meaning in all models.
+//! Each type returns the closest model and threshold, and says what differs. If another detector approximates
+//! φ or uses another unit, the threshold is converted, so that φ has the same meaning in all models.
 
 use core::{f64::consts::LN_10, time::Duration};
 
@@ -17,18 +17,30 @@ use crate::{
 /// The accrual failure detector of Akka and Pekko, with the settings of their clusters.
 ///
 /// Akka approximates the normal distribution by a logistic function, which overestimates φ: a φ of 8 is
-/// really 7.06. The threshold is converted, so a peer is suspected at the same instant to within about a
-/// nanosecond. Akka does not learn an interval during which the peer was suspected. This model does not learn
-/// intervals that are longer than the time after which a new peer is suspected. Both rules are the same if
-/// heartbeats come about as often as `first_heartbeat_estimate` says.
+/// really 7.06. The threshold is converted, so that the same intervals give the same timeout.
+///
+/// **The two learn different intervals.** Akka skips those at whose end the peer was suspected. This model
+/// skips those above the timeout of a new peer, 5.3 s by default. So it learns pauses that Akka skips, and
+/// then suspects seconds later. To skip them too, [`excuse`](crate::Detector::excuse) them. That gives Akka's
+/// timeouts, unless Akka's own grow so far that it learns an interval above that limit:
 ///
 /// ```
-/// use quorate_phi_detector::model::compatible::Akka;
+/// use std::time::Duration;
+/// use quorate_phi_detector::{Detector, Time, model::compatible::Akka};
 ///
 /// let settings = Akka::default();
-/// assert!((settings.threshold()?.phi() - 7.06241).abs() < 1e-5);
-/// assert!(settings.model().is_ok());
-/// # Ok::<(), quorate_phi_detector::ThresholdError>(())
+/// let (mut peer, threshold) = (Detector::new(settings.model()?), settings.threshold()?);
+/// assert!((threshold.phi() - 7.06241).abs() < 1e-5);
+///
+/// let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
+/// for now in (0..=100).chain([105, 110, 115]).map(at) {
+///     if !peer.is_available(now, &threshold) {
+///         peer.excuse(now);
+///     }
+///     peer.heartbeat(now);
+/// }
+/// assert_eq!(peer.deadline(&threshold).unwrap().since(at(115)).as_millis(), 4_522);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Akka {
@@ -57,7 +69,7 @@ impl Default for Akka {
 }
 
 impl Akka {
-    /// The equivalent model.
+    /// The model for these settings.
     ///
     /// # Errors
     /// A setting is beyond the limits of [`Window`] or [`Normal`].
@@ -100,7 +112,7 @@ impl Akka {
 /// The failure detector of Cassandra. φ has the same unit.
 ///
 /// Cassandra also suspends all convictions after a local pause. In this crate, a [`Monitor`](crate::monitor)
-/// handles local pauses forevery model.
+/// handles local pauses for every model.
 ///
 /// ```
 /// use quorate_phi_detector::model::compatible::Cassandra;
@@ -118,8 +130,8 @@ pub struct Cassandra {
     pub sample_size: u16,
     /// The interval that is assumed at first. Default: 2 s.
     pub initial_value: Duration,
-    /// The longest interval that is learned. Default: 2 s, as in versions that compare it in the correct
-    /// unit.
+    /// The longest interval that is learned. Default: 2 s. Cassandra's default follows `initial_value` (in
+    /// versions that compare it in the correct unit), so set both to change that one.
     pub max_interval: Duration,
 }
 
@@ -135,7 +147,7 @@ impl Default for Cassandra {
 }
 
 impl Cassandra {
-    /// The equivalent model.
+    /// The model for these settings.
     ///
     /// # Errors
     /// A setting is beyond the limits of [`Window`] or [`Exponential`].
@@ -156,7 +168,8 @@ impl Cassandra {
 /// The failure detector of chitchat. Its φ is the silence divided by the mean interval, without the factor
 /// `log₁₀ e`, so its φ of 8 is 3.47 in this crate.
 ///
-/// chitchat does not compute φ after a single heartbeat. This model uses the initial interval in that case.
+/// chitchat treats a peer as dead until it has measured an interval; this model uses the initial interval
+/// until then. chitchat also clears the window of a dead peer: to do the same, replace its detector.
 ///
 /// ```
 /// use quorate_phi_detector::model::compatible::Chitchat;
@@ -194,7 +207,7 @@ impl Default for Chitchat {
 }
 
 impl Chitchat {
-    /// The equivalent model.
+    /// The model for these settings.
     ///
     /// # Errors
     /// A setting is beyond the limits of [`Window`] or [`Exponential`].

@@ -13,7 +13,7 @@ use crate::{
 /// Assumes exponentially distributed intervals, as Cassandra does: φ is `log₁₀ e` times the silence, divided
 /// by the mean interval.
 ///
-/// φ increases by 1 forevery 2.3 mean intervals, however regular the heartbeats are: with a threshold of 8,
+/// φ increases by 1 for every 2.3 mean intervals, however regular the heartbeats are: with a threshold of 8,
 /// a peer is suspected after 18.4 intervals. Choose it if heartbeats come by gossip or over many hops, or if
 /// losses make finer models inaccurate. It is slow, and has few false positives. It needs only the mean, for
 /// which a few intervals are enough.
@@ -40,12 +40,13 @@ impl<H: Memory> Exponential<H> {
     /// Before the first interval, the model assumes intervals of `first`.
     ///
     /// This initial interval is stored like a real one, until it leaves the memory. It determines when a peer
-    /// is suspected after its first heartbeat, so err on the long side.
+    /// is suspected after its first heartbeat, so err on the long side. It may exceed the longest interval
+    /// that the memory learns; a [`Decay`](crate::memory::Decay) then drops it with the first real one.
     ///
     /// # Errors
-    /// `first` is zero, or longer than the memory can store.
+    /// `first` is zero, or longer than a day.
     pub fn new(memory: H, first: Duration) -> Result<Self, ExponentialError> {
-        if first.is_zero() || nanos(first) > memory.longest() {
+        if first.is_zero() || nanos(first) > memory.longest().max(nanos(Window::LONGEST_MAX)) {
             return Err(ExponentialError { first });
         }
         Ok(Self { memory, first: nanos(first), weight: 0 })
@@ -64,13 +65,22 @@ impl<H: Memory> Exponential<H> {
         &self.memory
     }
 
+    /// The weight of the initial interval in addition to the stored ones. If it is too long to be stored, it
+    /// counts for as long as it would have stayed in the window.
+    fn first_weight(&self, stats: &H::Stats) -> u16 {
+        if self.weight > 0 || self.first <= self.memory.longest() {
+            return self.weight;
+        }
+        u16::from((self.memory.len(stats) as usize) < self.memory.slots().max(1))
+    }
+
     /// The mean interval, at least a nanosecond.
     fn mean(&self, stats: &H::Stats) -> f64 {
-        let mean = self.memory.mean(stats);
-        if self.weight == 0 {
+        let (mean, weight) = (self.memory.mean(stats), self.first_weight(stats));
+        if weight == 0 {
             return mean.max(1.0);
         }
-        let (len, weight) = (f64::from(self.memory.len(stats)), f64::from(self.weight));
+        let (len, weight) = (f64::from(self.memory.len(stats)), f64::from(weight));
         ((mean * len + to_float(self.first) * weight) / (len + weight)).max(1.0)
     }
 }
@@ -94,7 +104,7 @@ impl<H: Memory> Model for Exponential<H> {
 
     fn start(&self, ring: &mut [u32]) -> H::Stats {
         let mut stats = H::Stats::default();
-        if self.weight == 0 {
+        if self.first_weight(&stats) == 0 {
             self.memory.push(&mut stats, ring, self.first);
         }
         stats
@@ -122,7 +132,7 @@ impl<H: Memory> Model for Exponential<H> {
 /// The initial interval is out of range. It must not be zero, because a peer would be suspected directly
 /// after its first heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the first interval must be above zero and at most the longest interval, not {first:?}")]
+#[error("the first interval must be above zero and at most a day, not {first:?}")]
 pub struct ExponentialError {
     /// The rejected value.
     pub first: Duration,

@@ -151,6 +151,41 @@ pub(crate) fn akka_cases() -> Result<String, String> {
     Ok("startup, misses, an outage of five minutes, accepted pauses, short windows".into())
 }
 
+/// Akka does not learn an interval at whose end the peer was suspected. The model does, unless it is excused.
+pub(crate) fn excuse_gives_akkas_timeouts() -> Result<String, String> {
+    let settings = Akka::default();
+    let threshold = settings.threshold().map_err(|error| error.to_string())?;
+    let (mut plain, mut excusing) = (heard(akka(settings), &[0]), heard(akka(settings), &[0]));
+    // Akka's rule, in milliseconds.
+    let mut history = vec![750.0, 1_250.0];
+    let akkas_phi = |history: &[f64], silence: f64| {
+        let count = history.iter().map(|_| 1.0).sum::<f64>();
+        let mean = history.iter().sum::<f64>() / count;
+        let variance = history.iter().map(|interval| (interval - mean).powi(2)).sum::<f64>() / count;
+        logistic((silence - mean - 3_000.0) / variance.sqrt().max(100.0))
+    };
+    let timeout = |peer: &Detector, now| {
+        peer.deadline(&threshold).map_or(0.0, |deadline| deadline.since(now).as_secs_f64() * 1e3)
+    };
+    let mut now = at(0);
+    // The first three pauses are too long, and the last one is tolerated.
+    for interval in [[1_000_u32; 300].as_slice(), &[5_000, 1_000, 4_800, 5_200, 1_000, 4_000]].concat() {
+        now = now + ms(interval.into());
+        if akkas_phi(&history, interval.into()) < 8.0 {
+            history.push(interval.into());
+        }
+        if !excusing.is_available(now, &threshold) {
+            excusing.excuse(now);
+        }
+        excusing.heartbeat(now);
+        plain.heartbeat(now);
+        near("Akka's φ at the deadline", akkas_phi(&history, timeout(&excusing, now)), 8.0, 1e-3)?;
+    }
+    let (plain, excusing) = (timeout(&plain, now), timeout(&excusing, now));
+    holds("without `excuse`, pauses are learned", plain > excusing + 1_000.0)?;
+    Ok(format!("{excusing:.0} ms as in Akka, {plain:.0} ms without `excuse`"))
+}
+
 /// Means and variances from the tests of Akka's heartbeat history.
 pub(crate) fn windows_are_what_akka_remembers() -> Result<String, String> {
     let remembered = |samples: u16, intervals: &[u64]| {
@@ -227,6 +262,25 @@ pub(crate) fn chitchat_cases() -> Result<String, String> {
     Ok("with and without a prior".into())
 }
 
+/// Both systems apply their maximum only to measured intervals.
+pub(crate) fn initial_intervals_may_exceed_the_maximum() -> Result<String, String> {
+    let cassandra = Cassandra { sample_size: 3, initial_value: ms(30_000), ..Cassandra::default() };
+    let chitchat = Chitchat { initial_interval: ms(30_000), ..Chitchat::default() };
+    // The second interval is above both maximums, and is not learned.
+    let beats = [0, 1_000, 12_000, 13_000, 14_000, 15_000];
+    for (model, means) in [
+        (cassandra.model(), [30.0, 31.0 / 2.0, 31.0 / 2.0, 32.0 / 3.0, 1.0, 1.0]),
+        (chitchat.model(), [30.0, 151.0 / 6.0, 151.0 / 6.0, 152.0 / 7.0, 153.0 / 8.0, 154.0 / 9.0]),
+    ] {
+        let mut peer = Detector::new(model.map_err(|error| error.to_string())?);
+        for (beat, mean) in beats.into_iter().zip(means) {
+            peer.heartbeat(at(beat));
+            near("the mean", peer.model().expected(peer.stats()) / 1e9, mean, 1e-6)?;
+        }
+    }
+    Ok("in the window, and as a prior".into())
+}
+
 /// Invalid settings are rejected, not adjusted.
 pub(crate) fn settings_beyond_our_limits_are_refused() -> Result<String, String> {
     let day = Window::LONGEST_MAX;
@@ -235,7 +289,7 @@ pub(crate) fn settings_beyond_our_limits_are_refused() -> Result<String, String>
     holds("no deviation", Akka { min_std_deviation: Duration::ZERO, ..Akka::default() }.model().is_err())?;
     holds(
         "a first interval that is too long",
-        Chitchat { initial_interval: day, ..Chitchat::default() }.model().is_err(),
+        Chitchat { initial_interval: 2 * day, ..Chitchat::default() }.model().is_err(),
     )?;
     for threshold in [0.0, -1.0, f64::NAN, f64::INFINITY, f64::NEG_INFINITY, 1e300, 1e-300] {
         holds("Akka's threshold", Akka { threshold, ..Akka::default() }.threshold().is_err())?;

@@ -219,7 +219,7 @@ pub(crate) fn models_that_cannot_be_are_refused() -> Result<String, String> {
         refused("first", Normal::new(usual, second, first) == Err(NormalError::First { first }));
         refused("first", Tail::new(usual, second, first) == Err(TailError::First { first }));
     }
-    for first in [zero, second + Duration::from_nanos(1), Duration::MAX] {
+    for first in [zero, longer, Duration::MAX] {
         refused("first", Exponential::new(usual, first).is_err_and(|error| error.first == first));
     }
     let paused = Normal::new(usual, second, ms(100)).and_then(|model| model.with_pause(longer));
