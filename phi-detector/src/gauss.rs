@@ -8,7 +8,7 @@ use libm::{erfc, exp, fma, log1p, log10, nextafter, sqrt};
 /// φ of a heartbeat that is `y` standard deviations late: `−log₁₀ Q(y)`, where Q is the upper tail of the
 /// normal distribution (Hayashibara et al. 2004, §4.3).
 ///
-/// The result is never negative, is finite forevery finite `y`, and differs from the exact value by a few
+/// The result is never negative, is finite for every finite `y`, and differs from the exact value by a few
 /// units in the last place. It is 0 below −37 deviations and for NaN.
 ///
 /// ```

@@ -25,6 +25,7 @@ mod threshold;
 pub mod trace;
 
 // Types of the public interface, so that users depend on this crate alone.
+#[doc(no_inline)]
 pub use quorate_machine::{
     Chance, Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, ParseNodeIdError,
     Rejected, Stepper, Tag, Ticket, Time,

@@ -63,6 +63,21 @@ fn the_later_of_two_windows_counts() {
 }
 
 #[test]
+fn overdue_heartbeats_do_not_hide_a_crash() {
+    report(arrivals::overdue_heartbeats_do_not_hide_a_crash);
+}
+
+#[test]
+fn a_burst_after_a_stall_does_not_move_the_schedule() {
+    report(arrivals::a_burst_after_a_stall_does_not_move_the_schedule);
+}
+
+#[test]
+fn a_resumed_sender_is_trusted_from_its_second_heartbeat() {
+    report(arrivals::a_resumed_sender_is_trusted_from_its_second_heartbeat);
+}
+
+#[test]
 fn horizons_are_the_closed_form_of_the_ring() {
     report(tails::horizons_are_the_closed_form_of_the_ring);
 }
@@ -140,6 +155,16 @@ fn cassandra_cases() {
 #[test]
 fn chitchat_cases() {
     report(others::chitchat_cases);
+}
+
+#[test]
+fn excuse_gives_akkas_timeouts() {
+    report(others::excuse_gives_akkas_timeouts);
+}
+
+#[test]
+fn initial_intervals_may_exceed_the_maximum() {
+    report(others::initial_intervals_may_exceed_the_maximum);
 }
 
 #[test]

@@ -109,6 +109,11 @@ fn a_slower_peer_is_trusted_again() {
 }
 
 #[test]
+fn overdue_heartbeats_do_not_end_a_suspicion() {
+    report(rules::overdue_heartbeats_do_not_end_a_suspicion);
+}
+
+#[test]
 fn nobody_is_woken_in_vain() {
     report(rules::nobody_is_woken_in_vain);
 }

@@ -7,7 +7,7 @@ use super::float;
 /// A confidence interval for the `−log₁₀` of a probability, given a number of hits in a number of trials.
 ///
 /// This is the exact binomial interval of Clopper and Pearson (1934), with half of the risk (1 − confidence)
-/// on each side. It covers the true value at least as often as stated, forevery probability, provided that
+/// on each side. It covers the true value at least as often as stated, for every probability, provided that
 /// trials are independent. Heartbeats are not independent if one delay affects the next; then the interval is
 /// too narrow.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -22,12 +22,17 @@ use crate::{
 /// ([`Detector::stamped`](crate::Detector::stamped)), so a lost heartbeat does not affect the next
 /// expectation. Given the last n arrival times A and numbers s, heartbeat k is expected at `Δ·k` plus the
 /// mean of `A − Δ·s`. φ is the lateness divided by the safety margin, so a threshold Φ corresponds to the
-/// paper's α = Φ · margin. It is *not* a probability. It is 0 just after a heartbeat, even if the next one
-/// should already have arrived.
+/// paper's α = Φ · margin. It is *not* a probability. An overdue heartbeat does not reset it to 0, so a queue
+/// of old heartbeats cannot hide a crash.
 ///
 /// Choose it if heartbeats get lost, the interval is known, and you want to bound the detection time: it is
 /// at most Δ + α plus the usual delay of a heartbeat. If the clocks differ by one part in d, the expectation
 /// is off by n·Δ / 2d. Keep that far below the margin.
+///
+/// Unlike in the paper, a heartbeat that arrives within Δ/4 of the time that the previous one predicts is
+/// trusted for at least α, however late both are. So a sender that was stopped is trusted again from its
+/// second heartbeat. [`two_windows`](Self::two_windows) and [`unnumbered`](Self::unnumbered) trust every
+/// heartbeat, and have no such bound on the detection time.
 ///
 /// ```
 /// use core::time::Duration;
@@ -57,7 +62,7 @@ impl Chen {
     /// The default of [`Chen::with_shift`], in intervals.
     pub const SHIFT_INTERVALS: u32 = 16;
 
-    /// Expects a heartbeat every `interval`, based on the last `samples` arrivals. φ increases by 1 forevery
+    /// Expects a heartbeat every `interval`, based on the last `samples` arrivals. φ increases by 1 for every
     /// `margin` of lateness.
     ///
     /// # Errors
@@ -89,7 +94,8 @@ impl Chen {
     /// Sets the largest deviation that still counts as jitter. If a heartbeat deviates by more than `shift`
     /// from the time that the previous one predicts, the model assumes that the sender's schedule has moved,
     /// and moves all earlier arrivals with it. This happens if a process was stopped and resumed. Without
-    /// this rule, the sender would be suspected until its old schedule has left the window.
+    /// this rule, the old schedule would distort the expectation until it has left the window. A later
+    /// schedule applies only once a heartbeat keeps to it, because a stalled network looks the same at first.
     ///
     /// Errors are stored as multiples of a unit: the smallest power of two, in nanoseconds, with which
     /// `shift` fits into 31 bits. That is one nanosecond up to 2.1 s. Rounding errors are carried over, so an
@@ -148,15 +154,35 @@ impl Chen {
         interval - due * beats
     }
 
-    /// The silence at which the next heartbeat is expected.
+    /// Sums up the errors since the last heartbeat that came at the sender's pace. Returns whether this error
+    /// is part of a shift of the schedule, and so must not be learned.
+    fn track_backlog(&self, stats: &mut ChenStats, error: i128) -> bool {
+        let exceeds_shift = error.unsigned_abs() > u128::from(self.shift);
+        let is_on_pace = error.unsigned_abs() <= u128::from(self.interval / 4);
+        let trusts_every_heartbeat = !self.numbered || self.two_windows || self.errors == 0;
+        if is_on_pace || trusts_every_heartbeat {
+            (stats.backlog, stats.pending_shift) = (0, 0);
+            return exceeds_shift;
+        }
+        let add = |sum: u64| u64::try_from((i128::from(sum) + error).max(0)).unwrap_or(u64::MAX);
+        stats.backlog = add(stats.backlog);
+        let is_shift = exceeds_shift || stats.pending_shift > 0;
+        if is_shift {
+            stats.pending_shift = add(stats.pending_shift);
+        }
+        is_shift
+    }
+
+    /// The silence at which the next heartbeat is expected. It is negative if that one was already overdue
+    /// when the last one arrived.
     fn due(&self, stats: &ChenStats) -> f64 {
         let interval = to_float(self.interval);
         let arrivals = f64::from(stats.len) + 1.0;
         #[expect(clippy::cast_precision_loss, reason = "sums have 54 bits, and are of nanoseconds")]
         let early = stats.errors as f64 * to_float(self.unit()) / arrivals;
-        let due = interval - early;
+        let due = interval - early - to_float(stats.pending_shift);
         let due = if self.two_windows { due.max(interval) } else { due };
-        due.max(0.0)
+        due.max((interval - to_float(stats.backlog)).min(0.0))
     }
 }
 
@@ -165,6 +191,10 @@ impl Chen {
 pub struct ChenStats {
     errors: i64,
     total: i64,
+    /// How much the delay has grown since the last heartbeat that came at the sender's pace, in nanoseconds.
+    backlog: u64,
+    /// The part of the backlog that was not learned, because the schedule may have moved.
+    pending_shift: u64,
     carried: i32,
     len: u16,
     next: u16,
@@ -222,7 +252,7 @@ impl Model for Chen {
 
     fn observe(&self, stats: &mut ChenStats, ring: &mut [u32], sample: Sample) -> Learned {
         let error = self.error(sample);
-        if error.unsigned_abs() > u128::from(self.shift) {
+        if self.track_backlog(stats, error) {
             return Learned::Dropped;
         }
         if self.errors == 0 {
@@ -254,7 +284,7 @@ impl Model for Chen {
     }
 
     fn expected(&self, stats: &ChenStats) -> f64 {
-        self.due(stats)
+        self.due(stats).max(0.0)
     }
 }
 

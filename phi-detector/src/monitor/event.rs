@@ -73,7 +73,8 @@ pub enum Event {
         /// The length of the silence when the level was reached, without pauses of this node.
         silence: Duration,
     },
-    /// A peer that had reached a level has sent a heartbeat, and is no longer suspected.
+    /// A peer that had reached a level has sent a heartbeat, and is no longer suspected. If the heartbeat is
+    /// overdue, as [`Chen`](crate::model::Chen) can tell, lower levels may be reached again immediately.
     #[doc(alias = "reachable")]
     Trusted {
         /// The peer.
@@ -110,6 +111,18 @@ pub enum Event {
         /// The reason.
         refusal: Refusal,
     },
+}
+
+impl Event {
+    /// The tag of the command that this event answers, if any.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Done { tag } | Self::Refused { tag, .. } => Some(*tag),
+            Self::Reached { .. } | Self::Trusted { .. } | Self::Restarted { .. } | Self::Stalled { .. } => {
+                None
+            }
+        }
+    }
 }
 
 /// Why a command is rejected.

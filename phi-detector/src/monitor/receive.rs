@@ -52,7 +52,12 @@ impl<M: Model> Monitor<M> {
             }
         }
         self.counts.heard += 1;
-        if let Some(level) = peer.level.checked_sub(1) {
+        // An overdue heartbeat may leave φ above the peer's level.
+        let is_still_reached = |level: &u8| {
+            let threshold = self.config.levels.get(usize::from(*level));
+            threshold.is_some_and(|threshold| self.config.model.horizon(&peer.stats, threshold) == 0)
+        };
+        if let Some(level) = peer.level.checked_sub(1).filter(|level| !is_still_reached(level)) {
             peer.level = 0;
             out.emit(Event::Trusted { peer: from, level, silence: Duration::from_nanos(silence) });
         }

@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use quorate_machine::Rng;
+use quorate_machine::{Rng, Time};
 use quorate_phi_detector::{
-    Learned, Model as _, Sample, Threshold,
+    Detector, Learned, Model as _, Sample, Stamp, Threshold,
     model::{Chen, ChenStats},
 };
 use quorate_sim::depth;
@@ -159,4 +159,67 @@ pub(crate) fn the_later_of_two_windows_counts() -> Result<String, String> {
         if due > window { last += 1 } else { all += 1 }
     }
     Ok(format!("{last} times the last arrival was later, {all} times all of them"))
+}
+
+/// A detector with this margin in seconds that has received 1,000 heartbeats, one per second and each on time.
+fn after_steady_heartbeats(margin: u64) -> Detector<Chen> {
+    let mut peer = Detector::new(Chen::new(100, ms(1_000), ms(1_000 * margin)).expect("a model"));
+    for second in 1..=1_000 {
+        receive(&mut peer, second, second);
+    }
+    peer
+}
+
+/// Receives a heartbeat, and returns the second in which φ will reach 1.
+fn receive(peer: &mut Detector<Chen>, second: u64, sequence: u64) -> u64 {
+    peer.stamped(Time::ZERO + ms(1_000 * second), Stamp { generation: 1, sequence });
+    let deadline = peer.deadline(&Threshold::new(1.0).expect("a threshold"));
+    deadline.expect("there was a heartbeat").since(Time::ZERO).as_secs()
+}
+
+/// The sender crashes after heartbeat 1,020. Its last 20 heartbeats trickle out of a queue, alone or in
+/// bursts, with gaps below and above the shift of 16 s.
+pub(crate) fn overdue_heartbeats_do_not_hide_a_crash() -> Result<String, String> {
+    for (margin, gap, burst) in [(18, 15, 1), (18, 3, 1), (18, 15, 4), (30, 20, 1), (30, 25, 2)] {
+        let mut peer = after_steady_heartbeats(margin);
+        let mut delays = 0;
+        for nth in 1..=20_u64 {
+            let (sent, arrival) = (1_000 + nth, 1_000 + gap * nth.div_ceil(burst));
+            delays += arrival - sent;
+            let bound = sent + 1 + margin + delays / 100;
+            let deadline = receive(&mut peer, arrival, sent);
+            if deadline > bound.max(arrival) {
+                return Err(format!("{burst} every {gap} s: heartbeat {sent} is trusted until {deadline}"));
+            }
+        }
+    }
+    Ok("five queues".into())
+}
+
+/// The network stalls for longer than the shift, and then delivers all heartbeats together.
+pub(crate) fn a_burst_after_a_stall_does_not_move_the_schedule() -> Result<String, String> {
+    let mut peer = after_steady_heartbeats(2);
+    for sent in 1_001..=1_050 {
+        let arrival = sent.max(1_040);
+        let deadline = receive(&mut peer, arrival, sent);
+        if deadline != arrival.max(sent + 3) {
+            return Err(format!("heartbeat {sent} is trusted until {deadline}"));
+        }
+    }
+    Ok("a stall of 40 s".into())
+}
+
+/// The sender is stopped, and then continues with the next number.
+pub(crate) fn a_resumed_sender_is_trusted_from_its_second_heartbeat() -> Result<String, String> {
+    for pause in [5, 15, 17, 3_600] {
+        let mut peer = after_steady_heartbeats(2);
+        receive(&mut peer, 1_001 + pause, 1_001);
+        for sent in 1_002..=1_200 {
+            let deadline = receive(&mut peer, sent + pause, sent);
+            if !(2..=3).contains(&(deadline - sent - pause)) {
+                return Err(format!("after {pause} s, heartbeat {sent} is trusted until {deadline}"));
+            }
+        }
+    }
+    Ok("pauses below and above the shift".into())
 }
