@@ -1,4 +1,4 @@
-use core::{cmp::Ordering, fmt};
+use core::{cmp::Ordering, fmt, sync::atomic};
 
 use thiserror::Error;
 
@@ -54,6 +54,11 @@ impl<const N: usize> DenseClock<N> {
     pub fn merge(&mut self, other: &Self) {
         for (ours, theirs) in self.0.iter_mut().zip(&other.0) {
             *ours = (*ours).max(*theirs);
+            // Keeps the loop scalar, because emulating 64-bit comparisons with SSE2 is slower. A branch would
+            // take fewer instructions still, but four times as long if it cannot be predicted.
+            if cfg!(all(target_arch = "x86_64", not(target_feature = "sse4.2"))) && N >= 16 {
+                atomic::compiler_fence(atomic::Ordering::SeqCst);
+            }
         }
     }
 
