@@ -83,6 +83,22 @@ impl<A> VClock<A> {
         Iter(self.entries.iter())
     }
 
+    /// Keeps only the actors for whose latest event `keep` returns true.
+    ///
+    /// The clock forgets all events of the others. For a replica's own clock, that is as unsafe as
+    /// [`truncate_lossy`](Self::truncate_lossy); use [`retire`](Self::retire) there.
+    ///
+    /// ```
+    /// use quorate_vclock::VClock;
+    ///
+    /// let (mut added, removed) = (VClock::from([("a", 3), ("b", 2)]), VClock::from([("a", 1), ("b", 2)]));
+    /// added.retain(|dot| dot.counter.get() > removed.get(dot.actor));
+    /// assert_eq!(added.to_string(), "{a:3}");
+    /// ```
+    pub fn retain(&mut self, mut keep: impl FnMut(Dot<&A>) -> bool) {
+        self.entries.retain(|(actor, counter)| keep(Dot { actor, counter: *counter }));
+    }
+
     /// The number of events that it has seen. A clock that is before another has a smaller total, so sorting
     /// by it gives an order that respects causality.
     pub fn total(&self) -> u128 {

@@ -87,6 +87,20 @@ pub enum Event {
     },
 }
 
+impl Event {
+    /// The tag of the command that this event answers, if any.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Done { tag, .. } | Self::Compacted { tag } | Self::Refused { tag, .. } => Some(*tag),
+            Self::Delivered { .. }
+            | Self::Restored { .. }
+            | Self::Members { .. }
+            | Self::Stable { .. }
+            | Self::Impostor { .. } => None,
+        }
+    }
+}
+
 /// Why a command is rejected. The state is unchanged.
 #[doc(alias = "Rejection")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]

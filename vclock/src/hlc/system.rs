@@ -107,6 +107,19 @@ impl SystemHlc {
         Ok(self.issue(physical, remote))
     }
 
+    /// The latest timestamp that this clock has issued, or zero before the first. It neither issues one nor
+    /// reads the wall clock.
+    ///
+    /// ```
+    /// let clock = quorate_vclock::SystemHlc::default();
+    /// let issued = clock.now();
+    /// assert_eq!([clock.last(), clock.last()], [issued, issued]);
+    /// ```
+    #[doc(alias = "peek")]
+    pub fn last(&self) -> HlcStamp {
+        *self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn physical(&self) -> u64 {
         (self.clock)().duration_since(UNIX_EPOCH).map_or(0, millis)
     }

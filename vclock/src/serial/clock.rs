@@ -5,6 +5,9 @@ use crate::VClock;
 
 /// A map from actors to counters, sorted by actor. In human-readable formats it is a list of pairs if JSON
 /// does not accept the actors as keys.
+///
+/// **An untagged enum as the actor may change in JSON**, whose keys are all strings: its variant with the
+/// number 7 is read as the one with the string `"7"`, or rejected if there is none.
 impl<A: Serialize> Serialize for VClock<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let entries = self.iter().map(|dot| (dot.actor, dot.counter));

@@ -28,7 +28,7 @@ enum Adjacent<T> {
     Write(T),
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(untagged)]
 enum Untagged<T, U = ()> {
     First(T),
@@ -101,6 +101,15 @@ fn actors_that_are_no_keys_of_json_objects() {
     assert_eq!(earlier.unwrap(), VClock::from([(Some(NodeId(9)), 1)]), "as version 0.1.0 wrote it");
     clock_round_trips([Site::Cloud, Site::Device(7)]);
     all_maps_round_trip([1, 2].map(|birth| Origin { node: NodeId(1), birth }));
+}
+
+/// The limit that the guide states, and its remedy.
+#[test]
+fn untagged_actors_survive_only_as_dots() {
+    let clock = VClock::from([(Untagged::<u64, String>::First(7), 1)]);
+    let read: VClock<_> = serde_json::from_str(&serde_json::to_string(&clock).unwrap()).unwrap();
+    assert_eq!(read, VClock::from([(Untagged::<u64, _>::Second("7".to_owned()), 1)]));
+    through_json(&clock.into_iter().collect::<Vec<_>>());
 }
 
 #[test]
