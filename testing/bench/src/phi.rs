@@ -13,12 +13,12 @@ mod single;
 use crate::contest::{Made, Table};
 
 pub use self::{
-    crowd::{Load, monitored, polled},
+    crowd::{POLLED, monitored, polled},
     floods::{KEPT, kept},
     judges::{Judge, Made as MadeJudge, judges},
     peers::{Accrual, Approximate, Pekko},
     quality::{LEVELS, RATES, Record, Setting, TRACES, calibrated, judged},
 };
 
-/// All tables.
-pub const TABLES: [Table<Made>; 2] = [("one peer", single::contests), ("many peers", floods::contests)];
+/// The table of times.
+pub const TABLE: Table<Made> = ("one peer", single::contests);

@@ -1,10 +1,8 @@
 //! Compares logical clocks with other crates. All entrants of a [`Contest`] do the same work, and must
 //! compute the same result.
 
-mod broadcast;
 mod clocks;
 mod codes;
-mod delivery;
 mod grid;
 mod sets;
 mod stamps;
@@ -12,16 +10,15 @@ mod times;
 
 use crate::contest::{Contest, Table};
 pub use crate::vclock::{
-    broadcast::broadcast,
     clocks::{Clocks, Hashed, Sorted, Tree},
-    delivery::reversed,
     sets::{Registers, dense_dots, random_dots},
 };
 
 /// All tables.
-pub const TABLES: [Table<Contest>; 9] = [
+pub const TABLES: [Table<Contest>; 10] = [
     ("compare", grid::compare),
     ("merge", grid::merge),
+    ("dense merge", grid::dense_merge),
     ("increment", grid::increment),
     ("causal context, insert", sets::contexts),
     ("siblings", sets::siblings),

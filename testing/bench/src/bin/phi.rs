@@ -1,15 +1,11 @@
 //! Compares failure detectors: `phi [ROUNDS] [TABLE]` prints medians in Markdown.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 
-use std::{alloc::System, env, error::Error, time::Duration};
+use std::{alloc::System, env, error::Error};
 
 use quorate_bench::{
     contest,
-    phi::{KEPT, Load, TABLES, kept, monitored, polled},
-};
-use quorate_phi_detector::{
-    memory::{Decay, Window},
-    model::Normal,
+    phi::{KEPT, POLLED, TABLE, kept, monitored, polled},
 };
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
@@ -21,14 +17,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     let rounds: usize = arguments.next().map_or(Ok(21), |rounds| rounds.parse())?;
     let wanted = arguments.next();
     let is_wanted = |table: &str| wanted.as_ref().is_none_or(|wanted| wanted == table);
-    for table in TABLES.into_iter().filter(|(name, _)| is_wanted(name)) {
-        print!("{}", contest::table(table, rounds));
+    if is_wanted(TABLE.0) {
+        print!("{}", contest::table(TABLE, rounds));
     }
     if is_wanted("memory") {
         memory();
     }
-    if is_wanted("crowd") {
-        crowd()?;
+    if is_wanted("cpu") {
+        cpu();
     }
     Ok(())
 }
@@ -63,26 +59,14 @@ fn memory() {
     }
 }
 
-fn crowd() -> Result<(), Box<dyn Error>> {
-    let longest = Duration::from_secs(16);
-    let (least, first) = (Duration::from_millis(10), Duration::from_secs(1));
-    let window = Normal::new(Window::new(64, longest)?, least, first)?;
-    let decaying = Normal::new(Decay::new(16, longest)?, least, first)?;
+fn cpu() {
     println!(
-        "\n| a crowd at 1 Hz | peers | share of a core | wakes per second | of which told nothing | bytes per peer |"
+        "\n| share of a core, 100,000 peers | `Monitor` | 1 poll/s | 10 polls/s |\n|---|---:|---:|---:|"
     );
-    println!("|---|---:|---:|---:|---:|---:|");
-    for peers in [100_000_u32, 1_000_000] {
-        let row = |name: &str, (load, bytes): (Load, isize)| {
-            let (share, bytes) = (load.share * 100.0, bytes / isize::try_from(peers).unwrap_or(1));
-            println!("| {name} | {peers} | {share:.1} % | {:.1} | {:.1} | {bytes} |", load.wakes, load.idle);
-        };
-        row("Monitor, Normal, decaying", bytes(|made| monitored(decaying, peers, 10, false, made)));
-        row("Monitor, Normal, 64", bytes(|made| monitored(window, peers, 10, false, made)));
-        row("the same, and it sends heartbeats", bytes(|made| monitored(window, peers, 10, true, made)));
-        for name in ["phi-accrual-failure-detector", "phi-detector", "phi-accrual"] {
-            row(&format!("{name}, polled each 10 ms"), bytes(|made| polled(name, peers, made)));
-        }
+    let percent = |share: f64| format!("{:.1} %", share * 100.0);
+    for (row, name) in POLLED.into_iter().enumerate() {
+        // The first two rows are ours.
+        let monitor = if row < 2 { percent(monitored(row == 1)) } else { String::new() };
+        println!("| {name} | {monitor} | {} | {} |", percent(polled(name, 1)), percent(polled(name, 10)));
     }
-    Ok(())
 }

@@ -76,7 +76,7 @@ fn contest(what: &str, entrants: Vec<Entrant>) -> Contest {
 }
 
 pub(super) fn contests() -> Vec<Made> {
-    vec![Box::new(heartbeats), Box::new(deadlines), Box::new(heartbeats_and_phis), Box::new(phis)]
+    vec![Box::new(heartbeats), Box::new(deadlines), Box::new(phis)]
 }
 
 fn beating<M: Model + 'static>(name: &'static str, model: M) -> Entrant {
@@ -142,17 +142,10 @@ fn deadlines() -> Contest {
     )
 }
 
-/// φ is read after another third of a second.
-const LATER: u64 = 333_000_000;
-
-fn asked<M: Model + 'static>(name: &'static str, model: M, beats: bool) -> Entrant {
+fn asked<M: Model + 'static>(name: &'static str, model: M) -> Entrant {
     let mut detector = Detector::new(model);
     let last = learned(|now| _ = detector.heartbeat(Time::from_nanos(now)));
     entrant(name, detector, move |detector, now| {
-        if beats {
-            detector.heartbeat(Time::from_nanos(last + now));
-            return detector.phi(Time::from_nanos(last + now + LATER)).to_bits();
-        }
         detector.phi(Time::from_nanos(last + silence(now))).to_bits()
     })
 }
@@ -172,60 +165,32 @@ fn learned(mut heartbeat: impl FnMut(u64)) -> u64 {
     now
 }
 
-fn rivals(beats: bool) -> Vec<Entrant> {
+fn phis() -> Contest {
     let pekko = Pekko::new(100, DEVIATION_MIN, Duration::ZERO, FIRST);
     let last = learned(|now| pekko.heartbeat(now));
     let mut approximate = Approximate::new(FIRST);
     learned(|now| approximate.heartbeat(now));
-    let accrual = |samples| {
+    let accrual = |name, samples| {
         let mut rival = Accrual::new(samples);
         learned(|now| rival.heartbeat(now));
-        rival
+        entrant(name, rival, move |rival, now| rival.phi(last + silence(now)).to_bits())
     };
-    let asked_at = move |now| if beats { last + now + LATER } else { last + silence(now) };
-    let mut all = vec![
-        entrant("phi-accrual-failure-detector", pekko, move |rival, now| {
-            if beats {
-                rival.heartbeat(last + now);
-            }
-            rival.phi(asked_at(now)).to_bits()
-        }),
-        entrant("phi-detector", approximate, move |rival, now| {
-            if beats {
-                rival.heartbeat(last + now);
-            }
-            rival.phi(asked_at(now)).to_bits()
-        }),
-    ];
-    for (name, samples) in [("phi-accrual, 100", 100), ("phi-accrual, 10", 10)] {
-        all.push(entrant(name, accrual(samples), move |rival, now| {
-            if beats {
-                rival.heartbeat(last + now);
-            }
-            rival.phi(asked_at(now)).to_bits()
-        }));
-    }
-    all
-}
-
-fn asking(beats: bool) -> Vec<Entrant> {
-    let mut all = vec![
-        asked("Normal", normal(100), beats),
-        asked("Normal, 1000", normal(1_000), beats),
-        asked("Normal, decaying", decaying(100), beats),
-        asked("Exponential", exponential(100), beats),
-        asked("Chen", chen(), beats),
-        asked("Tail", tail(), beats),
-        asked("Timeout", Timeout::new(FIRST).expect("a second"), beats),
-    ];
-    all.extend(rivals(beats));
-    all
-}
-
-fn heartbeats_and_phis() -> Contest {
-    contest("heartbeat and φ", asking(true))
-}
-
-fn phis() -> Contest {
-    contest("φ", asking(false))
+    contest(
+        "φ",
+        vec![
+            asked("Normal", normal(100)),
+            asked("Normal, 1000", normal(1_000)),
+            asked("Normal, decaying", decaying(100)),
+            asked("Exponential", exponential(100)),
+            asked("Chen", chen()),
+            asked("Tail", tail()),
+            asked("Timeout", Timeout::new(FIRST).expect("a second")),
+            entrant("phi-accrual-failure-detector", pekko, move |rival, now| {
+                rival.phi(last + silence(now)).to_bits()
+            }),
+            entrant("phi-detector", approximate, move |rival, now| rival.phi(last + silence(now)).to_bits()),
+            accrual("phi-accrual, 100", 100),
+            accrual("phi-accrual, 10", 10),
+        ],
+    )
 }

@@ -3,7 +3,7 @@
 use core::{hint::black_box, time::Duration};
 
 use quorate_machine::Rng;
-use quorate_vclock::{Causality, VClock};
+use quorate_vclock::{Causality, DenseClock, VClock};
 
 use crate::{
     contest::{Contest, Entrant, Work},
@@ -18,6 +18,9 @@ pub(super) const SPREAD: u64 = 0x9e37_79b9_7f4a;
 
 /// The number of different pairs, which are used in turn.
 const PAIRS: u64 = 8;
+
+/// So many different pairs that the processor cannot learn their branches.
+const DENSE_PAIRS: u64 = 4_096;
 
 type Entries = Vec<(u64, u64)>;
 
@@ -190,6 +193,50 @@ pub(super) fn merge() -> Vec<Contest> {
         });
     }
     contests
+}
+
+/// Merges clocks of 32 fixed members. `vec_clock` branches on each counter, which is fast only if there are so
+/// few pairs that the processor learns them. It also records the receive event, so both do.
+pub(super) fn dense_merge() -> Vec<Contest> {
+    fn entrant<C: 'static>(
+        name: &'static str,
+        count: u64,
+        make: fn(&DenseClock<32>) -> C,
+        receive: impl Fn(&mut C, &DenseClock<32>) -> u64 + 'static,
+    ) -> Entrant {
+        let pairs = (0..count).map(|seed| pair(32, Causality::Concurrent, false, seed));
+        let pairs: Vec<_> = pairs.map(|(left, right)| (Dense::make(&left), Dense::make(&right))).collect();
+        Entrant::prepared(name, move |times| {
+            let mut work = Work::default();
+            for _ in 0..times {
+                let each = pairs.iter().cycle().zip(0..DENSE_PAIRS);
+                let mut clocks: Vec<_> = each.map(|((ours, theirs), _)| (make(ours), *theirs)).collect();
+                let begun = cpu_time();
+                work.sum +=
+                    clocks.iter_mut().map(|(ours, theirs)| receive(ours, black_box(theirs))).sum::<u64>();
+                work.time += cpu_time().saturating_sub(begun);
+            }
+            work
+        })
+    }
+    let contest = |count| {
+        let ours = entrant(Dense::<32>::NAME, count, Clone::clone, |clock, other| {
+            clock.merge(other);
+            let _ = clock.increment(0);
+            black_box(clock).get(31)
+        });
+        let make =
+            |clock: &DenseClock<32>| vec_clock::new(clock.counters().to_vec(), 0).expect("slot 0 exists");
+        let theirs = entrant("vec_clock", count, make, |clock, other| {
+            black_box(clock.nocheck_time_by(other.counters())).as_slice().last().copied().unwrap_or(0)
+        });
+        Contest {
+            what: format!("32 actors, {count} pairs"),
+            things: DENSE_PAIRS,
+            entrants: vec![ours, theirs],
+        }
+    };
+    [PAIRS, DENSE_PAIRS].map(contest).into()
 }
 
 pub(super) fn increment() -> Vec<Contest> {
