@@ -15,11 +15,14 @@ mod seen;
 pub mod store;
 
 // Types of the public interface, so that users depend on this crate alone.
+#[doc(no_inline)]
 pub use bytes::Bytes;
+#[doc(no_inline)]
 pub use quorate_machine::{
     Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, ParseNodeIdError, Rejected,
     Stepper, Tag, Ticket, Time,
 };
+#[doc(no_inline)]
 pub use quorate_vclock::wire::DecodeError;
 
 pub use crate::{

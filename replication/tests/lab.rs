@@ -166,13 +166,7 @@ impl Lab {
 
     /// The outcome of a command, if it has one.
     pub(crate) fn outcome(&self, of: Tag) -> Option<Event> {
-        let mut events = self.events.iter().filter(|(_, event)| match event {
-            Event::Got { tag, .. }
-            | Event::Stored { tag, .. }
-            | Event::Unknown { tag }
-            | Event::Refused { tag, .. } => *tag == of,
-            _ => false,
-        });
+        let mut events = self.events.iter().filter(|(_, event)| event.tag() == Some(of));
         let outcome = events.next().map(|(_, event)| event.clone());
         assert_eq!(events.next(), None, "a command has one outcome");
         outcome

@@ -14,7 +14,9 @@ pub mod saga;
 pub mod three_phase;
 
 // Types of the public interface, so that users depend on this crate alone.
+#[doc(no_inline)]
 pub use bytes::Bytes;
+#[doc(no_inline)]
 pub use quorate_machine::{
     Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, ParseNodeIdError, Rejected,
     Stepper, Tag, Ticket, Time,

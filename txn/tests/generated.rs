@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_machine::{Durable, Time};
 use quorate_txn::saga::{
-    Act, ConfigError, Image, Job, NotDone, Plan, PlanError, RecoverError, Refusal, Sagas, Script, Step,
+    Act, ConfigError, Image, Job, NotDone, Plan, PlanError, RecoverError, Refusal, Script, Step,
     executor::Command,
 };
 
@@ -94,9 +94,11 @@ fn nothing_is_kept_of_the_plans_of_ended_sagas() {
 }
 
 #[test]
-pub(crate) fn the_superseded_state_machine_rejects_indexes() {
+#[allow(deprecated, reason = "a compatibility test")]
+pub(crate) fn the_deprecated_state_machine_rejects_indexes() {
     for plan in [vm(0), Plan::new("vm").stage([Step::undoable("disk").indexed(1)])] {
-        let error = Sagas::recover(config(plan), Image::default(), 0, Time::ZERO).unwrap_err();
+        let error =
+            quorate_txn::saga::Sagas::recover(config(plan), Image::default(), 0, Time::ZERO).unwrap_err();
         assert_eq!(error, ConfigError::NeedsExecutor { plan: "vm" }.into());
     }
 }

@@ -1,5 +1,6 @@
 //! Scripts do the same as a plan whose calls are made by hand, wherever the node crashes, and whatever
 //! happens to calls and answers.
+#![allow(deprecated, reason = "`Sagas` wraps the executor, so this tests both")]
 #![allow(clippy::disallowed_types, reason = "the functions of a script share the services")]
 
 use core::time::Duration;

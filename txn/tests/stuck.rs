@@ -1,4 +1,5 @@
 //! A compensation that keeps failing.
+#![allow(deprecated, reason = "`Sagas` wraps the executor, so this tests both")]
 
 use core::time::Duration;
 use std::collections::VecDeque;

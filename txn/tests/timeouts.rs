@@ -1,4 +1,5 @@
 //! Timeouts and retries of calls.
+#![allow(deprecated, reason = "`Sagas` wraps the executor, so this tests both")]
 
 use core::time::Duration;
 

@@ -1,4 +1,5 @@
 //! A step of a script runs with the values that the steps before it have returned, or not at all.
+#![allow(deprecated, reason = "`Sagas` wraps the executor, so this tests both")]
 #![allow(clippy::disallowed_types, reason = "the functions of a script record their arguments")]
 
 use core::{

@@ -1,4 +1,5 @@
 //! A step that was never called is not compensated.
+#![allow(deprecated, reason = "`Sagas` wraps the executor, so this tests both")]
 
 use core::time::Duration;
 

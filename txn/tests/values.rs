@@ -1,4 +1,5 @@
 //! Ids as text, and configurations in files.
+#![allow(deprecated, reason = "`Sagas` wraps the executor, so this tests both")]
 
 use core::{
     panic::{RefUnwindSafe, UnwindSafe},

@@ -181,6 +181,19 @@ pub enum Event {
     DiskLost,
 }
 
+impl Event {
+    /// The tag of the command that this event responds to, if any.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Got { tag, .. }
+            | Self::Stored { tag, .. }
+            | Self::Unknown { tag }
+            | Self::Refused { tag, .. } => Some(*tag),
+            Self::DiskLost => None,
+        }
+    }
+}
+
 /// Why a command was rejected. It has changed nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]

@@ -1,4 +1,5 @@
 //! A saga that was killed after its first step, written by `examples/trip.rs`.
+#![allow(deprecated, reason = "the data was written by `Sagas`, which must still read it")]
 
 use std::path::Path;
 

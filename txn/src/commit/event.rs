@@ -86,6 +86,16 @@ pub enum Event {
     },
 }
 
+impl Event {
+    /// The tag of the command that this event responds to, if any.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Decided { tag, .. } | Self::Noted { tag } | Self::Refused { tag, .. } => Some(*tag),
+            Self::Recovered { .. } | Self::Prepare { .. } | Self::Finish { .. } => None,
+        }
+    }
+}
+
 /// Why a command was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]

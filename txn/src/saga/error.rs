@@ -1,8 +1,13 @@
+//! The errors of plans, scripts, configurations and recovery.
+
 use alloc::string::String;
 
 use thiserror::Error;
 
-use super::{config::ConfigError, event::Saga, record::RecordError};
+use super::event::Saga;
+#[cfg(feature = "serde")]
+pub use super::script::{DataError, ResultError};
+pub use super::{config::ConfigError, plan::PlanError, record::RecordError};
 
 /// Why a node cannot be recovered.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

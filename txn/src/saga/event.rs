@@ -1,8 +1,7 @@
-use alloc::vec::Vec;
 use core::{fmt, str::FromStr};
 
 use bytes::Bytes;
-use quorate_machine::{NodeId, Tag};
+use quorate_machine::NodeId;
 use thiserror::Error;
 
 use super::plan::PlanError;
@@ -90,91 +89,6 @@ pub enum Report {
     Failed,
     /// The outcome is unknown, for example after a timeout or a broken connection. The call is retried.
     Unknown,
-}
-
-/// A command for [`Sagas`](super::Sagas). Superseded by [`executor::Command`](super::executor::Command).
-///
-/// Each ends in exactly one event with its tag.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Command {
-    /// Begins a saga. Ends in [`Event::Started`].
-    Start {
-        /// The name of its plan.
-        plan: &'static str,
-        /// The input, which is passed to every step.
-        input: Bytes,
-    },
-    /// Responds to [`Event::Run`].
-    Report {
-        /// The call.
-        key: Key,
-        /// How it ended.
-        report: Report,
-    },
-    /// Marks a [stuck](Event::Stuck) call as done, after an operator has done its work by hand.
-    Settle {
-        /// The call.
-        key: Key,
-    },
-}
-
-/// A call that [`Sagas`](super::Sagas) asks for. Superseded by [`executor::Run`](super::executor::Run).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Run {
-    /// The idempotency key.
-    pub key: Key,
-    /// The name of the step.
-    pub step: &'static str,
-    /// The saga's input.
-    pub input: Bytes,
-    /// The results that the step takes, in that order. A compensation gets the result of its own step, or
-    /// none if it is unknown whether the step has taken effect or, after a crash, whether it was called.
-    pub takes: Vec<Bytes>,
-    /// The number of this attempt, from 1. It starts again after a restart.
-    pub attempt: u32,
-}
-
-/// An event of [`Sagas`](super::Sagas). Superseded by [`executor::Event`](super::executor::Event).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Event {
-    /// The saga is durable and running.
-    Started {
-        /// The caller's tag.
-        tag: Tag,
-        /// Its id.
-        saga: Saga,
-    },
-    /// Make this call, and respond with [`Command::Report`].
-    Run(Run),
-    /// A call that must succeed keeps failing: a compensation, a step after the pivot, or a pivot whose
-    /// outcome stays unknown. It is retried until it succeeds or is [settled](Command::Settle). The saga's
-    /// other calls continue, except for the compensation of steps whose results this one has taken.
-    Stuck {
-        /// The call.
-        key: Key,
-    },
-    /// A saga has ended. A crash can duplicate or lose this event; a saga that no longer runs has ended.
-    Ended {
-        /// Its id.
-        saga: Saga,
-        /// `true` if all its steps are done, and `false` if it was compensated.
-        is_done: bool,
-    },
-    /// A report was accepted, though a crash can repeat its call. Or a call is durably
-    /// [settled](Command::Settle).
-    Noted {
-        /// The caller's tag.
-        tag: Tag,
-    },
-    /// The command was rejected and had no effect.
-    Refused {
-        /// The caller's tag.
-        tag: Tag,
-        /// The command, unchanged.
-        command: Command,
-        /// The reason.
-        refusal: Refusal,
-    },
 }
 
 /// Why a command was rejected.

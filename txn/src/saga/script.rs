@@ -14,8 +14,9 @@ use thiserror::Error;
 
 use super::{
     digest::digest,
-    event::{Command, Key, Report, Run},
+    event::{Key, Report},
     executor::{self, Results},
+    legacy,
     plan::{Plan, Step},
     types::{Argument, Source, Type},
 };
@@ -242,7 +243,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     /// # Errors
     /// If the input cannot be stored.
     pub fn begin(&self, input: &I) -> Result<executor::Command, DataError> {
-        self.start(input).map(Into::into)
+        Ok(executor::Command::Start { plan: self.plan.name(), input: self.encode_input(input)? })
     }
 
     /// Calls the function of a step, and returns the command with its report. The future can run in a task of
@@ -307,33 +308,8 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         decode(input.strip_prefix(self.label.as_slice()).ok_or(DataError(None, ""))?)
     }
 
-    /// The command that starts a saga on [`Sagas`](super::Sagas). Superseded by [`begin`](Self::begin).
-    ///
-    /// # Errors
-    /// If the input cannot be stored.
-    pub fn start(&self, input: &I) -> Result<Command, DataError> {
-        let input = [&self.label, &*encode(input)?].concat().into();
-        Ok(Command::Start { plan: self.plan.name(), input })
-    }
-
-    /// Whether this call of [`Sagas`](super::Sagas) belongs to a saga of this script. Superseded by
-    /// [`Run::plan`](executor::Run::plan).
-    pub fn has(&self, run: &Run) -> bool {
-        run.input.starts_with(&self.label)
-    }
-
-    /// Executes a call of [`Sagas`](super::Sagas). Superseded by [`execute`](Self::execute).
-    pub fn answer(&self, context: C, run: &Run) -> impl Future<Output = Command> + Send + use<C, I> {
-        let takes = if run.key.undo { Some(own_result(run.takes.first())) } else { join(run.takes.iter()) };
-        let job = Job { key: run.key, index: 0, input: &*run.input, takes, attempt: run.attempt };
-        let (key, report) =
-            (run.key, self.report(run.key, self.call(context, Some(run.key.step as usize), job)));
-        async move { Command::Report { key, report: report.await } }
-    }
-
-    /// Like [`answer`](Self::answer), without waiting. Superseded by [`execute_now`](Self::execute_now).
-    pub fn answer_now(&self, context: C, run: &Run) -> Command {
-        self.now(run.key, self.answer(context, run), |key, report| Command::Report { key, report })
+    fn encode_input(&self, input: &I) -> Result<Bytes, DataError> {
+        Ok([&self.label, &*encode(input)?].concat().into())
     }
 
     fn place_of(&self, step: &str) -> Option<usize> {
@@ -398,6 +374,45 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
                 command(key, report(key, error, &*self.on_error))
             }
         }
+    }
+}
+
+/// The methods for the deprecated [`Sagas`](super::Sagas).
+#[allow(deprecated, reason = "they use the deprecated commands")]
+impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
+    /// The command that starts a saga on [`Sagas`](super::Sagas).
+    ///
+    /// # Errors
+    /// If the input cannot be stored.
+    #[deprecated(since = "0.1.2", note = "use `Script::begin`")]
+    pub fn start(&self, input: &I) -> Result<legacy::Command, DataError> {
+        Ok(legacy::Command::Start { plan: self.plan.name(), input: self.encode_input(input)? })
+    }
+
+    /// Whether this call of [`Sagas`](super::Sagas) belongs to a saga of this script.
+    #[deprecated(since = "0.1.2", note = "use `saga::executor::Run::plan`")]
+    pub fn has(&self, run: &legacy::Run) -> bool {
+        run.input.starts_with(&self.label)
+    }
+
+    /// Executes a call of [`Sagas`](super::Sagas).
+    #[deprecated(since = "0.1.2", note = "use `Script::execute`")]
+    pub fn answer(
+        &self,
+        context: C,
+        run: &legacy::Run,
+    ) -> impl Future<Output = legacy::Command> + Send + use<C, I> {
+        let takes = if run.key.undo { Some(own_result(run.takes.first())) } else { join(run.takes.iter()) };
+        let job = Job { key: run.key, index: 0, input: &*run.input, takes, attempt: run.attempt };
+        let (key, report) =
+            (run.key, self.report(run.key, self.call(context, Some(run.key.step as usize), job)));
+        async move { legacy::Command::Report { key, report: report.await } }
+    }
+
+    /// Like [`answer`](Self::answer), without waiting.
+    #[deprecated(since = "0.1.2", note = "use `Script::execute_now`")]
+    pub fn answer_now(&self, context: C, run: &legacy::Run) -> legacy::Command {
+        self.now(run.key, self.answer(context, run), |key, report| legacy::Command::Report { key, report })
     }
 }
 

@@ -78,3 +78,13 @@ pub enum Event {
         tag: Tag,
     },
 }
+
+impl Event {
+    /// The tag of the command that this event responds to, if any.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Noted { tag } => Some(*tag),
+            Self::Prepare(_) | Self::Finish(_) => None,
+        }
+    }
+}

@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
-use quorate_txn::saga::{Command, Config, Event, Key, Plan, Report, Run, Sagas, Step};
+use quorate_txn::saga::{
+    Config, Key, Plan, Report, Step,
+    executor::{Command, Event, Executor, Run},
+};
 
 use super::commit::{PAYMENT, account};
 use crate::{
@@ -23,7 +26,7 @@ pub(crate) struct Banks {
 }
 
 impl Show for Banks {
-    type Machine = Sagas;
+    type Machine = Executor;
 
     const TITLE: &'static str = "Saga: no locks, but no isolation";
     const PROMISE: &'static str = "Each step commits on its own, and is compensated if a later one fails. Clients can see half a transfer.";
@@ -40,7 +43,7 @@ impl Show for Banks {
         })
     }
 
-    fn call(&mut self, _: &str, context: &mut Context<'_, Sagas>) {
+    fn call(&mut self, _: &str, context: &mut Context<'_, Executor>) {
         let id = context.node;
         context
             .say(News::Big, format_args!("A client asks {id} to transfer 30 from Anna at n2 to Ben at n3."));
@@ -48,11 +51,11 @@ impl Show for Banks {
         context.submit(Command::Start { plan: "payment", input: Bytes::new() });
     }
 
-    fn event(&mut self, event: Event, context: &mut Context<'_, Sagas>) {
+    fn event(&mut self, event: Event, context: &mut Context<'_, Executor>) {
         let id = context.node;
         match event {
             Event::Run(Run { key, attempt, .. }) => self.run(key, attempt, context),
-            Event::Ended { is_done: true, .. } => {
+            Event::Ended { outcome: Ok(_), .. } => {
                 context.say(
                     News::Good,
                     format_args!("Orchestrator {id} completes the saga: all steps are done."),
@@ -68,14 +71,14 @@ impl Show for Banks {
                     format_args!("{id} cannot compensate a step. An operator must intervene."),
                 );
             }
-            Event::Refused { refusal, .. } => {
-                context.say(News::Bad, format_args!("{id} rejects the request: {refusal}."));
+            Event::Rejected { error, .. } => {
+                context.say(News::Bad, format_args!("{id} rejects the request: {}.", error.reason));
             }
-            Event::Started { .. } | Event::Noted { .. } => {}
+            _ => {}
         }
     }
 
-    fn look(&self, id: NodeId, _: &Sagas) -> Look {
+    fn look(&self, id: NodeId, _: &Executor) -> Look {
         let paid = self.moved.values().filter(|(node, _)| *node == id).map(|(_, amount)| amount).sum();
         let other = if self.orchestrator == Some(id) { "orchestrator" } else { "" };
         Look::new("peer", account(id, Some(&paid)).unwrap_or_else(|| other.to_owned()), [])
@@ -89,7 +92,7 @@ impl Show for Banks {
 
 impl Banks {
     /// Calls the bank of this step, which answers unless it is down or unreachable.
-    fn run(&mut self, key: Key, attempt: u32, context: &mut Context<'_, Sagas>) {
+    fn run(&mut self, key: Key, attempt: u32, context: &mut Context<'_, Executor>) {
         let id = context.node;
         let Some((bank, amount)) = PAYMENT.get(key.step as usize).copied() else { return };
         let amount = if key.undo { -amount } else { amount };

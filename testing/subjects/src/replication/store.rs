@@ -65,7 +65,7 @@ impl Subject for Cluster {
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
-        tag_of(event)
+        event.tag()
     }
 
     fn encode(&self, record: &Record) -> Option<Vec<u8>> {
@@ -148,16 +148,6 @@ pub(super) fn name(key: u64) -> Bytes {
 
 pub(super) fn value(value: u64) -> Bytes {
     value.to_string().into()
-}
-
-fn tag_of(event: &Event) -> Option<Tag> {
-    match event {
-        Event::Got { tag, .. }
-        | Event::Stored { tag, .. }
-        | Event::Unknown { tag }
-        | Event::Refused { tag, .. } => Some(*tag),
-        _ => None,
-    }
 }
 
 const UNKNOWN: &str = "the outcome of a write is unknown";
@@ -281,7 +271,7 @@ impl App<Store> for Clients {
     }
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, Self::Op>) {
-        let Some(tag) = tag_of(event) else { return };
+        let Some(tag) = event.tag() else { return };
         let Some(op) = self.asked.remove(&tag) else { return };
         match event {
             Event::Got { values, seen, .. } if self.wrote.contains_key(&tag) => {

@@ -1,5 +1,6 @@
 //! Saga scripts with a type mismatch: the step that charges a price uses another type for it than the step
 //! that returns it.
+#![allow(deprecated, reason = "this is the compatibility test of `Sagas`")]
 
 use bytes::Bytes;
 use quorate_machine::Rng;

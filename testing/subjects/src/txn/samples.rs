@@ -12,7 +12,7 @@ use quorate_sim::{
 use quorate_txn::{
     commit::{self, Body, Commit, Outcome, Txn, Vote},
     saga::{
-        self, End, Key, Report, Saga, Sagas,
+        self, End, Key, Report, Saga,
         executor::{self, Executor},
     },
     three_phase::{self, Site, State},
@@ -175,10 +175,11 @@ fn some_key(g: &mut Gen, open: usize) -> Key {
     Key { saga, step: u32::try_from(below(g, 6)).unwrap_or(0), undo: below(g, 4) == 0 }
 }
 
+#[allow(deprecated, reason = "this is the compatibility test of `Sagas`")]
 impl Scripted for Trips {
-    fn message(&self, _: &mut Gen, _: &Sagas) {}
+    fn message(&self, _: &mut Gen, _: &saga::Sagas) {}
 
-    fn plausible_command(&self, g: &mut Gen, near: &Sagas) -> saga::Command {
+    fn plausible_command(&self, g: &mut Gen, near: &saga::Sagas) -> saga::Command {
         let key =
             near.stuck().next().filter(|_| bool::arbitrary(g)).unwrap_or_else(|| some_key(g, near.open()));
         match below(g, 12) {

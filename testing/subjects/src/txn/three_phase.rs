@@ -40,7 +40,7 @@ impl Subject for Sites {
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
-        if let Event::Noted { tag } = event { Some(*tag) } else { None }
+        event.tag()
     }
 
     fn encode(&self, record: &State) -> Option<Vec<u8>> {

@@ -73,10 +73,7 @@ impl Subject for Transfers {
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
-        match event {
-            Event::Decided { tag, .. } | Event::Noted { tag } | Event::Refused { tag, .. } => Some(*tag),
-            Event::Recovered { .. } | Event::Prepare { .. } | Event::Finish { .. } => None,
-        }
+        event.tag()
     }
 
     fn encode(&self, record: &Record) -> Option<Vec<u8>> {

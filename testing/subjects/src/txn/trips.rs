@@ -1,5 +1,6 @@
 //! Sagas that book trips. The services reject calls, lose responses and fail, but act at most once for each
 //! idempotency key.
+#![allow(deprecated, reason = "this is the compatibility test of `Sagas`")]
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,10 +65,7 @@ impl Subject for Trips {
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
-        match event {
-            Event::Started { tag, .. } | Event::Noted { tag } | Event::Refused { tag, .. } => Some(*tag),
-            Event::Run(_) | Event::Stuck { .. } | Event::Ended { .. } => None,
-        }
+        event.tag()
     }
 
     fn encode(&self, record: &Record) -> Option<Vec<u8>> {

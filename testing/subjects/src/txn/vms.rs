@@ -64,13 +64,7 @@ impl Subject for Vms {
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
-        match event {
-            Event::Started { tag, .. }
-            | Event::CancelAccepted { tag, .. }
-            | Event::Noted { tag }
-            | Event::Rejected { tag, .. } => Some(*tag),
-            Event::Run(_) | Event::Stuck { .. } | Event::Ended { .. } | _ => None,
-        }
+        event.tag()
     }
 
     fn encode(&self, record: &Record) -> Option<Vec<u8>> {

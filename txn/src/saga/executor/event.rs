@@ -151,6 +151,19 @@ pub enum Event {
     },
 }
 
+impl Event {
+    /// The tag of the command that this event responds to, if any.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Started { tag, .. }
+            | Self::CancelAccepted { tag, .. }
+            | Self::Noted { tag }
+            | Self::Rejected { tag, .. } => Some(*tag),
+            Self::Run(_) | Self::Stuck { .. } | Self::Ended { .. } => None,
+        }
+    }
+}
+
 /// An open saga, as [`Executor::list`](super::Executor::list) shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

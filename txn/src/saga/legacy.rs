@@ -1,23 +1,27 @@
-//! An adapter that exposes the executor through the superseded commands and events.
+//! The deprecated [`Sagas`], with its commands and events. Use [`Executor`] instead.
+#![allow(deprecated, reason = "this module implements the deprecated items")]
 
+use alloc::vec::Vec;
 use core::hash::Hasher;
 
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, Outbox, OutboxOf, Rejected, Time};
+use bytes::Bytes;
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, Outbox, OutboxOf, Rejected, Tag, Time};
 
 use super::{
     config::{Config, ConfigError},
     error::RecoverError,
-    event::{Command, Event, Key, Run},
+    event::{Key, Refusal, Report, Saga},
     executor::{self, Executor},
     record::{Image, Record},
 };
 
-/// Runs sagas with fixed plans. Superseded by [`Executor`], which adds cancellation, outcomes and plans built
-/// from the input.
+/// Runs sagas with fixed plans. It wraps an [`Executor`], which also has cancellation, outcomes and plans
+/// built from the input.
 ///
 /// Both have the same configuration and records, so an `Executor` continues the sagas in an existing
 /// write-ahead log (WAL).
 #[derive(Clone, Debug)]
+#[deprecated(since = "0.1.2", note = "use `saga::Executor`")]
 pub struct Sagas {
     executor: Executor,
     /// Empty between steps.
@@ -86,6 +90,104 @@ impl Machine for Sagas {
 
     fn digest(&self, hasher: &mut dyn Hasher) {
         self.executor.digest(hasher);
+    }
+}
+
+/// A command for [`Sagas`].
+///
+/// Each ends in exactly one event with its tag.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[deprecated(since = "0.1.2", note = "use `saga::executor::Command`")]
+pub enum Command {
+    /// Begins a saga. Ends in [`Event::Started`].
+    Start {
+        /// The name of its plan.
+        plan: &'static str,
+        /// The input, which is passed to every step.
+        input: Bytes,
+    },
+    /// Responds to [`Event::Run`].
+    Report {
+        /// The call.
+        key: Key,
+        /// How it ended.
+        report: Report,
+    },
+    /// Marks a [stuck](Event::Stuck) call as done, after an operator has done its work by hand.
+    Settle {
+        /// The call.
+        key: Key,
+    },
+}
+
+/// A call that [`Sagas`] asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[deprecated(since = "0.1.2", note = "use `saga::executor::Run`")]
+pub struct Run {
+    /// The idempotency key.
+    pub key: Key,
+    /// The name of the step.
+    pub step: &'static str,
+    /// The saga's input.
+    pub input: Bytes,
+    /// The results that the step takes, in that order. A compensation gets the result of its own step, or
+    /// none if it is unknown whether the step has taken effect or, after a crash, whether it was called.
+    pub takes: Vec<Bytes>,
+    /// The number of this attempt, from 1. It starts again after a restart.
+    pub attempt: u32,
+}
+
+/// An event of [`Sagas`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[deprecated(since = "0.1.2", note = "use `saga::executor::Event`")]
+pub enum Event {
+    /// The saga is durable and running.
+    Started {
+        /// The caller's tag.
+        tag: Tag,
+        /// Its id.
+        saga: Saga,
+    },
+    /// Make this call, and respond with [`Command::Report`].
+    Run(Run),
+    /// A call that must succeed keeps failing: a compensation, a step after the pivot, or a pivot whose
+    /// outcome stays unknown. It is retried until it succeeds or is [settled](Command::Settle). The saga's
+    /// other calls continue, except for the compensation of steps whose results this one has taken.
+    Stuck {
+        /// The call.
+        key: Key,
+    },
+    /// A saga has ended. A crash can duplicate or lose this event; a saga that no longer runs has ended.
+    Ended {
+        /// Its id.
+        saga: Saga,
+        /// `true` if all its steps are done, and `false` if it was compensated.
+        is_done: bool,
+    },
+    /// A report was accepted, though a crash can repeat its call. Or a call is durably
+    /// [settled](Command::Settle).
+    Noted {
+        /// The caller's tag.
+        tag: Tag,
+    },
+    /// The command was rejected and had no effect.
+    Refused {
+        /// The caller's tag.
+        tag: Tag,
+        /// The command, unchanged.
+        command: Command,
+        /// The reason.
+        refusal: Refusal,
+    },
+}
+
+impl Event {
+    /// The tag of the command that this event responds to, if any.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::Started { tag, .. } | Self::Noted { tag } | Self::Refused { tag, .. } => Some(*tag),
+            Self::Run(_) | Self::Stuck { .. } | Self::Ended { .. } => None,
+        }
     }
 }
 
