@@ -42,12 +42,12 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod copy;
 mod epochs;
 mod leader;
+mod replica;
 
 pub use self::{
-    copy::{Change, Follower},
     epochs::{Epochs, Fenced, Place},
     leader::{Answer, Base, Leader, Question, Reply},
+    replica::{Change, Follower},
 };

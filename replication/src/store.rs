@@ -5,7 +5,9 @@
 //! and majority quorums for reads and writes are linearizable. Concurrent writes are kept as siblings until a
 //! client merges them. The [guide](crate::guide) shows the event loop, restarts and conflict resolution.
 
+mod anti_entropy;
 mod config;
+mod dot_index;
 mod event;
 mod image;
 mod keys;
@@ -16,11 +18,9 @@ mod recover;
 mod request;
 #[cfg(feature = "serde")]
 mod serial;
-mod spread;
 mod state;
 mod status;
 mod step;
-mod writes;
 
 use alloc::collections::VecDeque;
 

@@ -12,7 +12,7 @@ use quorate_replication::{
 use crate::lab::{KEYS, Lab, get, nobody, put, refusal, stored};
 
 #[test]
-pub(crate) fn a_deletion_without_a_read_is_refused() {
+pub(crate) fn a_deletion_without_a_read_is_rejected() {
     let mut lab = Lab::new(2);
     let (_, other) = (lab.put(1, "key", "value", &nobody()), lab.put(1, "other", "value", &nobody()));
     for seen in [nobody(), other] {
@@ -107,7 +107,7 @@ pub(crate) fn a_retried_deletion_is_on_as_many_nodes_as_it_asks_for() {
 
 /// Node 2 has not seen the deletion, so node 1 keeps it.
 #[test]
-pub(crate) fn deletions_of_nothing_take_no_room() {
+pub(crate) fn deletions_of_nothing_take_no_space() {
     let mut lab = Lab::new(2);
     let seen = lab.put(1, "key", "value", &nobody());
     lab.delete(1, "key", &seen);
@@ -151,7 +151,7 @@ pub(crate) fn a_deleted_value_does_not_come_back_through_a_late_message() {
 }
 
 #[test]
-pub(crate) fn a_deleted_value_does_not_come_back_through_an_old_copy_of_a_disk() {
+pub(crate) fn a_deleted_value_does_not_come_back_through_an_old_backup_of_a_disk() {
     let mut lab = Lab::new(3);
     let seen = lab.put(1, "key", "old", &nobody());
     lab.meet(&[1, 2, 3]);
@@ -167,7 +167,7 @@ pub(crate) fn a_deleted_value_does_not_come_back_through_an_old_copy_of_a_disk()
 
 /// Node 2 has everything from node 1, including which tombstones that one has purged.
 #[test]
-pub(crate) fn a_node_that_lost_its_disk_learns_which_deletions_are_forgotten() {
+pub(crate) fn a_node_that_lost_its_disk_learns_which_tombstones_are_purged() {
     let mut lab = Lab::new(3);
     let seen = lab.put(1, "key", "old", &nobody());
     lab.put(1, "other", "value", &nobody());
@@ -185,7 +185,7 @@ pub(crate) fn a_node_that_lost_its_disk_learns_which_deletions_are_forgotten() {
 
 /// Read repair sends the others the values that they lack. Node 3 also lacks a purged tombstone.
 #[test]
-pub(crate) fn a_read_does_not_hide_a_forgotten_deletion_from_an_old_copy_of_a_disk() {
+pub(crate) fn a_read_does_not_hide_a_purged_tombstone_from_an_old_backup_of_a_disk() {
     let mut lab = Lab::new(3);
     let seen = lab.put(1, "key", "old", &nobody());
     lab.meet(&[1, 2, 3]);
@@ -207,7 +207,7 @@ pub(crate) fn a_read_does_not_hide_a_forgotten_deletion_from_an_old_copy_of_a_di
 /// Node 1 has purged the tombstone. Node 2 learns of another value from it, and must keep the tombstone for
 /// node 3.
 #[test]
-pub(crate) fn a_deletion_that_only_others_have_forgotten_is_kept() {
+pub(crate) fn a_tombstone_that_only_others_have_purged_is_kept() {
     let mut lab = Lab::new(3);
     let seen = lab.put(1, "key", "old", &nobody());
     lab.meet(&[1, 2, 3]);
@@ -227,7 +227,7 @@ pub(crate) fn a_deletion_that_only_others_have_forgotten_is_kept() {
 }
 
 #[test]
-pub(crate) fn a_deletion_is_forgotten_once_all_have_seen_it() {
+pub(crate) fn a_tombstone_is_purged_once_all_have_seen_it() {
     let mut lab = Lab::new(3);
     let seen = lab.put(1, "key", "old", &nobody());
     lab.delete(1, "key", &seen);

@@ -8,7 +8,7 @@ use quorate_replication::store::{Copies, Message, RecoverError, Refusal};
 use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, got, nobody, put, refusal, stored};
 
 #[test]
-pub(crate) fn a_node_that_lost_its_disk_gets_everything_and_a_new_name() {
+pub(crate) fn a_node_that_lost_its_disk_gets_everything_and_a_new_origin() {
     let mut lab = Lab::new(2);
     lab.put(1, "key", "value", &nobody());
     let first = lab.status(1).origin;
@@ -28,7 +28,7 @@ pub(crate) fn a_node_that_lost_its_disk_gets_everything_and_a_new_name() {
 /// Only node 3 has the last write that node 1 has lost. If node 1 reused its dot for another write, node 3
 /// would ignore that.
 #[test]
-pub(crate) fn a_node_with_an_old_copy_of_its_disk_takes_a_new_name() {
+pub(crate) fn a_node_with_an_old_backup_of_its_disk_takes_a_new_origin() {
     let mut lab = Lab::new(3);
     lab.put(1, "key", "one", &nobody());
     let copy = lab.image(1);
@@ -70,7 +70,7 @@ pub(crate) fn a_node_that_lost_its_disk_vouches_for_no_read_until_all_have_answe
 }
 
 #[test]
-pub(crate) fn a_part_of_an_answer_is_no_answer() {
+pub(crate) fn a_chunk_of_a_response_is_no_response() {
     let mut lab = Lab::with(2, |config| config.message_bytes_max = 1);
     for key in KEYS {
         lab.put(1, key, "value", &nobody());
@@ -85,7 +85,7 @@ pub(crate) fn a_part_of_an_answer_is_no_answer() {
 }
 
 #[test]
-pub(crate) fn an_answer_to_an_earlier_life_does_not_count() {
+pub(crate) fn an_answer_to_an_earlier_incarnation_does_not_count() {
     let mut lab = Lab::new(3);
     let is_answer = |envelope: &Envelope| {
         (envelope.from, envelope.to) == (1, 2) && matches!(envelope.message, Message::Answer { .. })
@@ -127,7 +127,7 @@ pub(crate) fn a_node_does_not_start_from_the_disk_of_another_one() {
 
 /// Its writes were on one disk only.
 #[test]
-pub(crate) fn a_client_that_has_seen_lost_writes_is_refused_until_it_begins_anew() {
+pub(crate) fn a_client_that_has_seen_lost_writes_is_rejected_until_it_starts_over() {
     let mut lab = Lab::new(2);
     let seen = lab.put(1, "key", "value", &nobody());
     lab.flight.clear();

@@ -208,7 +208,7 @@ fn settle(processes: &mut [Process; 3], leads: usize) {
 }
 
 #[test]
-pub(crate) fn copies_become_equal_whoever_leads() {
+pub(crate) fn replicas_converge_whoever_leads() {
     let epochs: u64 = (0..depth::scaled(2_000)).map(run).sum();
     assert!(!depth::is_full() || epochs > 4_000, "leaders must change: {epochs}");
 }
@@ -239,7 +239,7 @@ fn cuts(copy: &[(u64, u64)], leader: &[(u64, u64)]) -> Vec<u64> {
 /// The index alone does not show whether two logs agree: truncating by it would keep entries of an old
 /// leader, or lose some of the new one.
 #[test]
-pub(crate) fn a_copy_is_cut_where_the_logs_part() {
+pub(crate) fn a_follower_truncates_where_the_logs_diverge() {
     type Ends<'a> = &'a [(u64, u64)];
     let cases: [(Ends<'_>, Ends<'_>, &[u64]); 6] = [
         (&[(1, 5)], &[(1, 5), (2, 7)], &[]),
@@ -255,7 +255,7 @@ pub(crate) fn a_copy_is_cut_where_the_logs_part() {
 }
 
 #[test]
-pub(crate) fn an_old_leader_is_refused_and_told() {
+pub(crate) fn an_old_leader_is_rejected_and_notified() {
     let old = Leader::new(1, Epochs::default()).expect("the first epoch");
     let mut follower = Follower::default();
     let late = old.answer(follower.ask(), 1, |_| Some('x')).expect("it leads");
@@ -268,7 +268,7 @@ pub(crate) fn an_old_leader_is_refused_and_told() {
 }
 
 #[test]
-pub(crate) fn a_copy_refuses_an_old_leader_also_after_a_restart() {
+pub(crate) fn a_follower_rejects_an_old_leader_even_after_a_restart() {
     let old = Leader::new(1, Epochs::default()).expect("the first epoch");
     let mut follower = Follower::default();
     let late = old.answer(follower.ask(), 1, |_| Some('x')).expect("it leads");
@@ -280,7 +280,7 @@ pub(crate) fn a_copy_refuses_an_old_leader_also_after_a_restart() {
 }
 
 #[test]
-pub(crate) fn a_copy_gets_the_state_if_the_log_has_lost_its_beginning() {
+pub(crate) fn a_follower_gets_the_state_if_the_log_has_lost_its_beginning() {
     let mut leader = Leader::new(1, Epochs::default()).expect("the first epoch");
     leader.append(10);
     let mut follower = Follower::default();

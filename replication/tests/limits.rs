@@ -11,7 +11,7 @@ use quorate_replication::{
 use crate::lab::{Lab, clock, clocks, get, nobody, put, refusal, stored};
 
 #[test]
-pub(crate) fn a_write_beyond_a_limit_is_refused_with_the_reason() {
+pub(crate) fn a_write_beyond_a_limit_is_rejected_with_the_reason() {
     let mut lab = Lab::with(1, |config| {
         (config.siblings_max, config.bytes_max) = (2, 1_000);
         (config.key_bytes_max, config.value_bytes_max) = (5, 10);
@@ -50,7 +50,7 @@ pub(crate) fn nodes_with_other_limits_take_the_same_writes() {
 }
 
 #[test]
-pub(crate) fn commands_beyond_the_limit_are_refused_at_once() {
+pub(crate) fn commands_beyond_the_limit_are_rejected_immediately() {
     let mut lab = Lab::with(2, |config| config.requests_max = 2);
     let tags = [0; 3].map(|_| lab.submit(1, get("key", Copies::All, &nobody())));
     assert_eq!(
@@ -62,7 +62,7 @@ pub(crate) fn commands_beyond_the_limit_are_refused_at_once() {
 }
 
 #[test]
-pub(crate) fn messages_of_removed_nodes_and_nonsense_are_counted_and_ignored() {
+pub(crate) fn messages_of_removed_nodes_and_invalid_ones_are_counted_and_ignored() {
     let mut lab = Lab::new(2);
     lab.put(1, "key", "value", &nobody());
     let message =
@@ -89,7 +89,7 @@ pub(crate) fn messages_of_removed_nodes_and_nonsense_are_counted_and_ignored() {
 
 /// Each message is plausible by itself.
 #[test]
-pub(crate) fn peers_cannot_make_a_clock_grow_for_ever() {
+pub(crate) fn peers_cannot_make_a_clock_grow_forever() {
     let mut lab = Lab::new(2);
     lab.put(1, "key", "value", &nobody());
     let message =
@@ -121,7 +121,7 @@ pub(crate) fn the_store_outlives_thousands_of_lost_disks() {
 
 /// The other nodes have never seen the writes that a node is claimed to have accepted.
 #[test]
-pub(crate) fn a_node_takes_a_new_name_if_others_know_impossible_writes_of_it() {
+pub(crate) fn a_node_takes_a_new_origin_if_others_know_impossible_writes_of_it() {
     let mut lab = Lab::new(2);
     lab.meet(&[1, 2]);
     let origin = lab.status(1).origin.expect("it has a name");

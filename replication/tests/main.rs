@@ -1,8 +1,8 @@
 //! All tests of replication in one program, so that what they share is compiled and linked once.
 
+mod backups;
 mod clusters;
 mod config;
-mod copies;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod deletions;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]

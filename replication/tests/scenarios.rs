@@ -74,7 +74,7 @@ pub(crate) fn merged_tokens_replace_what_both_have_read() {
 }
 
 #[test]
-pub(crate) fn a_write_is_told_to_nobody_before_it_is_on_disk() {
+pub(crate) fn a_write_is_not_sent_before_it_is_on_disk() {
     let mut lab = Lab::new(2);
     lab.flight.clear();
     lab.delay_disk(1, Duration::MAX);
@@ -127,7 +127,7 @@ pub(crate) fn a_node_confirms_only_what_is_on_its_disk() {
 }
 
 #[test]
-pub(crate) fn a_write_that_too_few_confirm_is_unknown_and_a_read_is_refused() {
+pub(crate) fn a_write_that_too_few_confirm_is_unknown_and_a_read_is_rejected() {
     let mut lab = Lab::new(3);
     let write = lab.run(1, put("key", Some("value"), Copies::Majority, &nobody()), &[1]);
     assert!(matches!(write, Event::Unknown { .. }), "{write:?}");
@@ -154,7 +154,7 @@ pub(crate) fn what_a_majority_has_read_is_not_missed_by_the_next_read() {
 }
 
 #[test]
-pub(crate) fn an_answer_to_an_earlier_question_does_not_count_for_a_read() {
+pub(crate) fn an_answer_to_an_earlier_request_does_not_count_for_a_read() {
     let mut lab = Lab::new(3);
     lab.submit(1, get("key", Copies::Majority, &nobody()));
     lab.deliver(|envelope| matches!(envelope.message, Message::Ask { .. }));
@@ -186,7 +186,7 @@ pub(crate) fn a_token_makes_another_node_wait_for_what_its_client_has_seen() {
 }
 
 #[test]
-pub(crate) fn a_command_is_refused_if_what_its_client_has_seen_does_not_come_in_time() {
+pub(crate) fn a_command_is_rejected_if_what_its_client_has_seen_does_not_come_in_time() {
     let mut lab = Lab::new(2);
     let seen = lab.put(1, "key", "value", &nobody());
     let read = lab.run(2, get("key", Copies::One, &seen), &[2]);

@@ -36,7 +36,7 @@ fn the_bytes_of_tokens_do_not_change() {
 }
 
 #[test]
-fn damaged_tokens_are_refused_or_are_other_tokens() {
+fn corrupt_tokens_are_rejected_or_are_other_tokens() {
     let whole = token().to_bytes();
     for end in 0..whole.len() {
         assert!(Seen::from_bytes(&whole[..end]).is_err(), "only {end} bytes of {}", whole.len());

@@ -13,7 +13,7 @@ use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, nobody, put, refu
 
 /// A node gets all keys in many chunks, while the others write, delete, and purge tombstones.
 #[test]
-pub(crate) fn a_whole_transfer_in_parts_ends_while_others_write() {
+pub(crate) fn a_full_transfer_in_chunks_ends_while_others_write() {
     let mut lab = Lab::with(3, |config| config.message_bytes_max = 1);
     let mut seen = KEYS.map(|key| lab.put(1, key, "old", &nobody()));
     lab.meet(&[1, 2, 3]);
@@ -63,7 +63,7 @@ pub(crate) fn a_transfer_goes_on_although_most_messages_are_lost() {
 /// After the first chunk, a delayed message makes node 1 believe that node 3 has seen another tombstone, so
 /// node 1 purges it.
 #[test]
-pub(crate) fn a_transfer_begins_anew_if_a_deletion_is_forgotten_meanwhile() {
+pub(crate) fn a_transfer_starts_over_if_a_tombstone_is_purged_meanwhile() {
     for has_copy in [false, true] {
         let mut lab = Lab::with(3, |config| config.message_bytes_max = 1);
         let seen = ["0", "1", "2", "3"].map(|key| lab.put(1, key, "old", &nobody()));
@@ -111,7 +111,7 @@ pub(crate) fn a_transfer_begins_anew_if_a_deletion_is_forgotten_meanwhile() {
 
 /// Node 1 has sent the first chunk, loses its disk, and is asked for the next chunk.
 #[test]
-pub(crate) fn parts_from_before_and_after_a_lost_disk_are_not_mixed() {
+pub(crate) fn chunks_from_before_and_after_a_lost_disk_are_not_mixed() {
     let mut lab = Lab::with(2, |config| config.message_bytes_max = 1);
     for key in KEYS {
         lab.put(1, key, "old", &nobody());
@@ -201,7 +201,7 @@ pub(crate) fn a_record_names_only_the_writes_that_it_replaces() {
 }
 
 #[test]
-pub(crate) fn a_stalled_disk_is_told_once_to_forget_a_deletion() {
+pub(crate) fn a_stalled_disk_gets_one_record_to_purge_a_tombstone() {
     let mut lab = Lab::new(1);
     let seen = lab.put(1, "key", "value", &nobody());
     lab.delete(1, "key", &seen);

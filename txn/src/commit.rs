@@ -21,7 +21,7 @@ mod node;
 mod participant;
 mod record;
 mod step;
-mod task;
+mod timer;
 mod watermarks;
 
 pub use self::{

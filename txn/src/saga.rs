@@ -12,8 +12,10 @@
 //! Try-confirm-cancel (TCC) is a saga too: a stage of compensable steps that reserve, a pivot that decides,
 //! and a stage of steps that confirm.
 
+mod call;
 mod cancel;
 mod compensation;
+mod compiled_plan;
 mod config;
 #[cfg(feature = "serde")]
 mod digest;
@@ -26,13 +28,11 @@ pub mod legacy;
 mod open;
 mod plan;
 mod record;
-mod run;
 #[cfg(feature = "serde")]
 mod script;
-mod shape;
 mod slots;
 #[cfg(feature = "serde")]
-mod types;
+mod type_check;
 
 #[doc(inline)]
 pub use self::executor::Executor;

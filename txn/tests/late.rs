@@ -87,7 +87,7 @@ fn a_promise_survives_a_checkpoint_although_all_others_have_forgotten_it() {
 }
 
 #[test]
-pub(crate) fn a_vote_for_a_forgotten_transaction_is_refused() {
+pub(crate) fn a_vote_for_a_forgotten_transaction_is_rejected() {
     let mut lab = lab(65_536);
     let slow = request(&mut lab);
     ask(&mut lab, &slow);
@@ -109,7 +109,7 @@ fn a_no_of_the_only_participant_is_final() {
 }
 
 #[test]
-pub(crate) fn nobody_hears_of_an_abort_that_a_crash_could_undo() {
+pub(crate) fn no_node_learns_of_an_abort_that_a_crash_could_undo() {
     for votes in [true, false] {
         let mut lab = lab(65_536);
         let request = request(&mut lab);
@@ -135,7 +135,7 @@ fn a_participant_that_only_reads_is_asked_once() {
 }
 
 #[test]
-fn a_coordinator_that_takes_part_decides_in_time() {
+fn a_coordinator_that_participates_decides_in_time() {
     let mut lab = lab(65_536);
     lab.crash(DECIDES);
     lab.submit(ASKS, Command::Begin { shares: vec![(DECIDES, "x".into()), (ASKS, "".into())] });
@@ -146,7 +146,7 @@ fn a_coordinator_that_takes_part_decides_in_time() {
 }
 
 #[test]
-fn what_a_busy_participant_refuses_stays_refused() {
+fn what_a_busy_participant_rejects_stays_rejected() {
     let mut lab = lab(1);
     let first = request(&mut lab);
     ask(&mut lab, &first);

@@ -27,7 +27,7 @@ fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) -> Option<Outcome> {
 /// The participant is lost after its vote of yes. With others it then misses the commit; alone it may have
 /// decided.
 #[test]
-pub(crate) fn nobody_waits_for_a_participant_that_was_given_up() {
+pub(crate) fn no_node_waits_for_a_participant_that_was_given_up() {
     for (nodes, outcome) in [(&[STAYS, IS_LOST][..], Some(Outcome::Commit)), (&[IS_LOST], None)] {
         let mut lab: Lab<Commit> = Lab::new();
         for id in [BEGINS, STAYS, IS_LOST] {

@@ -2,7 +2,6 @@
 
 mod cancel;
 mod costs;
-mod doubt;
 mod driver;
 mod generated;
 mod late;
@@ -12,6 +11,7 @@ mod outcomes;
 mod participant_down;
 mod scripts;
 mod stuck;
+mod termination;
 mod three_phase;
 mod timeouts;
 mod transfers;

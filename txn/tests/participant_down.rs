@@ -87,7 +87,7 @@ pub(crate) fn it_commits_when_it_returns() {
 
 /// The watermark of a participant must not pass a commit that it has yet to confirm.
 #[test]
-pub(crate) fn it_is_not_told_to_forget_the_commit() {
+pub(crate) fn it_is_not_asked_to_forget_the_commit() {
     let mut lab = run_without_one(&[HEALTHY, DOWN], false);
     lab.lose(|_, to, _| to == DOWN);
     lab.start(DOWN, Config::new(DOWN)).expect("the journal can be read");

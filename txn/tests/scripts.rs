@@ -246,7 +246,7 @@ pub(crate) fn a_function_never_gets_the_input_of_another_script() {
 }
 
 #[test]
-fn an_input_that_cannot_be_read_again_is_refused() {
+fn an_input_that_cannot_be_read_again_is_rejected() {
     #[derive(Serialize, Deserialize)]
     #[serde(untagged)]
     enum Loose {

@@ -11,7 +11,7 @@ use quorate_txn::saga::{Command, Config, Event, Image, Key, Plan, Report, Sagas,
 /// The bus cannot be cancelled. The lunch is, and the guide has to wait, since the bus was booked for that
 /// guide.
 #[test]
-pub(crate) fn a_stuck_undo_stops_only_its_own_branch() {
+pub(crate) fn a_stuck_compensation_stops_only_its_own_branch() {
     let tour = Plan::new("tour")
         .stage([Step::undoable("guide"), Step::undoable("hotel")])
         .stage([Step::undoable("bus").takes("guide"), Step::undoable("lunch")])

@@ -21,7 +21,7 @@ fn report(lab: &mut Lab<Sagas>, run: &Run, report: Report) {
 }
 
 #[test]
-fn a_restart_after_the_last_undo_does_not_go_on_with_the_next_stage() {
+fn a_restart_after_the_last_compensation_does_not_go_on_with_the_next_stage() {
     let plan = Plan::new("trip").stage([Step::undoable("hotel")]).stage([Step::pivot("pay")]);
     let config = Config { attempts_max: 1, ..Config::new(NODE, vec![plan]) };
     let mut lab: Lab<Sagas> = Lab::new();
@@ -39,7 +39,7 @@ fn a_restart_after_the_last_undo_does_not_go_on_with_the_next_stage() {
 }
 
 #[test]
-fn a_step_that_waits_for_its_turn_is_not_undone() {
+fn a_step_that_waits_for_its_turn_is_not_compensated() {
     let steps = ["flight", "hotel", "car"].map(Step::undoable);
     let config = Config { running_max: 1, ..Config::new(NODE, vec![Plan::new("trip").stage(steps)]) };
     let mut lab: Lab<Sagas> = Lab::new();

@@ -72,10 +72,8 @@ impl Config {
     /// # Errors
     /// The first invalid setting.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        let is_listed_once = |id: &NodeId| self.members.iter().filter(|member| *member == id).count() == 1;
-        if !self.members.contains(&self.id)
-            || self.members.len() > 64
-            || !self.members.iter().all(is_listed_once)
+        let is_unique = |id: &NodeId| self.members.iter().filter(|member| *member == id).count() == 1;
+        if !self.members.contains(&self.id) || self.members.len() > 64 || !self.members.iter().all(is_unique)
         {
             return Err(ConfigError::Members { id: self.id });
         }

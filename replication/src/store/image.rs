@@ -35,12 +35,12 @@ pub struct Image {
     /// The deletes that all nodes have seen, and whose tombstones this node has purged.
     pub(crate) purged: Clock,
     pub(crate) keys: Keys,
-    pub(crate) collected: Option<Collected>,
+    pub(crate) chunks: Option<Chunks>,
 }
 
 /// The chunks received so far of changes that do not fit into one message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Collected {
+pub(crate) struct Chunks {
     pub(crate) from: NodeId,
     /// The base state of the first chunk.
     since: Option<Clock>,
@@ -108,15 +108,15 @@ impl Image {
     }
 
     pub(crate) fn continues(&self, from: NodeId, changes: &Changes) -> bool {
-        let (Some(collected), Some(part)) = (&self.collected, &changes.part) else { return false };
-        collected.from == from
-            && changes.since.as_ref() == Some(&collected.upto)
-            && part.purged == collected.purged
-            && changes.seen.includes(&collected.seen) // otherwise the sender has lost its disk
+        let (Some(chunks), Some(part)) = (&self.chunks, &changes.part) else { return false };
+        chunks.from == from
+            && changes.since.as_ref() == Some(&chunks.upto)
+            && part.purged == chunks.purged
+            && changes.seen.includes(&chunks.seen) // otherwise the sender has lost its disk
     }
 
     fn learn(&mut self, from: NodeId, changes: &Changes) {
-        let earlier = if self.continues(from, changes) { self.collected.take() } else { None };
+        let earlier = if self.continues(from, changes) { self.chunks.take() } else { None };
         let Changes { since, seen, part, keys } = changes;
         if earlier.is_none() && changes.upto().is_none() && since.is_some() {
             for Change { key, versions } in keys {
@@ -125,7 +125,7 @@ impl Image {
             return self.seen.merge(seen);
         }
         let Part { upto, purged } = part.as_deref().cloned().unwrap_or_default();
-        let new = || Collected {
+        let new = || Chunks {
             from,
             since: since.clone(),
             upto: Clock::default(),
@@ -133,19 +133,19 @@ impl Image {
             purged,
             keys: BTreeMap::new(),
         };
-        let mut collected = earlier.unwrap_or_else(new);
+        let mut chunks = earlier.unwrap_or_else(new);
         // Each chunk has the latest state of its keys, so a later chunk overrides an earlier one.
-        collected.keys.extend(keys.iter().map(|change| (change.key.clone(), change.versions.clone())));
+        chunks.keys.extend(keys.iter().map(|change| (change.key.clone(), change.versions.clone())));
         if let Some(upto) = upto {
-            (collected.upto, collected.seen) = (upto, seen.clone());
-            self.collected = Some(collected);
+            (chunks.upto, chunks.seen) = (upto, seen.clone());
+            self.chunks = Some(chunks);
             return;
         }
-        if collected.since.is_none() {
-            self.keys.join_absent(&collected.keys, seen);
-            self.purged.merge(&collected.purged);
+        if chunks.since.is_none() {
+            self.keys.join_absent(&chunks.keys, seen);
+            self.purged.merge(&chunks.purged);
         }
-        for (key, versions) in &collected.keys {
+        for (key, versions) in &chunks.keys {
             self.keys.join(key, versions, &self.seen, seen);
         }
         self.seen.merge(seen);
@@ -153,7 +153,7 @@ impl Image {
 
     /// The delta for a node that has seen `since`, or the full state if that is `None`. If `since` is the end
     /// of a chunk, this is the next chunk.
-    pub(crate) fn changes(&self, since: Option<&Clock>, is_next_part: bool, bytes_max: usize) -> Changes {
+    pub(crate) fn changes(&self, since: Option<&Clock>, is_next_chunk: bool, bytes_max: usize) -> Changes {
         let nothing = Clock::default();
         let start = since.unwrap_or(&nothing);
         let mut changes = Changes { since: since.cloned(), seen: self.seen.clone(), ..Changes::default() };
@@ -169,8 +169,8 @@ impl Image {
             Some(Change { key: key.clone(), versions: versions.clone() })
         });
         changes.keys = keys.collect();
-        let is_whole = since.is_none() && self.purged.len() > 0;
-        if is_next_part || upto.is_some() || is_whole {
+        let is_full_state = since.is_none() && self.purged.len() > 0;
+        if is_next_chunk || upto.is_some() || is_full_state {
             changes.part = Some(Box::new(Part { upto, purged: self.purged.clone() }));
         }
         changes
@@ -188,7 +188,7 @@ impl Image {
     }
 
     /// Calls `record` with records that rebuild this image.
-    pub(crate) fn describe(&self, node: NodeId, bytes_max: usize, record: &mut dyn FnMut(Record)) {
+    pub(crate) fn checkpoint(&self, node: NodeId, bytes_max: usize, record: &mut dyn FnMut(Record)) {
         let learned = |from, changes| Record::Learned { from, is_answer: false, changes };
         let mut changes = self.changes(None, false, bytes_max);
         while let Some(upto) = changes.upto().cloned() {
@@ -203,7 +203,7 @@ impl Image {
                 record(Record::Learned { from: *from, is_answer: true, changes });
             }
         }
-        let Some(Collected { from, since, upto, seen, purged, keys }) = &self.collected else { return };
+        let Some(Chunks { from, since, upto, seen, purged, keys }) = &self.chunks else { return };
         let mut since = since.clone();
         for (key, versions) in keys {
             let keys = Few::one(Change { key: key.clone(), versions: versions.clone() });
@@ -221,7 +221,7 @@ pub(crate) fn next(seen: &Clock, origin: Origin) -> Option<Dot> {
 
 impl Hash for Image {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.origin, &self.others, &self.missing, &self.seen, &self.purged, &self.collected).hash(state);
+        (self.origin, &self.others, &self.missing, &self.seen, &self.purged, &self.chunks).hash(state);
         self.keys.hash(state);
     }
 }

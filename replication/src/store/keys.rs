@@ -13,8 +13,8 @@ use hashbrown::HashTable;
 use siphasher::sip::SipHasher13;
 
 use super::{
+    dot_index::DotIndex,
     message::{Version, Versions},
-    writes::Writes,
 };
 use crate::{
     Few,
@@ -35,9 +35,9 @@ pub(crate) struct Keys {
     /// The key of the hash function, so that clients cannot choose keys that collide.
     secret: u64,
     /// Finds the keys that another node lacks. It may still list versions that were replaced.
-    writes: Writes,
+    dots: DotIndex,
     /// The tombstones, with their entries.
-    deleted: BTreeMap<Dot, u32>,
+    tombstones: BTreeMap<Dot, u32>,
     versions: usize,
     pub(crate) bytes: usize,
 }
@@ -65,7 +65,7 @@ impl Keys {
 
     /// Whether this write is still current.
     pub(crate) fn has(&self, dot: Dot) -> bool {
-        let versions = self.versions_at(self.writes.entry_of(dot));
+        let versions = self.versions_at(self.dots.entry_of(dot));
         versions.iter().any(|version| version.dot == dot)
     }
 
@@ -74,8 +74,8 @@ impl Keys {
         self.index.len()
     }
 
-    pub(crate) fn deleted(&self) -> usize {
-        self.deleted.len()
+    pub(crate) fn tombstones(&self) -> usize {
+        self.tombstones.len()
     }
 
     /// Each key that has a version which `seen` lacks, once, in the order of the dots.
@@ -83,7 +83,7 @@ impl Keys {
         &'a self,
         seen: &'a Clock,
     ) -> impl Iterator<Item = (Dot, &'a Bytes, &'a Versions)> {
-        self.writes.after(seen).filter_map(|(dot, entry)| {
+        self.dots.after(seen).filter_map(|(dot, entry)| {
             let Entry { key, versions } = self.entry(entry)?;
             let first = versions.iter().find(|version| !seen.contains(version.dot))?;
             (first.dot == dot).then_some((dot, key, versions))
@@ -136,13 +136,13 @@ impl Keys {
     pub(crate) fn purgeable(&self, stable: &Clock, max: usize) -> Option<Dot> {
         stable
             .iter()
-            .find_map(|upto| self.deleted.range(first(upto)..=upto).take(max).last())
+            .find_map(|upto| self.tombstones.range(first(upto)..=upto).take(max).last())
             .map(|(dot, _)| *dot)
     }
 
     /// Purges the tombstones of an origin up to this dot.
     pub(crate) fn purge(&mut self, upto: Dot) {
-        while let Some((dot, entry)) = self.deleted.range(first(upto)..=upto).next() {
+        while let Some((dot, entry)) = self.tombstones.range(first(upto)..=upto).next() {
             let (dot, at) = (*dot, *entry);
             let Some(Entry { key, versions }) = self.entry(at) else { return };
             let (key, stay) =
@@ -165,23 +165,23 @@ impl Keys {
             self.versions -= 1;
             self.bytes -= size(key, version.value.as_ref());
             if version.value.is_none() {
-                self.deleted.remove(&version.dot);
+                self.tombstones.remove(&version.dot);
             }
         }
         for version in new.iter().filter(|new| !old.iter().any(|old| old.dot == new.dot)) {
             self.versions += 1;
             self.bytes += size(key, version.value.as_ref());
-            self.writes.add(version.dot, entry);
+            self.dots.add(version.dot, entry);
             if version.value.is_none() {
-                self.deleted.insert(version.dot, entry);
+                self.tombstones.insert(version.dot, entry);
             }
         }
         if new.is_empty() {
             self.remove(key);
         }
-        if self.writes.len() > 4 * self.versions + 64 {
+        if self.dots.len() > 4 * self.versions + 64 {
             let has = |dot, held: &Entry| held.versions.iter().any(|version| version.dot == dot);
-            self.writes
+            self.dots
                 .retain(|dot, entry| self.entries.get(entry as usize).is_some_and(|held| has(dot, held)));
         }
     }

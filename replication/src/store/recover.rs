@@ -8,7 +8,7 @@ use super::{
     image::{Image, RecordError},
     pending::Pending,
     record::Record,
-    state::{Parts, Peer, Store},
+    state::{Peer, Store, Transfer},
     status::Counters,
 };
 
@@ -46,7 +46,7 @@ impl Durable for Store {
         let round = (rng.draw() >> 1) | 1; // nonzero, and far from overflow
         let mut peers: alloc::vec::Vec<_> = config.others().map(Peer::new).collect();
         peers.sort_by_key(|peer| peer.id);
-        let compare_at = now + config.compare_every;
+        let anti_entropy_at = now + config.compare_every;
         Ok(Self {
             config,
             time: Clock::starting(now),
@@ -56,22 +56,22 @@ impl Durable for Store {
             unsynced: VecDeque::new(),
             pending: Pending::default(),
             is_origin_pending: false,
-            parts: Parts::default(),
-            early: VecDeque::new(),
+            transfer: Transfer::default(),
+            buffered: VecDeque::new(),
             peers,
             requests: VecDeque::new(),
             to_repair: alloc::vec::Vec::new(),
             rounds: (round, round),
             ask_at: Some(now),
-            compare_at,
+            anti_entropy_at,
             turn: 0,
-            knows_loss: false,
+            has_reported_loss: false,
             counters: Aside::new(Counters::default()),
         })
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
-        self.disk.describe(self.config.id, self.config.message_bytes_max, record);
+        self.disk.checkpoint(self.config.id, self.config.message_bytes_max, record);
         self.unsynced.iter().for_each(|(_, unsynced)| record(unsynced.clone()));
     }
 }

@@ -42,9 +42,9 @@ pub(crate) struct Request {
 enum Stage {
     /// Waits for what the session token has seen, or for the responses of other nodes. `is_repairing` says
     /// that read repair has been started, because too few replicas had the values to return.
-    Asking { command: Command, is_repairing: bool },
+    Waiting { command: Command, is_repairing: bool },
     /// The write is issued, and waits until `copies` replicas have it on disk. Its client had read `earlier`.
-    Storing { dot: Dot, copies: usize, earlier: Dots },
+    Replicating { dot: Dot, copies: usize, earlier: Dots },
 }
 
 /// Omits the time, which is specific to one run.
@@ -60,11 +60,11 @@ impl Store {
             return out.emit(Event::Refused { tag, command, refusal });
         }
         let (due, round) = (now + self.config.give_up_after, self.rounds.1.saturating_add(1));
-        let mut request = Request { tag, due, round, stage: Stage::Asking { command, is_repairing: false } };
+        let mut request = Request { tag, due, round, stage: Stage::Waiting { command, is_repairing: false } };
         if self.proceed(&mut request, out) {
             return;
         }
-        if matches!(request.stage, Stage::Asking { .. }) {
+        if matches!(request.stage, Stage::Waiting { .. }) {
             self.ask_at = self.ask_at.or(Some(now)); // the next wake sends one round for all commands
         }
         self.requests.push_back(request);
@@ -83,7 +83,7 @@ impl Store {
     }
 
     /// Re-examines all pending commands after a change that they may be waiting for.
-    pub(crate) fn settle(&mut self, out: &mut OutboxOf<Self>) {
+    pub(crate) fn advance_requests(&mut self, out: &mut OutboxOf<Self>) {
         if !self.requests.is_empty() {
             let mut requests = mem::take(&mut self.requests);
             requests.retain_mut(|request| !self.proceed(request, out));
@@ -97,16 +97,16 @@ impl Store {
     fn proceed(&mut self, request: &mut Request, out: &mut OutboxOf<Self>) -> bool {
         let Request { tag, round, stage, .. } = request;
         match stage {
-            Stage::Storing { dot, copies, earlier } => {
-                let is_stored = self.copies_of(*dot) >= *copies;
+            Stage::Replicating { dot, copies, earlier } => {
+                let is_stored = self.replicas_with(*dot) >= *copies;
                 if is_stored {
                     let seen = self.seen(Few::one(*dot), earlier);
                     out.emit(Event::Stored { tag: *tag, seen });
                 }
                 is_stored
             }
-            Stage::Asking { command, .. } if !self.disk.seen.includes(&command.seen().clock) => false,
-            Stage::Asking { command: Command::Get { key, copies, seen }, is_repairing } => {
+            Stage::Waiting { command, .. } if !self.disk.seen.includes(&command.seen().clock) => false,
+            Stage::Waiting { command: Command::Get { key, copies, seen }, is_repairing } => {
                 let copies = copies.of(self.config.members.len());
                 let Some(versions) = self.read(*round, key, copies, is_repairing) else { return false };
                 let values = versions.iter().filter_map(|version| version.value.clone()).collect();
@@ -114,7 +114,7 @@ impl Store {
                 out.emit(Event::Got { tag: *tag, values, seen: self.seen(read, &seen.read) });
                 true
             }
-            Stage::Asking { command: Command::Put { key, value, copies: asked, seen }, is_repairing } => {
+            Stage::Waiting { command: Command::Put { key, value, copies: asked, seen }, is_repairing } => {
                 let copies = asked.of(self.config.members.len());
                 let refusal = self.refusal(key, value.as_ref(), seen);
                 // These outcomes depend on the key's values, and this node may lag. So read the key first.
@@ -149,7 +149,7 @@ impl Store {
                 self.issued.add(dot);
                 self.pending.add(&key, value.as_ref());
                 self.issue(Record::Write { key, value, replaces }, out);
-                *stage = Stage::Storing { dot, copies, earlier };
+                *stage = Stage::Replicating { dot, copies, earlier };
                 false
             }
         }
@@ -223,8 +223,8 @@ impl Store {
             pop_front_if(&mut self.requests, |first| first.due <= now)
         {
             out.emit(match stage {
-                Stage::Storing { .. } => Event::Unknown { tag },
-                Stage::Asking { command, .. } => Event::Refused { tag, command, refusal: Refusal::NoAnswer },
+                Stage::Replicating { .. } => Event::Unknown { tag },
+                Stage::Waiting { command, .. } => Event::Refused { tag, command, refusal: Refusal::NoAnswer },
             });
         }
     }

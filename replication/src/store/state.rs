@@ -62,9 +62,9 @@ pub struct Store {
     pub(crate) pending: Pending,
     /// Whether a new incarnation or a membership change is not durable yet.
     pub(crate) is_origin_pending: bool,
-    pub(crate) parts: Parts,
+    pub(crate) transfer: Transfer,
     /// Deltas whose base state this node does not have yet.
-    pub(crate) early: VecDeque<(usize, Changes)>,
+    pub(crate) buffered: VecDeque<(usize, Changes)>,
     /// Sorted by id.
     pub(crate) peers: Vec<Peer>,
     /// In the order of their deadlines.
@@ -75,10 +75,10 @@ pub struct Store {
     /// earlier process cannot be mistaken for a current one.
     pub(crate) rounds: (u64, u64),
     pub(crate) ask_at: Option<Time>,
-    pub(crate) compare_at: Time,
+    pub(crate) anti_entropy_at: Time,
     /// The peer whose turn it is for anti-entropy.
     pub(crate) turn: usize,
-    pub(crate) knows_loss: bool,
+    pub(crate) has_reported_loss: bool,
     pub(crate) counters: Aside<Counters>,
 }
 
@@ -96,21 +96,21 @@ impl fmt::Debug for Store {
 
 /// The state of a chunked transfer.
 #[derive(Clone, Copy, Debug, Default, Hash)]
-pub(crate) struct Parts {
+pub(crate) struct Transfer {
     /// Whether the last chunk is not durable yet.
-    pub(crate) are_unsynced: bool,
+    pub(crate) is_chunk_unsynced: bool,
     /// For how many more anti-entropy rounds this node waits for the next chunk. Until then, no other peer
     /// may start a transfer.
-    pub(crate) awaited: u8,
+    pub(crate) retries_left: u8,
 }
 
-impl Parts {
+impl Transfer {
     /// The next chunk or its request may be lost several times, and a restart would discard all chunks so
     /// far.
     const RETRIES_MAX: u8 = 10;
 
     pub(crate) const fn expecting_next() -> Self {
-        Self { are_unsynced: true, awaited: Self::RETRIES_MAX }
+        Self { is_chunk_unsynced: true, retries_left: Self::RETRIES_MAX }
     }
 }
 
@@ -128,13 +128,13 @@ pub(crate) struct Peer {
     /// Later states and rounds, which this node's disk will include once these tickets are confirmed.
     pub(crate) later: VecDeque<(Ticket, Clock, u64)>,
     /// Whether it is owed an acknowledgement.
-    pub(crate) is_owed: bool,
+    pub(crate) is_ack_due: bool,
 }
 
 /// Omits the tickets, which are specific to one run.
 impl Hash for Peer {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.id, &self.known, &self.included, self.answered, self.is_owed).hash(state);
+        (self.id, &self.known, &self.included, self.answered, self.is_ack_due).hash(state);
         for (_, later, answered) in &self.later {
             (later, answered).hash(state);
         }
@@ -154,7 +154,7 @@ impl Peer {
             included: Clock::default(),
             answered: 0,
             later: VecDeque::new(),
-            is_owed: false,
+            is_ack_due: false,
         }
     }
 }
@@ -178,7 +178,7 @@ impl Store {
         Status {
             origin: self.origin(),
             keys: self.disk.keys.len(),
-            deleted: self.disk.keys.deleted(),
+            deleted: self.disk.keys.tombstones(),
             bytes: self.disk.keys.bytes,
             requests: self.requests.len(),
             vouches: self.vouches(),
@@ -209,7 +209,7 @@ impl Store {
     }
 
     /// How many nodes have this write on disk.
-    pub(crate) fn copies_of(&self, dot: Dot) -> usize {
+    pub(crate) fn replicas_with(&self, dot: Dot) -> usize {
         let others = self.peers.iter().filter(|peer| peer.known.contains(dot)).count();
         usize::from(self.disk.seen.contains(dot)) + others
     }

@@ -34,15 +34,15 @@ impl Machine for Store {
 
     fn deadline(&self) -> Option<Time> {
         let request = self.requests.front().map_or(Time::MAX, |request| request.due);
-        Some(self.compare_at.min(request).min(self.ask_at.unwrap_or(Time::MAX)))
+        Some(self.anti_entropy_at.min(request).min(self.ask_at.unwrap_or(Time::MAX)))
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (&self.disk, &self.issued, &self.peers, &self.requests, &self.early).hash(&mut hasher);
+        (&self.disk, &self.issued, &self.peers, &self.requests, &self.buffered).hash(&mut hasher);
         for (_, record) in &self.unsynced {
             record.hash(&mut hasher);
         }
-        (self.is_origin_pending, self.parts, self.knows_loss, self.ask_at.is_some(), self.turn)
+        (self.is_origin_pending, self.transfer, self.has_reported_loss, self.ask_at.is_some(), self.turn)
             .hash(&mut hasher);
     }
 }
@@ -63,7 +63,7 @@ impl Store {
             self.counters.nonsense += 1;
             return;
         }
-        self.notice_lost_disk(seen, out);
+        self.detect_disk_loss(seen, out);
         if let Some(peer) = self.peers.get_mut(slot) {
             peer.known.clone_from(seen);
         }
@@ -78,14 +78,14 @@ impl Store {
                 self.receive(slot, changes, is_answer, out);
             }
         }
-        self.receive_early(out);
+        self.receive_buffered(out);
         self.include(slot, answered);
-        self.settle(out);
+        self.advance_requests(out);
     }
 
     /// Peers cannot know more of this node's writes than it does, unless its disk was lost or rolled back. It
     /// then needs a new origin, or it would reuse the dots (write ids) of the lost writes.
-    fn notice_lost_disk(&mut self, seen: &Clock, out: &mut OutboxOf<Self>) {
+    fn detect_disk_loss(&mut self, seen: &Clock, out: &mut OutboxOf<Self>) {
         let is_own = |origin: Origin| origin.node == self.config.id;
         let lost = |dot: &Dot| is_own(dot.actor) && !self.issued.contains(*dot);
         if !seen.iter().any(|dot| lost(&dot)) {
@@ -95,8 +95,8 @@ impl Store {
             let origin = self.draw_origin();
             self.begin(origin, out);
         }
-        if !self.knows_loss {
-            self.knows_loss = true;
+        if !self.has_reported_loss {
+            self.has_reported_loss = true;
             out.emit(Event::DiskLost);
         }
     }
@@ -119,7 +119,7 @@ impl Store {
         if !out.has_issued(upto) || covered == 0 {
             return;
         }
-        let (mut pushed, mut has_part) = (None, false);
+        let (mut pushed, mut has_chunk) = (None, false);
         for (_, record) in self.unsynced.range(..covered) {
             match record {
                 Record::Born { .. } => self.is_origin_pending = false,
@@ -127,7 +127,7 @@ impl Store {
                     self.pending.remove(key, value.as_ref());
                     pushed = pushed.or(self.disk.origin.map(|origin| (origin, self.disk.seen.get(origin))));
                 }
-                Record::Learned { changes, .. } => has_part |= changes.part.is_some(),
+                Record::Learned { changes, .. } => has_chunk |= changes.part.is_some(),
                 Record::Purged { .. } => {}
             }
             let applied = self.disk.apply(record);
@@ -141,15 +141,15 @@ impl Store {
                 peer.include(state, round);
             }
         }
-        if has_part {
-            self.parts.are_unsynced = false;
-            self.ask_for_next_part(out);
+        if has_chunk {
+            self.transfer.is_chunk_unsynced = false;
+            self.request_next_chunk(out);
         }
         if let Some((origin, pushed)) = pushed {
             self.push_writes(origin, pushed, out);
         }
         self.acknowledge(out);
-        self.settle(out);
+        self.advance_requests(out);
     }
 
     fn on_wake(&mut self, now: Time, out: &mut OutboxOf<Self>) {
@@ -161,8 +161,8 @@ impl Store {
             self.ask_at = None;
             self.ask_all(out);
         }
-        if self.compare_at <= now {
-            self.compare_at = now + self.config.compare_every;
+        if self.anti_entropy_at <= now {
+            self.anti_entropy_at = now + self.config.compare_every;
             self.anti_entropy(out);
         }
         self.expire(now, out);
@@ -171,9 +171,9 @@ impl Store {
     /// One round of anti-entropy, which repairs any loss of messages.
     fn anti_entropy(&mut self, out: &mut OutboxOf<Self>) {
         self.purge(out);
-        if self.parts.awaited > 0 && self.disk.collected.is_some() {
-            self.parts.awaited -= 1;
-            self.ask_for_next_part(out);
+        if self.transfer.retries_left > 0 && self.disk.chunks.is_some() {
+            self.transfer.retries_left -= 1;
+            self.request_next_chunk(out);
         } else if self.requests.is_empty() && self.vouches() {
             self.turn = (self.turn + 1) % self.peers.len().max(1);
             self.ask(self.turn, None, out);

@@ -7,8 +7,6 @@ extern crate quorate_txn_mutants as quorate_txn;
 
 #[path = "../../tests/cancel.rs"]
 mod cancel;
-#[path = "../../tests/doubt.rs"]
-mod doubt;
 #[path = "../../tests/driver.rs"]
 mod driver;
 #[path = "../../tests/generated.rs"]
@@ -25,6 +23,8 @@ mod participant_down;
 mod scripts;
 #[path = "../../tests/stuck.rs"]
 mod stuck;
+#[path = "../../tests/termination.rs"]
+mod termination;
 #[path = "../../tests/three_phase.rs"]
 mod three_phase;
 #[path = "../../tests/timeouts.rs"]

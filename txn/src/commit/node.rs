@@ -10,11 +10,11 @@ use thiserror::Error;
 
 use super::{
     config::{Config, ConfigError},
-    coordinator::Own,
+    coordinator::Undecided,
     message::{Body, Message, Outcome, Txn},
-    participant::Part,
+    participant::Branch,
     record::{Image, Record, RecordError, is_cooperative},
-    task::Task,
+    timer::Timer,
     watermarks::Watermarks,
 };
 
@@ -53,30 +53,30 @@ const FORGET_AT: usize = 64;
 pub struct Commit {
     pub(super) config: Config,
     pub(super) clock: Clock,
-    pub(super) agenda: Agenda<Task>,
+    pub(super) agenda: Agenda<Timer>,
     /// The deadline of the first wake; `None` once the node has started.
     pub(super) starts_at: Option<Time>,
     /// The state after all issued records.
     pub(super) image: Image,
     /// The actions that wait for a record to be durable, oldest first.
-    pub(super) waits: VecDeque<(Ticket, Then)>,
+    pub(super) after_sync: VecDeque<(Ticket, AfterSync)>,
     /// Messages to this node from itself, or on behalf of a lost participant.
     pub(super) local: VecDeque<(NodeId, Txn, Body)>,
 
     /// The undecided transactions that this node coordinates.
-    pub(super) own: BTreeMap<u64, Own>,
+    pub(super) undecided: BTreeMap<u64, Undecided>,
     /// The number of transactions begun since the start.
     pub(super) begun: u64,
     /// For each commit, the participants that have not acknowledged it.
-    pub(super) unconfirmed: BTreeMap<u64, Vec<NodeId>>,
-    /// An index of `own` and `unconfirmed` by participant.
+    pub(super) unacknowledged: BTreeMap<u64, Vec<NodeId>>,
+    /// An index of `undecided` and `unacknowledged` by participant.
     pub(super) watermarks: Watermarks,
     /// Whether the participants of new transactions may ask each other for the outcome.
     pub(super) is_cooperative: bool,
     /// The transactions in which this node participates.
-    pub(super) parts: BTreeMap<Txn, Part>,
+    pub(super) branches: BTreeMap<Txn, Branch>,
     /// The ended transactions in which this node has voted read-only since its start.
-    pub(super) reads: BTreeSet<Txn>,
+    pub(super) read_only_votes: BTreeSet<Txn>,
     /// Recently received outcomes, for cooperative termination.
     pub(super) outcomes: BTreeMap<Txn, Outcome>,
     pub(super) forget_at: usize,
@@ -85,7 +85,7 @@ pub struct Commit {
 
 /// What happens once a record is durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Then {
+pub(super) enum AfterSync {
     /// Transactions can begin.
     Begin,
     /// The transaction with this number is committed.
@@ -130,34 +130,34 @@ impl Durable for Commit {
 
     fn recover(config: Config, image: Image, _: u64, now: Time) -> Result<Self, RecoverError> {
         config.validate()?;
-        let parts = image.held.iter().map(|(txn, held)| (*txn, Part::recovered(held)));
+        let branches = image.held.iter().map(|(txn, held)| (*txn, Branch::recovered(held)));
         let mut node = Self {
             config,
             clock: Clock::starting(now),
             agenda: Agenda::default(),
             starts_at: Some(now),
-            waits: VecDeque::new(),
+            after_sync: VecDeque::new(),
             local: VecDeque::new(),
-            own: BTreeMap::new(),
+            undecided: BTreeMap::new(),
             begun: 0,
-            unconfirmed: BTreeMap::new(),
+            unacknowledged: BTreeMap::new(),
             watermarks: Watermarks::default(),
             is_cooperative: true,
-            parts: parts.collect(),
-            reads: BTreeSet::new(),
+            branches: branches.collect(),
+            read_only_votes: BTreeSet::new(),
             outcomes: BTreeMap::new(),
             forget_at: FORGET_AT,
             counters: Aside::new(Counters::default()),
             image,
         };
         for number in node.image.committed.keys().copied().collect::<Vec<_>>() {
-            node.await_confirmations(number);
+            node.await_acks(number);
         }
         Ok(node)
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
-        self.image.describe(record);
+        self.image.checkpoint(record);
     }
 }
 
@@ -167,13 +167,13 @@ impl Commit {
     #[doc(alias("prepared", "recover"))]
     pub fn in_doubt(&self) -> impl Iterator<Item = (Txn, &Bytes)> {
         let held =
-            self.image.held.iter().filter(|(txn, _)| self.parts.get(txn).is_some_and(Part::is_in_doubt));
+            self.image.held.iter().filter(|(txn, _)| self.branches.get(txn).is_some_and(Branch::is_in_doubt));
         held.map(|(txn, held)| (*txn, &held.share))
     }
 
     /// The number of open transactions that this node coordinates.
     pub fn open(&self) -> usize {
-        self.own.len() + self.unconfirmed.len()
+        self.undecided.len() + self.unacknowledged.len()
     }
 
     /// Forgets each transaction as soon as it is known to have ended everywhere, at the cost of one more
@@ -189,10 +189,10 @@ impl Commit {
     }
 
     /// Issues a forced record, and queues the action for when it is durable.
-    pub(super) fn persist(&mut self, record: Record, then: Then, out: &mut OutboxOf<Self>) {
+    pub(super) fn persist(&mut self, record: Record, action: AfterSync, out: &mut OutboxOf<Self>) {
         self.absorb_own(record.clone());
         let ticket = out.persist(record);
-        self.waits.push_back((ticket, then));
+        self.after_sync.push_back((ticket, action));
     }
 
     /// Issues a record that need not be synced.
@@ -218,7 +218,7 @@ impl Commit {
     /// The watermark of this coordinator: all its transactions with lower numbers have ended.
     pub fn oldest(&self) -> u64 {
         let next = self.number(self.begun + 1);
-        let open = self.own.keys().next().into_iter().chain(self.unconfirmed.keys().next());
+        let open = self.undecided.keys().next().into_iter().chain(self.unacknowledged.keys().next());
         open.copied().fold(next, u64::min)
     }
 
@@ -228,11 +228,11 @@ impl Commit {
     }
 
     /// Starts to wait for the acknowledgements of a durable commit.
-    pub(super) fn await_confirmations(&mut self, number: u64) {
+    pub(super) fn await_acks(&mut self, number: u64) {
         let mut participants = self.image.committed.get(&number).cloned().unwrap_or_default();
         self.watermarks.hold(number, participants.iter().copied(), is_cooperative(&participants));
         participants.dedup();
-        self.unconfirmed.insert(number, participants);
+        self.unacknowledged.insert(number, participants);
     }
 
     /// The number of the n-th transaction since the latest start.
@@ -241,11 +241,14 @@ impl Commit {
     }
 
     /// The backoff before a message is retransmitted that was already retransmitted this often.
-    pub(super) fn backoff(&self, times: u32) -> Duration {
-        self.config.resend_after.saturating_mul(1 << times.min(5))
+    pub(super) fn backoff(&self, retries: u32) -> Duration {
+        self.config.resend_after.saturating_mul(1 << retries.min(5))
     }
 
-    pub(super) fn schedule_retransmission(&mut self, now: Time, number: u64, times: u32) {
-        self.agenda.add(now + self.backoff(times), Task::Repeat { number, times: times.saturating_add(1) });
+    pub(super) fn schedule_retransmission(&mut self, now: Time, number: u64, retries: u32) {
+        self.agenda.add(
+            now + self.backoff(retries),
+            Timer::Retransmit { number, retries: retries.saturating_add(1) },
+        );
     }
 }

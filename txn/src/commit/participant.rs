@@ -12,16 +12,16 @@ use quorate_machine::{NodeId, OutboxOf, Time};
 use super::{
     event::{Event, Refusal},
     message::{Body, Outcome, Txn, Vote},
-    node::{Commit, Then},
+    node::{AfterSync, Commit},
     record::{Held, Record},
-    task::Task,
+    timer::Timer,
 };
 
 /// The state of a transaction in which this node participates.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Part {
+pub(super) enum Branch {
     /// The caller is preparing the branch.
-    Asked { share: Bytes, others: Vec<NodeId> },
+    Preparing { share: Bytes, others: Vec<NodeId> },
     /// It has voted yes, which is not durable yet.
     Voting,
     /// It has voted yes, and waits for the decision.
@@ -32,7 +32,7 @@ pub(super) enum Part {
     Finishing(Outcome),
 }
 
-impl Part {
+impl Branch {
     /// A vote without other participants is a decision.
     pub(super) fn recovered(held: &Held) -> Self {
         if held.others.is_empty() { Self::Finishing(Outcome::Commit) } else { Self::InDoubt }
@@ -62,47 +62,54 @@ impl Commit {
                 _ if self.waits_to_notify(txn.node, txn, outcome) => {}
                 Outcome::Commit => self.send(txn.node, txn, Body::Finish(outcome), out),
                 Outcome::Abort => {
-                    let vote = if self.reads.contains(&txn) { Vote::ReadOnly } else { Vote::No };
+                    let vote = if self.read_only_votes.contains(&txn) { Vote::ReadOnly } else { Vote::No };
                     self.send(txn.node, txn, Body::Voted(vote), out);
                 }
             };
         }
-        match self.parts.get(&txn) {
-            None if share.len() > self.config.share_bytes_max || self.parts.len() >= self.config.open_max => {
+        match self.branches.get(&txn) {
+            None if share.len() > self.config.share_bytes_max
+                || self.branches.len() >= self.config.open_max =>
+            {
                 if !others.is_empty() {
                     self.send(txn.node, txn, Body::Voted(Vote::No), out);
                 } else if self.can_remember_end() {
-                    self.abort_alone(txn, out);
+                    self.abort_unilaterally(txn, out);
                 } // otherwise the coordinator withdraws it later
             }
             None => {
                 out.emit(Event::Prepare { txn, share: share.clone() });
-                self.parts.insert(txn, Part::Asked { share, others });
+                self.branches.insert(txn, Branch::Preparing { share, others });
             }
-            Some(Part::InDoubt) => self.send(txn.node, txn, Body::Voted(Vote::Yes), out),
-            Some(Part::Finishing(Outcome::Commit)) => {
+            Some(Branch::InDoubt) => self.send(txn.node, txn, Body::Voted(Vote::Yes), out),
+            Some(Branch::Finishing(Outcome::Commit)) => {
                 self.send(txn.node, txn, Body::Finish(Outcome::Commit), out);
             }
-            Some(Part::Asked { .. } | Part::Voting | Part::Aborting | Part::Finishing(Outcome::Abort)) => {}
+            Some(
+                Branch::Preparing { .. }
+                | Branch::Voting
+                | Branch::Aborting
+                | Branch::Finishing(Outcome::Abort),
+            ) => {}
         }
     }
 
     pub(super) fn vote(&mut self, txn: Txn, vote: Vote, out: &mut OutboxOf<Self>) -> Result<(), Refusal> {
-        let Some(Part::Asked { share, others }) = self.parts.get(&txn).cloned() else {
+        let Some(Branch::Preparing { share, others }) = self.branches.get(&txn).cloned() else {
             return Err(Refusal::NotAsked);
         };
         if vote == Vote::Yes {
-            self.parts.insert(txn, Part::Voting);
-            self.persist(Record::Prepared { txn, share, others }, Then::Vote(txn), out);
+            self.branches.insert(txn, Branch::Voting);
+            self.persist(Record::Prepared { txn, share, others }, AfterSync::Vote(txn), out);
             return Ok(());
         }
-        self.parts.remove(&txn);
+        self.branches.remove(&txn);
         if vote == Vote::No && others.is_empty() {
-            self.abort_alone(txn, out);
+            self.abort_unilaterally(txn, out);
             return Ok(());
         }
         if vote == Vote::ReadOnly {
-            self.reads.insert(txn);
+            self.read_only_votes.insert(txn);
         }
         // Either way this node will never vote yes, even if the request is retransmitted.
         self.note(Record::Finished { txn, outcome: Outcome::Abort }, out);
@@ -112,36 +119,37 @@ impl Commit {
 
     /// Aborts unilaterally. No other node would prevent a commit if the request came again, so the abort must
     /// be durable before it is announced.
-    fn abort_alone(&mut self, txn: Txn, out: &mut OutboxOf<Self>) {
-        if let Some(part) = self.parts.get_mut(&txn) {
-            *part = Part::Aborting;
+    fn abort_unilaterally(&mut self, txn: Txn, out: &mut OutboxOf<Self>) {
+        if let Some(branch) = self.branches.get_mut(&txn) {
+            *branch = Branch::Aborting;
         }
         let outcome = Outcome::Abort;
-        self.persist(Record::Finished { txn, outcome }, Then::Notify(txn.node, txn, outcome), out);
+        self.persist(Record::Finished { txn, outcome }, AfterSync::Notify(txn.node, txn, outcome), out);
     }
 
     /// Aborts the transactions in this range that still wait for the caller's vote, since they have ended
     /// everywhere else.
-    pub(super) fn abort_asked(&mut self, over: Range<Txn>, out: &mut OutboxOf<Self>) {
-        let is_asked = |(txn, part): (&Txn, &Part)| matches!(part, Part::Asked { .. }).then_some(*txn);
-        for txn in self.parts.range(over).filter_map(is_asked).collect::<Vec<_>>() {
-            self.abort_alone(txn, out);
+    pub(super) fn abort_preparing(&mut self, over: Range<Txn>, out: &mut OutboxOf<Self>) {
+        let is_preparing =
+            |(txn, branch): (&Txn, &Branch)| matches!(branch, Branch::Preparing { .. }).then_some(*txn);
+        for txn in self.branches.range(over).filter_map(is_preparing).collect::<Vec<_>>() {
+            self.abort_unilaterally(txn, out);
         }
     }
 
     /// Sends the vote, now that it is durable. Without other participants it is the decision.
     pub(super) fn on_vote_durable(&mut self, now: Time, txn: Txn, out: &mut OutboxOf<Self>) {
-        let is_alone = self.image.held.get(&txn).is_some_and(|held| held.others.is_empty());
-        match self.parts.get_mut(&txn) {
-            Some(part @ Part::Voting) if is_alone => {
-                *part = Part::Finishing(Outcome::Commit);
+        let is_one_phase = self.image.held.get(&txn).is_some_and(|held| held.others.is_empty());
+        match self.branches.get_mut(&txn) {
+            Some(branch @ Branch::Voting) if is_one_phase => {
+                *branch = Branch::Finishing(Outcome::Commit);
                 out.emit(Event::Finish { txn, outcome: Outcome::Commit });
                 self.send(txn.node, txn, Body::Finish(Outcome::Commit), out);
             }
-            Some(part @ Part::Voting) => {
-                *part = Part::InDoubt;
+            Some(branch @ Branch::Voting) => {
+                *branch = Branch::InDoubt;
                 self.send(txn.node, txn, Body::Voted(Vote::Yes), out);
-                self.ask_later(now, txn, 0);
+                self.schedule_inquiry(now, txn, 0);
             }
             _ => {} // aborted meanwhile
         }
@@ -150,18 +158,18 @@ impl Commit {
     /// Handles the outcome, from the coordinator or from another participant.
     pub(super) fn on_finish(&mut self, from: NodeId, txn: Txn, outcome: Outcome, out: &mut OutboxOf<Self>) {
         let is_known = |others: &[NodeId]| txn.node == from || others.contains(&from);
-        let is_legal = match self.parts.get(&txn) {
+        let is_legal = match self.branches.get(&txn) {
             None => return self.on_finish_again(from, txn, outcome, out),
-            Some(Part::Aborting | Part::Finishing(_)) => return,
-            Some(Part::Asked { others, .. }) => is_known(others) && outcome == Outcome::Abort,
-            Some(Part::Voting) => txn.node == from && outcome == Outcome::Abort,
-            Some(Part::InDoubt) => self.image.held.get(&txn).is_some_and(|held| is_known(&held.others)),
+            Some(Branch::Aborting | Branch::Finishing(_)) => return,
+            Some(Branch::Preparing { others, .. }) => is_known(others) && outcome == Outcome::Abort,
+            Some(Branch::Voting) => txn.node == from && outcome == Outcome::Abort,
+            Some(Branch::InDoubt) => self.image.held.get(&txn).is_some_and(|held| is_known(&held.others)),
         };
         if !is_legal {
             self.counters.nonsense += 1;
             return;
         }
-        self.parts.insert(txn, Part::Finishing(outcome));
+        self.branches.insert(txn, Branch::Finishing(outcome));
         out.emit(Event::Finish { txn, outcome });
     }
 
@@ -196,16 +204,16 @@ impl Commit {
 
     /// The caller has applied the outcome.
     pub(super) fn done(&mut self, txn: Txn, out: &mut OutboxOf<Self>) -> Result<(), Refusal> {
-        let Some(Part::Finishing(outcome)) = self.parts.get(&txn) else { return Err(Refusal::NotAsked) };
+        let Some(Branch::Finishing(outcome)) = self.branches.get(&txn) else { return Err(Refusal::NotAsked) };
         let outcome = *outcome;
-        self.parts.remove(&txn);
+        self.branches.remove(&txn);
         if outcome == Outcome::Abort {
             self.remember_outcome(txn, outcome);
         }
-        let is_alone = self.image.held.get(&txn).is_some_and(|held| held.others.is_empty());
+        let is_one_phase = self.image.held.get(&txn).is_some_and(|held| held.others.is_empty());
         let record = Record::Finished { txn, outcome };
-        if outcome == Outcome::Commit && !is_alone {
-            self.persist(record, Then::Notify(txn.node, txn, outcome), out);
+        if outcome == Outcome::Commit && !is_one_phase {
+            self.persist(record, AfterSync::Notify(txn.node, txn, outcome), out);
         } else {
             self.note(record, out);
         }
@@ -213,13 +221,13 @@ impl Commit {
     }
 
     fn waits_to_notify(&self, to: NodeId, txn: Txn, outcome: Outcome) -> bool {
-        self.waits.iter().any(|(_, then)| *then == Then::Notify(to, txn, outcome))
+        self.after_sync.iter().any(|(_, action)| *action == AfterSync::Notify(to, txn, outcome))
     }
 
     /// Announces the local end of a transaction, now that it is durable.
     pub(super) fn announce_end(&mut self, to: NodeId, txn: Txn, outcome: Outcome, out: &mut OutboxOf<Self>) {
-        if let Some(part @ Part::Aborting) = self.parts.get_mut(&txn) {
-            *part = Part::Finishing(outcome);
+        if let Some(branch @ Branch::Aborting) = self.branches.get_mut(&txn) {
+            *branch = Branch::Finishing(outcome);
             out.emit(Event::Finish { txn, outcome });
         }
         let body =
@@ -228,12 +236,12 @@ impl Commit {
     }
 
     /// Handles the inquiry of an in-doubt participant.
-    pub(super) fn on_ask(&mut self, from: NodeId, txn: Txn, out: &mut OutboxOf<Self>) {
+    pub(super) fn on_inquiry(&mut self, from: NodeId, txn: Txn, out: &mut OutboxOf<Self>) {
         let is_own = txn.node == self.config.id;
         let outcome = if is_own { self.outcome_of(txn.number) } else { self.known_outcome(txn) };
         if let Some(outcome) = outcome {
             self.send(from, txn, Body::Finish(outcome), out);
-        } else if !is_own && !self.parts.contains_key(&txn) {
+        } else if !is_own && !self.branches.contains_key(&txn) {
             // This node may be able to reach the coordinator although the sender cannot. The sender will
             // retry.
             self.send(txn.node, txn, Body::Ask, out);
@@ -256,8 +264,8 @@ impl Commit {
     /// The outcome as far as this participant has learned it from the coordinator. Its own vote of no does
     /// not prove an abort: before a crash it may have voted read-only, and lost that record.
     fn known_outcome(&self, txn: Txn) -> Option<Outcome> {
-        match self.parts.get(&txn) {
-            Some(Part::Finishing(outcome)) => Some(*outcome),
+        match self.branches.get(&txn) {
+            Some(Branch::Finishing(outcome)) => Some(*outcome),
             Some(_) => None,
             // A commit is forgotten only after all have acknowledged it, so a participant that is still in
             // doubt has missed an abort.
@@ -270,10 +278,10 @@ impl Commit {
     /// The coordinator has stopped waiting for this node's decision. If there is none yet, the transaction is
     /// aborted permanently.
     pub(super) fn on_withdraw(&mut self, txn: Txn, oldest: u64, out: &mut OutboxOf<Self>) {
-        let end = match self.parts.get(&txn) {
-            Some(Part::Voting | Part::InDoubt | Part::Aborting) => return,
-            Some(Part::Asked { .. }) => return self.abort_alone(txn, out),
-            Some(Part::Finishing(outcome)) => Some(*outcome),
+        let end = match self.branches.get(&txn) {
+            Some(Branch::Voting | Branch::InDoubt | Branch::Aborting) => return,
+            Some(Branch::Preparing { .. }) => return self.abort_unilaterally(txn, out),
+            Some(Branch::Finishing(outcome)) => Some(*outcome),
             None => self.image.ended.get(&txn).copied(),
         };
         match end {
@@ -281,38 +289,39 @@ impl Commit {
             Some(outcome) => self.send(txn.node, txn, Body::Finish(outcome), out),
             // The oldest transaction is always accepted: once it is decided, others can be forgotten.
             None if txn.number > oldest && !self.can_remember_end() => {}
-            None => self.abort_alone(txn, out),
+            None => self.abort_unilaterally(txn, out),
         }
     }
 
-    fn ask_later(&mut self, now: Time, txn: Txn, times: u32) {
-        self.agenda.add(now + self.backoff(times), Task::Ask { txn, times: times.saturating_add(1) });
+    fn schedule_inquiry(&mut self, now: Time, txn: Txn, retries: u32) {
+        self.agenda
+            .add(now + self.backoff(retries), Timer::Inquire { txn, retries: retries.saturating_add(1) });
     }
 
     /// Inquires about an overdue outcome. If the coordinator does not respond, another participant may know
     /// it.
-    pub(super) fn on_ask_due(&mut self, now: Time, txn: Txn, times: u32, out: &mut OutboxOf<Self>) {
-        if !self.parts.get(&txn).is_some_and(Part::is_in_doubt) {
+    pub(super) fn on_inquiry_due(&mut self, now: Time, txn: Txn, retries: u32, out: &mut OutboxOf<Self>) {
+        if !self.branches.get(&txn).is_some_and(Branch::is_in_doubt) {
             return;
         }
         self.counters.repeats += 1;
         let others = self.image.held.get(&txn).map(|held| held.others.clone()).unwrap_or_default();
-        let others = others.into_iter().filter(|_| times > 1 && txn.node != self.config.id);
+        let others = others.into_iter().filter(|_| retries > 1 && txn.node != self.config.id);
         for node in
             core::iter::once(txn.node).chain(others.filter(|node| *node != txn.node)).collect::<Vec<_>>()
         {
             self.send(node, txn, Body::Ask, out);
         }
-        self.ask_later(now, txn, times);
+        self.schedule_inquiry(now, txn, retries);
     }
 
     /// Resumes the transactions for which this node voted yes before it restarted.
-    pub(super) fn resume_parts(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        for (txn, part) in &self.parts {
-            if let Part::Finishing(outcome) = part {
+    pub(super) fn resume_branches(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        for (txn, branch) in &self.branches {
+            if let Branch::Finishing(outcome) = branch {
                 out.emit(Event::Finish { txn: *txn, outcome: *outcome });
             } else {
-                self.agenda.add(now, Task::Ask { txn: *txn, times: 0 });
+                self.agenda.add(now, Timer::Inquire { txn: *txn, retries: 0 });
             }
         }
     }

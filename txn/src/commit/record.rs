@@ -168,7 +168,7 @@ impl Image {
     }
 
     /// Calls `record` with records that rebuild this image.
-    pub(crate) fn describe(&self, record: &mut dyn FnMut(Record)) {
+    pub(crate) fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
         if self.starts > 0 {
             record(Record::Started(self.starts));
         }

@@ -6,9 +6,9 @@ use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Ti
 use super::{
     event::{Command, Event},
     message::{Body, Message, Txn},
-    node::{Commit, Then},
+    node::{AfterSync, Commit},
     record::{Record, remove_range},
-    task::Task,
+    timer::Timer,
 };
 
 impl Machine for Commit {
@@ -27,8 +27,8 @@ impl Machine for Commit {
             Input::Persisted(ticket) => self.on_persisted(now, ticket, out),
             Input::Wake => {
                 // At the end of time, no task could be rescheduled later.
-                while let Some(task) = self.agenda.pop_due(now).filter(|_| now < Time::MAX) {
-                    self.on_due(now, task, out);
+                while let Some(timer) = self.agenda.pop_due(now).filter(|_| now < Time::MAX) {
+                    self.on_due(now, timer, out);
                 }
             }
         }
@@ -36,13 +36,20 @@ impl Machine for Commit {
     }
 
     fn deadline(&self) -> Option<Time> {
-        let speaks_at = self.local.front().map(|_| self.clock.latest());
-        self.starts_at.or(speaks_at).or_else(|| self.agenda.deadline())
+        let local_at = self.local.front().map(|_| self.clock.latest());
+        self.starts_at.or(local_at).or_else(|| self.agenda.deadline())
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.starts_at.is_some(), &self.image, &self.waits).hash(&mut hasher);
-        (&self.own, self.begun, &self.unconfirmed, &self.parts, &self.reads, &self.outcomes)
+        (self.starts_at.is_some(), &self.image, &self.after_sync).hash(&mut hasher);
+        (
+            &self.undecided,
+            self.begun,
+            &self.unacknowledged,
+            &self.branches,
+            &self.read_only_votes,
+            &self.outcomes,
+        )
             .hash(&mut hasher);
     }
 }
@@ -56,10 +63,10 @@ impl Commit {
         }
         let promised = self.image.held.iter().map(|(txn, held)| (*txn, held.share.clone())).collect();
         out.emit(Event::Recovered { promised });
-        self.persist(Record::Started(self.image.starts + 1), Then::Begin, out);
-        self.resume_parts(now, out);
-        for number in self.unconfirmed.keys().copied().collect::<Vec<_>>() {
-            self.agenda.add(now, Task::Repeat { number, times: 0 });
+        self.persist(Record::Started(self.image.starts + 1), AfterSync::Begin, out);
+        self.resume_branches(now, out);
+        for number in self.unacknowledged.keys().copied().collect::<Vec<_>>() {
+            self.agenda.add(now, Timer::Retransmit { number, retries: 0 });
         }
     }
 
@@ -87,9 +94,9 @@ impl Commit {
         if self.image.ended.len() >= forget_at
             && self.image.ended.range(over.clone()).nth(forget_at / 2).is_some()
         {
-            self.abort_asked(over.clone(), out);
-            while let Some(txn) = self.reads.range(over.clone()).next().copied() {
-                self.reads.remove(&txn);
+            self.abort_preparing(over.clone(), out);
+            while let Some(txn) = self.read_only_votes.range(over.clone()).next().copied() {
+                self.read_only_votes.remove(&txn);
             }
             remove_range(&mut self.outcomes, over);
             self.note(Record::Forgotten { node, below }, out);
@@ -102,12 +109,12 @@ impl Commit {
         match body {
             Body::Prepare { share, others } if is_coordinator => self.on_prepare(txn, share, others, out),
             Body::Voted(vote) if is_own => self.on_voted(from, txn, vote, out),
-            Body::Finish(outcome) if is_own && self.has_delegated(txn.number) => {
-                self.on_decided_alone(from, txn, outcome, out);
+            Body::Finish(outcome) if is_own && self.is_one_phase(txn.number) => {
+                self.on_one_phase_decision(from, txn, outcome, out);
             }
             Body::Finish(outcome) => self.on_finish(from, txn, outcome, out),
             Body::Finished if is_own => self.on_finished(from, txn.number, out),
-            Body::Ask => self.on_ask(from, txn, out),
+            Body::Ask => self.on_inquiry(from, txn, out),
             Body::Withdraw if is_coordinator => self.on_withdraw(txn, oldest, out),
             Body::Prepare { .. } | Body::Voted(_) | Body::Finished | Body::Withdraw => {
                 self.counters.nonsense += 1;
@@ -134,22 +141,22 @@ impl Commit {
         if !out.has_issued(ticket) {
             return;
         }
-        while self.waits.front().is_some_and(|(waiting, _)| *waiting <= ticket) {
-            let Some((_, then)) = self.waits.pop_front() else { return };
-            match then {
-                Then::Begin => self.begin_waiting(now, out),
-                Then::Decide(number) => self.on_commit_durable(now, number, out),
-                Then::Vote(txn) => self.on_vote_durable(now, txn, out),
-                Then::Notify(to, txn, outcome) => self.announce_end(to, txn, outcome, out),
+        while self.after_sync.front().is_some_and(|(waiting, _)| *waiting <= ticket) {
+            let Some((_, action)) = self.after_sync.pop_front() else { return };
+            match action {
+                AfterSync::Begin => self.begin_waiting(now, out),
+                AfterSync::Decide(number) => self.on_commit_durable(now, number, out),
+                AfterSync::Vote(txn) => self.on_vote_durable(now, txn, out),
+                AfterSync::Notify(to, txn, outcome) => self.announce_end(to, txn, outcome, out),
             }
         }
     }
 
-    fn on_due(&mut self, now: Time, task: Task, out: &mut OutboxOf<Self>) {
-        match task {
-            Task::Repeat { number, times } => self.on_repeat_due(now, number, times, out),
-            Task::GiveUp { number } => self.on_give_up_due(number, out),
-            Task::Ask { txn, times } => self.on_ask_due(now, txn, times, out),
+    fn on_due(&mut self, now: Time, timer: Timer, out: &mut OutboxOf<Self>) {
+        match timer {
+            Timer::Retransmit { number, retries } => self.on_retransmit_due(now, number, retries, out),
+            Timer::VoteTimeout { number } => self.on_vote_timeout(number, out),
+            Timer::Inquire { txn, retries } => self.on_inquiry_due(now, txn, retries, out),
         }
     }
 }

@@ -6,7 +6,7 @@ use quorate_machine::{OutboxOf, Tag};
 use super::{
     event::{Refusal, Report},
     executor::{Event, Executor, Failure},
-    open::{Open, Progress, Shared, Then, number},
+    open::{AfterSync, Open, Progress, Shared, number},
     plan::Kind,
     record::{End, Record},
 };
@@ -26,10 +26,10 @@ impl Open {
             self.failure = Some(Failure::Cancelled);
             self.stop(shared, out);
         }
-        match shared.waits.back().filter(|_| !self.is_undoing) {
+        match shared.after_sync.back().filter(|_| !self.is_compensating) {
             Some(&(ticket, ..)) => {
-                self.left += 1;
-                shared.waits.push_back((ticket, self.name.number, Then::Cancel(tag)));
+                self.outstanding += 1;
+                shared.after_sync.push_back((ticket, self.name.number, AfterSync::Cancel(tag)));
             }
             None => out.emit(Event::CancelAccepted { tag, saga: self.name }),
         }
@@ -37,7 +37,7 @@ impl Open {
     }
 
     fn is_too_late(&self) -> bool {
-        let plan = &self.shape.plan;
+        let plan = &self.compiled.plan;
         let first = plan.stage_of(self.stage).start;
         match plan.steps()[first].kind {
             Kind::Undoable => self.first_open().is_none() && self.stage + 1 == plan.stages(),
@@ -47,7 +47,7 @@ impl Open {
     }
 
     fn first_open(&self) -> Option<usize> {
-        self.shape.plan.stage_of(self.stage).find(|step| self.steps[*step].end == End::Open)
+        self.compiled.plan.stage_of(self.stage).find(|step| self.steps[*step].end == End::Open)
     }
 
     /// Ends at least one step without a result.
@@ -59,23 +59,27 @@ impl Open {
             }
             return;
         };
-        if self.give_up_waiting(shared, out) == 0 {
-            self.write_off(running, shared, out);
+        if self.abandon_waiting(shared, out) == 0 {
+            self.record_unknown(running, shared, out);
         }
     }
 
     /// Records a running step as unknown. Its call continues, so that the compensation neither overtakes it
     /// nor lacks its result.
-    fn write_off(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
+    fn record_unknown(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         let record = Record::Step { number: self.name.number, step: number(step), end: End::Unknown };
-        shared.waits.push_back((out.persist(record), self.name.number, Then::Advance { has_failed: true }));
-        self.written_off = Some(step);
-        self.left += 1;
+        shared.after_sync.push_back((
+            out.persist(record),
+            self.name.number,
+            AfterSync::Advance { has_failed: true },
+        ));
+        self.recorded_unknown = Some(step);
+        self.outstanding += 1;
     }
 
-    /// Handles the end of the call that `write_off` recorded as unknown. The WAL already has an end for it,
+    /// Handles the end of the call that `record_unknown` recorded as unknown. The WAL already has an end for it,
     /// so its result stays in memory.
-    pub(super) fn end_written_off(
+    pub(super) fn end_recorded_unknown(
         &mut self,
         step: usize,
         report: &Report,

@@ -16,18 +16,18 @@ use super::{
 impl Open {
     /// Calls the compensations that are due next. Returns whether all steps are compensated.
     pub(super) fn compensate_next(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
-        let shape = &self.shape;
+        let compiled = &self.compiled;
         let (mut held, mut next, mut is_over) = (BTreeSet::<&str>::new(), Vec::new(), true);
         let (mut stage, mut highest) = (self.stage, 0);
         loop {
             let mut waits = false;
-            for step in shape.plan.stage_of(stage) {
+            for step in compiled.plan.stage_of(stage) {
                 let Progress { end: End::Done(_) | End::Unknown, call } = &self.steps[step] else { continue };
                 if core::mem::take(&mut is_over) {
                     highest = stage;
                 }
                 // By name: an indexed step can take hundreds of steps that have one name.
-                let Step { name, takes, .. } = &shape.plan.steps()[step];
+                let Step { name, takes, .. } = &compiled.plan.steps()[step];
                 if held.contains(name) || call.as_ref().is_some_and(|call| call.is_stuck) {
                     held.extend(takes.iter().copied());
                 } else {

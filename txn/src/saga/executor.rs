@@ -22,12 +22,12 @@ pub use self::{
     outcome::{Failure, Outcome, Results},
 };
 use super::{
+    compiled_plan::CompiledPlan,
     config::Config,
     error::RecoverError,
     event::{Key, Refusal, Report, Saga},
-    open::{Open, Shared, Then},
+    open::{AfterSync, Open, Shared},
     record::{Image, Record},
-    shape::Shape,
     slots::Slots,
 };
 
@@ -70,7 +70,7 @@ pub struct Executor {
     /// How many sagas have begun.
     begun: u64,
     /// The configured plans, by name.
-    plans: BTreeMap<&'static str, Arc<Shape>>,
+    plans: BTreeMap<&'static str, Arc<CompiledPlan>>,
     /// The open sagas, in any order.
     open: IndexMap<u64, Open, FixedState>,
     shared: Shared,
@@ -87,12 +87,15 @@ impl Durable for Executor {
 
     fn recover(config: Config, image: Image, _: u64, now: Time) -> Result<Self, RecoverError> {
         config.validate()?;
-        let plans =
-            config.plans.iter().map(|plan| (plan.name(), Arc::new(Shape::new(plan.clone())))).collect();
+        let plans = config
+            .plans
+            .iter()
+            .map(|plan| (plan.name(), Arc::new(CompiledPlan::new(plan.clone()))))
+            .collect();
         let shared = Shared {
             config,
             clock: Clock::starting(now),
-            waits: VecDeque::new(),
+            after_sync: VecDeque::new(),
             slots: Slots::default(),
             agenda: Agenda::new(),
         };
@@ -100,20 +103,20 @@ impl Durable for Executor {
             Self { starts_at: Some(now), begun: image.begun, plans, open: IndexMap::default(), shared };
         for (number, kept) in image.sagas {
             let name = Saga { node: node.shared.config.id, number };
-            let is_same = |shape: &Arc<Shape>| {
-                shape.fingerprint == kept.fingerprint && kept.steps.len() <= shape.plan.steps().len()
+            let is_same = |compiled: &Arc<CompiledPlan>| {
+                compiled.fingerprint == kept.fingerprint && kept.steps.len() <= compiled.plan.steps().len()
             };
-            let Some(shape) = node.shape(&kept.plan, &kept.input).ok().filter(is_same) else {
+            let Some(compiled) = node.compile(&kept.plan, &kept.input).ok().filter(is_same) else {
                 return Err(RecoverError::PlanChanged { saga: name, plan: kept.plan.into_owned() });
             };
-            node.open.insert(number, Open::recovered(name, shape, kept));
+            node.open.insert(number, Open::recovered(name, compiled, kept));
         }
         Ok(node)
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
         for saga in self.in_order() {
-            saga.describe(record);
+            saga.checkpoint(record);
         }
         if self.begun > 0 && !self.open.contains_key(&self.begun) {
             // Keep the latest number, so that the numbers of ended sagas are not reused.
@@ -156,7 +159,7 @@ impl Machine for Executor {
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.starts_at.is_some(), self.begun, self.open.len()).hash(&mut hasher);
         self.in_order().for_each(|saga| saga.hash(&mut hasher));
-        (&self.shared.waits, &self.shared.slots).hash(&mut hasher);
+        (&self.shared.after_sync, &self.shared.slots).hash(&mut hasher);
     }
 }
 
@@ -200,10 +203,10 @@ impl Executor {
     }
 
     /// The plan of a saga with this input.
-    fn shape(&self, plan: &str, input: &[u8]) -> Result<Arc<Shape>, Refusal> {
-        let shape = self.plans.get(plan).ok_or(Refusal::UnknownPlan)?;
-        let generated = shape.plan.generate(input)?;
-        Ok(generated.map_or_else(|| Arc::clone(shape), |plan| Arc::new(Shape::new(plan))))
+    fn compile(&self, plan: &str, input: &[u8]) -> Result<Arc<CompiledPlan>, Refusal> {
+        let compiled = self.plans.get(plan).ok_or(Refusal::UnknownPlan)?;
+        let generated = compiled.plan.generate(input)?;
+        Ok(generated.map_or_else(|| Arc::clone(compiled), |plan| Arc::new(CompiledPlan::new(plan))))
     }
 
     fn on_command(&mut self, tag: Tag, command: Command, out: &mut OutboxOf<Self>) {
@@ -232,11 +235,12 @@ impl Executor {
         if self.open.len() >= self.shared.config.sagas_max {
             return Err(Refusal::Busy);
         }
-        let shape = self.shape(plan, input)?;
+        let compiled = self.compile(plan, input)?;
         self.begun += 1;
-        let saga = Open::new(Saga { node: self.shared.config.id, number: self.begun }, shape, input.clone());
+        let saga =
+            Open::new(Saga { node: self.shared.config.id, number: self.begun }, compiled, input.clone());
         let ticket = out.persist(saga.begun());
-        self.shared.waits.push_back((ticket, self.begun, Then::Start(tag)));
+        self.shared.after_sync.push_back((ticket, self.begun, AfterSync::Start(tag)));
         self.open.insert(self.begun, saga);
         Ok(())
     }
@@ -282,21 +286,21 @@ impl Executor {
         if !out.has_issued(ticket) {
             return;
         }
-        while self.shared.waits.front().is_some_and(|(waiting, ..)| *waiting <= ticket) {
-            let Some((_, number, then)) = self.shared.waits.pop_front() else { return };
-            if let Then::Settle(tag) = then {
+        while self.shared.after_sync.front().is_some_and(|(waiting, ..)| *waiting <= ticket) {
+            let Some((_, number, action)) = self.shared.after_sync.pop_front() else { return };
+            if let AfterSync::Settle(tag) = action {
                 out.emit(Event::Noted { tag });
             }
             let Some(saga) = self.open.get_mut(&number) else { continue };
-            let has_ended = match then {
-                Then::Start(tag) => {
+            let has_ended = match action {
+                AfterSync::Start(tag) => {
                     out.emit(Event::Started { tag, saga: saga.name });
                     saga.begin_stage(0, &mut self.shared, out);
                     false
                 }
-                Then::Advance { has_failed } => saga.advance(has_failed, &mut self.shared, out),
-                Then::Settle(_) => saga.advance(false, &mut self.shared, out),
-                Then::Cancel(tag) => {
+                AfterSync::Advance { has_failed } => saga.advance(has_failed, &mut self.shared, out),
+                AfterSync::Settle(_) => saga.advance(false, &mut self.shared, out),
+                AfterSync::Cancel(tag) => {
                     out.emit(Event::CancelAccepted { tag, saga: saga.name });
                     saga.advance(false, &mut self.shared, out)
                 }
@@ -311,8 +315,8 @@ impl Executor {
     /// outcome instead of losing it.
     fn finish(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let Some(mut saga) = self.open.swap_remove(&number) else { return };
-        saga.leave_agenda(&mut self.shared);
-        let (plan, outcome) = (saga.shape.plan.name(), saga.outcome());
+        saga.cancel_timer(&mut self.shared);
+        let (plan, outcome) = (saga.compiled.plan.name(), saga.outcome());
         out.emit(Event::Ended { saga: saga.name, plan, input: saga.input, outcome });
         out.note(Record::Ended { number });
     }
@@ -325,7 +329,7 @@ impl Executor {
         }
         while let Some(number) = self.shared.agenda.pop_due(now) {
             if let Some(saga) = self.open.get_mut(&number) {
-                saga.on_time(&mut self.shared, out);
+                saga.on_timer(&mut self.shared, out);
             }
         }
     }

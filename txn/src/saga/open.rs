@@ -7,12 +7,12 @@ use bytes::Bytes;
 use quorate_machine::{Agenda, Aside, Clock, OutboxOf, Tag, Ticket, Time};
 
 use super::{
+    call::Call,
+    compiled_plan::CompiledPlan,
     config::Config,
     event::{Refusal, Saga},
     executor::{Entry, Executor, Failure, Outcome, Results, Status},
     record::{End, Kept, Record},
-    run::Call,
-    shape::Shape,
     slots::Slots,
 };
 
@@ -20,22 +20,22 @@ use super::{
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Open {
     pub(super) name: Saga,
-    pub(super) shape: Arc<Shape>,
+    pub(super) compiled: Arc<CompiledPlan>,
     pub(super) input: Bytes,
     /// The steps of the stages that have begun.
     pub(super) steps: Vec<Progress>,
     pub(super) stage: usize,
     /// What the stage still waits for: steps that have not ended on disk, and cancellations. Zero while
     /// compensations run.
-    pub(super) left: usize,
+    pub(super) outstanding: usize,
     /// The stage had begun before a restart, so its steps may have been called then.
     pub(super) is_resumed: bool,
     /// Why the saga will be compensated. Set when the record that causes it is issued.
     pub(super) failure: Option<Failure>,
     /// That record is durable.
-    pub(super) is_undoing: bool,
+    pub(super) is_compensating: bool,
     /// The step that a cancellation has recorded as unknown while it was running.
-    pub(super) written_off: Option<usize>,
+    pub(super) recorded_unknown: Option<usize>,
     /// The time of this saga's entry in the agenda.
     pub(super) due: Aside<Option<Time>>,
 }
@@ -54,7 +54,7 @@ pub(super) struct Shared {
     pub(super) config: Config,
     pub(super) clock: Clock,
     /// The actions that wait for a record to be durable, oldest first, with the saga's number.
-    pub(super) waits: VecDeque<(Ticket, u64, Then)>,
+    pub(super) after_sync: VecDeque<(Ticket, u64, AfterSync)>,
     pub(super) slots: Slots,
     /// The timers: when to check a saga for calls that are due.
     pub(super) agenda: Agenda<u64>,
@@ -62,7 +62,7 @@ pub(super) struct Shared {
 
 /// What happens once a record is durable.
 #[derive(Clone, Copy, Debug, Hash)]
-pub(super) enum Then {
+pub(super) enum AfterSync {
     Start(Tag),
     /// A step has ended, with or without a result, or was compensated.
     Advance {
@@ -81,49 +81,52 @@ impl Shared {
 }
 
 impl Open {
-    pub(super) const fn new(name: Saga, shape: Arc<Shape>, input: Bytes) -> Self {
+    pub(super) const fn new(name: Saga, compiled: Arc<CompiledPlan>, input: Bytes) -> Self {
         Self {
             name,
-            shape,
+            compiled,
             input,
             steps: Vec::new(),
             stage: 0,
-            left: 0,
+            outstanding: 0,
             is_resumed: false,
             failure: None,
-            is_undoing: false,
-            written_off: None,
+            is_compensating: false,
+            recorded_unknown: None,
             due: Aside::new(None),
         }
     }
 
     /// Rebuilds a saga from its records. It is in the last stage that has a recorded step, or in the next one
     /// if all steps so far are done. Once compensation has begun, no further stage starts.
-    pub(super) fn recovered(name: Saga, shape: Arc<Shape>, kept: Kept) -> Self {
+    pub(super) fn recovered(name: Saga, compiled: Arc<CompiledPlan>, kept: Kept) -> Self {
         let failed = kept.steps.iter().position(|end| *end == End::Failed);
-        let is_undoing = kept.steps.iter().any(|end| matches!(end, End::Failed | End::Unknown | End::Undone));
+        let is_compensating =
+            kept.steps.iter().any(|end| matches!(end, End::Failed | End::Unknown | End::Undone));
         let mut steps: Vec<_> = kept.steps.into_iter().map(|end| Progress { end, call: None }).collect();
         let is_over = |stage: &usize| {
-            let mut range = shape.plan.stage_of(*stage);
+            let mut range = compiled.plan.stage_of(*stage);
             let is_done = |step: usize| steps.get(step).is_some_and(|step| matches!(step.end, End::Done(_)));
-            steps.len() > range.end || !is_undoing && range.all(is_done)
+            steps.len() > range.end || !is_compensating && range.all(is_done)
         };
-        let stage =
-            (0..shape.plan.stages() - 1).find(|stage| !is_over(stage)).unwrap_or(shape.plan.stages() - 1);
-        let range = shape.plan.stage_of(stage);
+        let stage = (0..compiled.plan.stages() - 1)
+            .find(|stage| !is_over(stage))
+            .unwrap_or(compiled.plan.stages() - 1);
+        let range = compiled.plan.stage_of(stage);
         steps.resize_with(range.end.max(steps.len()), Progress::default);
-        let left = steps[range].iter().filter(|step| step.end == End::Open).count();
-        let saga = Self::new(name, shape, kept.input);
-        let failure = is_undoing.then(|| failed.map_or(Failure::Unrecorded, |step| saga.failure_of(step)));
-        Self { steps, stage, left, is_resumed: true, failure, is_undoing, ..saga }
+        let outstanding = steps[range].iter().filter(|step| step.end == End::Open).count();
+        let saga = Self::new(name, compiled, kept.input);
+        let failure =
+            is_compensating.then(|| failed.map_or(Failure::Unrecorded, |step| saga.failure_of(step)));
+        Self { steps, stage, outstanding, is_resumed: true, failure, is_compensating, ..saga }
     }
 
     pub(super) fn name_of(&self, step: usize) -> &'static str {
-        self.shape.plan.steps()[step].name
+        self.compiled.plan.steps()[step].name
     }
 
     pub(super) fn failure_of(&self, step: usize) -> Failure {
-        Failure::Step { step: self.name_of(step), index: self.shape.plan.steps()[step].index }
+        Failure::Step { step: self.name_of(step), index: self.compiled.plan.steps()[step].index }
     }
 
     /// Whether its first record is durable. Before that, a crash can give its number to another saga.
@@ -134,12 +137,12 @@ impl Open {
     /// Resumes the steps whose end is unknown after a restart. They may have taken effect, so they are
     /// retried or compensated. Like [`Self::advance`], it returns whether the saga has ended.
     pub(super) fn resume(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> bool {
-        if self.left == 0 {
-            return !self.is_undoing || self.compensate_next(shared, out);
+        if self.outstanding == 0 {
+            return !self.is_compensating || self.compensate_next(shared, out);
         }
-        for step in self.shape.plan.stage_of(self.stage) {
+        for step in self.compiled.plan.stage_of(self.stage) {
             match self.steps[step].end {
-                End::Open if self.is_undoing => self.end_step(step, End::Unknown, shared, out),
+                End::Open if self.is_compensating => self.end_step(step, End::Unknown, shared, out),
                 End::Open => self.call(step, false, shared, out),
                 End::Done(_) | End::Failed | End::Unknown | End::Undone => {}
             }
@@ -155,9 +158,9 @@ impl Open {
 
     /// Returns the steps of the stage, each of which the caller must call or end.
     pub(super) fn enter_stage(&mut self, stage: usize) -> Range<usize> {
-        let steps = self.shape.plan.stage_of(stage);
+        let steps = self.compiled.plan.stage_of(stage);
         (self.stage, self.is_resumed) = (stage, false);
-        self.left += steps.len();
+        self.outstanding += steps.len();
         self.steps.resize_with(steps.end, Progress::default);
         steps
     }
@@ -170,12 +173,12 @@ impl Open {
         shared: &mut Shared,
         out: &mut OutboxOf<Executor>,
     ) {
-        self.end_step_then(Then::Advance { has_failed: end.result().is_none() }, step, end, shared, out);
+        self.end_step_then(AfterSync::Advance { has_failed: end.result().is_none() }, step, end, shared, out);
     }
 
     pub(super) fn end_step_then(
         &mut self,
-        then: Then,
+        action: AfterSync,
         step: usize,
         end: End,
         shared: &mut Shared,
@@ -183,7 +186,7 @@ impl Open {
     ) {
         self.steps[step] = Progress { end: end.clone(), call: None };
         let ticket = out.persist(Record::Step { number: self.name.number, step: number(step), end });
-        shared.waits.push_back((ticket, self.name.number, then));
+        shared.after_sync.push_back((ticket, self.name.number, action));
     }
 
     /// Advances the saga after one of the things that it waits for has completed. Returns whether the saga
@@ -194,19 +197,19 @@ impl Open {
         shared: &mut Shared,
         out: &mut OutboxOf<Executor>,
     ) -> bool {
-        if self.left == 0 {
+        if self.outstanding == 0 {
             return self.compensate_next(shared, out);
         }
-        self.left -= 1;
-        if has_failed && !mem::replace(&mut self.is_undoing, true) {
-            self.give_up_waiting(shared, out);
+        self.outstanding -= 1;
+        if has_failed && !mem::replace(&mut self.is_compensating, true) {
+            self.abandon_waiting(shared, out);
         }
         let next = self.stage + 1;
-        if self.left > 0 {
+        if self.outstanding > 0 {
             false
-        } else if self.is_undoing {
+        } else if self.is_compensating {
             self.compensate_next(shared, out)
-        } else if next < self.shape.plan.stages() {
+        } else if next < self.compiled.plan.stages() {
             self.begin_stage(next, shared, out);
             false
         } else {
@@ -216,38 +219,38 @@ impl Open {
 
     /// The results of these steps, skipping those that have none.
     pub(super) fn results(&self, steps: impl Iterator<Item = usize>) -> Results {
-        let entry = |place: usize| {
-            let (step, result) = (&self.shape.plan.steps()[place], self.steps[place].end.result()?);
+        let entry = |position: usize| {
+            let (step, result) = (&self.compiled.plan.steps()[position], self.steps[position].end.result()?);
             Some(Entry { step: step.name, index: step.index, result: result.clone() })
         };
-        Results { plan: self.shape.plan.name(), entries: steps.filter_map(entry).collect() }
+        Results { plan: self.compiled.plan.name(), entries: steps.filter_map(entry).collect() }
     }
 
     /// Only for a saga that has ended.
     pub(super) fn outcome(&self) -> Outcome {
-        self.failure.map_or_else(|| Ok(self.results(self.shape.all())), Err)
+        self.failure.map_or_else(|| Ok(self.results(self.compiled.all())), Err)
     }
 
     pub(super) fn status(&self) -> Status {
         Status {
             saga: self.name,
-            plan: self.shape.plan.name(),
+            plan: self.compiled.plan.name(),
             input: self.input.clone(),
             stage: self.stage,
-            is_compensating: self.is_undoing,
+            is_compensating: self.is_compensating,
         }
     }
 
     pub(super) fn begun(&self) -> Record {
-        let (plan, input) = (self.shape.plan.name().into(), self.input.clone());
-        Record::Begun { number: self.name.number, plan, fingerprint: self.shape.fingerprint, input }
+        let (plan, input) = (self.compiled.plan.name().into(), self.input.clone());
+        Record::Begun { number: self.name.number, plan, fingerprint: self.compiled.fingerprint, input }
     }
 
     /// Calls `record` with records that rebuild this saga.
-    pub(super) fn describe(&self, record: &mut dyn FnMut(Record)) {
+    pub(super) fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
         record(self.begun());
         for (step, Progress { end, .. }) in self.steps.iter().enumerate() {
-            let is_unknown = self.written_off == Some(step) && *end != End::Undone;
+            let is_unknown = self.recorded_unknown == Some(step) && *end != End::Undone;
             let end = if is_unknown { &End::Unknown } else { end };
             if *end != End::Open {
                 record(Record::Step { number: self.name.number, step: number(step), end: end.clone() });

@@ -123,20 +123,20 @@ impl Image {
             }
             Record::Step { number, step, end } => {
                 let saga = self.sagas.get_mut(&number).ok_or(RecordError::NotOpen { number })?;
-                let place = step as usize;
-                let before = saga.steps.get(place).unwrap_or(&End::Open);
+                let position = step as usize;
+                let before = saga.steps.get(position).unwrap_or(&End::Open);
                 let is_legal = match end {
                     End::Open => false,
                     End::Undone => !matches!(before, End::Undone | End::Failed),
                     End::Done(_) | End::Failed | End::Unknown => *before == End::Open,
                 };
-                if !is_legal || place >= STEPS_MAX {
+                if !is_legal || position >= STEPS_MAX {
                     return Err(RecordError::Contradiction { number, step });
                 }
-                if place >= saga.steps.len() {
-                    saga.steps.resize(place + 1, End::Open);
+                if position >= saga.steps.len() {
+                    saga.steps.resize(position + 1, End::Open);
                 }
-                saga.steps[place] = end;
+                saga.steps[position] = end;
             }
             Record::Ended { number } => {
                 self.sagas.remove(&number).ok_or(RecordError::NotOpen { number })?;

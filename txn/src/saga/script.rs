@@ -18,7 +18,7 @@ use super::{
     executor::{self, Results},
     legacy,
     plan::{Plan, Step},
-    types::{Argument, Source, Type},
+    type_check::{Argument, Source, Type},
 };
 
 /// A [`Plan`] whose steps are typed `async` functions. It [begins](Self::begin) sagas with an input of type
@@ -173,8 +173,8 @@ pub enum ResultError {
 /// How many steps an indexed act has for this input, or `None` if that cannot be decoded.
 type Count = Arc<dyn Fn(&[u8]) -> Option<usize> + Send + Sync>;
 type OnError = dyn Fn(Key, AnyError) + Send + Sync;
-type Function<C, I> = Box<dyn Fn(C, Job<I, Vec<u8>>) -> Result<Later, NotDone> + Send + Sync>;
-type Later = Pin<Box<dyn Future<Output = Result<Bytes, NotDone>> + Send>>;
+type Function<C, I> = Box<dyn Fn(C, Job<I, Vec<u8>>) -> Result<BoxFuture, NotDone> + Send + Sync>;
+type BoxFuture = Pin<Box<dyn Future<Output = Result<Bytes, NotDone>> + Send>>;
 
 struct Functions<C, I> {
     act: Function<C, I>,
@@ -255,19 +255,19 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         context: C,
         run: &executor::Run,
     ) -> impl Future<Output = executor::Command> + Send + use<C, I> {
-        let place = self.place_of(run.step);
-        let takes = place.and_then(|place| {
+        let position = self.position_of(run.step);
+        let takes = position.and_then(|position| {
             if run.key.undo {
                 return Some(own_result(run.takes.get(run.step)));
             }
-            let taken = self.plan.steps()[place].takes.iter();
+            let taken = self.plan.steps()[position].takes.iter();
             taken
-                .map(|step| self.value(&run.takes, self.place_of(step)?))
+                .map(|step| self.value(&run.takes, self.position_of(step)?))
                 .collect::<Option<Vec<_>>>()
                 .map(|all| all.concat())
         });
         let job = Job { key: run.key, index: run.index, input: &*run.input, takes, attempt: run.attempt };
-        let (key, report) = (run.key, self.report(run.key, self.call(context, place, job)));
+        let (key, report) = (run.key, self.report(run.key, self.call(context, position, job)));
         async move { executor::Command::Report { key, report: report.await } }
     }
 
@@ -289,11 +289,11 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     ) -> Result<T, ResultError> {
         let plan = self.plan.name();
         let has_result =
-            |place: &usize| self.functions[*place].0.count.is_some() || results.get(step).is_some();
-        let place = self.place_of(step).filter(|_| results.plan == plan).filter(has_result);
-        let place = place.ok_or(ResultError::Missing { plan, step })?;
-        let value = self.value(results, place).ok_or(ResultError::Settled { step })?;
-        let (expects, returns) = (Type::of::<T>(), self.functions[place].0.returns);
+            |position: &usize| self.functions[*position].0.count.is_some() || results.get(step).is_some();
+        let position = self.position_of(step).filter(|_| results.plan == plan).filter(has_result);
+        let position = position.ok_or(ResultError::Missing { plan, step })?;
+        let value = self.value(results, position).ok_or(ResultError::Settled { step })?;
+        let (expects, returns) = (Type::of::<T>(), self.functions[position].0.returns);
         let checked = Argument { plan, step, expects, sources: vec![(step, returns)] }.check_values(&value);
         let mismatch = ResultError::TypeMismatch { step, returns: returns.name, expects: expects.name };
         checked.ok().and_then(|()| decode(&value).ok()).ok_or(mismatch)
@@ -312,32 +312,33 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         Ok([&self.label, &*encode(input)?].concat().into())
     }
 
-    fn place_of(&self, step: &str) -> Option<usize> {
+    fn position_of(&self, step: &str) -> Option<usize> {
         self.plan.steps().iter().position(|known| known.name == step)
     }
 
-    /// What the act at `place` has returned, as postcard encodes it. `None` if an operator has settled one of
+    /// What the act at `position` has returned, as postcard encodes it. `None` if an operator has settled one of
     /// its steps.
-    fn value(&self, results: &Results, place: usize) -> Option<Vec<u8>> {
-        let all = || results.all(self.plan.steps()[place].name).map(|(_, result)| result);
-        if self.functions[place].0.count.is_none() {
+    fn value(&self, results: &Results, position: usize) -> Option<Vec<u8>> {
+        let all = || results.all(self.plan.steps()[position].name).map(|(_, result)| result);
+        if self.functions[position].0.count.is_none() {
             return join(all());
         }
         // A `Vec` is its length and its elements.
         Some([postcard::to_allocvec(&all().count()).ok()?, join(all())?].concat())
     }
 
-    /// Calls the act at `place`. The job has the key of the call, the stored input, and no results if one is
+    /// Calls the act at `position`. The job has the key of the call, the stored input, and no results if one is
     /// settled.
     fn call(
         &self,
         context: C,
-        place: Option<usize>,
+        position: Option<usize>,
         job: Job<&[u8], Option<Vec<u8>>>,
-    ) -> Result<Later, NotDone> {
+    ) -> Result<BoxFuture, NotDone> {
         let Job { key, index, input, takes, attempt } = job;
         let input = input.strip_prefix(&*self.label);
-        let (Some(input), Some((functions, argument))) = (input, place.and_then(|at| self.functions.get(at)))
+        let (Some(input), Some((functions, argument))) =
+            (input, position.and_then(|at| self.functions.get(at)))
         else {
             return Err("the call belongs to another script".into());
         };
@@ -353,7 +354,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
     fn report(
         &self,
         key: Key,
-        called: Result<Later, NotDone>,
+        called: Result<BoxFuture, NotDone>,
     ) -> impl Future<Output = Report> + Send + use<C, I> {
         let on_error = Arc::clone(&self.on_error);
         async move {

@@ -8,14 +8,14 @@ pub(super) struct Slots {
     taken: usize,
     /// The number of calls ever queued, which orders them by age.
     waited: u64,
-    /// The number of calls in all lines.
+    /// The number of calls in all queues.
     waiting: usize,
-    lines: BTreeMap<&'static str, Line>,
+    queues: BTreeMap<&'static str, Queue>,
 }
 
 /// The calls of all steps with one name.
 #[derive(Clone, Debug, Default, Hash)]
-struct Line {
+struct Queue {
     taken: usize,
     /// Oldest first: the ticket in the queue, the saga's number, and the step.
     waiting: VecDeque<(u64, u64, usize)>,
@@ -28,26 +28,26 @@ impl Slots {
 
     pub(super) fn take(&mut self, name: &'static str) {
         self.taken += 1;
-        self.lines.entry(name).or_default().taken += 1;
+        self.queues.entry(name).or_default().taken += 1;
     }
 
-    pub(super) fn leave(&mut self, name: &'static str) {
+    pub(super) fn release(&mut self, name: &'static str) {
         self.taken -= 1;
-        self.lines.entry(name).or_default().taken -= 1;
+        self.queues.entry(name).or_default().taken -= 1;
     }
 
-    pub(super) fn wait(&mut self, name: &'static str, saga: u64, step: usize) {
+    pub(super) fn enqueue(&mut self, name: &'static str, saga: u64, step: usize) {
         self.waited += 1;
         self.waiting += 1;
-        self.lines.entry(name).or_default().waiting.push_back((self.waited, saga, step));
+        self.queues.entry(name).or_default().waiting.push_back((self.waited, saga, step));
     }
 
     /// The next saga and step to run: the oldest call among the names with the fewest running calls.
     pub(super) fn next(&mut self) -> Option<(u64, usize)> {
-        // Usually none waits, and there is a line for every step name.
+        // Usually none waits, and there is a queue for every step name.
         self.waiting = self.waiting.checked_sub(1)?;
-        let lines = self.lines.values_mut().filter(|line| !line.waiting.is_empty());
-        let line = lines.min_by_key(|line| (line.taken, line.waiting.front().map(|(nth, ..)| *nth)))?;
-        line.waiting.pop_front().map(|(_, saga, step)| (saga, step))
+        let queues = self.queues.values_mut().filter(|queue| !queue.waiting.is_empty());
+        let queue = queues.min_by_key(|queue| (queue.taken, queue.waiting.front().map(|(nth, ..)| *nth)))?;
+        queue.waiting.pop_front().map(|(_, saga, step)| (saga, step))
     }
 }

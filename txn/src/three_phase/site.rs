@@ -67,17 +67,17 @@ pub struct Site {
     /// The caller has been asked to vote.
     is_asked: bool,
     /// The state changes that are not durable yet.
-    waits: Vec<Waiting>,
+    unsynced: Vec<Unsynced>,
     /// When the others time out, or when a decision from before a restart is reported again.
     due: Option<Time>,
 }
 
 /// A logged state, and the messages to send once it is durable.
 #[derive(Clone, Debug, Hash)]
-struct Waiting {
+struct Unsynced {
     ticket: Ticket,
     state: State,
-    then: Vec<(NodeId, Message)>,
+    to_send: Vec<(NodeId, Message)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -85,16 +85,16 @@ enum Role {
     /// It follows the current coordinator.
     Follower,
     /// It has restarted and does not know which nodes have survived, so it only asks for the outcome.
-    Late {
+    Recovering {
         /// The other nodes that have restarted and do not know the outcome either.
         others: BTreeSet<NodeId>,
     },
     /// It has begun the transaction, and collects the votes.
-    Asking { yes: Vec<NodeId> },
+    CollectingVotes { yes: Vec<NodeId> },
     /// It has taken over as coordinator, and collects the states of the survivors.
-    Surveying { known: BTreeMap<NodeId, State> },
+    Terminating { states: BTreeMap<NodeId, State> },
     /// It sends the pre-commit to all survivors.
-    Agreeing { noted: Vec<NodeId> },
+    PreCommitting { acks: Vec<NodeId> },
 }
 
 impl Durable for Site {
@@ -112,17 +112,25 @@ impl Durable for Site {
     }
 
     fn recover(config: Config, state: State, _: u64, now: Time) -> Result<Self, ConfigError> {
-        let is_twice = |(nth, id): (usize, &NodeId)| config.nodes[..nth].contains(id);
-        if !config.nodes.contains(&config.id) || config.nodes.iter().enumerate().any(is_twice) {
+        let is_duplicate = |(nth, id): (usize, &NodeId)| config.nodes[..nth].contains(id);
+        if !config.nodes.contains(&config.id) || config.nodes.iter().enumerate().any(is_duplicate) {
             return Err(ConfigError::Nodes);
         }
         if config.timeout.is_zero() {
             return Err(ConfigError::ZeroTimeout);
         }
-        let is_late = state != State::Initial && state.outcome().is_none();
-        let role = if is_late { Role::Late { others: BTreeSet::new() } } else { Role::Follower };
+        let is_recovering = state != State::Initial && state.outcome().is_none();
+        let role = if is_recovering { Role::Recovering { others: BTreeSet::new() } } else { Role::Follower };
         let due = Some(now).filter(|_| state != State::Initial);
-        Ok(Self { config, clock: Clock::starting(now), state, role, is_asked: false, waits: Vec::new(), due })
+        Ok(Self {
+            config,
+            clock: Clock::starting(now),
+            state,
+            role,
+            is_asked: false,
+            unsynced: Vec::new(),
+            due,
+        })
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(State)) {
@@ -149,18 +157,18 @@ impl Machine for Site {
             Input::Submit { tag, command } => {
                 out.emit(Event::Noted { tag });
                 match command {
-                    Command::Begin(share) => self.begin(now, &share, out),
+                    Command::Begin(payload) => self.begin(now, &payload, out),
                     Command::Vote(yes) => self.vote(now, yes, out),
                 }
             }
             Input::Persisted(ticket) => {
-                let is_durable = |waiting: &&Waiting| out.has_issued(ticket) && waiting.ticket <= ticket;
-                let durable = self.waits.iter().take_while(is_durable).count();
-                for Waiting { state, then, .. } in self.waits.drain(..durable) {
+                let is_durable = |entry: &&Unsynced| out.has_issued(ticket) && entry.ticket <= ticket;
+                let durable = self.unsynced.iter().take_while(is_durable).count();
+                for Unsynced { state, to_send, .. } in self.unsynced.drain(..durable) {
                     if let Some(outcome) = state.outcome() {
                         out.emit(Event::Finish(outcome));
                     }
-                    for (to, message) in then {
+                    for (to, message) in to_send {
                         out.send(to, message);
                     }
                 }
@@ -179,7 +187,7 @@ impl Machine for Site {
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.state, &self.role, self.is_asked, &self.waits, self.due.is_some()).hash(&mut hasher);
+        (self.state, &self.role, self.is_asked, &self.unsynced, self.due.is_some()).hash(&mut hasher);
     }
 }
 
@@ -194,26 +202,26 @@ impl Site {
         self.config.nodes.clone().into_iter().filter(move |other| *other != id)
     }
 
-    fn begin(&mut self, now: Time, share: &Bytes, out: &mut OutboxOf<Self>) {
+    fn begin(&mut self, now: Time, payload: &Bytes, out: &mut OutboxOf<Self>) {
         if (self.state, &self.role) != (State::Initial, &Role::Follower) {
             return;
         }
-        self.role = Role::Asking { yes: Vec::new() };
-        self.others().for_each(|other| out.send(other, Message::Prepare(share.clone())));
-        self.ask_caller(share.clone(), out);
+        self.role = Role::CollectingVotes { yes: Vec::new() };
+        self.others().for_each(|other| out.send(other, Message::Prepare(payload.clone())));
+        self.ask_caller(payload.clone(), out);
         self.due = Some(now + self.config.timeout);
     }
 
-    fn ask_caller(&mut self, share: Bytes, out: &mut OutboxOf<Self>) {
+    fn ask_caller(&mut self, payload: Bytes, out: &mut OutboxOf<Self>) {
         self.is_asked = true;
-        out.emit(Event::Prepare(share));
+        out.emit(Event::Prepare(payload));
     }
 
     fn vote(&mut self, now: Time, yes: bool, out: &mut OutboxOf<Self>) {
         if self.state != State::Initial || !self.is_asked {
             return;
         }
-        if matches!(self.role, Role::Asking { .. }) {
+        if matches!(self.role, Role::CollectingVotes { .. }) {
             if !yes {
                 return self.finish_all(Outcome::Abort, out);
             }
@@ -241,22 +249,22 @@ impl Site {
     }
 
     /// Logs a new state. The caller and the peers learn of it once it is durable.
-    fn log_state(&mut self, state: State, then: Vec<(NodeId, Message)>, out: &mut OutboxOf<Self>) {
+    fn log_state(&mut self, state: State, to_send: Vec<(NodeId, Message)>, out: &mut OutboxOf<Self>) {
         self.state = state;
         if state.outcome().is_some() {
             (self.role, self.due) = (Role::Follower, None);
         }
-        self.waits.push(Waiting { ticket: out.persist(state), state, then });
+        self.unsynced.push(Unsynced { ticket: out.persist(state), state, to_send });
     }
 
     fn on_message(&mut self, now: Time, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
         match message {
-            Message::Prepare(share) if self.state == State::Initial => self.ask_caller(share, out),
-            Message::Voted(false) if matches!(self.role, Role::Asking { .. }) => {
+            Message::Prepare(payload) if self.state == State::Initial => self.ask_caller(payload, out),
+            Message::Voted(false) if matches!(self.role, Role::CollectingVotes { .. }) => {
                 self.finish_all(Outcome::Abort, out);
             }
             Message::Voted(true) => {
-                if let Role::Asking { yes } = &mut self.role {
+                if let Role::CollectingVotes { yes } = &mut self.role {
                     yes.push(from);
                     self.count_votes(now, out);
                 }
@@ -267,12 +275,11 @@ impl Site {
             }
             Message::Agreed if self.state == State::Prepared => out.send(from, Message::Noted),
             Message::Noted => {
-                if let Role::Agreeing { noted } = &mut self.role {
-                    noted.push(from);
-                    if self
-                        .others()
-                        .all(|other| matches!(&self.role, Role::Agreeing { noted } if noted.contains(&other)))
-                    {
+                if let Role::PreCommitting { acks } = &mut self.role {
+                    acks.push(from);
+                    if self.others().all(
+                        |other| matches!(&self.role, Role::PreCommitting { acks } if acks.contains(&other)),
+                    ) {
                         self.finish_all(Outcome::Commit, out);
                     }
                 }
@@ -281,7 +288,7 @@ impl Site {
                 self.finish(outcome, Vec::new(), out);
             }
             Message::Ask { takes_over } => self.on_state_request(now, from, takes_over, out),
-            Message::Knows(state) => self.on_known(from, state, out),
+            Message::Knows(state) => self.on_state(from, state, out),
             Message::Prepare(_) | Message::Voted(false) | Message::Agreed | Message::Finish(_) => {}
         }
     }
@@ -290,51 +297,56 @@ impl Site {
     fn on_state_request(&mut self, now: Time, from: NodeId, takes_over: bool, out: &mut OutboxOf<Self>) {
         let is_outranked = takes_over && self.rank(from) < self.rank(self.config.id);
         match &mut self.role {
-            Role::Late { others } => {
+            Role::Recovering { others } => {
                 others.extend(Some(from).filter(|_| !takes_over));
                 return; // it may have missed a decision, so its state must not count
             }
-            Role::Surveying { .. } if is_outranked => self.role = Role::Follower,
+            Role::Terminating { .. } if is_outranked => self.role = Role::Follower,
             // No node can commit without this node's vote.
             Role::Follower if self.state == State::Initial => self.finish(Outcome::Abort, Vec::new(), out),
-            Role::Follower | Role::Asking { .. } | Role::Surveying { .. } | Role::Agreeing { .. } => {}
+            Role::Follower
+            | Role::CollectingVotes { .. }
+            | Role::Terminating { .. }
+            | Role::PreCommitting { .. } => {}
         }
         if takes_over && self.due.is_some() && self.role == Role::Follower {
             self.due = Some(now + self.takeover_timeout());
         }
         let response = (from, Message::Knows(self.state));
-        match self.waits.last_mut() {
-            Some(unsynced) if unsynced.then.contains(&response) => {}
-            Some(unsynced) => unsynced.then.push(response),
+        match self.unsynced.last_mut() {
+            Some(unsynced) if unsynced.to_send.contains(&response) => {}
+            Some(unsynced) => unsynced.to_send.push(response),
             None => out.send(from, response.1),
         }
     }
 
     fn count_votes(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let Role::Asking { yes } = &self.role else { return };
+        let Role::CollectingVotes { yes } = &self.role else { return };
         if self.state == State::Waiting && self.others().all(|other| yes.contains(&other)) {
-            self.agree(now, out);
+            self.pre_commit(now, out);
         }
     }
 
     /// Phase 2: no node commits before all survivors have pre-committed.
-    fn agree(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        self.role = Role::Agreeing { noted: Vec::new() };
-        let news = self.others().map(|other| (other, Message::Agreed)).collect();
+    fn pre_commit(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        self.role = Role::PreCommitting { acks: Vec::new() };
+        let messages = self.others().map(|other| (other, Message::Agreed)).collect();
         if self.state == State::Waiting {
-            self.log_state(State::Prepared, news, out);
+            self.log_state(State::Prepared, messages, out);
         } else {
-            for (to, message) in news {
+            for (to, message) in messages {
                 out.send(to, message);
             }
         }
         self.due = Some(now + self.config.timeout);
     }
 
-    fn on_known(&mut self, from: NodeId, state: State, out: &mut OutboxOf<Self>) {
+    fn on_state(&mut self, from: NodeId, state: State, out: &mut OutboxOf<Self>) {
         match (&mut self.role, state.outcome()) {
-            (Role::Late { .. } | Role::Surveying { .. }, Some(outcome)) => self.finish_all(outcome, out),
-            (Role::Surveying { known }, None) => drop(known.insert(from, state)),
+            (Role::Recovering { .. } | Role::Terminating { .. }, Some(outcome)) => {
+                self.finish_all(outcome, out);
+            }
+            (Role::Terminating { states }, None) => drop(states.insert(from, state)),
             _ => {}
         }
     }
@@ -345,27 +357,27 @@ impl Site {
             return out.emit(Event::Finish(outcome)); // the caller may have missed it in a crash
         }
         match &self.role {
-            Role::Asking { .. } => self.finish_all(Outcome::Abort, out),
-            Role::Agreeing { .. } => self.finish_all(Outcome::Commit, out),
+            Role::CollectingVotes { .. } => self.finish_all(Outcome::Abort, out),
+            Role::PreCommitting { .. } => self.finish_all(Outcome::Commit, out),
             Role::Follower => {
-                self.role = Role::Surveying { known: BTreeMap::new() };
+                self.role = Role::Terminating { states: BTreeMap::new() };
                 self.others().for_each(|other| out.send(other, Message::Ask { takes_over: true }));
                 self.due = Some(now + self.config.timeout);
             }
-            Role::Surveying { known } => {
-                if known.values().chain([&self.state]).any(|state| *state == State::Prepared) {
-                    self.agree(now, out);
+            Role::Terminating { states } => {
+                if states.values().chain([&self.state]).any(|state| *state == State::Prepared) {
+                    self.pre_commit(now, out);
                 } else {
                     self.finish_all(Outcome::Abort, out);
                 }
             }
             // No node has decided, and only this one will.
-            Role::Late { others }
+            Role::Recovering { others }
                 if self.config.nodes[0] == self.config.id && others.len() + 1 == self.config.nodes.len() =>
             {
                 self.finish_all(Outcome::Abort, out);
             }
-            Role::Late { .. } => {
+            Role::Recovering { .. } => {
                 self.others().for_each(|other| out.send(other, Message::Ask { takes_over: false }));
                 self.due = Some(now + self.config.timeout);
             }
@@ -373,12 +385,12 @@ impl Site {
     }
 
     fn finish_all(&mut self, outcome: Outcome, out: &mut OutboxOf<Self>) {
-        let news = self.others().map(|other| (other, Message::Finish(outcome))).collect();
-        self.finish(outcome, news, out);
+        let messages = self.others().map(|other| (other, Message::Finish(outcome))).collect();
+        self.finish(outcome, messages, out);
     }
 
-    fn finish(&mut self, outcome: Outcome, then: Vec<(NodeId, Message)>, out: &mut OutboxOf<Self>) {
+    fn finish(&mut self, outcome: Outcome, to_send: Vec<(NodeId, Message)>, out: &mut OutboxOf<Self>) {
         let state = if outcome == Outcome::Commit { State::Committed } else { State::Aborted };
-        self.log_state(state, then, out);
+        self.log_state(state, to_send, out);
     }
 }

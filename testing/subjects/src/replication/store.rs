@@ -101,10 +101,10 @@ impl Subject for Cluster {
                 Effect::Persist { record: Record::Purged { .. }, .. } => marks.hit(PURGED),
                 Effect::Persist { record: Record::Learned { changes, .. }, .. } => {
                     if changes.part.is_some() {
-                        marks.hit(PARTS);
+                        marks.hit(CHUNKS);
                     }
                     if changes.since.is_none() {
-                        marks.hit(WHOLE);
+                        marks.hit(FULL_STATE);
                     }
                 }
                 _ => {}
@@ -118,9 +118,9 @@ impl Subject for Cluster {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         if self.copies == Copies::Majority {
-            vec![Box::new(Gone::default()), Box::new(Responses::default())]
+            vec![Box::new(NoResurrection::default()), Box::new(Responses::default())]
         } else {
-            vec![Box::new(Gone::default())]
+            vec![Box::new(NoResurrection::default())]
         }
     }
 
@@ -159,10 +159,10 @@ const LAGGED: &str = "a node learned of unread values while a deletion waited";
 const SEVERAL: &str = "a read returned several values";
 const LOST: &str = "a node noticed that its disk was lost";
 const PURGED: &str = "a deletion was forgotten";
-const PARTS: &str = "changes came in several parts";
-const WHOLE: &str = "a node got all keys";
+const CHUNKS: &str = "changes came in several parts";
+const FULL_STATE: &str = "a node got all keys";
 const MARKS: &[&str] =
-    &[UNKNOWN, NO_ANSWER, SIBLINGS, FULL, UNREAD, LAGGED, SEVERAL, LOST, PURGED, PARTS, WHOLE];
+    &[UNKNOWN, NO_ANSWER, SIBLINGS, FULL, UNREAD, LAGGED, SEVERAL, LOST, PURGED, CHUNKS, FULL_STATE];
 
 /// The simulator's random fault schedules, half of them with many short faults.
 pub fn plan(seed: u64) -> Plan {
@@ -323,13 +323,13 @@ impl App<Store> for Clients {
 
 /// Once a node has dropped a value, the value never comes back there.
 #[derive(Clone, Debug, Default)]
-struct Gone {
+struct NoResurrection {
     origins: BTreeMap<NodeId, Option<Origin>>,
     held: BTreeMap<(NodeId, u64), BTreeSet<String>>,
     dropped: BTreeMap<(NodeId, u64), BTreeSet<String>>,
 }
 
-impl Invariant<Cluster> for Gone {
+impl Invariant<Cluster> for NoResurrection {
     fn name(&self) -> &'static str {
         "what is replaced does not come back"
     }

@@ -42,7 +42,7 @@ fn some(g: &mut Gen, sensible: u64) -> u64 {
     }
 }
 
-fn some_span(g: &mut Gen, millis: u64) -> Duration {
+fn some_duration(g: &mut Gen, millis: u64) -> Duration {
     Duration::from_millis(some(g, millis))
 }
 
@@ -112,7 +112,7 @@ impl Scripted for Transfers {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<commit::Config> {
-        let (vote_timeout, resend_after) = (some_span(g, 600), some_span(g, 100));
+        let (vote_timeout, resend_after) = (some_duration(g, 600), some_duration(g, 100));
         let (share_bytes_max, open_max) = (some_limit(g, 8), some_limit(g, 20));
         Some(commit::Config { id, vote_timeout, resend_after, share_bytes_max, open_max })
     }
@@ -229,7 +229,7 @@ impl Scripted for Trips {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<saga::Config> {
-        let (call_timeout, retry_after) = (some_span(g, 150), some_span(g, 20));
+        let (call_timeout, retry_after) = (some_duration(g, 150), some_duration(g, 20));
         let attempts_max = u32::try_from(some(g, 3)).unwrap_or(u32::MAX);
         let [running_max, sagas_max, data_bytes_max] = [3, 20, 10].map(|sensible| some_limit(g, sensible));
         let plans = super::trips::plans();

@@ -54,7 +54,7 @@ impl Subject for Sites {
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         vec![
             Box::new(SameOutcome(None)),
-            Box::new(AskedAndTold::default()),
+            Box::new(PreparedAndNotified::default()),
             Box::new(DurableFirst::default()),
         ]
     }
@@ -143,12 +143,12 @@ impl Invariant<Sites> for DurableFirst {
 /// An application is asked to commit only what it was asked to prepare, and is notified of the outcome that
 /// its node knows.
 #[derive(Debug, Default)]
-struct AskedAndTold {
+struct PreparedAndNotified {
     asked: BTreeSet<NodeId>,
-    told: BTreeSet<NodeId>,
+    notified: BTreeSet<NodeId>,
 }
 
-impl Invariant<Sites> for AskedAndTold {
+impl Invariant<Sites> for PreparedAndNotified {
     fn name(&self) -> &'static str {
         "asked and told"
     }
@@ -160,7 +160,7 @@ impl Invariant<Sites> for AskedAndTold {
                 Effect::Emit(Event::Finish(Outcome::Commit)) if !self.asked.contains(&step.node) => {
                     return Err(format!("{} is to commit what it has not prepared", step.node));
                 }
-                Effect::Emit(Event::Finish(_)) => drop(self.told.insert(step.node)),
+                Effect::Emit(Event::Finish(_)) => drop(self.notified.insert(step.node)),
                 _ => {}
             }
         }
@@ -168,11 +168,11 @@ impl Invariant<Sites> for AskedAndTold {
     }
 
     fn at_rest(&mut self, view: &View<'_, Sites>) -> Result<(), String> {
-        let is_silent = |node: &&Node<Sites>| {
+        let has_not_notified = |node: &&Node<Sites>| {
             let has_ended = node.machine().is_some_and(|site| site.state().outcome().is_some());
-            has_ended && !self.told.contains(&node.id())
+            has_ended && !self.notified.contains(&node.id())
         };
-        match view.nodes().iter().find(is_silent) {
+        match view.nodes().iter().find(has_not_notified) {
             Some(node) => Err(format!("{} has not told the outcome", node.id())),
             None => Ok(()),
         }

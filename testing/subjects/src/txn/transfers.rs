@@ -85,7 +85,7 @@ impl Subject for Transfers {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(AllOrNothing::default())]
+        vec![Box::new(Atomicity::default())]
     }
 
     fn marks(&self) -> &'static [&'static str] {
@@ -104,7 +104,7 @@ impl Subject for Transfers {
         if let StepKind::Receive(from) = step.kind {
             let is_told = |event: &Event| matches!(event, Event::Finish { txn, outcome: Outcome::Abort } if txn.node != from);
             if step.effects.iter().filter_map(event).any(is_told) {
-                marks.hit(TOLD_BY_OTHERS);
+                marks.hit(COOPERATIVE_TERMINATION);
             }
         }
         let Some(node) = view.node(step.node).and_then(|node| node.machine()) else { return };
@@ -113,7 +113,7 @@ impl Subject for Transfers {
                 Effect::Persist {
                     ticket: Some(_),
                     record: Record::Finished { outcome: Outcome::Abort, .. },
-                } => marks.hit(ABORTED_ALONE),
+                } => marks.hit(ABORTED_UNILATERALLY),
                 Effect::Persist { record: Record::Forgotten { .. }, .. } => {
                     marks.hit(FORGOTTEN);
                     if holds_what_is_forgotten(node) {
@@ -152,7 +152,7 @@ impl Subject for Transfers {
 
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
         if let Some(ends) = broken_link(view.plan()) {
-            return nobody_doubts_in_vain(view, ends);
+            return no_needless_blocking(view, ends);
         }
         let machines = || view.nodes().iter().filter_map(|node| node.machine());
         if let Some((txn, _)) = machines().flat_map(Commit::in_doubt).next() {
@@ -177,22 +177,22 @@ const COMMITTED: &str = "a transaction was committed";
 const ABORTED: &str = "a transaction was aborted";
 const IN_DOUBT: &str = "a node restarted with a promise";
 const LATE: &str = "a request came after the end";
-const ABORTED_ALONE: &str = "the only participant aborted";
+const ABORTED_UNILATERALLY: &str = "the only participant aborted";
 const FORGOTTEN: &str = "ended transactions were forgotten";
 const OUTLIVED: &str = "a promise was kept when all others had forgotten it";
 const READS_AGAIN: &str = "a request came again after a vote to read only";
-const TOLD_BY_OTHERS: &str = "a participant heard of an abort from another one";
+const COOPERATIVE_TERMINATION: &str = "a participant heard of an abort from another one";
 const NOT_COOPERATIVE: &str = "a transaction was committed without cooperative termination";
 const MARKS: &[&str] = &[
     COMMITTED,
     ABORTED,
     IN_DOUBT,
     LATE,
-    ABORTED_ALONE,
+    ABORTED_UNILATERALLY,
     FORGOTTEN,
     OUTLIVED,
     READS_AGAIN,
-    TOLD_BY_OTHERS,
+    COOPERATIVE_TERMINATION,
     NOT_COOPERATIVE,
 ];
 
@@ -219,7 +219,7 @@ fn broken_link(plan: &Plan) -> Option<[NodeId; 2]> {
 }
 
 /// A participant learns the outcome if it can reach the coordinator, or another participant that can.
-fn nobody_doubts_in_vain(view: &View<'_, Transfers>, ends: [NodeId; 2]) -> Result<(), String> {
+fn no_needless_blocking(view: &View<'_, Transfers>, ends: [NodeId; 2]) -> Result<(), String> {
     for node in view.nodes() {
         let Some(machine) = node.machine() else { continue };
         let held = image(machine).held;
@@ -308,9 +308,9 @@ fn some_time(rng: &mut Rng) -> Duration {
 
 /// All nodes apply the same outcome of a transaction, and report the same one.
 #[derive(Debug, Default)]
-struct AllOrNothing(BTreeMap<Txn, Outcome>);
+struct Atomicity(BTreeMap<Txn, Outcome>);
 
-impl Invariant<Transfers> for AllOrNothing {
+impl Invariant<Transfers> for Atomicity {
     fn name(&self) -> &'static str {
         "all or nothing"
     }

@@ -35,7 +35,7 @@ pub(super) fn plans() -> Vec<quorate_txn::saga::Plan> {
 /// Which steps use the result of which other steps.
 const TAKES: &[(&str, &str)] = &[("bus", "guide"), ("tickets", "bus")];
 /// The stages that have several compensatable steps.
-const SIDE_BY_SIDE: &[&[&str]] = &[&["flight", "hotel"], &["bus", "lunch", "museum"]];
+const CONCURRENT: &[&[&str]] = &[&["flight", "hotel"], &["bus", "lunch", "museum"]];
 
 impl Subject for Trips {
     type Machine = Sagas;
@@ -73,7 +73,7 @@ impl Subject for Trips {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(AllOrUndone), Box::new(UndoesCalls::default()), Box::new(SameValues)]
+        vec![Box::new(AllOrCompensated), Box::new(CompensatesCalls::default()), Box::new(SameValues)]
     }
 
     fn marks(&self) -> &'static [&'static str] {
@@ -82,7 +82,7 @@ impl Subject for Trips {
 
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
         let machine = view.node(step.node).and_then(|node| node.machine());
-        if step.kind == StepKind::Started && machine.is_some_and(has_undone_all) {
+        if step.kind == StepKind::Started && machine.is_some_and(has_compensated_all) {
             marks.hit(RESUMED_AT_THE_END);
         }
         // The end of a compensation is recorded in the step of its report.
@@ -95,8 +95,8 @@ impl Subject for Trips {
         for event in step.effects.iter().filter_map(event) {
             match event {
                 Event::Ended { is_done: true, .. } => marks.hit(DONE),
-                Event::Ended { is_done: false, .. } => marks.hit(UNDONE),
-                Event::Stuck { key } => marks.hit(if key.undo { STUCK_UNDO } else { STUCK }),
+                Event::Ended { is_done: false, .. } => marks.hit(COMPENSATED),
+                Event::Stuck { key } => marks.hit(if key.undo { STUCK_COMPENSATION } else { STUCK }),
                 Event::Run(Run { step: "charge", key: Key { undo: false, .. }, attempt: 3.., .. }) => {
                     marks.hit(MISTYPED);
                 }
@@ -124,15 +124,15 @@ impl Subject for Trips {
 }
 
 const DONE: &str = "a saga was done";
-const UNDONE: &str = "a saga was undone";
+const COMPENSATED: &str = "a saga was undone";
 const STUCK: &str = "a step after the pivot, or the pivot, kept failing";
-const STUCK_UNDO: &str = "an undo kept failing";
+const STUCK_COMPENSATION: &str = "an undo kept failing";
 const UNKNOWN: &str = "a step was undone that may not have taken effect";
 const RESUMED_AT_THE_END: &str = "a node restarted when all steps of a saga were undone";
 const NEVER_CALLED: &str = "a step was given up before it was called";
 const MISTYPED: &str = "the step of a script that takes another type kept failing";
 const MARKS: &[&str] =
-    &[MISTYPED, DONE, UNDONE, STUCK, STUCK_UNDO, UNKNOWN, RESUMED_AT_THE_END, NEVER_CALLED];
+    &[MISTYPED, DONE, COMPENSATED, STUCK, STUCK_COMPENSATION, UNKNOWN, RESUMED_AT_THE_END, NEVER_CALLED];
 
 /// What a node would recover from.
 fn image(node: &Sagas) -> Image {
@@ -143,7 +143,7 @@ fn image(node: &Sagas) -> Image {
 }
 
 /// Whether the node has an open saga with nothing left to compensate.
-fn has_undone_all(node: &Sagas) -> bool {
+fn has_compensated_all(node: &Sagas) -> bool {
     image(node)
         .sagas
         .values()
@@ -224,9 +224,9 @@ impl App<Sagas> for Services {
 /// When a saga ends, all its steps have taken effect, or none has. A step is compensated only after the steps
 /// that used its result.
 #[derive(Debug)]
-struct AllOrUndone;
+struct AllOrCompensated;
 
-impl Invariant<Trips> for AllOrUndone {
+impl Invariant<Trips> for AllOrCompensated {
     fn name(&self) -> &'static str {
         "all or undone"
     }
@@ -280,13 +280,13 @@ impl Invariant<Trips> for SameValues {
 /// Only steps that were called are compensated. After a restart that is unknown, but then another step of
 /// their stage was called.
 #[derive(Debug, Default)]
-struct UndoesCalls {
+struct CompensatesCalls {
     called: BTreeSet<(Saga, &'static str)>,
     /// How many sagas each node had begun before its latest start.
     resumed: BTreeMap<NodeId, u64>,
 }
 
-impl Invariant<Trips> for UndoesCalls {
+impl Invariant<Trips> for CompensatesCalls {
     fn name(&self) -> &'static str {
         "only calls are undone"
     }
@@ -306,7 +306,7 @@ impl Invariant<Trips> for UndoesCalls {
             let has_begun =
                 |stage: &&[&'static str]| stage.contains(name) && stage.iter().any(|name| was_called(name));
             let may_have_run = self.resumed.get(&step.node).is_some_and(|begun| saga.number <= *begun)
-                && SIDE_BY_SIDE.iter().any(has_begun);
+                && CONCURRENT.iter().any(has_begun);
             if !was_called(name) && !may_have_run {
                 return Err(format!("{name} of {saga} is undone, and was never called"));
             }

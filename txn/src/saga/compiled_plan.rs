@@ -8,21 +8,21 @@ use super::plan::Plan;
 /// The sagas of a fixed plan share one. A saga with a generated plan has its own, which is freed when it
 /// ends.
 #[derive(Debug)]
-pub(super) struct Shape {
+pub(super) struct CompiledPlan {
     pub(super) plan: Plan,
     pub(super) fingerprint: u64,
     /// The steps of each name, by index.
     named: BTreeMap<&'static str, Vec<usize>>,
 }
 
-impl Shape {
+impl CompiledPlan {
     pub(super) fn new(plan: Plan) -> Self {
         let mut named = BTreeMap::<_, Vec<_>>::new();
-        for (place, step) in plan.steps().iter().enumerate() {
-            named.entry(step.name).or_default().push(place);
+        for (position, step) in plan.steps().iter().enumerate() {
+            named.entry(step.name).or_default().push(position);
         }
-        for places in named.values_mut() {
-            places.sort_unstable_by_key(|place| plan.steps()[*place].index);
+        for positions in named.values_mut() {
+            positions.sort_unstable_by_key(|position| plan.steps()[*position].index);
         }
         Self { fingerprint: plan.fingerprint(), named, plan }
     }
@@ -38,7 +38,7 @@ impl Shape {
     }
 }
 
-impl Hash for Shape {
+impl Hash for CompiledPlan {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (self.plan.name(), self.fingerprint).hash(hasher);
     }

@@ -7,13 +7,13 @@ use quorate_machine::{NodeId, OutboxOf};
 use super::{
     message::{Changes, Message},
     record::Record,
-    state::{Parts, Store},
+    state::{Store, Transfer},
 };
 use crate::clock::{Clock, Origin};
 
 /// The maximum number of deltas that are buffered until their base state arrives. Anti-entropy repairs what
 /// is dropped.
-const EARLY_MAX: usize = 64;
+const BUFFERED_MAX: usize = 64;
 
 /// The maximum number of tombstones that one record purges.
 const PURGED_MAX: usize = 1_000;
@@ -29,15 +29,15 @@ impl Store {
             return; // too much for one message; the peers fetch it
         }
         for peer in &mut self.peers {
-            peer.is_owed = false;
+            peer.is_ack_due = false;
             out.send(peer.id, Message::Tell(changes.clone()));
         }
     }
 
     /// Sends the durable clock to the peers that are owed an acknowledgement.
     pub(crate) fn acknowledge(&mut self, out: &mut OutboxOf<Self>) {
-        for peer in self.peers.iter_mut().filter(|peer| peer.is_owed) {
-            peer.is_owed = !self.unsynced.is_empty();
+        for peer in self.peers.iter_mut().filter(|peer| peer.is_ack_due) {
+            peer.is_ack_due = !self.unsynced.is_empty();
             out.send(peer.id, Message::Have { seen: self.disk.seen.clone() });
         }
     }
@@ -55,10 +55,10 @@ impl Store {
     }
 
     /// Requests the next chunk of a transfer.
-    pub(crate) fn ask_for_next_part(&self, out: &mut OutboxOf<Self>) {
-        let Some(collected) = &self.disk.collected else { return };
-        if let Some(slot) = self.peers.iter().position(|peer| peer.id == collected.from) {
-            self.ask(slot, Some(Box::new(collected.upto.clone())), out);
+    pub(crate) fn request_next_chunk(&self, out: &mut OutboxOf<Self>) {
+        let Some(chunks) = &self.disk.chunks else { return };
+        if let Some(slot) = self.peers.iter().position(|peer| peer.id == chunks.from) {
+            self.ask(slot, Some(Box::new(chunks.upto.clone())), out);
         }
     }
 
@@ -90,7 +90,7 @@ impl Store {
     ) {
         let Some(peer) = self.peers.get_mut(slot) else { return };
         let from = peer.id;
-        peer.is_owed |= !changes.keys.is_empty();
+        peer.is_ack_due |= !changes.keys.is_empty();
         let is_known = self.issued.includes(&changes.seen);
         if is_known && !(is_answer && self.misses(from)) {
             // There is nothing to record.
@@ -101,15 +101,15 @@ impl Store {
             self.issue(Record::Learned { from, is_answer, changes }, out);
         } else if changes.part.is_some() {
             if self.accepts_chunk(from, &changes) {
-                self.parts = Parts::expecting_next();
+                self.transfer = Transfer::expecting_next();
                 self.learn(from, changes, is_answer, out);
             }
-        } else if self.has_earlier_state(&changes) {
+        } else if self.has_base_state(&changes) {
             self.learn(from, changes, is_answer, out);
-        } else if !self.early.iter().any(|(_, early)| *early == changes) {
-            self.early.push_back((slot, changes));
-            if self.early.len() > EARLY_MAX {
-                self.early.pop_front();
+        } else if !self.buffered.iter().any(|(_, buffered)| *buffered == changes) {
+            self.buffered.push_back((slot, changes));
+            if self.buffered.len() > BUFFERED_MAX {
+                self.buffered.pop_front();
                 self.counters.dropped += 1;
             }
         }
@@ -119,16 +119,16 @@ impl Store {
     }
 
     /// Applies the buffered deltas whose base state has arrived.
-    pub(crate) fn receive_early(&mut self, out: &mut OutboxOf<Self>) {
-        while let Some(at) = self.early.iter().position(|(_, changes)| self.has_earlier_state(changes)) {
-            let Some((slot, changes)) = self.early.remove(at) else { return };
+    pub(crate) fn receive_buffered(&mut self, out: &mut OutboxOf<Self>) {
+        while let Some(at) = self.buffered.iter().position(|(_, changes)| self.has_base_state(changes)) {
+            let Some((slot, changes)) = self.buffered.remove(at) else { return };
             self.receive(slot, changes, false, out);
         }
     }
 
     /// Whether this node has the base state of a delta. A later chunk may lack tombstones that its sender has
     /// purged since the first one, so it cannot start another transfer.
-    fn has_earlier_state(&self, changes: &Changes) -> bool {
+    fn has_base_state(&self, changes: &Changes) -> bool {
         let is_first = |since: &Clock| changes.part.as_ref().is_none_or(|part| since.includes(&part.purged));
         changes.since.as_ref().is_none_or(|since| self.issued.includes(since) && is_first(since))
     }
@@ -145,9 +145,9 @@ impl Store {
 
     /// Chunks are accepted from one node at a time, each after the previous one is durable.
     fn accepts_chunk(&self, from: NodeId, changes: &Changes) -> bool {
-        let may_begin = self.disk.collected.is_none() || self.parts.awaited == 0;
-        !self.parts.are_unsynced
-            && (self.disk.continues(from, changes) || may_begin && self.has_earlier_state(changes))
+        let may_begin = self.disk.chunks.is_none() || self.transfer.retries_left == 0;
+        !self.transfer.is_chunk_unsynced
+            && (self.disk.continues(from, changes) || may_begin && self.has_base_state(changes))
     }
 
     fn learn(&mut self, from: NodeId, changes: Changes, is_answer: bool, out: &mut OutboxOf<Self>) {
@@ -178,7 +178,7 @@ impl Store {
     /// Purges the tombstones that all nodes have seen.
     pub(crate) fn purge(&mut self, out: &mut OutboxOf<Self>) {
         let is_under_way = matches!(self.unsynced.back(), Some((_, Record::Purged { .. })));
-        if self.disk.keys.deleted() == 0 || is_under_way {
+        if self.disk.keys.tombstones() == 0 || is_under_way {
             return;
         }
         let mut stable = self.disk.seen.clone();

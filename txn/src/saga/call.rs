@@ -14,7 +14,7 @@ use quorate_machine::{OutboxOf, Tag, Time};
 use super::{
     event::{Key, Report},
     executor::{Event, Executor, Run},
-    open::{Open, Shared, Then, number},
+    open::{AfterSync, Open, Shared, number},
     plan::Kind,
     record::End,
 };
@@ -36,7 +36,7 @@ enum State {
     /// It times out at this time.
     Running(Time),
     /// It is retried at this time.
-    Paused(Time),
+    Backoff(Time),
 }
 
 impl Hash for Call {
@@ -81,7 +81,7 @@ impl Open {
         if shared.slots.taken() < shared.config.running_max {
             self.run(step, shared, out);
         } else {
-            shared.slots.wait(self.name_of(step), self.name.number, step);
+            shared.slots.enqueue(self.name_of(step), self.name.number, step);
         }
     }
 
@@ -97,11 +97,15 @@ impl Open {
         self.set_timer(until, shared);
         out.emit(Event::Run(Run {
             key: self.key(step, undo),
-            plan: self.shape.plan.name(),
+            plan: self.compiled.plan.name(),
             step: name,
-            index: self.shape.plan.steps()[step].index,
+            index: self.compiled.plan.steps()[step].index,
             input: self.input.clone(),
-            takes: if undo { self.results(iter::once(step)) } else { self.results(self.shape.takes(step)) },
+            takes: if undo {
+                self.results(iter::once(step))
+            } else {
+                self.results(self.compiled.takes(step))
+            },
             attempt,
         }));
     }
@@ -109,20 +113,20 @@ impl Open {
     /// Sets this saga's timer to `at`, unless it fires earlier anyway.
     fn set_timer(&mut self, at: Time, shared: &mut Shared) {
         if self.due.is_none_or(|due| at < due) {
-            self.leave_agenda(shared);
+            self.cancel_timer(shared);
             shared.agenda.add(at, self.name.number);
             *self.due = Some(at);
         }
     }
 
-    pub(super) fn leave_agenda(&mut self, shared: &mut Shared) {
+    pub(super) fn cancel_timer(&mut self, shared: &mut Shared) {
         if let Some(due) = self.due.take() {
             shared.agenda.cancel(due, self.name.number);
         }
     }
 
     /// Times out overdue calls, and retries those whose backoff has passed.
-    pub(super) fn on_time(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
+    pub(super) fn on_timer(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         *self.due = None;
         for step in 0..self.steps.len() {
             let Some(call) = &mut self.steps[step].call else { continue };
@@ -130,11 +134,11 @@ impl Open {
                 State::Running(until) if until <= shared.clock.latest() => {
                     self.end_attempt(step, &Report::Unknown, shared, out);
                 }
-                State::Paused(until) if until <= shared.clock.latest() => {
+                State::Backoff(until) if until <= shared.clock.latest() => {
                     call.state = State::Queued;
-                    shared.slots.wait(self.name_of(step), self.name.number, step);
+                    shared.slots.enqueue(self.name_of(step), self.name.number, step);
                 }
-                State::Running(until) | State::Paused(until) => self.set_timer(until, shared),
+                State::Running(until) | State::Backoff(until) => self.set_timer(until, shared),
                 State::Queued => {}
             }
         }
@@ -143,7 +147,7 @@ impl Open {
     /// Frees the slot of a step's call, if it is running.
     fn free_slot(&self, step: usize, shared: &mut Shared) {
         if self.steps[step].call.as_ref().is_some_and(Call::is_running) {
-            shared.slots.leave(self.name_of(step));
+            shared.slots.release(self.name_of(step));
         }
     }
 
@@ -158,11 +162,11 @@ impl Open {
     ) {
         self.free_slot(step, shared);
         let Some(call) = &self.steps[step].call else { return };
-        if !call.undo && self.written_off == Some(step) {
-            return self.end_written_off(step, report, shared, out);
+        if !call.undo && self.recorded_unknown == Some(step) {
+            return self.end_recorded_unknown(step, report, shared, out);
         }
-        let kind = self.shape.plan.steps()[step].kind;
-        let is_last_attempt = self.is_undoing || call.attempt >= shared.config.attempts_max;
+        let kind = self.compiled.plan.steps()[step].kind;
+        let is_last_attempt = self.is_compensating || call.attempt >= shared.config.attempts_max;
         let end = match (call.undo, kind, report) {
             (true, _, Report::Done(_)) => End::Undone,
             (false, _, Report::Done(result)) => End::Done(result.clone()),
@@ -183,7 +187,7 @@ impl Open {
         let Some(call) = &mut self.steps[step].call else { return };
         let doublings = (call.attempt - 1).min(6);
         let at = shared.clock.latest() + shared.config.retry_after.saturating_mul(1 << doublings);
-        call.state = State::Paused(at);
+        call.state = State::Backoff(at);
         let undo = call.undo;
         let is_newly_stuck =
             call.attempt >= shared.config.attempts_max && !mem::replace(&mut call.is_stuck, true);
@@ -202,7 +206,7 @@ impl Open {
         let step = key.step as usize;
         self.free_slot(step, shared);
         let end = if key.undo { End::Undone } else { End::Done(Bytes::new()) };
-        self.end_step_then(Then::Settle(tag), step, end, shared, out);
+        self.end_step_then(AfterSync::Settle(tag), step, end, shared, out);
     }
 
     /// Whether this step of the current stage was called, or may have been before a restart.
@@ -213,9 +217,9 @@ impl Open {
     /// Ends the steps of this stage that wait for a slot or a retry, and returns their number. Those that
     /// were never called need no compensation. They are recorded as undone, so that [`End::Failed`] always
     /// identifies a step that has failed.
-    pub(super) fn give_up_waiting(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> usize {
+    pub(super) fn abandon_waiting(&mut self, shared: &mut Shared, out: &mut OutboxOf<Executor>) -> usize {
         let mut ended = 0;
-        for step in self.shape.plan.stage_of(self.stage) {
+        for step in self.compiled.plan.stage_of(self.stage) {
             if self.steps[step].call.as_ref().is_some_and(|call| !call.is_running()) {
                 let end = if self.may_have_run(step) { End::Unknown } else { End::Undone };
                 self.end_step(step, end, shared, out);

@@ -4,13 +4,13 @@ use crate::clock::{Clock, Dot, Origin};
 
 /// An index from dots to keys, which lists each origin's writes in order.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Writes {
+pub(crate) struct DotIndex {
     /// Sorted by origin. A key is represented by the index of its entry.
     origins: Vec<(Origin, VecDeque<(Dot, u32)>)>,
     len: usize,
 }
 
-impl Writes {
+impl DotIndex {
     pub(crate) const fn len(&self) -> usize {
         self.len
     }
