@@ -13,6 +13,7 @@ mod image;
 mod keys;
 mod message;
 mod pending;
+mod quorum_read;
 mod record;
 mod recover;
 mod request;

@@ -21,6 +21,7 @@ mod node;
 mod participant;
 mod record;
 mod step;
+mod termination;
 mod timer;
 mod watermarks;
 

@@ -287,14 +287,4 @@ impl Commit {
         let txn = |number| Txn { node: self.config.id, number };
         self.local.extend(no_votes.chain(acks).map(|(number, body)| (node, txn(number), body)));
     }
-
-    /// The coordinator's response to an in-doubt participant. `None` while the transaction is undecided, or
-    /// if only a later process of this node can have issued its number.
-    pub(super) fn outcome_of(&self, number: u64) -> Option<Outcome> {
-        if self.image.committed.contains_key(&number) {
-            return self.unacknowledged.contains_key(&number).then_some(Outcome::Commit);
-        }
-        let is_issued = number <= self.number(self.begun);
-        (is_issued && !self.undecided.contains_key(&number)).then_some(Outcome::Abort)
-    }
 }

@@ -198,7 +198,7 @@ impl Commit {
         self.image.ended.len() < self.ends_max()
     }
 
-    const fn ends_max(&self) -> usize {
+    pub(super) const fn ends_max(&self) -> usize {
         self.config.open_max.saturating_mul(2)
     }
 
@@ -235,44 +235,9 @@ impl Commit {
         self.send(to, txn, body, out);
     }
 
-    /// Handles the inquiry of an in-doubt participant.
-    pub(super) fn on_inquiry(&mut self, from: NodeId, txn: Txn, out: &mut OutboxOf<Self>) {
-        let is_own = txn.node == self.config.id;
-        let outcome = if is_own { self.outcome_of(txn.number) } else { self.known_outcome(txn) };
-        if let Some(outcome) = outcome {
-            self.send(from, txn, Body::Finish(outcome), out);
-        } else if !is_own && !self.branches.contains_key(&txn) {
-            // This node may be able to reach the coordinator although the sender cannot. The sender will
-            // retry.
-            self.send(txn.node, txn, Body::Ask, out);
-        }
-    }
-
-    /// Keeps an outcome for participants that cannot reach the coordinator.
-    fn remember_outcome(&mut self, txn: Txn, outcome: Outcome) {
-        if self.outcomes.len() >= self.ends_max() && !self.outcomes.contains_key(&txn) {
-            self.outcomes.pop_first();
-        }
-        self.outcomes.insert(txn, outcome);
-    }
-
     /// Whether this node has applied a commit.
-    fn has_committed(&self, txn: Txn) -> bool {
+    pub(super) fn has_committed(&self, txn: Txn) -> bool {
         self.image.is_forgotten(txn) || self.image.ended.get(&txn) == Some(&Outcome::Commit)
-    }
-
-    /// The outcome as far as this participant has learned it from the coordinator. Its own vote of no does
-    /// not prove an abort: before a crash it may have voted read-only, and lost that record.
-    fn known_outcome(&self, txn: Txn) -> Option<Outcome> {
-        match self.branches.get(&txn) {
-            Some(Branch::Finishing(outcome)) => Some(*outcome),
-            Some(_) => None,
-            // A commit is forgotten only after all have acknowledged it, so a participant that is still in
-            // doubt has missed an abort.
-            None if self.image.is_forgotten(txn) => Some(Outcome::Abort),
-            None if self.has_committed(txn) => Some(Outcome::Commit),
-            None => self.outcomes.get(&txn).copied(),
-        }
     }
 
     /// The coordinator has stopped waiting for this node's decision. If there is none yet, the transaction is
@@ -291,28 +256,6 @@ impl Commit {
             None if txn.number > oldest && !self.can_remember_end() => {}
             None => self.abort_unilaterally(txn, out),
         }
-    }
-
-    fn schedule_inquiry(&mut self, now: Time, txn: Txn, retries: u32) {
-        self.agenda
-            .add(now + self.backoff(retries), Timer::Inquire { txn, retries: retries.saturating_add(1) });
-    }
-
-    /// Inquires about an overdue outcome. If the coordinator does not respond, another participant may know
-    /// it.
-    pub(super) fn on_inquiry_due(&mut self, now: Time, txn: Txn, retries: u32, out: &mut OutboxOf<Self>) {
-        if !self.branches.get(&txn).is_some_and(Branch::is_in_doubt) {
-            return;
-        }
-        self.counters.repeats += 1;
-        let others = self.image.held.get(&txn).map(|held| held.others.clone()).unwrap_or_default();
-        let others = others.into_iter().filter(|_| retries > 1 && txn.node != self.config.id);
-        for node in
-            core::iter::once(txn.node).chain(others.filter(|node| *node != txn.node)).collect::<Vec<_>>()
-        {
-            self.send(node, txn, Body::Ask, out);
-        }
-        self.schedule_inquiry(now, txn, retries);
     }
 
     /// Resumes the transactions for which this node voted yes before it restarted.

@@ -1,0 +1,55 @@
+//! Quorum reads and read repair.
+//!
+//! A quorum read waits until enough replicas agree. Merging their responses is not enough for
+//! linearizability: two reads could each return a different one of two new values.
+
+use core::mem;
+
+use quorate_machine::OutboxOf;
+
+use super::{
+    message::{Message, Version},
+    state::{Peer, Store},
+};
+use crate::clock::Dot;
+
+impl Store {
+    /// Returns a key's versions once enough replicas have responded that have exactly these. So of any two
+    /// reads, one has seen everything that the other has returned.
+    pub(super) fn read(
+        &mut self,
+        round: u64,
+        key: &[u8],
+        copies: usize,
+        is_repairing: &mut bool,
+    ) -> Option<&[Version]> {
+        let versions = self.disk.keys.get(key);
+        if copies > 1 {
+            // This node includes the state of each peer that has responded. So if such a peer has seen all
+            // these versions, it has no others.
+            let has_all = |peer: &&Peer| versions.iter().all(|version| peer.included.contains(version.dot));
+            let answers = || self.peers.iter().filter(|peer| peer.answered >= round);
+            let own = usize::from(self.vouches());
+            if own + answers().filter(has_all).count() < copies {
+                if own + answers().count() >= copies && !mem::replace(is_repairing, true) {
+                    self.to_repair.extend(versions.iter().map(|version| version.dot));
+                }
+                return None;
+            }
+        }
+        Some(versions)
+    }
+
+    /// Read repair: sends a delta to each node that lacks some of these writes. A node that also lacks a
+    /// purged tombstone must catch up by anti-entropy instead.
+    pub(super) fn read_repair(&self, writes: &[Dot], out: &mut OutboxOf<Self>) {
+        let lacks_some = |peer: &&Peer| writes.iter().any(|dot| !peer.known.contains(*dot));
+        let can_follow = |peer: &&Peer| peer.known.includes(&self.disk.purged);
+        for peer in self.peers.iter().filter(lacks_some).filter(can_follow) {
+            let changes = self.disk.changes(Some(&peer.known), false, self.config.message_bytes_max);
+            if changes.part.is_none() {
+                out.send(peer.id, Message::Tell(changes));
+            }
+        }
+    }
+}
