@@ -197,6 +197,7 @@ impl Event {
 /// Why a command was rejected. It has changed nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
+#[doc(alias = "Rejection")]
 pub enum Refusal {
     /// A timeout: too few nodes responded, or this node still lacks what the session token has seen.
     #[error("too few nodes answered in time")]

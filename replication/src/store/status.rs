@@ -18,6 +18,7 @@ pub struct Status {
     pub requests: usize,
     /// Whether the node counts towards read quorums. After its first start, a disk loss or a membership
     /// change, that is the case once all other nodes have responded to it.
+    #[doc(alias = "read_quorum")]
     pub vouches: bool,
     /// Counts of ignored messages.
     pub counters: Counters,

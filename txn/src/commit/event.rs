@@ -14,6 +14,7 @@ pub enum Command {
     /// take.
     Begin {
         /// The participants, each with the payload for its branch.
+        #[doc(alias = "payloads")]
         shares: Vec<(NodeId, Bytes)>,
     },
     /// Responds to [`Event::Prepare`].
@@ -99,6 +100,7 @@ impl Event {
 /// Why a command was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
+#[doc(alias = "Rejection")]
 pub enum Refusal {
     /// There are no participants, or one is named twice.
     #[error("a transaction needs at least one participant, and no duplicates")]

@@ -69,6 +69,7 @@ pub struct Image {
 
 /// A prepared branch, for which this participant has voted yes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[doc(alias = "Branch")]
 pub struct Held {
     /// The payload.
     pub share: Bytes,

@@ -44,6 +44,7 @@ pub struct Key {
     /// The position of the step in its plan, from 0. Each index of an indexed step has its own.
     pub step: u32,
     /// Whether the call is the step's compensation rather than its action.
+    #[doc(alias = "compensation")]
     pub undo: bool,
 }
 
@@ -94,6 +95,7 @@ pub enum Report {
 /// Why a command was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
+#[doc(alias = "Rejection")]
 pub enum Refusal {
     /// The configuration has no plan of this name.
     #[error("there is no plan of this name")]
