@@ -69,7 +69,7 @@ impl Epochs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("epoch {old} is over: there is a leader of epoch {new}")]
 pub struct Fenced {
-    /// The superseded epoch.
+    /// The stale epoch.
     pub old: u64,
     /// The newest epoch known.
     pub new: u64,
