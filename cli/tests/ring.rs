@@ -209,3 +209,40 @@ fn keys_are_placed_as_other_programs_do() {
 
 const PLAIN: &str = "1241";
 const WEIGHTED: &str = "1324";
+
+#[test]
+fn rings_and_plans_past_a_limit_are_rejected_before_they_are_built() {
+    let lists = Lists::new();
+    let four = lists.list("four.txt", FOUR);
+    let heavy = |weight: u32| {
+        lists.list(&format!("{weight}.txt"), &format!("a weight={weight}\nb weight={weight}\nc"))
+    };
+    let (uneven, large, huge) = (heavy(10_000), heavy(60_000), heavy(1_000_000));
+    for (arguments, why) in [
+        (&["plan", &large, &four][..], "moves; the limit is"),
+        (&["plan", &large, &large], "tokens; the limit is"),
+        (&["plan", &uneven, &uneven, "--copies", "3"], "uneven weights"),
+        (&["balance", &large, "--tokens", "1000"], "tokens; the limit is"),
+    ] {
+        let rejected = output(&[&["ring"], arguments].concat());
+        assert!(
+            rejected.status.code() == Some(3) && stderr(&rejected).contains(why),
+            "{}",
+            stderr(&rejected)
+        );
+    }
+    let compared = json(&["compare", &huge, &four, "--keys", "10", "--size", "7", "--slots", "8"]);
+    assert!(
+        compared["algorithms"][0]["refused"].is_string() && compared["algorithms"][1]["moved"].is_number()
+    );
+    assert_eq!(compared["virtual_nodes"], serde_json::json!([]));
+}
+
+#[test]
+fn byte_order_marks_do_not_rename_nodes() {
+    let lists = Lists::new();
+    let joined = lists.list("joined.txt", &FOUR.replace("cache-3", "\u{feff}cache-3"));
+    assert_eq!(said(&["balance", &joined]), said(&["balance", &lists.list("four.txt", FOUR)]));
+    let glued = output(&["ring", "balance", &lists.list("glued.txt", "a\nb\u{feff}c\n")]);
+    assert!(stderr(&glued).contains("line 2: \"b\\u{feff}c\" contains an invisible"), "{}", stderr(&glued));
+}

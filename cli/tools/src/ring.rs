@@ -4,6 +4,7 @@ mod algorithm;
 mod balance;
 mod compare;
 mod copies;
+mod limits;
 mod measure;
 mod nodes;
 mod picture;

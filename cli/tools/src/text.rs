@@ -10,21 +10,54 @@ use quorate_tls::text::{BOM, decode, is_utf16};
 
 use crate::problem::{Mistake, Problem};
 
+const NOT_UTF8: &str = "this is not UTF-8";
+const SAVE_AS_UTF8: &str = "save the file as UTF-8";
+
 pub fn open(file: &Path) -> Result<String, Problem> {
-    let bytes = fs::read(file).map_err(|error| Problem::new(error).of(file))?;
-    decoded(&bytes).map_err(|mistake| mistake.of(file).hint("save the file as UTF-8"))
+    match open_lossy(file)? {
+        (text, None) => Ok(text),
+        (_, Some(line)) => Err(not_utf8(file, line)),
+    }
 }
 
-/// Converts UTF-8 or UTF-16. A byte order mark is removed.
+/// Like [`open`], but replaces bytes that are not UTF-8 with U+FFFD. Also returns the line of the first.
+pub fn open_lossy(file: &Path) -> Result<(String, Option<usize>), Problem> {
+    let bytes = fs::read(file).map_err(|error| Problem::new(error).of(file))?;
+    decoded_lossy(&bytes).map_err(|mistake| mistake.of(file).hint(SAVE_AS_UTF8))
+}
+
+/// The problem of a file that is not UTF-8 in this line.
+pub fn not_utf8(file: &Path, line: usize) -> Problem {
+    Mistake { line, what: NOT_UTF8.into() }.of(file).hint(SAVE_AS_UTF8)
+}
+
 fn decoded(bytes: &[u8]) -> Result<String, Mistake> {
+    match decoded_lossy(bytes)? {
+        (text, None) => Ok(text),
+        (_, Some(line)) => Err(Mistake { line, what: NOT_UTF8.into() }),
+    }
+}
+
+/// Converts UTF-8 or UTF-16. Byte order marks are removed from the start of each line, where concatenated
+/// files have them.
+fn decoded_lossy(bytes: &[u8]) -> Result<(String, Option<usize>), Mistake> {
     let bytes = decode(bytes).map_err(|error| Mistake { line: 1, what: error.to_string() })?;
-    let text = String::from_utf8(bytes.into_owned()).map_err(|error| {
-        let valid = error.as_bytes().iter().take(error.utf8_error().valid_up_to());
-        let line = valid.filter(|byte| **byte == b'\n').count() + 1;
-        Mistake { line, what: "this is not UTF-8".into() }
-    })?;
+    let (mut text, invalid) = match String::from_utf8(bytes.into_owned()) {
+        Ok(text) => (text, None),
+        Err(error) => {
+            let valid = error.as_bytes().iter().take(error.utf8_error().valid_up_to());
+            let line = valid.filter(|byte| **byte == b'\n').count() + 1;
+            (String::from_utf8_lossy(error.as_bytes()).into_owned(), Some(line))
+        }
+    };
     // Some spreadsheets end lines as old Macs did.
-    Ok(if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text })
+    if text.contains('\r') && !text.contains('\n') {
+        text = text.replace('\r', "\n");
+    }
+    if text.contains('\u{feff}') {
+        text = text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}')).collect();
+    }
+    Ok((text, invalid))
 }
 
 /// The same for a stream. UTF-8 with the usual line ends is passed on as it arrives. Anything else is read to

@@ -10,6 +10,7 @@ use quorate_hashring::{
 
 use super::{
     copies::Copies,
+    limits,
     measure::{Share, shares},
 };
 use crate::problem::Problem;
@@ -105,7 +106,7 @@ pub(super) struct Settings {
     seed: u64,
     /// For slots: the replication factor, and the level of failure domains that separates the replicas.
     #[arg(skip)]
-    copies: Option<(u32, Option<u32>)>,
+    copies: Option<(u16, Option<u32>)>,
 }
 
 /// The choice of an algorithm.
@@ -135,6 +136,9 @@ impl Table {
         after: &[Node],
         copies: &Copies,
     ) -> Result<(Built, Built), Problem> {
+        if self.algorithm == Algorithm::Ring {
+            limits::check_changed(before, after, self.settings.tokens.get(), copies.count)?;
+        }
         self.settings.with_copies(Some(copies)).change(self.algorithm, before, after)
     }
 }
@@ -176,7 +180,7 @@ impl Settings {
     }
 
     fn with_copies(&self, copies: Option<&Copies>) -> Self {
-        Self { copies: copies.map(|copies| (copies.count.into(), copies.apart())), ..self.clone() }
+        Self { copies: copies.map(|copies| (copies.count, copies.apart())), ..self.clone() }
     }
 
     const fn hashing(&self) -> Hashing {
@@ -200,6 +204,7 @@ impl Settings {
                 Built::Maglev(Maglev::envoy(size).with_nodes(all(nodes)?).map_err(Problem::new)?)
             }
             Algorithm::Ring => {
+                limits::check_ring(nodes, self.tokens.get())?;
                 Built::Ring(Ring::new(hashing, self.tokens).with_nodes(all(nodes)?).map_err(Problem::new)?)
             }
             Algorithm::Hrw => Built::Hrw(Hrw::new(hashing).with_nodes(all(nodes)?).map_err(Problem::new)?),
@@ -217,7 +222,13 @@ impl Settings {
             Algorithm::Jump => Built::Jump(Jump::new(hashing).with_nodes(all(nodes)?).map_err(Problem::new)?),
             Algorithm::Slots => {
                 let (copies, apart) = self.copies.unwrap_or((1, None));
-                let spec = SlotSpec { hashing, count: self.slots, copies, apart, ..SlotSpec::default() };
+                let spec = SlotSpec {
+                    hashing,
+                    count: self.slots,
+                    copies: copies.into(),
+                    apart,
+                    ..SlotSpec::default()
+                };
                 Built::Slots(Slots::new(spec).map_err(Problem::new)?.with_nodes(all(nodes)?))
             }
         })
@@ -231,6 +242,12 @@ impl Settings {
         before: &[Node],
         after: &[Node],
     ) -> Result<(Built, Built), Problem> {
+        let copies = self.copies.map_or(1, |(copies, _)| copies);
+        if algorithm == Algorithm::Ring {
+            for nodes in [before, after] {
+                limits::check_change(nodes, limits::tokens(nodes, self.tokens.get()), copies)?;
+            }
+        }
         let old = self.build(algorithm, before)?;
         let new = match &old {
             // Its tokens depend on the order of the list.
@@ -243,6 +260,12 @@ impl Settings {
             Built::Slots(table) => Built::Slots(rebalanced(table, after)?),
             Built::JumpBack(_) | Built::Jump(_) => self.build(algorithm, after)?,
         };
+        // The number of tokens in other programs' rings is only known now.
+        for (table, nodes) in [(&old, before), (&new, after)] {
+            if let Built::Ring(ring) = table {
+                limits::check_change(nodes, ring.token_count() as u64, copies)?;
+            }
+        }
         Ok((old, new))
     }
 }

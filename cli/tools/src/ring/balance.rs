@@ -55,7 +55,7 @@ pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
     }
     let exact = table.exact_shares();
     let keys = exact.is_none().then_some(options.keys);
-    let shares = exact.unwrap_or_else(|| sampled(&*table, &measure::keys(options.keys)));
+    let shares = exact.unwrap_or_else(|| sampled(&*table, measure::keys(options.keys)));
     let answer = Answer { algorithm: options.table.name(), keys, balance: balance(&shares), nodes: &shares };
     if options.json {
         terminal::say(serde_json::to_string(&answer).map_err(Problem::new)?);

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::{
     algorithm::{Algorithm, Settings},
+    limits,
     measure::{self, Balance, balance, minimum, moved, number, sampled},
     nodes,
     picture::percent,
@@ -30,7 +31,7 @@ pub(super) struct Options {
     #[arg(long, value_enum, default_value_t = Change::Add)]
     change: Change,
     /// Number of keys to place
-    #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=20_000_000))]
     keys: u32,
     /// Print a JSON object
     #[arg(long)]
@@ -101,7 +102,7 @@ struct Virtual {
 
 pub(super) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let (before, after) = options.lists()?;
-    let keys = measure::keys(options.keys);
+    let keys: Vec<_> = measure::keys(options.keys).collect();
     let bar = terminal::bar(Algorithm::OWN.len() as u64, "{elapsed} [{bar:40}] {pos} of {len} algorithms");
     let mut rows = Vec::new();
     for algorithm in Algorithm::OWN {
@@ -159,19 +160,23 @@ impl Settings {
         Outcome::Measured {
             moved: part(found.keys),
             needless: part(found.needless),
-            balance: balance(&after.exact_shares().unwrap_or_else(|| sampled(&*after, keys))),
+            balance: balance(&after.exact_shares().unwrap_or_else(|| sampled(&*after, keys.iter()))),
             bytes: after.table_bytes(),
             nanoseconds: measure::lookup(&*after, keys),
         }
     }
 
-    /// Measures rings with several numbers of tokens and several seeds.
+    /// Measures rings with several numbers of tokens and several seeds. Omits the rings that the weights make
+    /// too large.
     fn virtual_nodes(&self, nodes: &[Node]) -> Result<Vec<Virtual>, Problem> {
         const ROUNDS_MAX: usize = 20;
         const TOKENS_MAX: usize = 1_000_000;
         let mut rows = Vec::new();
         for tokens in [1, 4, 16, 64, 256] {
-            let all = nodes.len().saturating_mul(tokens as usize);
+            let all = usize::try_from(limits::tokens(nodes, tokens)).unwrap_or(usize::MAX);
+            if all > TOKENS_MAX.max(nodes.len().min(100_000) * 256) {
+                break;
+            }
             let rounds = (TOKENS_MAX / all.max(1)).clamp(1, ROUNDS_MAX);
             let mut row = Virtual {
                 tokens,
@@ -218,6 +223,11 @@ impl Answer {
                 .to_owned(),
             "including the hash of the key. Shares of ring, maglev and slots are exact; the others are sampled, and deviate".to_owned(),
             format!("by {} by chance alone.", percent(chance)),
+        ]);
+        if self.virtual_nodes.is_empty() {
+            return lines;
+        }
+        lines.extend([
             String::new(),
             format!("rings of the {nodes_before} nodes by number of virtual nodes (tokens): the deviation falls with its square root"),
             String::new(),

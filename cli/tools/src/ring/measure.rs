@@ -6,8 +6,8 @@ use quorate_hashring::{Node, Place};
 use serde::Serialize;
 
 /// Keys like those of real programs: a word and a number.
-pub(super) fn keys(count: u32) -> Vec<String> {
-    (0..count).map(|number| format!("key-{number}")).collect()
+pub(super) fn keys(count: u32) -> impl ExactSizeIterator<Item = String> {
+    (0..count).map(|number| format!("key-{number}"))
 }
 
 /// How even the shares are, relative to the fair shares by weight.
@@ -44,14 +44,14 @@ pub(super) fn shares(place: &dyn Place, has: impl Fn(&Node) -> f64) -> Vec<Share
 }
 
 /// The shares of the nodes in these keys.
-pub(super) fn sampled(place: &dyn Place, keys: &[String]) -> Vec<Share> {
+pub(super) fn sampled(place: &dyn Place, keys: impl ExactSizeIterator<Item: AsRef<str>>) -> Vec<Share> {
+    let all = number(keys.len() as u64).max(1.0);
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
     for key in keys {
-        if let Some(node) = place.owner(key.as_bytes()) {
+        if let Some(node) = place.owner(key.as_ref().as_bytes()) {
             *counts.entry(node.name()).or_default() += 1;
         }
     }
-    let all = number(keys.len() as u64).max(1.0);
     shares(place, |node| number(counts.get(node.name()).copied().unwrap_or(0)) / all)
 }
 

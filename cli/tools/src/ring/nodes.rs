@@ -1,6 +1,6 @@
 //! Reads lists of nodes, as text or TOML.
 
-use std::{collections::BTreeMap, ops::Range, path::Path};
+use std::{collections::BTreeMap, iter::once, ops::Range, path::Path};
 
 use quorate_hashring::{Node, Weight};
 use serde::Deserialize;
@@ -35,9 +35,22 @@ struct List {
 }
 
 impl List {
+    /// Whether a row is the sum of those before it, as a spreadsheet adds it.
+    fn is_total(&self, row: &Node) -> bool {
+        let weight = |node: &Node| u64::from(node.weight().get());
+        ["total", "sum"].iter().any(|name| row.name().eq_ignore_ascii_case(name))
+            && weight(row) == self.nodes.iter().map(weight).sum::<u64>()
+    }
+
     fn push(&mut self, node: Node, line: usize) -> Result<(), Mistake> {
         if node.name().is_empty() {
             return Err(Mistake { line, what: "a node needs a name".into() });
+        }
+        // The node would differ from one that looks the same.
+        let is_invisible = |c: char| c.is_control() || matches!(c, '\u{feff}' | '\u{200b}' | '\u{2060}');
+        let domains = (0..).map_while(|level| node.domain(level));
+        if let Some(name) = once(node.name()).chain(domains).find(|name| name.contains(is_invisible)) {
+            return Err(Mistake { line, what: format!("{name:?} contains an invisible character") });
         }
         if let Some(first) = self.lines.insert(node.name().to_owned(), line) {
             return Err(Mistake {
@@ -102,6 +115,9 @@ fn from_text(text: &str) -> Result<Vec<Node>, Mistake> {
                 "in" => node.within(value.split('/')),
                 _ => return Err(wrong(format!("{word:?} is neither weight=… nor in=…"))),
             };
+        }
+        if header.is_some() && list.is_total(&node) {
+            return Err(mistake(i)("this row looks like a total: remove it".to_owned()));
         }
         list.push(node, at)?;
     }
@@ -176,6 +192,8 @@ mod tests {
         assert_eq!(line("name,colour\na,red"), Err(1));
         assert_eq!(line("name,weight\na,1\nb"), Err(3));
         assert_eq!(line("name,weight\na,x"), Err(2));
+        assert_eq!(line("name,weight\na\0,1"), Err(2));
+        assert_eq!(line("name,weight\na,1\nb,2\nTotal,3"), Err(4));
         assert_eq!(line("a,1\nb,2"), Err(1));
         assert_eq!(line("name,weight\na,#N/A"), Err(2));
         assert_eq!([line("Name\na"), line("weight\n2")], [Err(1), Err(1)]);

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::{
     algorithm::{Built, Table},
     copies::Copies,
-    measure, nodes,
+    limits, measure, nodes,
     picture::percent,
 };
 use crate::{
@@ -123,6 +123,7 @@ impl Options {
         let new =
             Spread::new(new, self.copies.rule()).map_err(|error| Problem::new(error).of(&self.after))?;
         let plan = Plan::between_spreads(&old, &new).map_err(Problem::new)?;
+        limits::check_moves(plan.move_count())?;
         let limits =
             MoveLimits { per_source: self.per_node, per_target: self.per_node, ..MoveLimits::default() };
         let size = |region: &P::Region| u64::try_from(region.extent()).unwrap_or(u64::MAX);
@@ -151,11 +152,10 @@ impl Options {
 
     /// Estimates the plan with many keys, for other algorithms.
     fn sampled(&self, old: &dyn Place, new: &dyn Place, minimum: f64) -> Answer {
-        let keys = measure::keys(self.keys);
-        let moved = moved_keys(old, new, keys.iter().map(|key| old.hash(key.as_bytes())));
+        let moved = moved_keys(old, new, measure::keys(self.keys).map(|key| old.hash(key.as_bytes())));
         let mut nodes: BTreeMap<String, Flow> = BTreeMap::new();
         let one = 1.0 / f64::from(self.keys);
-        for key in &keys {
+        for key in measure::keys(self.keys) {
             let (from, to) = (old.owner(key.as_bytes()), new.owner(key.as_bytes()));
             let (Some(from), Some(to)) = (from, to) else { continue };
             if from.name() != to.name() {
