@@ -80,3 +80,52 @@ fn transactions_that_cannot_be_judged_are_named_by_file_and_line() {
         assert!(code == Some(3) && told.contains("twice.edn: ") && told.contains("T1 line 3"), "{told}");
     }
 }
+
+#[test]
+fn a_history_in_which_nothing_succeeded_is_unknown() {
+    let folder = Folder::new();
+    for (f, value, arguments) in [
+        ("write", "1", &["--model", "cas-register"][..]),
+        ("write", "1", &["--model", "causal"]),
+        ("write", "1", &["--model", "versioned-sessions"]),
+        ("write", "1", &["--weakest"]),
+        ("txn", "[[:append 1 1]]", &["--model", "list-append", "--level", "strict-serializable"]),
+        ("txn", "[[:append 1 1]]", &["--model", "list-append", "--weakest"]),
+        ("txn", "[[:w 1 1]]", &["--model", "rw-register"]),
+        ("txn", "[[:w 1 1]]", &["--model", "rw-register", "--weakest"]),
+        ("write", "[[:w 1 1]]", &["--model", "long-fork"]),
+        ("transfer", "{:from 0, :to 1, :amount 3}", &["--model", "bank"]),
+    ] {
+        for outcome in ["fail", "info"] {
+            let text = format!("0 :invoke :{f} {value}\n0 :{outcome} :{f} {value}\n");
+            let (verdict, code, told) = folder.check("history.txt", &text, arguments);
+            assert_eq!((verdict.as_str(), code), ("unknown", Some(2)), "{arguments:?}: {told}");
+            assert!(told.contains("no operation succeeded"), "{told}");
+        }
+    }
+    let (json, code, _) = folder.check("aborted.plume", "w(1,1,0,-1)\n", &["--weakest", "--json"]);
+    assert!(code == Some(2) && json.contains(r#""strongest":[],"holds":null"#), "{json}");
+}
+
+#[test]
+fn what_a_correct_history_does_not_show_is_printed() {
+    let text = "{:process :nemesis, :type :info, :f :kill}
+        {:process 0, :type :invoke, :f :write, :val 1} {:process 0, :type :ok, :f :write, :val 1}
+        {:process 0, :type :invoke, :f :read} {:process 0, :type :fail, :f :read}";
+    let (_, code, told) = Folder::new().check("gaps.edn", text, &["--model", "register"]);
+    assert_eq!(code, Some(0));
+    for part in ["skipped 1 entry of nemesis", "no `read` succeeded", "all values are nil"] {
+        assert!(told.contains(part), "{part} is not in {told}");
+    }
+}
+
+#[test]
+fn logs_may_have_another_encoding_outside_their_operations() {
+    let folder = Folder::new();
+    let log = b"INFO jepsen.core: \xcd\xea\n0 :invoke :write 1\n0 :ok :write 1\n\
+        0 :invoke :write 2\n0 :info :write 2\tung\xfcltig\n";
+    assert_eq!(folder.check("jepsen.log", log, &["--model", "register"]).1, Some(0));
+    let value = [&log[..], b"1 :invoke :write \"\xfc\"\n"].concat();
+    let (_, code, told) = folder.check("jepsen.log", value, &["--model", "register"]);
+    assert!(code == Some(3) && told.contains("line 6: this is not UTF-8"), "{told}");
+}

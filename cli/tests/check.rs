@@ -145,7 +145,8 @@ fn every_format_is_read() {
     assert_eq!(check(&["--model", "cas-register", "--format", "edn", &json]).status.code(), Some(3));
 
     // The failed compare-and-set was either not executed, or has found another value.
-    let log = "INFO  jepsen.util - 0 :invoke :cas [nil 1]\nINFO  jepsen.util - 0 :fail :cas [nil 1]\n";
+    let log = "INFO  jepsen.util - 0 :invoke :cas [nil 1]\nINFO  jepsen.util - 0 :fail :cas [nil 1]\n\
+        INFO  jepsen.util - 0 :invoke :write 2\nINFO  jepsen.util - 0 :ok :write 2\n";
     let log = files.write("etcd.log", log);
     assert_eq!(check(&["--model", "cas-register", &log]).status.code(), Some(1));
     assert_eq!(check(&["--model", "cas-register", "--failed-cas", "not-done", &log]).status.code(), Some(0));

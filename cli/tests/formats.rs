@@ -135,7 +135,7 @@ fn native_holds_what_a_log_says() {
     for arguments in [&["--model", "cas-register", &log][..], &[native]] {
         assert_eq!(check(arguments).1, Some(1), "{arguments:?}");
     }
-    assert_eq!(check(&["--failed-cas", "not-done", native]).1, Some(0));
+    assert_eq!(check(&["--failed-cas", "not-done", native]).1, Some(2), "nothing has succeeded");
     let kv = "{:process 0, :type :invoke, :f :get, :key \"k\", :value nil}\n{:process 0, :type :ok, :f :get, :key \"k\", :value \"\"}\n";
     let kv = folder.write("kv.txt", kv);
     assert!(convert(&["--format", "porcupine-kv", "--to", "native", &kv, native]).status.success());
@@ -226,6 +226,7 @@ fn whatever_a_file_holds_it_is_judged_whole_or_not_at_all() {
         let why = stderr(&transactions);
         assert!(why.contains(&format!("{file}: {line}")), "{line} is not in {why}");
     }
+    let entry = format!("{entry}{}", entry.replace(":invoke", ":ok"));
     let marked = format!("\u{feff}{}", entry.replace('\n', "\r\n"));
     assert_eq!(check(&["--model", "register", &folder.write("marked.edn", marked)]).1, Some(0));
     let nemesis =

@@ -76,6 +76,21 @@ fn registers_are_judged_at_every_level() {
 }
 
 #[test]
+fn read_uncommitted_allows_dirty_reads_but_no_write_cycles() {
+    let files = Files::new();
+    for (txns, code) in [
+        (["[[:w :x 1] [:w :x 2]]", "[[:r :x 1]]"], 0),
+        (["[[:w :x 1] [:r :y 1]]", "[[:w :y 1] [:r :x 1]]"], 0),
+        (["[[:w :x 1] [:r :y 2] [:w :y 1]]", "[[:w :y 2] [:r :x 1] [:w :x 2]]"], 1),
+        (["[[:r :x 2] [:w :x 1]]", "[[:r :x 1] [:w :x 2]]"], 1),
+        (["[[:w :x 1]]", "[[:r :x 7]]"], 1),
+    ] {
+        let file = files.write("history.edn", &jepsen(&txns, false));
+        assert_eq!(check(&["--level", "read-uncommitted", &file]).1, Some(code), "{txns:?}");
+    }
+}
+
+#[test]
 fn the_reason_is_told() {
     let files = Files::new();
     let skew = files.write("skew.edn", &jepsen(&SKEW, false));

@@ -2,6 +2,7 @@
 
 mod anomalies;
 mod conventions;
+mod evidence;
 mod explain;
 mod levels;
 mod model;
@@ -18,7 +19,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use quorate_consistency::format::{
-    FailedCas, Format, Mistake, Order, Recording, Value, independent, is_independent, without_drains,
+    Entry, FailedCas, Format, Order, Reader, Recording, Value, independent, is_independent, without_drains,
 };
 
 pub use self::model::Model;
@@ -55,7 +56,8 @@ Examples:
 
 Prints the name of each file, a tab, and true, false or unknown. The exit code is 0 if all are true, 1 if one is false, \
 2 if one is unknown and none is false, and 3 if a file cannot be read, understood or written. The error names the line, and no \
-part of that history is checked. Ctrl-C ends a long search; undecided results are unknown.";
+part of that history is checked. Ctrl-C ends a long search; undecided results are unknown, as is a history in which no \
+operation succeeded.";
 
 /// Check histories: linearizability, weaker models, isolation levels
 #[derive(Debug, Args)]
@@ -73,7 +75,8 @@ pub struct Options {
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     init: Option<Value>,
     /// Isolation level, such as read-committed. By default, lists are checked for strict-serializable, and
-    /// registers only for anomalies and causal consistency. All levels for registers respect session order
+    /// registers only for anomalies and causal consistency. For registers, all levels above read-uncommitted
+    /// respect session order
     #[arg(long, value_name = "LEVEL")]
     level: Option<txn::LevelName>,
     #[command(flatten)]
@@ -185,13 +188,14 @@ fn judge(options: &Options, file: &Path, watch: &Watch) -> Result<Verdict, Probl
             return txn::check_sessions(options, file, &source);
         }
     }
-    let mut recording = match Recording::read(&source.text, source.format) {
-        // Jepsen's faults are entries of a process with this name.
-        Err(error) if error.mistake == Mistake::Empty && source.text.contains("nemesis") => {
-            terminal::remark(format_args!("warning: {}: there are no operations to check", file.display()));
-            return say_unknown(options, file);
-        }
-        _ => source.recording()?,
+    let reader = match options.failed_cas {
+        Some(FailedCasName::Mismatch) => Reader::default().with_failed_cas(FailedCas::Mismatch),
+        Some(FailedCasName::NotDone) => Reader::default().with_failed_cas(FailedCas::NotDone),
+        None => Reader::default(),
+    };
+    let Some(mut recording) = source.read(reader)? else {
+        evidence::warn(file, "there are no operations to check");
+        return show_weak(options, file, WeakReport::new(Verdict::Unknown, None, 0), &[]);
     };
     let model = if options.weakest && recording.header.model.as_deref() != Some("rw-register") {
         options.model
@@ -210,27 +214,25 @@ fn judge(options: &Options, file: &Path, watch: &Watch) -> Result<Verdict, Probl
     }
     recording.entries = without_drains(&recording.entries).map_err(|error| source.problem(&error))?;
     let init = options.init.as_ref().or(recording.header.init.as_ref());
-    match model {
+    let entries = &recording.entries;
+    let verdict = match model {
         Some(Model::Object(model)) => object(options, file, model, &recording, source.format, watch),
         Some(Model::Transactions(model)) => txn::check(model, options, file, &recording),
-        Some(Model::Versions(_)) => show_weak(options, file, &versions::judge(file, &recording.entries)?),
+        Some(Model::Versions(_)) => show_weak(options, file, versions::judge(file, entries)?, entries),
         Some(Model::Registers(_)) | None => {
             let model = if let Some(Model::Registers(model)) = model { Some(model) } else { None };
-            let report =
-                weak::judge(model, init, &recording.entries, options.steps, watch).map_err(|error| {
-                    Problem::new(format!("{}: {error}", file.display()))
-                        .hint("is this a history of registers, each value written once?")
-                })?;
+            let report = weak::judge(model, init, entries, options.steps, watch).map_err(|error| {
+                Problem::new(format!("{}: {error}", file.display()))
+                    .hint("is this a history of registers, each value written once?")
+            })?;
             watch.clear();
-            show_weak(options, file, &report)
+            show_weak(options, file, report, entries)
         }
+    }?;
+    if verdict == Verdict::True {
+        evidence::warn_of_gaps(entries, file);
     }
-}
-
-/// Reports that nothing was checked.
-fn say_unknown(options: &Options, file: &Path) -> Result<Verdict, Problem> {
-    let nothing = WeakReport::new(Verdict::Unknown, None, 0);
-    show_weak(options, file, &nothing)
+    Ok(verdict)
 }
 
 /// The model of the option, or else the one that the file names.
@@ -263,16 +265,12 @@ fn object(
     let init = options.init.as_ref().or(header.init.as_ref());
     let object = model::object(model, init)
         .map_err(|problem| if options.init.is_none() { problem.of(file) } else { problem })?;
-    let failed_cas = match options.failed_cas {
-        Some(FailedCasName::Mismatch) => FailedCas::Mismatch,
-        Some(FailedCasName::NotDone) => FailedCas::NotDone,
-        None => header.failed_cas,
-    };
     let wanted = options.outputs.wanted(format, options.steps, watch);
-    let report = model::judge(&object, entries, failed_cas, wanted).map_err(|error| {
+    let mut report = model::judge(&object, entries, header.failed_cas, wanted).map_err(|error| {
         Problem::new(format!("{}: {error}", file.display())).hint("is this a history of the --model given?")
     })?;
     watch.clear();
+    report.verdict = evidence::verdict(report.verdict, evidence::has_success(entries), file);
     show(options, file, &report)?;
     if let Some(hint) = report.returned.as_ref().and_then(|ended| conventions::hint(model, ended)) {
         terminal::remark(format_args!("hint: {}: {hint}", file.display()));
@@ -281,7 +279,16 @@ fn object(
     Ok(report.verdict)
 }
 
-fn show_weak(options: &Options, file: &Path, report: &WeakReport) -> Result<Verdict, Problem> {
+fn show_weak(
+    options: &Options,
+    file: &Path,
+    mut report: WeakReport,
+    entries: &[Entry],
+) -> Result<Verdict, Problem> {
+    let verdict = evidence::verdict(report.verdict, evidence::has_success(entries), file);
+    if verdict != report.verdict {
+        (report.verdict, report.answer) = (verdict, verdict.to_string());
+    }
     let name = file.display();
     if options.json {
         let name = name.to_string();

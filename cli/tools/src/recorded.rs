@@ -1,11 +1,11 @@
 //! Reads files with recorded histories.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
-use quorate_consistency::format::{Format, FormatError, Recording, Value};
+use quorate_consistency::format::{Entry, Format, FormatError, Mistake, Reader, Recording, Value};
 
-use crate::{problem::Problem, text};
+use crate::{problem::Problem, terminal, text};
 
 /// The formats of the command line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -51,31 +51,58 @@ impl FormatName {
 /// The text of a file and its format.
 #[derive(Debug)]
 pub struct Source {
-    name: String,
+    file: PathBuf,
     pub text: String,
     pub format: Format,
     is_kv: bool,
+    /// Whether bytes that are not UTF-8 were replaced.
+    is_lossy: bool,
 }
 
 impl Source {
     pub fn open(file: &Path, format: FormatName) -> Result<Self, Problem> {
-        let name = file.display().to_string();
-        let text = text::open(file)?;
+        let (text, invalid) = text::open_lossy(file)?;
         let is_kv = format == FormatName::PorcupineKv;
         let format = format.format().unwrap_or_else(|| Format::guess(&text));
-        Ok(Self { name, text, format, is_kv })
+        match invalid {
+            // Java writes logs in the code page of the system. That only matters within operations.
+            Some(line) if format != Format::Etcd => Err(text::not_utf8(file, line)),
+            _ => Ok(Self { file: file.to_owned(), text, format, is_kv, is_lossy: invalid.is_some() }),
+        }
     }
 
     pub fn recording(&self) -> Result<Recording, Problem> {
-        let mut recording = Recording::read(&self.text, self.format).map_err(|error| self.problem(&error))?;
+        let empty = || self.problem(&FormatError { line: 1, mistake: Mistake::Empty });
+        self.read(Reader::default())?.ok_or_else(empty)
+    }
+
+    /// Parses the text, and prints which entries are skipped. Returns `None` if there are no others.
+    pub fn read(&self, mut reader: Reader) -> Result<Option<Recording>, Problem> {
+        let read = match reader.read(&self.text, self.format) {
+            Err(error) if error.mistake == Mistake::Empty && reader.skipped().next().is_some() => None,
+            read => Some(read.map_err(|error| self.problem(&error))?),
+        };
+        for (process, count) in reader.skipped() {
+            let (name, entries) = (self.file.display(), if count == 1 { "entry" } else { "entries" });
+            terminal::remark(format_args!(
+                "note: {name}: skipped {count} {entries} of {process}, which is no client"
+            ));
+        }
+        let Some(mut recording) = read else { return Ok(None) };
+        // Different values could have become equal.
+        let is_altered =
+            |entry: &&Entry| self.is_lossy && format!("{}{}", entry.f, entry.value).contains('\u{fffd}');
+        if let Some(entry) = recording.entries.iter().find(is_altered) {
+            return Err(text::not_utf8(&self.file, entry.line));
+        }
         if self.is_kv {
             recording.header.model = Some("kv".to_owned());
             recording.header.init = Some(Value::Text(String::new()));
         }
-        Ok(recording)
+        Ok(Some(recording))
     }
 
     pub fn problem(&self, error: &FormatError) -> Problem {
-        Problem::new(format!("{}: {error}", self.name))
+        Problem::new(error).of(&self.file)
     }
 }

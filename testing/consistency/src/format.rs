@@ -27,12 +27,14 @@ mod lines;
 mod long_fork;
 mod native;
 pub(crate) mod need;
+mod nesting;
 mod numbers;
 mod object;
 mod object_kind;
 mod partial;
 mod plume;
 mod porcupine;
+mod reader;
 mod recorded;
 mod recording;
 mod sessions;
@@ -54,6 +56,7 @@ pub use self::{
     long_fork::assemble_long_fork,
     object::{Object, ObjectKey, ObjectOp, ObjectRet, ObjectState, WrongInit},
     object_kind::ObjectKind,
+    reader::Reader,
     recorded::Recorded,
     recording::{Header, Order, Recording, read, text},
     sessions::read_sessions,

@@ -3,20 +3,28 @@
 use std::{fmt, hash::Hash};
 
 use quorate_consistency::txn::{
-    History, Isolation, Level, Model, Models, RegisterOp, Solution, Solver, SolverOptions, WeakOptions,
-    check_weak,
+    Anomaly, History, Isolation, Level, Model, Models, Options, RegisterOp, Solution, Solver, SolverOptions,
+    WeakOptions, check_rw_register, check_weak,
 };
 
 use crate::problem::Problem;
 
 #[derive(Clone, Copy)]
 enum Judge {
+    /// By the anomalies in `READ_UNCOMMITTED`.
+    Anomalies,
     Weak(Level),
     Solver(Isolation),
 }
 
-/// The levels of registers and how to check them. All of them respect sessions, whatever their names say.
-const LEVELS: [(Model, Judge); 10] = [
+/// What read uncommitted forbids: contradictory orders of writes, given that a transaction's write follows the
+/// version that it read, and values that were never written.
+const READ_UNCOMMITTED: [Anomaly; 3] = [Anomaly::G0, Anomaly::CyclicVersions, Anomaly::GarbageRead];
+
+/// The levels of registers and how to check them. All but the first respect sessions, whatever their names
+/// say.
+const LEVELS: [(Model, Judge); 11] = [
+    (Model::ReadUncommitted, Judge::Anomalies),
     (Model::ReadCommitted, Judge::Weak(Level::ReadCommitted)),
     (Model::ReadAtomic, Judge::Weak(Level::ReadAtomic)),
     (Model::Causal, Judge::Weak(Level::Causal)),
@@ -56,10 +64,16 @@ pub(super) fn judge<K, V>(
 ) -> Result<Found, Problem>
 where
     K: Clone + Eq + Hash + fmt::Display,
-    V: Eq + Hash,
+    V: Clone + Eq + Hash + fmt::Display,
 {
     let judge = LEVELS.into_iter().find(|(model, _)| *model == level).map(|(_, judge)| judge);
     match judge {
+        Some(Judge::Anomalies) => {
+            let report = check_rw_register(history, Options::default()).map_err(Problem::new)?;
+            let forbidden = report.findings.iter().filter(|found| READ_UNCOMMITTED.contains(&found.anomaly));
+            let why: Vec<_> = forbidden.map(ToString::to_string).collect();
+            Ok(Found { level, holds: if why.is_empty() { report.holds(level) } else { Some(false) }, why })
+        }
         Some(Judge::Weak(weak)) => {
             let report = check_weak(history, weak, WeakOptions::default()).map_err(Problem::new)?;
             let why = report.violations.iter().map(ToString::to_string).collect();
@@ -93,7 +107,7 @@ where
 pub(super) fn all<K, V>(history: &History<RegisterOp<K, V>>, steps: u64) -> Result<Vec<Found>, Problem>
 where
     K: Clone + Eq + Hash + fmt::Display,
-    V: Eq + Hash,
+    V: Clone + Eq + Hash + fmt::Display,
 {
     let mut found: Vec<Found> = Vec::new();
     let is_strong =

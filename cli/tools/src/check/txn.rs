@@ -3,14 +3,14 @@ use std::{collections::BTreeSet, fmt, path::Path};
 use clap::ValueEnum;
 use quorate_consistency::{
     format::{self, Recording, Transactions, Value, read_sessions},
-    txn::{ListOp, Model, RegisterOp},
+    txn::{History, ListOp, Model, RegisterOp, Status},
 };
 use serde::Serialize;
 
 use super::{
     Options,
     anomalies::{self, Drawn},
-    levels,
+    evidence, levels,
     report::Verdict,
 };
 use crate::{problem::Problem, recorded::Source, terminal};
@@ -71,6 +71,22 @@ pub(super) struct Judged {
     pub(super) page: Option<String>,
 }
 
+/// The numbers of transactions in a history.
+#[derive(Clone, Copy)]
+struct Counts {
+    all: usize,
+    /// Those that committed at least one operation.
+    committed: usize,
+}
+
+impl Counts {
+    fn of<O>(history: &History<O>) -> Self {
+        let all = history.transactions();
+        let committed = all.iter().filter(|txn| txn.status == Status::Committed && !txn.ops.is_empty());
+        Self { all: all.len(), committed: committed.count() }
+    }
+}
+
 /// Checks a file and prints the result.
 pub(super) fn check(
     model: TxnModel,
@@ -81,7 +97,7 @@ pub(super) fn check(
     let name = file.display().to_string();
     let problem = |error: &dyn fmt::Display| Problem::new(error).of(file);
     let refused = |error: &dyn fmt::Display, lines: &[usize]| located(Problem::new(error), file, lines);
-    let (judged, transactions, lines) = match model {
+    let (judged, counts, lines) = match model {
         TxnModel::ListAppend => {
             let found = recording.transactions::<ListOp<Value, Value>>().map_err(|error| problem(&error))?;
             let level = options.level.map_or(Model::StrictSerializable, |level| level.0);
@@ -89,35 +105,34 @@ pub(super) fn check(
             let drawn = drawn(options, &name, &found.lines);
             let judged = anomalies::lists(&found.history, level, drawn.as_ref())
                 .map_err(|error| refused(&error, &found.lines))?;
-            (judged, found.history.transactions().len(), found.lines)
+            (judged, Counts::of(&found.history), found.lines)
         }
         TxnModel::RwRegister => {
             let found =
                 recording.transactions::<RegisterOp<Value, Value>>().map_err(|error| problem(&error))?;
-            (registers(options, file, &found)?, found.history.transactions().len(), found.lines)
+            (registers(options, file, &found)?, Counts::of(&found.history), found.lines)
         }
         TxnModel::Bank => {
             let found = format::assemble_bank(&recording.entries).map_err(|error| problem(&error))?;
             let judged =
                 anomalies::bank(&found.history, format::bank_places(&recording.entries), &options.known)?;
-            (judged, found.history.transactions().len(), found.lines)
+            (judged, Counts::of(&found.history), found.lines)
         }
         TxnModel::LongFork => {
             let found = format::assemble_long_fork(&recording.entries).map_err(|error| problem(&error))?;
             let judged =
                 anomalies::long_fork(&found.history).map_err(|error| refused(&error, &found.lines))?;
-            (judged, found.history.transactions().len(), found.lines)
+            (judged, Counts::of(&found.history), found.lines)
         }
     };
-    show(options, &name, &judged, transactions, &lines)
+    show(options, file, &judged, counts, &lines)
 }
 
 /// The same for sessions of registers with numbers as keys and values, which need no conversion.
 pub(super) fn check_sessions(options: &Options, file: &Path, source: &Source) -> Result<Verdict, Problem> {
     let found = read_sessions(&source.text, source.format).map_err(|error| source.problem(&error))?;
-    let name = file.display().to_string();
     let judged = registers(options, file, &found)?;
-    show(options, &name, &judged, found.history.transactions().len(), &found.lines)
+    show(options, file, &judged, Counts::of(&found.history), &found.lines)
 }
 
 fn drawn<'a>(options: &Options, title: &'a str, lines: &'a [usize]) -> Option<Drawn<'a>> {
@@ -167,9 +182,9 @@ where
 
 fn show(
     options: &Options,
-    name: &str,
+    file: &Path,
     judged: &Judged,
-    transactions: usize,
+    counts: Counts,
     lines: &[usize],
 ) -> Result<Verdict, Problem> {
     let Judged { level, holds, strongest, violated, findings, page } = judged;
@@ -179,11 +194,15 @@ fn show(
         Some(false) => Verdict::False,
         None => Verdict::Unknown,
     };
+    let verdict = evidence::verdict(verdict, counts.committed > 0, file);
+    let holds = holds.filter(|_| verdict != Verdict::Unknown);
+    let strongest = if counts.committed > 0 { &strongest[..] } else { &[] };
+    let (name, transactions) = (&file.display().to_string(), counts.all);
     if options.json {
         let (findings, violated) = (findings.clone(), violated.clone());
-        let strongest = level.is_none().then_some(&strongest[..]);
+        let strongest = level.is_none().then_some(strongest);
         let level = level.map(Model::name);
-        let line = Line { file: name, level, strongest, holds: *holds, transactions, violated, findings };
+        let line = Line { file: name, level, strongest, holds, transactions, violated, findings };
         terminal::say(serde_json::to_string(&line).map_err(Problem::new)?);
         return Ok(verdict);
     }

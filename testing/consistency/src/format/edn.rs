@@ -2,11 +2,11 @@ use alloc::{borrow::ToOwned as _, format, string::ToString as _, vec::Vec};
 
 use clojure_reader::edn::{self, Edn};
 
-use super::{Entry, FormatError, Mistake, Value, lines::newlines, numbers};
+use super::{Entry, FormatError, Mistake, Reader, Value, lines::newlines, nesting, numbers};
 
 /// Reads a sequence of entries, or a single vector or list of them.
-pub(super) fn read(text: &str) -> Result<Vec<Entry>, FormatError> {
-    refuse_deep(text)?;
+pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, FormatError> {
+    nesting::check(text)?;
     let text = numbers::without_suffixes(text);
     let mut place = Place { rest: &text, line: 1 };
     let mut entries = Vec::new();
@@ -33,7 +33,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Entry>, FormatError> {
             line: line + newlines(place.rest.as_bytes().get(..error.ptr.unwrap_or(0)).unwrap_or_default()),
             mistake: Mistake::Syntax(format!("invalid EDN: {:?}", error.code)),
         })?;
-        entries.extend(entry(line, &form)?);
+        entries.extend(entry(line, &form, reader)?);
         place.go_to(rest);
     }
     place.go_to(&place.rest[1..]);
@@ -42,7 +42,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Entry>, FormatError> {
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "whatever else there is or will be is no entry")]
-fn entry(line: usize, form: &Edn<'_>) -> Result<Option<Entry>, FormatError> {
+fn entry(line: usize, form: &Edn<'_>, reader: &mut Reader) -> Result<Option<Entry>, FormatError> {
     let map = match form {
         Edn::Map(map) => Some(map),
         // A record, as Jepsen prints its operations.
@@ -56,7 +56,7 @@ fn entry(line: usize, form: &Edn<'_>) -> Result<Option<Entry>, FormatError> {
         _ => None,
     };
     let map = map.ok_or(FormatError { line, mistake: Mistake::Part("to be a map") })?;
-    Entry::from_fields(line, |name| {
+    Entry::from_fields(line, reader, |name| {
         let field = map.get(&Edn::Key(name.into())).or_else(|| map.get(&Edn::Str(name.into())));
         field.map(|form| convert(form, 0)).transpose()
     })
@@ -64,17 +64,17 @@ fn entry(line: usize, form: &Edn<'_>) -> Result<Option<Entry>, FormatError> {
 
 /// Reads one value, for instance from a command line.
 pub(super) fn value(text: &str) -> Result<Value, Mistake> {
-    value_before(text, None)
+    value_before(text, None).map(|(value, _)| value)
 }
 
-/// Reads one value, which may be followed by `end` and anything else.
-pub(super) fn value_before(text: &str, end: Option<char>) -> Result<Value, Mistake> {
-    refuse_deep(text).map_err(|error| error.mistake)?;
-    let text = numbers::without_suffixes(text);
+/// Reads one value, which may be followed by `end` and anything else. Also returns what follows.
+pub(super) fn value_before(text: &str, end: Option<char>) -> Result<(Value, &str), Mistake> {
+    nesting::check(text).map_err(|error| error.mistake)?;
+    let plain = numbers::without_suffixes(text);
     let (form, rest) =
-        edn::read(&text).map_err(|error| Mistake::Syntax(format!("invalid EDN: {:?}", error.code)))?;
+        edn::read(&plain).map_err(|error| Mistake::Syntax(format!("invalid EDN: {:?}", error.code)))?;
     if rest.trim().is_empty() || end.is_some_and(|end| rest.trim_start_matches(' ').starts_with(end)) {
-        convert(&form, 0)
+        Ok((convert(&form, 0)?, &text[text.len() - rest.trim_start().len()..]))
     } else {
         Err(Mistake::Syntax("unexpected trailing text".to_owned()))
     }
@@ -82,37 +82,6 @@ pub(super) fn value_before(text: &str, end: Option<char>) -> Result<Value, Mista
 
 /// The tags that Jepsen's pairs of a key and a value may have, besides plain vectors.
 const TUPLES: [&str; 3] = ["jepsen.independent/tuple", "clojure.lang.MapEntry", "jepsen.independent.Tuple"];
-
-/// Rejects texts with too many open brackets, for which the EDN reader would allocate many times the size of
-/// the text.
-fn refuse_deep(text: &str) -> Result<(), FormatError> {
-    let (mut depth, mut line) = (0_usize, 1);
-    let (mut is_string, mut is_comment, mut is_escaped) = (false, false, false);
-    for byte in text.bytes() {
-        if core::mem::take(&mut is_escaped) && byte != b'\n' {
-            continue;
-        }
-        match byte {
-            b'\n' => (line, is_comment) = (line + 1, false),
-            _ if is_comment => {}
-            b'\\' => is_escaped = true,
-            b'"' => is_string = !is_string,
-            _ if is_string => {}
-            b';' => is_comment = true,
-            b'[' | b'(' | b'{' => depth += 1,
-            b']' | b')' | b'}' => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        if depth > BRACKETS_MAX {
-            return Err(FormatError { line, mistake: Mistake::Deep });
-        }
-    }
-    Ok(())
-}
-
-/// How many brackets may be open at once. This is more than a value may have, because an entry may also
-/// contain other data.
-const BRACKETS_MAX: usize = 1024;
 
 /// The position in the text.
 struct Place<'a> {
@@ -131,7 +100,8 @@ impl<'a> Place<'a> {
     fn skip_blank(&mut self) {
         loop {
             let rest = self.rest.trim_start_matches(|c: char| c.is_whitespace() || c == ',');
-            let comment = if rest.starts_with(';') { rest.find('\n').unwrap_or(rest.len()) } else { 0 };
+            let comment =
+                if rest.starts_with(';') { rest.find(['\n', '\r']).unwrap_or(rest.len()) } else { 0 };
             self.go_to(&rest[comment..]);
             if comment == 0 {
                 return;

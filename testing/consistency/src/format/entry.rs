@@ -1,6 +1,9 @@
-use alloc::{borrow::ToOwned as _, string::String};
+use alloc::{
+    borrow::ToOwned as _,
+    string::{String, ToString as _},
+};
 
-use super::{FormatError, Mistake, Value};
+use super::{FailedCas, FormatError, Mistake, Reader, Value};
 
 /// A recorded invocation or completion of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,23 +57,29 @@ impl Entry {
         matches!(self.value, Value::Word(_))
     }
 
-    /// Makes an entry of these fields. Returns `None` for an entry of the nemesis, whose process is a name.
-    /// All other fields are ignored, whatever their values are.
+    pub(super) fn is_failed_cas(&self) -> bool {
+        self.kind == Kind::Fail && self.f == "cas"
+    }
+
+    /// Makes an entry of these fields. Returns `None` for an entry that the reader skips. All other fields
+    /// are ignored, whatever their values are.
     pub(super) fn from_fields(
         line: usize,
+        reader: &mut Reader,
         mut field: impl FnMut(&str) -> Result<Option<Value>, Mistake>,
     ) -> Result<Option<Self>, FormatError> {
         let mut fields = || {
+            let kind = field("type")?.as_ref().and_then(Value::name).and_then(Kind::named);
             let process = match field("process")? {
                 Some(Value::Int(process)) => u64::try_from(process).ok(),
                 Some(Value::Word(name) | Value::Text(name)) if name.parse::<f64>().is_err() => {
-                    return Ok(None);
+                    let Some(process) = reader.client(&name, kind) else { return Ok(None) };
+                    Some(process)
                 }
                 None | Some(Value::Nil) => Some(UNNAMED),
                 _ => None,
             };
             let process = process.ok_or(Mistake::Part("a :process that is a number"))?;
-            let kind = field("type")?.as_ref().and_then(Value::name).and_then(Kind::named);
             let kind = kind.ok_or(Mistake::Part("a :type: :invoke, :ok, :fail or :info"))?;
             let value = field("value")?.unwrap_or_default();
             let f = match (field("f")?, &value) {
@@ -80,7 +89,15 @@ impl Entry {
                 _ => None,
             };
             let f = f.ok_or(Mistake::Part("an :f, its operation"))?;
-            Ok(Some(Self { line, process, kind, f, value, key: field("key")? }))
+            let mut entry = Self { line, process, kind, f, value, key: field("key")? };
+            if entry.is_failed_cas() {
+                // An error may be of any type, even one that is no `Value`.
+                let error = field("error").unwrap_or_else(|mistake| Some(Value::Text(mistake.to_string())));
+                if let Some(error) = error.filter(|error| *error != Value::Nil) {
+                    reader.apply_error(&mut entry, &error.to_string(), FailedCas::NotDone);
+                }
+            }
+            Ok(Some(entry))
         };
         fields().map_err(|mistake| FormatError { line, mistake })
     }

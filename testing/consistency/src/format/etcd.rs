@@ -1,6 +1,6 @@
 use alloc::{borrow::ToOwned as _, vec::Vec};
 
-use super::{Entry, FailedCas, FormatError, Header, Kind, Mistake, Recording, edn};
+use super::{Entry, FailedCas, FormatError, Header, Kind, Mistake, Reader, Recording, edn};
 
 /// The parts of Jepsen that log operations: the second one since 0.3.12.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
@@ -8,9 +8,9 @@ const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 /// Reads the operations in a log of Jepsen, `INFO  jepsen.util - 3 :invoke :write 4`, or in its
 /// `history.txt`, which has the same columns and no prefix. What other parts of Jepsen have logged is
 /// skipped, and so is the nemesis.
-pub(super) fn read(text: &str) -> Result<Recording, FormatError> {
+pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Recording, FormatError> {
     let mut recording = Recording { header: Header::default(), entries: Vec::new() };
-    // A message may have several lines, unless it is an operation.
+    // Messages and errors may have several lines. An operation without an error has only one.
     let mut may_continue = false;
     for (line, content) in (1..).zip(text.lines()).filter(|(_, content)| !content.trim().is_empty()) {
         let at = |mistake| FormatError { line, mistake };
@@ -25,12 +25,19 @@ pub(super) fn read(text: &str) -> Result<Recording, FormatError> {
                 return Err(at(Mistake::Part("to begin with `INFO jepsen.util -` or its process")));
             }
         };
-        may_continue = false;
         if content.split_whitespace().take(3).eq(["INFO", "jepsen.util", "-"]) {
             // The tests of etcd, whose logs have this prefix, record a mismatch as a failure.
             recording.header.failed_cas = FailedCas::Mismatch;
         }
-        recording.entries.extend(entry(line, columns).map_err(at)?);
+        let Some((mut entry, error)) = entry(line, columns, reader).map_err(at)? else {
+            may_continue = true;
+            continue;
+        };
+        may_continue = !error.is_empty();
+        if !error.is_empty() {
+            reader.apply_error(&mut entry, error, recording.header.failed_cas);
+        }
+        recording.entries.push(entry);
     }
     Ok(recording)
 }
@@ -47,7 +54,7 @@ enum Said<'a> {
 
 fn said(content: &str) -> Result<Said<'_>, Mistake> {
     let content = content.trim();
-    if is_row(content) {
+    if is_row(content) || is_broken_row(content) {
         return Ok(Said::Operation(content));
     }
     if is_logged(content) {
@@ -80,13 +87,24 @@ pub(super) fn is_logged(line: &str) -> bool {
     is_date || ["INFO", "WARN", "ERROR", "DEBUG"].iter().any(|level| line.starts_with(level))
 }
 
-/// Whether a line begins with a process and a type.
+/// Whether a line begins with a process and a type. After a name, an operation must follow too, because a map
+/// in a message may have a line like `:type :ok`.
 pub(super) fn is_row(line: &str) -> bool {
     let mut words = line.split_whitespace();
-    words.next().is_some_and(is_process) && words.next().and_then(kind).is_some()
+    let Some(process) = words.next().filter(|word| is_process(word)) else { return false };
+    words.next().and_then(kind).is_some()
+        && (!process.starts_with(':') || words.next().is_some_and(|f| f.starts_with(':')))
 }
 
-/// A number, or the name of the nemesis.
+/// Whether a line looks like an operation with a wrong or truncated type. It must not be skipped as a part of
+/// a message.
+fn is_broken_row(line: &str) -> bool {
+    let rest = line.trim_start_matches(|c: char| c.is_ascii_digit());
+    let keywords = rest.split_whitespace().take_while(|word| word.starts_with(':') && !word.ends_with(','));
+    rest.len() < line.len() && (rest.starts_with("\t:") || keywords.count() >= 2)
+}
+
+/// A number or a name.
 fn is_process(word: &str) -> bool {
     word.starts_with(':') || word.bytes().all(|byte| byte.is_ascii_digit())
 }
@@ -95,19 +113,26 @@ fn kind(word: &str) -> Option<Kind> {
     word.strip_prefix(':').and_then(Kind::named)
 }
 
-/// Returns `None` for the nemesis, whose process is a name.
-fn entry(line: usize, columns: &str) -> Result<Option<Entry>, Mistake> {
+/// The entry, and its error, which may be empty. Returns `None` for an entry that the reader skips.
+fn entry<'a>(
+    line: usize,
+    columns: &'a str,
+    reader: &mut Reader,
+) -> Result<Option<(Entry, &'a str)>, Mistake> {
     let mut rest = columns;
-    let process = next(&mut rest);
-    if process.starts_with(':') {
-        return Ok(None);
-    }
-    let process = process.parse().map_err(|_| Mistake::Part("a process that is a number"))?;
-    let kind = kind(next(&mut rest)).ok_or(Mistake::Part("a type: :invoke, :ok, :fail or :info"))?;
+    let (process, kind) = (next(&mut rest), kind(next(&mut rest)));
+    let process = if let Some(name) = process.strip_prefix(':') {
+        let Some(process) = reader.client(name, kind) else { return Ok(None) };
+        process
+    } else {
+        let number = process.parse::<i64>().map_err(|_| Mistake::Part("a process that is a number"))?;
+        number.unsigned_abs()
+    };
+    let kind = kind.ok_or(Mistake::Part("a type: :invoke, :ok, :fail or :info"))?;
     let f = next(&mut rest).strip_prefix(':').ok_or(Mistake::Part("an operation, like :read"))?.to_owned();
     // A tab separates the value from an error.
-    let value = edn::value_before(rest, Some('\t'))?;
-    Ok(Some(Entry { line, process, kind, f, value, key: None }))
+    let (value, error) = edn::value_before(rest, Some('\t'))?;
+    Ok(Some((Entry { line, process, kind, f, value, key: None }, error)))
 }
 
 /// Takes the next word.

@@ -2,10 +2,10 @@ use alloc::{borrow::ToOwned as _, format, string::ToString as _, vec::Vec};
 
 use serde_json::{Deserializer, Value as Json};
 
-use super::{Entry, FormatError, Mistake, Value, lines::Lines, numbers, porcupine};
+use super::{Entry, FormatError, Mistake, Reader, Value, lines::Lines, numbers, porcupine};
 
 /// Reads a sequence of entries, a single array of them, or porcupine's events.
-pub(super) fn read(text: &str) -> Result<Vec<Entry>, FormatError> {
+pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, FormatError> {
     let (mut entries, mut operations) = (Vec::new(), Vec::new());
     let mut rest = text.trim_start();
     let mut lines = Lines::new(text);
@@ -38,14 +38,14 @@ pub(super) fn read(text: &str) -> Result<Vec<Entry>, FormatError> {
         };
         let is_list = |name| json.get(name).is_some_and(Json::is_array);
         if json.get("process").is_some() {
-            entries.extend(entry(line, json)?);
+            entries.extend(entry(line, json, reader)?);
         } else if is_list("events") || is_list("operations") {
             let value = convert(json).map_err(|mistake| FormatError { line, mistake })?;
             entries.extend(porcupine::entries(line, &value)?);
         } else if json.get("Call").is_some() {
             operations.push((line, convert(json).map_err(|mistake| FormatError { line, mistake })?));
         } else {
-            entries.extend(entry(line, json)?);
+            entries.extend(entry(line, json, reader)?);
         }
         rest = rest[stream.byte_offset()..].trim_start();
     }
@@ -68,11 +68,11 @@ pub(super) fn syntax(line: usize, error: &serde_json::Error) -> FormatError {
     FormatError { line: line + error.line().saturating_sub(1), mistake }
 }
 
-fn entry(line: usize, json: Json) -> Result<Option<Entry>, FormatError> {
+fn entry(line: usize, json: Json, reader: &mut Reader) -> Result<Option<Entry>, FormatError> {
     let Json::Object(mut map) = json else {
         return Err(FormatError { line, mistake: Mistake::Part("to be an object") });
     };
-    Entry::from_fields(line, |name| map.remove(name).map(convert).transpose())
+    Entry::from_fields(line, reader, |name| map.remove(name).map(convert).transpose())
 }
 
 /// The recursion is safe, because the JSON reader limits the depth.

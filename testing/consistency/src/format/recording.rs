@@ -1,12 +1,8 @@
 use alloc::{borrow::Cow, string::String, vec::Vec};
 
 use super::{
-    Entry, FailedCas, Format, FormatError, Mistake, RecordedOp, Transactions, Value, assemble_transactions,
-    awdit, dbcop, edn, etcd, guess, json,
-    lines::newlines,
-    native, partial, plume,
-    sessions::{self, Sessions},
-    write,
+    Entry, FailedCas, Format, FormatError, Mistake, Reader, RecordedOp, Transactions, Value,
+    assemble_transactions, awdit, dbcop, lines::newlines, native, plume, sessions::Sessions, write,
 };
 
 /// A recorded history: its entries in order, and its header.
@@ -14,7 +10,7 @@ use super::{
 pub struct Recording {
     /// Metadata of the history. Only the [native](Format::Native) format stores a model, an initial value,
     /// and the meaning of a failed compare-and-set. In logs of [Jepsen's etcd tests](Format::Etcd), a failed
-    /// compare-and-set is always a mismatch.
+    /// compare-and-set is a mismatch unless it has an error.
     pub header: Header,
     /// The invocations and completions.
     pub entries: Vec<Entry>,
@@ -44,27 +40,16 @@ pub enum Order {
 }
 
 impl Recording {
-    /// Parses a text. Entries of the nemesis, whose process is a name rather than a number, are skipped. If
-    /// there are only completions, each gets an invocation, and the history has no real-time order.
+    /// Parses a text. If there are only completions, each gets an invocation, and the history has no
+    /// real-time order.
+    ///
+    /// Entries of the nemesis are skipped, as are those of other named processes that only record `:info`;
+    /// a [`Reader`] counts them. Clients that have a name get the numbers after those of all other clients.
     ///
     /// # Errors
     /// Returns the first invalid line. A text without entries is also an error.
     pub fn read(text: &str, format: Format) -> Result<Self, FormatError> {
-        let text = guess::without_mark(text);
-        let recording = match format {
-            Format::Edn => partial::completed(edn::read(text)?)?,
-            Format::Json => partial::completed(json::read(text)?)?,
-            Format::Etcd => etcd::read(text)?,
-            Format::Native => native::read(text)?,
-            Format::Awdit | Format::Plume | Format::Dbcop => {
-                let header = Header { order: Order::Sessions, ..Header::default() };
-                Self { header, entries: sessions::read(text, format)?.entries()? }
-            }
-        };
-        if recording.entries.is_empty() {
-            return Err(FormatError { line: 1, mistake: Mistake::Empty });
-        }
-        Ok(recording)
+        Reader::default().read(text, format)
     }
 
     /// Writes the recording so that [`read`](Self::read) returns it again, with these exceptions: line

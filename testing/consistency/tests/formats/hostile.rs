@@ -122,6 +122,17 @@ fn millions_of_brackets_and_of_bytes_are_survived() {
 }
 
 #[test]
+fn tags_count_as_nesting() {
+    let entry = |error: &str| read(&format!("{{:type :invoke, :f :read, :error [{error} 1]}}"), Format::Edn);
+    for level in ["#a ", "#a,", "#a #_ x ", "#a #_ #b [] ", "#a ;\r", "#a #_\\\" ", "#a #_\"\\\\\" "] {
+        assert_eq!(entry(&level.repeat(2_000)).unwrap_err().mistake, Mistake::Deep, "{level}");
+    }
+    for sibling in ["#a 1 ", "#a #b {} ", "#{} ", "#_ x ", "#inst \"#a [\" ", "\\[ "] {
+        assert!(entry(&sibling.repeat(2_000)).is_ok(), "{sibling}");
+    }
+}
+
+#[test]
 fn lines_end_in_line_feeds_alone() {
     for (bad, line) in
         [("{:process 0,\r \r", 1), ("{:process 0}\r{", 1), ("\r\n{:process 0\r\n", 3), ("{\n\r\n:a", 3)]

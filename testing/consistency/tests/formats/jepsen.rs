@@ -3,7 +3,7 @@
 use quorate_consistency::{
     Options as Searched,
     format::{
-        Case, Entry, FailedCas, Format, Kind, Mistake, Object, ObjectKind, Order, Recording, Value,
+        Case, Entry, FailedCas, Format, Kind, Mistake, Object, ObjectKind, Order, Reader, Recording, Value,
         without_drains,
     },
     txn::{ListOp, Model, Options, RegisterOp, check_list_append, check_rw_register},
@@ -47,6 +47,55 @@ fn logs_of_all_versions_hold_the_operations_of_history_txt() {
     let failed = |text: &str| recording(text).header.failed_cas;
     assert_eq!(failed(history), FailedCas::NotDone);
     assert_eq!(failed("INFO  jepsen.util - 0 :invoke :read nil"), FailedCas::Mismatch);
+}
+
+#[test]
+fn clients_may_have_names() {
+    let rows = [
+        ":nemesis :invoke :kill",
+        ":c1 :invoke :read",
+        "4 :invoke :read",
+        ":clock :info :bump",
+        ":c1 :info :read",
+    ];
+    let map = |row: &str| {
+        let [process, kind, f] = row.split(' ').collect::<Vec<_>>()[..] else { panic!("{row}") };
+        format!("{{:process {process}, :type {kind}, :f {f}}}")
+    };
+    for text in [rows.map(|row| format!("{row} nil")).join("\n"), rows.map(map).join("\n")] {
+        assert_eq!(told(&text), ["2 5 invoke read nil", "3 4 invoke read nil", "5 5 info read nil"]);
+        let mut reader = Reader::default();
+        reader.read(&text, Format::guess(&text)).unwrap();
+        assert!(reader.skipped().eq([("clock", 1), ("nemesis", 1)]));
+    }
+    assert_eq!(told(r#"{"process": "c1", "type": "invoke", "f": "read"}"#), ["1 0 invoke read nil"]);
+}
+
+#[test]
+fn an_error_may_have_several_lines_but_hides_no_operation() {
+    let text = "0\t:invoke\t:write\t2\n0\t:info\t:write\t2\tbad reply\n\nIt was:\n :type :ok\n";
+    assert_eq!(told(&format!("{text}1\t:invoke\t:read\tnil")).len(), 3);
+    for broken in ["1\t:o", "1 :okay :read 7"] {
+        assert_eq!(Recording::read(&format!("{text}{broken}"), Format::Etcd).unwrap_err().line, 6);
+    }
+}
+
+#[test]
+fn a_failed_cas_with_an_error_was_not_executed() {
+    let holds = |text: &str, mut reader: Reader| {
+        let Recording { header, entries } = reader.read(text, Format::guess(text)).unwrap();
+        let object = Object::new(ObjectKind::CasRegister, None).unwrap();
+        let case = Case::new(&object, &entries, header.failed_cas).unwrap();
+        case.trial(Searched::default()).run(1_000).is_linearizable().unwrap()
+    };
+    for (error, expected) in [("", false), (":timeout", true), ("[:precondition-failed 22]", false)] {
+        let log = format!("INFO  jepsen.util - 0 :invoke :cas [nil 1]\n0 :fail :cas [nil 1]\t{error}\n");
+        assert_eq!(holds(&log, Reader::default()), expected, "{log}");
+        let error = if error.is_empty() { "nil" } else { error };
+        let edn =
+            format!("{{:type :invoke, :f :cas, :value [nil 1]}} {{:type :fail, :f :cas, :error {error}}}");
+        assert_eq!(holds(&edn, Reader::default().with_failed_cas(FailedCas::Mismatch)), expected, "{edn}");
+    }
 }
 
 #[test]

@@ -1,0 +1,42 @@
+//! Whether a history has enough successful operations for `true` to mean something.
+
+use std::{collections::BTreeMap, path::Path};
+
+use quorate_consistency::format::{Entry, Kind, Value};
+
+use super::report::Verdict;
+use crate::terminal;
+
+/// Every model allows a history in which nothing succeeded, so its result is unknown instead of true.
+pub(super) fn verdict(found: Verdict, has_success: bool, file: &Path) -> Verdict {
+    if found != Verdict::True || has_success {
+        return found;
+    }
+    warn(file, "no operation succeeded, so the history proves nothing");
+    Verdict::Unknown
+}
+
+pub(super) fn has_success(entries: &[Entry]) -> bool {
+    entries.iter().any(|entry| entry.kind == Kind::Ok)
+}
+
+/// Warns of what a correct history does not show.
+pub(super) fn warn_of_gaps(entries: &[Entry], file: &Path) {
+    let mut succeeded: BTreeMap<&str, bool> = BTreeMap::new();
+    for entry in entries {
+        *succeeded.entry(&entry.f).or_default() |= entry.kind == Kind::Ok;
+    }
+    for (f, _) in succeeded.iter().filter(|(_, succeeded)| !**succeeded) {
+        warn(file, &format!("no `{f}` succeeded"));
+    }
+    // Unknown fields are ignored, so values under another name are all nil.
+    let has_writes =
+        ["write", "put", "add", "append", "enqueue", "push"].iter().any(|f| succeeded.contains_key(f));
+    if has_writes && entries.iter().all(|entry| entry.value == Value::Nil) {
+        warn(file, "all values are nil; is their field called `value`?");
+    }
+}
+
+pub(super) fn warn(file: &Path, what: &str) {
+    terminal::remark(format_args!("warning: {}: {what}", file.display()));
+}

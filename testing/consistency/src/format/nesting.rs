@@ -1,0 +1,87 @@
+//! Limits the nesting of EDN before it is parsed. For deep forms, the EDN reader would allocate many times
+//! the size of the text, and dropping them would overflow the stack.
+
+use alloc::vec::Vec;
+
+use super::{FormatError, Mistake, lines::Lines};
+
+/// How many brackets and tags may be open at once. This is more than a value may have, because an entry may
+/// also contain other data.
+const OPEN_MAX: usize = 1024;
+
+/// Something that waits for the end of a form.
+#[derive(PartialEq)]
+enum Open {
+    Bracket,
+    Tag,
+    /// `#_`
+    Discard,
+}
+
+/// Splits the text into tokens as the EDN reader does, and rejects it if too much is open.
+pub(super) fn check(text: &str) -> Result<(), FormatError> {
+    let mut open = Vec::new();
+    let mut rest = text;
+    while let Some(first) = rest.chars().next() {
+        let after = &rest[first.len_utf8()..];
+        let (next, opened) = match first {
+            ';' => (skip_to(after, |c| matches!(c, '\n' | '\r')), None),
+            '[' | '(' | '{' => (after, Some(Open::Bracket)),
+            '#' if after.starts_with('{') => (after, None),
+            '#' if after.starts_with('_') => (&after[1..], Some(Open::Discard)),
+            '#' => (skip_token(after), Some(Open::Tag)),
+            _ if is_blank(first) => (after, None),
+            _ => (end_form(first, after, &mut open), None),
+        };
+        open.extend(opened);
+        if open.len() > OPEN_MAX {
+            return Err(FormatError { line: Lines::new(text).of(rest), mistake: Mistake::Deep });
+        }
+        rest = next;
+    }
+    Ok(())
+}
+
+/// Skips a token that ends a form, and closes what has waited for that form.
+fn end_form<'a>(first: char, after: &'a str, open: &mut Vec<Open>) -> &'a str {
+    let rest = match first {
+        ']' | ')' | '}' => {
+            while open.pop().is_some_and(|last| last != Open::Bracket) {}
+            after
+        }
+        '"' => {
+            let mut is_escaped = false;
+            let is_end = |c| {
+                let was_escaped = is_escaped;
+                is_escaped = !was_escaped && c == '\\';
+                !was_escaped && c == '"'
+            };
+            skip_to(after, is_end).get(1..).unwrap_or_default()
+        }
+        '\\' => skip_to(after.strip_prefix(|_| true).unwrap_or(after), is_delimiter),
+        _ => skip_token(after),
+    };
+    while open.last() == Some(&Open::Tag) {
+        open.pop();
+    }
+    if open.last() == Some(&Open::Discard) {
+        open.pop();
+    }
+    rest
+}
+
+fn skip_to(text: &str, is_end: impl FnMut(char) -> bool) -> &str {
+    &text[text.find(is_end).unwrap_or(text.len())..]
+}
+
+fn skip_token(text: &str) -> &str {
+    skip_to(text, |c| is_delimiter(c) || c == '"')
+}
+
+fn is_blank(c: char) -> bool {
+    c.is_whitespace() || c == ','
+}
+
+fn is_delimiter(c: char) -> bool {
+    is_blank(c) || matches!(c, ';' | '[' | ']' | '(' | ')' | '{' | '}')
+}

@@ -1,0 +1,104 @@
+use alloc::{borrow::ToOwned as _, collections::BTreeMap, string::String};
+
+use super::{
+    Entry, FailedCas, Format, FormatError, Header, Kind, Mistake, Order, Recording, Value, edn, etcd, guess,
+    json, native, partial, sessions,
+};
+
+/// Parses histories like [`Recording::read`], but takes options, and counts the entries that it skips.
+///
+/// ```
+/// use quorate_consistency::format::{Format, Reader};
+///
+/// let mut reader = Reader::default();
+/// let recording = reader.read(":nemesis :info :kill nil\n0 :invoke :read nil", Format::Etcd)?;
+/// assert_eq!(recording.entries.len(), 1);
+/// assert!(reader.skipped().eq([("nemesis", 1)]));
+/// # Ok::<(), quorate_consistency::format::FormatError>(())
+/// ```
+#[derive(Clone, Debug, Default)]
+pub struct Reader {
+    failed_cas: Option<FailedCas>,
+    skipped: BTreeMap<String, usize>,
+    /// The clients that have a name, with their provisional numbers, which count up from `NAMED`.
+    clients: BTreeMap<String, u64>,
+}
+
+/// Above all process numbers in a file.
+const NAMED: u64 = 1 << 63;
+
+impl Reader {
+    /// Overrides what a failed compare-and-set means. Default: the meaning in the format.
+    #[must_use]
+    pub const fn with_failed_cas(mut self, failed_cas: FailedCas) -> Self {
+        self.failed_cas = Some(failed_cas);
+        self
+    }
+
+    /// Parses a text, as [`Recording::read`] describes.
+    ///
+    /// # Errors
+    /// Returns the first invalid line. A text without entries is also an error.
+    pub fn read(&mut self, text: &str, format: Format) -> Result<Recording, FormatError> {
+        self.skipped.clear();
+        self.clients.clear();
+        let text = guess::without_mark(text);
+        let mut recording = match format {
+            Format::Edn => partial::completed(edn::read(text, self)?)?,
+            Format::Json => partial::completed(json::read(text, self)?)?,
+            Format::Etcd => etcd::read(text, self)?,
+            Format::Native => native::read(text)?,
+            Format::Awdit | Format::Plume | Format::Dbcop => {
+                let header = Header { order: Order::Sessions, ..Header::default() };
+                Recording { header, entries: sessions::read(text, format)?.entries()? }
+            }
+        };
+        if recording.entries.is_empty() {
+            return Err(FormatError { line: 1, mistake: Mistake::Empty });
+        }
+        if !self.clients.is_empty() {
+            number_named_clients(&mut recording.entries);
+        }
+        recording.header.failed_cas = self.failed_cas.unwrap_or(recording.header.failed_cas);
+        Ok(recording)
+    }
+
+    /// The processes whose entries the last [`read`](Self::read) skipped, with the number of these entries.
+    pub fn skipped(&self) -> impl Iterator<Item = (&str, usize)> {
+        self.skipped.iter().map(|(process, count)| (process.as_str(), *count))
+    }
+
+    /// The provisional number of a process that has a name, or `None` if its entry is skipped. A fault
+    /// injector is called `nemesis`, or only records `:info`. Any other process is a client.
+    pub(super) fn client(&mut self, name: &str, kind: Option<Kind>) -> Option<u64> {
+        if let Some(process) = self.clients.get(name) {
+            return Some(*process);
+        }
+        if name.trim_start_matches(':').eq_ignore_ascii_case("nemesis") || kind == Some(Kind::Info) {
+            *self.skipped.entry(name.to_owned()).or_default() += 1;
+            return None;
+        }
+        let process = NAMED + self.clients.len() as u64;
+        self.clients.insert(name.to_owned(), process);
+        Some(process)
+    }
+
+    /// Takes the error of an entry into account. Where a failed compare-and-set is a mismatch, one that has
+    /// an error was not executed, which [`Entry::is_error`] expresses.
+    pub(super) fn apply_error(&self, entry: &mut Entry, error: &str, of_format: FailedCas) {
+        let is_mismatch = self.failed_cas.unwrap_or(of_format) == FailedCas::Mismatch;
+        // Maelstrom reports a mismatch as this error.
+        if is_mismatch && entry.is_failed_cas() && !error.contains("precondition-failed") {
+            entry.value = Value::Word("error".to_owned());
+        }
+    }
+}
+
+/// Gives the clients that have a name the numbers after those of all other clients.
+fn number_named_clients(entries: &mut [Entry]) {
+    let numbers = entries.iter().map(|entry| entry.process).filter(|process| *process < NAMED);
+    let first = numbers.max().map_or(0, |last| last + 1);
+    for entry in entries.iter_mut().filter(|entry| entry.process >= NAMED) {
+        entry.process = entry.process - NAMED + first;
+    }
+}
