@@ -9,6 +9,17 @@ use crate::{claim::Claim, message::Body, node::Gossip, table::BUCKETS};
 
 /// The maximum number of messages in the response to one comparison.
 const PAGES: usize = 16;
+/// Responses start at random rows, so some bring nothing new. One such round is allowed per this many rows.
+const ROWS_PER_ROUND: usize = 256;
+
+/// The progress of a comparison that takes several rounds.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+pub(crate) struct Comparison {
+    /// The highest number of live members since it began.
+    live: usize,
+    /// The rounds since that number last rose.
+    idle_rounds: usize,
+}
 
 impl Gossip {
     /// Starts a comparison with a node whose checksum differs, once neither has updates left to disseminate.
@@ -23,6 +34,7 @@ impl Gossip {
         if sum == self.table.sum() {
             self.finish_joining(now);
         } else if (is_quiet || self.is_new) && now >= self.compare_at {
+            self.comparison = Comparison { live: self.table.live(), idle_rounds: 0 };
             self.ask_for_rest(now, with, out);
         }
     }
@@ -75,8 +87,17 @@ impl Gossip {
         }
     }
 
+    /// Continues a truncated comparison while it finds members. Under steady writes, or if this table is
+    /// full, the tables of a large group never become equal.
     pub(crate) fn on_compared(&mut self, now: Time, from: NodeId, more: bool, out: &mut OutboxOf<Self>) {
-        if more {
+        if !more {
+            return;
+        }
+        self.comparison.idle_rounds += 1;
+        if self.table.live() > self.comparison.live {
+            self.comparison = Comparison { live: self.table.live(), idle_rounds: 0 };
+        }
+        if self.comparison.idle_rounds <= 1 + self.table.len() / ROWS_PER_ROUND {
             self.ask_for_rest(now, from, out);
         }
     }

@@ -48,13 +48,18 @@ impl Updates {
 impl Gossip {
     /// Spreads the latest claim about a node.
     pub(crate) fn spread(&mut self, now: Time, id: NodeId) {
-        if self.updates.is_empty() {
+        self.updates.set(id, Some(0));
+        self.schedule_gossip(now);
+    }
+
+    fn schedule_gossip(&mut self, now: Time) {
+        if !core::mem::replace(&mut self.is_gossip_scheduled, true) {
             self.agenda.add(now + self.config.gossip_every, Task::Gossip);
         }
-        self.updates.set(id, Some(0));
     }
 
     pub(crate) fn on_gossip_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        self.is_gossip_scheduled = false;
         if self.updates.is_empty() {
             return;
         }
@@ -62,7 +67,7 @@ impl Gossip {
             self.send(peer, Body::News, out);
         }
         if !self.updates.is_empty() {
-            self.agenda.add(now + self.config.gossip_every, Task::Gossip);
+            self.schedule_gossip(now);
         }
     }
 

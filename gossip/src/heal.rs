@@ -9,12 +9,14 @@
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
+use bytes::Bytes;
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{
     claim::Status,
     join::{CONTACTS_MAX, FIRST_CONTACT},
     node::Gossip,
+    table::Row,
     task::Task,
 };
 
@@ -32,7 +34,7 @@ impl Gossip {
     pub(crate) fn reconnect(&mut self, out: &mut OutboxOf<Self>) {
         let pick = self.pick(self.contacts.len());
         if let Some(address) = self.contacts.get(pick).cloned() {
-            self.ping_at(NodeId(FIRST_CONTACT.0 + pick as u64), address, out);
+            self.reconnect_to(NodeId(FIRST_CONTACT.0 + pick as u64), address, out);
         }
         let down = self.down_by_recency();
         let lost = down.len() + self.forgotten.len();
@@ -55,12 +57,23 @@ impl Gossip {
     /// The addresses of forgotten nodes rank after the nodes that are down.
     fn ping_lost(&mut self, down: &[NodeId], rank: usize, out: &mut OutboxOf<Self>) {
         if let Some(row) = down.get(rank).and_then(|id| self.table.get(*id)) {
-            return self.ping_at(row.id, row.address.clone(), out);
+            return self.reconnect_to(row.id, row.address.clone(), out);
         }
         let nth = rank.saturating_sub(down.len());
         if let Some(address) = self.forgotten.iter().rev().nth(nth).cloned() {
-            self.ping_at(NodeId(FIRST_CONTACT.0 + (CONTACTS_MAX + nth) as u64), address, out);
+            self.reconnect_to(NodeId(FIRST_CONTACT.0 + (CONTACTS_MAX + nth) as u64), address, out);
         }
+    }
+
+    /// Writes raise this node's version, which would revive it at a member whose responses it cannot receive.
+    /// So a publisher sends its initial version. If the response arrives, later messages have the current one.
+    fn reconnect_to(&mut self, id: NodeId, address: Bytes, out: &mut OutboxOf<Self>) {
+        let mut own = self.own();
+        let is_live = |row: &Row| row.address == address && row.status.is_live();
+        if own.keys > 0 && own.status.is_live() && !self.table.rows().iter().any(is_live) {
+            (own.version.number, own.keys) = (0, 0);
+        }
+        self.ping_at(id, address, own, out);
     }
 
     /// A random index into a list of this length.

@@ -46,7 +46,7 @@ impl Gossip {
         for (nth, address) in (0..).zip(addresses) {
             if *address != self.config.address {
                 remember(&mut self.contacts, address.clone(), &mut self.rng);
-                self.ping_at(NodeId(FIRST_CONTACT.0 + nth), address.clone(), out);
+                self.ping_at(NodeId(FIRST_CONTACT.0 + nth), address.clone(), self.own(), out);
             }
         }
         Ok(())
@@ -180,6 +180,9 @@ impl Gossip {
 
     /// Keys are visible only while their process is up, and never in a state from before it came up.
     fn reset_keys(&mut self, claim: &Claim, was_live: bool, is_same: bool) {
+        if !is_same || !claim.status.is_live() {
+            self.cancel_key_request(claim.node);
+        }
         if !is_same {
             self.published.remove(&claim.node);
         }

@@ -24,7 +24,7 @@ impl Gossip {
     }
 
     fn write(&mut self, now: Time, key: Bytes, value: Option<Bytes>) -> Result<(), Refusal> {
-        let at = self.own().version.number + 1;
+        let at = self.last_version() + 1;
         let entry = Entry { at, key, value };
         let expires = self.tuning.tombstone_ttl.is_some();
         let reserved = if expires { Page::WATERMARK_BYTES_MAX } else { 0 };
@@ -50,8 +50,22 @@ impl Gossip {
             self.tombstones.insert(at, now);
         }
         published.write(entry);
-        self.renew(now, at, |own| own.keys = at);
+        self.announce_keys(now);
         Ok(())
+    }
+
+    /// The highest version that this node has used, whether or not it is announced.
+    fn last_version(&self) -> u64 {
+        self.own().version.number.max(self.known_keys(self.config.id))
+    }
+
+    /// Raises this node's version to that of its last write. A higher version also refutes suspicions, so a
+    /// node that receives nothing holds it back: no member could fetch its keys anyway.
+    pub(crate) fn announce_keys(&mut self, now: Time) {
+        let at = self.known_keys(self.config.id);
+        if at > self.own().version.number && !self.is_isolated {
+            self.renew(now, at, |own| own.keys = at);
+        }
     }
 
     /// Drops this node's tombstones that have outlived their TTL, and returns whether there were any.
@@ -60,13 +74,10 @@ impl Gossip {
         let expired = self.tombstones.iter().take_while(|(_, deleted)| now.since(**deleted) >= ttl);
         let Some((&watermark, _)) = expired.last() else { return false };
         self.tombstones = self.tombstones.split_off(&(watermark + 1));
-        let version = self.own().version.number;
+        let version = self.last_version();
         let published = self.published.entry(self.config.id).or_default();
         published.expire(watermark, version);
-        let at = published.upto();
-        if at > version {
-            self.renew(now, at, |own| own.keys = at);
-        }
+        self.announce_keys(now);
         true
     }
 
@@ -88,21 +99,29 @@ impl Gossip {
     pub(crate) fn want_keys(&mut self, now: Time, source: NodeId, node: NodeId, out: &mut OutboxOf<Self>) {
         let lacks =
             self.table.get(node).is_some_and(|row| row.status.is_live() && row.keys > self.known_keys(node));
-        if !lacks || node == self.config.id || source == self.config.id {
+        if !lacks
+            || node == self.config.id
+            || source == self.config.id
+            || self.key_requests.contains_key(&node)
+        {
             return;
         }
-        let published = self.published.entry(node).or_default();
-        if !core::mem::replace(&mut published.is_awaited, true) {
-            let after = published.upto();
-            self.agenda.add(now + self.config.probe_timeout, Task::Want(node));
-            self.send(source, Body::Want { node, after }, out);
+        let (after, due) = (self.published.entry(node).or_default().upto(), now + self.config.probe_timeout);
+        self.key_requests.insert(node, due);
+        self.agenda.add(due, Task::Want(node));
+        self.send(source, Body::Want { node, after }, out);
+    }
+
+    /// Ends the pending request. If its timer stayed, it would retry the next request and set another timer.
+    pub(crate) fn cancel_key_request(&mut self, node: NodeId) {
+        if let Some(due) = self.key_requests.remove(&node) {
+            self.agenda.cancel(due, Task::Want(node));
         }
     }
 
     /// The response is overdue, so retry with the publisher or a random member.
     pub(crate) fn on_want_due(&mut self, now: Time, node: NodeId, out: &mut OutboxOf<Self>) {
-        let Some(published) = self.published.get_mut(&node) else { return };
-        published.is_awaited = false;
+        self.key_requests.remove(&node);
         let any = self.table.sample(&mut self.rng, 1, Some(node)).first().copied();
         let other = any.filter(|_| self.rng.below(2) == 0).unwrap_or(node);
         self.want_keys(now, other, node, out);
@@ -110,14 +129,16 @@ impl Gossip {
 
     pub(crate) fn on_want(&mut self, from: NodeId, (node, after): (NodeId, u64), out: &mut OutboxOf<Self>) {
         let Some(life) = self.table.get(node).map(|row| row.version.life) else { return };
-        let Some(published) = self.published.get(&node).filter(|published| published.upto() > after) else {
+        let Some(published) = self.published.get(&node).filter(|published| published.can_serve(after)) else {
             return;
         };
         // A member that is behind the watermark must know how far it has to catch up, or it would delete keys
-        // that are on later pages.
-        let starts_resync = published.watermark() > after && node != self.config.id;
-        let claim = self.claim_about(node).filter(|_| starts_resync);
+        // that are on later pages. Any other member may have to pass that on.
         let mut page = published.page_after(after);
+        let first = Page::WATERMARK_BYTES_MAX + page.entries.first().map_or(0, Entry::bytes);
+        let fits = |claim: &Claim| first + claim.bytes() <= self.capacity_for_entries();
+        let claim = self.claim_about(node).filter(|_| page.watermark > 0 && node != self.config.id);
+        let claim = claim.filter(|claim| page.watermark > after || fits(claim));
         let capacity = self.capacity_for_entries().saturating_sub(claim.as_ref().map_or(0, Claim::bytes));
         // An entry that fitted when it was written can exceed the estimate once versions are longer. The
         // estimate has slack for that.
@@ -148,7 +169,7 @@ impl Gossip {
             self.counters.nonsense += 1;
             return;
         }
-        published.is_awaited = false;
+        self.cancel_key_request(node);
         self.want_keys(now, from, node, out);
     }
 }

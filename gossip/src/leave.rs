@@ -38,7 +38,7 @@ impl Gossip {
         if witnesses.is_empty() {
             // A `Join` may have made this node known, although no response has arrived yet.
             for (nth, address) in (0..).zip(self.contacts.clone()) {
-                self.ping_at(NodeId(FIRST_CONTACT.0 + nth), address, out);
+                self.ping_at(NodeId(FIRST_CONTACT.0 + nth), address, self.own(), out);
             }
         }
         let open: Vec<u64> = witnesses.iter().map(|_| self.next_number()).collect();

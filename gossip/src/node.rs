@@ -5,6 +5,7 @@ use bytes::Bytes;
 use quorate_machine::{Agenda, Aside, Clock, Durable, NodeId, OutboxOf, Rng, Time};
 
 use crate::{
+    anti_entropy::Comparison,
     broadcast::{Broadcast, Errand, Received},
     builder::{Builder, Tuning},
     claim::{Claim, Status, Version},
@@ -42,6 +43,7 @@ use crate::{
 /// ```
 #[derive(Clone, Debug)]
 #[doc(alias = "Foca", alias = "Memberlist", alias = "Chitchat", alias = "SWIM")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Gossip {
     pub(crate) config: Config,
     pub(crate) tuning: Tuning,
@@ -51,6 +53,8 @@ pub struct Gossip {
     /// The member table, including this node.
     pub(crate) table: Table,
     pub(crate) updates: Updates,
+    /// Whether a [`Task::Gossip`] is pending. There is at most one, since each schedules the next.
+    pub(crate) is_gossip_scheduled: bool,
     /// The last sequence number used for a request.
     pub(crate) number: u64,
 
@@ -60,6 +64,8 @@ pub struct Gossip {
     /// Lifeguard's local health multiplier. It rises when probe failures suggest that this node itself is
     /// slow.
     pub(crate) trouble: u32,
+    /// Whether no message has arrived since a probe began that then failed.
+    pub(crate) is_isolated: bool,
     pub(crate) suspicions: BTreeMap<NodeId, Suspicion>,
 
     /// The seed addresses, kept for rejoining the group.
@@ -70,6 +76,7 @@ pub struct Gossip {
     pub(crate) gone: BTreeMap<NodeId, Gone>,
     /// The earliest time for the next anti-entropy comparison.
     pub(crate) compare_at: Time,
+    pub(crate) comparison: Comparison,
     /// Whether this node is still joining, that is, has not yet seen a matching checksum.
     pub(crate) is_new: bool,
     /// A node that may be sent to in this step even if it is not up, because the driver was given its
@@ -86,6 +93,8 @@ pub struct Gossip {
     /// The keys of each live node, including this one. For a node that is gone, only the versions that were
     /// known.
     pub(crate) published: BTreeMap<NodeId, Published>,
+    /// When the pending request for each publisher's keys is retried. Each has exactly one [`Task::Want`].
+    pub(crate) key_requests: BTreeMap<NodeId, Time>,
     /// When each of this node's tombstones was written, by version. Empty if they never expire.
     pub(crate) tombstones: BTreeMap<u64, Time>,
     /// The number of broadcasts that this node has started.
@@ -167,15 +176,18 @@ impl Gossip {
             agenda,
             table: Table::new(&own),
             updates: Updates::default(),
+            is_gossip_scheduled: false,
             number: 0,
             probe: None,
             indirect_probes: BTreeMap::new(),
             trouble: 0,
+            is_isolated: false,
             suspicions: BTreeMap::new(),
             contacts: Vec::new(),
             forgotten: Vec::new(),
             gone: BTreeMap::new(),
             compare_at: now,
+            comparison: Comparison::default(),
             is_new: true,
             contact: None,
             predecessor: None,
@@ -183,6 +195,7 @@ impl Gossip {
             joined_by: None,
             presence: Presence::Here,
             published: BTreeMap::new(),
+            key_requests: BTreeMap::new(),
             tombstones: BTreeMap::new(),
             broadcast_number: 0,
             broadcasts: BTreeMap::new(),
@@ -245,11 +258,10 @@ impl Gossip {
 
     /// Sends to an address that may not belong to a live node. The ping carries no updates, since each is
     /// sent only a few times.
-    pub(crate) fn ping_at(&mut self, id: NodeId, address: Bytes, out: &mut OutboxOf<Self>) {
-        self.reach(id, address, out);
-        let number = self.next_number();
-        self.send_claims(id, Body::Ping(number), self.claim_about(id).into_iter().collect(), out);
-        self.contact = None;
+    pub(crate) fn ping_at(&mut self, id: NodeId, address: Bytes, sender: Claim, out: &mut OutboxOf<Self>) {
+        out.emit(Event::Contact { id, address });
+        let (body, claims) = (Body::Ping(self.next_number()), self.claim_about(id).into_iter().collect());
+        out.send(id, Message { sender, sum: self.table.sum(), body, claims });
     }
 
     /// Routes this step's messages for node `id` to `address`.

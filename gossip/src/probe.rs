@@ -28,6 +28,8 @@ pub(crate) struct Probe {
     /// The number of the requests for indirect probes, once they are sent.
     indirect: Option<u64>,
     is_answered: bool,
+    /// Whether any message has arrived since the probe began.
+    has_received: bool,
     /// Whether another member has responded at the target's address.
     is_displaced: bool,
     /// The number of indirect probes that have not been nacked.
@@ -47,7 +49,7 @@ impl Gossip {
     pub(crate) fn on_probe_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.judge_probe(now, out);
         self.agenda.add(now + self.scaled_by_health(self.config.probe_every), Task::Probe);
-        let Some(target) = self.table.next_to_probe(&mut self.rng) else {
+        let Some(target) = self.next_target() else {
             self.note_absence(); // no live member is left
             return self.reconnect(out);
         };
@@ -59,6 +61,7 @@ impl Gossip {
             number,
             indirect: None,
             is_answered: false,
+            has_received: false,
             is_displaced: false,
             missing: 0,
         });
@@ -67,8 +70,26 @@ impl Gossip {
         self.send(target, Body::Ping(number), out);
     }
 
+    /// An isolated node skips its suspects: no refutation can reach it, and its probes are far apart.
+    fn next_target(&mut self) -> Option<NodeId> {
+        let skips = self.is_isolated && self.suspicions.len() < self.table.live();
+        let mut targets = core::iter::from_fn(|| self.table.next_to_probe(&mut self.rng));
+        targets.find(|target| !skips || !self.suspicions.contains_key(target))
+    }
+
+    /// Notes that this node can receive, and announces the writes that it has held back.
+    pub(crate) fn end_isolation(&mut self, now: Time) {
+        if let Some(probe) = &mut self.probe {
+            probe.has_received = true;
+        }
+        if core::mem::take(&mut self.is_isolated) {
+            self.announce_keys(now);
+        }
+    }
+
     fn judge_probe(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let Some(probe) = self.probe.take().filter(|probe| !probe.is_answered) else { return };
+        self.is_isolated = !probe.has_received;
         // Missing nacks suggest that the problem is local.
         self.worsen_health(probe.missing);
         let Some(row) = self.table.get(probe.target) else { return };

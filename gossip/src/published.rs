@@ -26,16 +26,22 @@ pub(crate) struct Published {
     upto: u64,
     bytes: usize,
     watermark: u64,
-    /// Set while outdated values may belong to keys whose tombstones were missed. Holds the publisher's
-    /// version at the time that was noticed.
-    resync_to: Option<u64>,
+    /// Set while outdated values may belong to keys whose tombstones were missed.
+    resync: Option<Resync>,
     /// The caller sees nothing before `upto` gets here, since an older state may have keys that are known to
     /// be deleted.
     visible_from: u64,
     /// Set from when the publisher was considered dead until its keys are fetched as far as before.
     former: Option<Box<Former>>,
-    /// Whether a request for changes is pending.
-    pub(crate) is_awaited: bool,
+}
+
+/// The latest expiry that a member has missed.
+#[derive(Clone, Copy, Debug, Hash)]
+struct Resync {
+    /// Only values up to here are in doubt. The member has missed no later tombstone.
+    watermark: u64,
+    /// The publisher's version when the member noticed. Up to there, it has written those values again.
+    goal: u64,
 }
 
 /// What a member knew of a publisher's keys when it dropped them.
@@ -73,8 +79,10 @@ impl Published {
         self.bytes
     }
 
-    pub(crate) const fn watermark(&self) -> u64 {
-        self.watermark
+    /// Whether there are changes above `after` to send. After [`clear`](Self::clear), superseded values are
+    /// left out, which the receiver would mistake for deletions.
+    pub(crate) fn can_serve(&self, after: u64) -> bool {
+        self.upto > after && self.former.is_none()
     }
 
     /// The latest change of a key.
@@ -202,7 +210,7 @@ impl Published {
         }
         let result = self.apply(page, latest, bytes_max, &mut |_, _| {});
         if self.is_visible() {
-            self.delete_outdated(&mut |_, _| {});
+            self.delete_outdated(self.watermark, &mut |_, _| {});
             self.changes(|_| true).into_iter().for_each(|entry| notify(entry.key, entry.value));
         }
         result
@@ -216,11 +224,11 @@ impl Published {
         notify: Notify<'_>,
     ) -> Result<(), Overflow> {
         // A resync ends once this member has caught up. If the publisher is always ahead, it ends one page
-        // after its original goal.
-        let is_overdue = self.resync_to.is_some_and(|goal| self.upto >= goal);
+        // after its goal. Each missed expiry moves the goal, since it has moved the values.
         if page.watermark > self.upto {
-            self.resync_to.get_or_insert(latest);
+            self.resync = Some(Resync { watermark: page.watermark, goal: latest });
         }
+        let is_overdue = self.resync.is_some_and(|resync| self.upto >= resync.goal);
         if page.watermark > self.watermark {
             self.raise_watermark(page.watermark);
         }
@@ -229,7 +237,7 @@ impl Published {
         let fits =
             |it: &Self| it.bytes + new.iter().map(|entry| it.growth(entry)).sum::<usize>() <= bytes_max;
         if !fits(self) {
-            self.delete_outdated(notify);
+            self.delete_outdated(self.watermark, notify);
             if !fits(self) {
                 return Err(Overflow);
             }
@@ -243,16 +251,16 @@ impl Published {
         }
         self.upto = page.upto;
         self.former.take_if(|former| former.upto <= page.upto);
-        if self.resync_to.is_some() && (self.upto >= latest || is_overdue) {
-            self.delete_outdated(notify);
+        if let Some(resync) = self.resync.filter(|_| self.upto >= latest || is_overdue) {
+            self.delete_outdated(resync.watermark, notify);
         }
         Ok(())
     }
 
     /// Ends a resync. If one of these keys still exists, its change is above `upto`, and brings it back.
-    fn delete_outdated(&mut self, notify: Notify<'_>) {
-        self.resync_to = None;
-        for entry in self.outdated() {
+    fn delete_outdated(&mut self, watermark: u64, notify: Notify<'_>) {
+        self.resync = None;
+        for entry in self.changes(|at| at <= watermark) {
             self.remove(&entry.key);
             notify(entry.key, None);
         }

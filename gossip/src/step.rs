@@ -48,7 +48,9 @@ impl Machine for Gossip {
         self.table.digest(hasher);
         self.updates.digest(hasher);
         (&self.probe, &self.indirect_probes, self.trouble, self.number).hash(&mut hasher);
+        (self.is_isolated, self.is_gossip_scheduled, self.comparison).hash(&mut hasher);
         (&self.contacts, &self.forgotten).hash(&mut hasher);
+        self.key_requests.keys().for_each(|node| node.hash(&mut hasher));
         (self.is_new, self.probation, self.predecessor, self.joined_by).hash(&mut hasher);
         (&self.presence, self.is_full).hash(&mut hasher);
         (&self.published, self.broadcast_number, &self.broadcasts, &self.received, &self.newest)
@@ -72,6 +74,7 @@ impl Gossip {
         if matches!(self.presence, Presence::Gone) {
             return;
         }
+        self.end_isolation(now);
         let is_quiet = claims.is_empty();
         let (version, address) = (sender.version, sender.address.clone());
         self.apply_claim(now, from, sender, true, out);

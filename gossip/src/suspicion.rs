@@ -20,6 +20,8 @@ const CONFIRMATIONS: usize = 3;
 const SHORTER: [u32; CONFIRMATIONS + 1] = [0, 500, 792, 1_000];
 /// The maximum timeout as a multiple of the minimum.
 const LONGEST: u32 = 6;
+/// Poor local health extends the timeout to at most this multiple of the maximum.
+const EXTENSION_MAX: u32 = 3;
 
 /// How often a suspect is pinged directly before it is declared dead.
 const FINAL_PINGS: u32 = 2;
@@ -107,9 +109,10 @@ impl Gossip {
     /// pinged directly: its refutation may have been lost, or have arrived while this node was paused.
     pub(crate) fn on_suspicion_due(&mut self, now: Time, node: NodeId, out: &mut OutboxOf<Self>) {
         let (due, trouble) = (self.verdict_at(node), self.trouble);
+        let limit = self.longest_wait().saturating_mul(EXTENSION_MAX);
         let Some(suspicion) = self.suspicions.get_mut(&node) else { return };
-        let waited = now.since(suspicion.since);
-        if due.is_some_and(|due| waited < due.since(suspicion.since).saturating_mul(1 + trouble)) {
+        let timeout = due.map_or(Duration::ZERO, |due| due.since(suspicion.since));
+        if now.since(suspicion.since) < timeout.saturating_mul(1 + trouble).min(limit) {
             return self.set_verdict_timer(node, now + self.config.probe_every);
         }
         if suspicion.asked < FINAL_PINGS {
@@ -122,6 +125,10 @@ impl Gossip {
         if let Some(row) = self.table.get(node) {
             let verdict = Claim { status: Status::Down, ..row.claim(by) };
             self.apply_claim(now, by, verdict, true, out);
+        }
+        // The fault may well be this node's, so the others must reach their own verdicts.
+        if trouble >= EXTENSION_MAX || self.is_isolated {
+            self.updates.drop(node);
         }
     }
 }

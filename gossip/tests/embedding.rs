@@ -1,12 +1,13 @@
 //! What a driver relies on: options have their documented effect, routes are right, and messages fit.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::{cell::Cell, collections::BTreeMap, rc::Rc};
 
 use quorate_gossip::{
     Body, Builder, Claim, Command, Effect, Event, Gossip, Lab, Message, NodeId, Status, Stepper, Time,
     Version, Why,
 };
+use quorate_machine::Rng;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -153,4 +154,88 @@ pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
     assert!(sent.iter().any(|it| matches!(&it.body, Body::Keys { entries, .. } if entries.len() == 1)));
     let largest = sent.iter().map(Message::bytes_bound).max();
     assert!(largest.is_some_and(|bytes| bytes <= 1_100), "{largest:?}");
+}
+
+#[test]
+pub(crate) fn each_page_of_keys_is_sent_once_despite_jitter() {
+    let mut lab = lab(2, Builder::lan);
+    let (mut rng, pages) = (Rng::new(1), Rc::new(Cell::new(0)));
+    let sent = Rc::clone(&pages);
+    lab.delay(move |_, _, message| {
+        sent.set(sent.get() + usize::from(matches!(message.body, Body::Keys { .. })));
+        rng.span(Duration::from_millis(95)..Duration::from_millis(105))
+    });
+    for key in 0..60 {
+        lab.submit(
+            NodeId(1),
+            Command::Set { key: key.to_string().into(), value: Some(vec![0; 1_000].into()) },
+        );
+    }
+    lab.run(30 * SECOND);
+    assert_eq!(lab.node(NodeId(2)).expect("it runs").published(NodeId(1)).count(), 60);
+    assert_eq!(pages.get(), 60);
+}
+
+/// The table of a large group never matches if it is full, or while members keep writing.
+#[test]
+pub(crate) fn a_comparison_continues_only_while_it_finds_members() {
+    for (finds, rounds) in [(true, 20), (false, 1)] {
+        let mut node = node_among(lan(), 1);
+        sent_at(&mut node, 0);
+        for round in 0..20 {
+            let found = claim(if finds { 3 + round } else { 2 }, round, "address");
+            receive(&mut node, claim(2, 0, "address"), Body::Compared { more: true }, vec![found]);
+        }
+        let sent = sent_at(&mut node, 0);
+        assert_eq!(sent.iter().filter(|it| matches!(it.body, Body::Compare(_))).count(), rounds);
+    }
+}
+
+/// It would block the broadcasts of the others. Its writes arrive once it can receive again.
+#[test]
+pub(crate) fn a_member_that_cannot_receive_is_dead_although_it_writes_keys() {
+    let (mut lab, healthy, deaf) = (lab(5, Builder::lan), NodeId(1), NodeId(5));
+    lab.run(10 * SECOND);
+    lab.lose(move |_, to, _| to == deaf);
+    for second in 0..200 {
+        lab.submit(deaf, Command::Set { key: "load".into(), value: Some(second.to_string().into()) });
+        lab.submit(healthy, Command::Tell("flush".into()));
+        lab.run(SECOND);
+        let members = lab.node(healthy).expect("it runs").summary().live;
+        assert!(second < 20 || members == 3, "{members} members after {second} s");
+    }
+    assert!(!lab.take_events().iter().any(|(_, event)| matches!(event, Event::Refused { .. })));
+    lab.lose(|_, _, _| false);
+    lab.run(20 * SECOND);
+    let load = lab.node(healthy).expect("it runs").published(deaf).next();
+    assert_eq!(load.map(|(_, value)| &value[..]), Some(&b"199"[..]));
+}
+
+#[test]
+pub(crate) fn the_last_of_ten_members_knows_within_110_seconds_that_it_is_alone() {
+    // The crash happens at each point of a round of probes.
+    for second in 10..20 {
+        let mut lab = lab(10, Builder::lan);
+        lab.run(second * SECOND);
+        (2..=10).for_each(|id| lab.crash(NodeId(id)));
+        lab.run(110 * SECOND);
+        assert_eq!(lab.node(NodeId(1)).expect("it runs").summary().live, 0, "crash after {second} s");
+    }
+}
+
+/// It cannot tell its own outage from a crash of all others.
+#[test]
+pub(crate) fn the_verdicts_of_an_isolated_member_do_not_spread() {
+    for (seconds, indirect_probes) in [(80, 3), (95, 3), (150, 3), (60, 0)] {
+        let mut lab = lab(10, |id, address| Builder::lan(id, address).indirect_probes(indirect_probes));
+        lab.run(10 * SECOND);
+        lab.lose(|from, to, _| from.max(to) == NodeId(10));
+        lab.run(seconds * SECOND);
+        lab.lose(|_, _, _| false);
+        lab.run(60 * SECOND);
+        let is_false =
+            |(at, event): &(NodeId, Event)| matches!(event, Event::Gone { id, .. } if id.0 < 10 && at.0 < 10);
+        assert_eq!(lab.take_events().into_iter().find(is_false), None, "after {seconds} s");
+        assert_eq!(lab.node(NodeId(10)).expect("it runs").summary().live, 9);
+    }
 }

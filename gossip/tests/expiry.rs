@@ -2,11 +2,14 @@
 //! from where.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 
 use quorate_gossip::{
     Body, Builder, Bytes, Claim, Command, Effect, Event, Gossip, Input, InputOf, Machine, Message, NodeId,
     Outbox, Refusal, Status, Tag, Time,
 };
+use quorate_machine::Rng;
+use quorate_sim::depth;
 
 const TTL: Duration = Duration::from_secs(60);
 const PUBLISHER: NodeId = NodeId(1);
@@ -408,4 +411,119 @@ pub(crate) fn version_0_1_0_cannot_mistake_a_resync_for_a_complete_page() {
     };
     assert!(after > has);
     assert_eq!((entries[0].at, entries[0].key.len(), &entries[0].value), (after, 0, &None));
+}
+
+/// The second expiry has moved `last` beyond the goal of the first resync.
+#[test]
+pub(crate) fn a_deleted_key_stays_deleted_after_two_missed_expiries() {
+    let [mut publisher, mut member, mut third] = group_with_three_pages();
+    publisher.set(&["last"], Some(1));
+    member.fetch_all(&mut publisher);
+    member.take_changes();
+    publisher.expire();
+    member.receive(publisher.ping());
+    member.fetch_page(&mut publisher);
+    publisher.expire();
+    third.fetch_all(&mut publisher);
+    publisher.set(&["last"], None);
+    member.receive(publisher.ping());
+    member.fetch_all(&mut third);
+    member.fetch_all(&mut publisher);
+    assert_eq!(member.take_changes(), ["-last"]);
+}
+
+/// The member has missed no tombstone of the second expiry, whose values are beyond its goal.
+#[test]
+pub(crate) fn a_resync_keeps_the_values_of_a_later_expiry() {
+    let [mut publisher, mut member, _] = group_with_three_pages();
+    publisher.expire();
+    member.receive(publisher.ping());
+    (0..2).for_each(|_| member.fetch_page(&mut publisher));
+    let last = publisher.page_for(&member).expect("a page");
+    publisher.now = publisher.now + TTL;
+    publisher.fill();
+    member.receive(publisher.ping());
+    member.receive(last);
+    member.fetch_all(&mut publisher);
+    assert_eq!(member.take_changes(), [""; 0]);
+}
+
+/// The third member was not behind the watermark, and has only the first of the values that were written again.
+#[test]
+pub(crate) fn the_goal_of_a_resync_travels_with_the_watermark() {
+    let [mut publisher, mut member, mut third] = group_with_three_pages();
+    let (key, mut fourth) = (publisher.fill(), Peer::new(4, 2_600));
+    third.fetch_all(&mut publisher);
+    publisher.set(&["job"], Some(0));
+    for peer in [&mut member, &mut third] {
+        peer.receive(publisher.ping());
+    }
+    publisher.now = publisher.now + TTL;
+    publisher.set(&[&key], Some(0));
+    fourth.fetch_all(&mut publisher);
+    for _ in 0..20 {
+        fourth.receive(member.ping()); // until it has no updates to gossip
+    }
+    third.fetch_page(&mut fourth);
+    member.fetch_page(&mut third);
+    assert_eq!(member.take_changes(), ["+job"]);
+}
+
+/// The third member knows that the stale one's values were written again, and drops them.
+#[test]
+pub(crate) fn a_member_serves_no_keys_while_it_fetches_them_again() {
+    let [mut publisher, mut member, mut third] = group_with_three_pages();
+    let mut stale = Peer::new(4, 2_600);
+    publisher.expire();
+    member.receive(publisher.ping());
+    member.fetch_page(&mut publisher);
+    stale.fetch_all(&mut publisher);
+    let mut later = stale.clone();
+    publisher.set(&["x"], Some(1));
+    later.fetch_all(&mut publisher);
+    publisher.expire();
+    third.fetch_all(&mut publisher);
+    third.lose(publisher.ping().sender, &mut stale);
+    publisher.set(&["y"], Some(1));
+    third.receive(publisher.ping());
+    third.fetch_all(&mut stale);
+    member.fetch_all(&mut third);
+    member.fetch_all(&mut later);
+    assert_eq!(member.take_changes(), ["+x"]);
+}
+
+/// Members fetch single pages from each other in a random order, and sometimes consider the publisher dead.
+/// Each key is set once, so the model is simple: it is reported as deleted only if it is, and never returns.
+#[test]
+pub(crate) fn members_report_only_what_the_publisher_did() {
+    for seed in 0..depth::scaled(600) {
+        let mut rng = Rng::new(seed);
+        let mut below = |limit: usize| usize::try_from(rng.below(limit as u64)).expect("an index");
+        let mut peers = [1, 2, 3, 4].map(|id| Peer::new(id, 3_400));
+        let mut deleted = [(); 4].map(|()| BTreeSet::new());
+        peers[0].set(&["a", "b", "c"], Some(700));
+        for step in 0..150 {
+            let (at, from, keys) = (1 + below(3), below(4), peers[0].keys());
+            let mut member = peers[at].clone();
+            match below(16) {
+                0 if keys.len() < 7 => _ = peers[0].try_set(&format!("job{step}"), Some(1)),
+                1 if keys.len() > 3 => peers[0].set(&[&keys[3 + below(keys.len() - 3)]], None),
+                2 => peers[0].expire(),
+                3 if seed % 2 == 0 && from > 0 && from != at => {
+                    member.lose(peers[0].ping().sender, &mut peers[from]);
+                }
+                3..6 => _ = member.receive(peers[0].ping()),
+                _ if from == at => {}
+                _ => _ = peers[from].page_for(&member).map(|page| member.receive(page)),
+            }
+            for change in member.take_changes() {
+                let (sign, key) = change.split_at(1);
+                let is_right =
+                    if sign == "-" { !keys.iter().any(|it| it == key) } else { !deleted[at].contains(key) };
+                assert!(is_right, "seed {seed}, step {step}: {change}");
+                deleted[at].extend((sign == "-").then(|| key.to_owned()));
+            }
+            peers[at] = member;
+        }
+    }
 }

@@ -7,6 +7,7 @@ mod invariants;
 mod keys;
 mod options;
 mod samples;
+mod steady;
 
 use core::time::Duration;
 
@@ -23,7 +24,11 @@ pub use self::driver::Driven;
 use self::{
     invariants::{Agreement, Calm, Events, Fits, Told},
     keys::Keys,
+    steady::{Detected, Steady, Traffic},
 };
+
+const PROBE_TIMEOUT: Duration = Duration::from_millis(40);
+const GOSSIP_EVERY: Duration = Duration::from_millis(20);
 
 /// Members that discover each other, publish values, broadcast messages and leave.
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,13 +42,13 @@ impl Subject for Group {
         let forget_after = Duration::from_millis(if forgets_soon(plan) { 600 } else { 60_000 });
         let config = Config {
             probe_every: Duration::from_millis(100),
-            probe_timeout: Duration::from_millis(40),
-            gossip_every: Duration::from_millis(20),
+            probe_timeout: PROBE_TIMEOUT,
+            gossip_every: GOSSIP_EVERY,
             heal_every: Duration::from_millis(300),
             forget_after,
             message_bytes_max: message_bytes_max(plan),
             members_max: 20,
-            state_bytes_max: 1_500,
+            state_bytes_max: if Steady::of(plan.seed).is_some() { 4_000 } else { 1_500 },
             ..Config::new(id, address(id, plan))
         };
         tune(config, id, plan)
@@ -51,7 +56,8 @@ impl Subject for Group {
 
     fn app(&self, _: NodeId, plan: &Plan) -> Member {
         let contacts = contacts(plan).map(|id| address(id, plan)).collect();
-        Member { contacts, told: LiteMap::new(), has_jobs: has_jobs(plan) }
+        let steady = Steady::of(plan.seed).map(|steady| (steady, plan.safety));
+        Member { contacts, told: LiteMap::new(), has_jobs: has_jobs(plan), steady }
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
@@ -79,6 +85,8 @@ impl Subject for Group {
             Box::new(Keys::default()),
             Box::new(Fits),
             Box::new(Calm),
+            Box::new(Traffic::default()),
+            Box::new(Detected),
             Box::new(Agreement),
         ]
     }
@@ -136,6 +144,7 @@ fn tune(mut config: Config, id: NodeId, plan: &Plan) -> Config {
         config = options::with(config, "suspicion_multiplier", 1 + rng.below(6));
     }
     match [1, 1, 50, 500].get(usize::try_from(rng.below(5)).unwrap_or(0)) {
+        _ if Steady::of(plan.seed).is_some() => options::with(config, "tombstone_ttl_ms", 50),
         Some(ttl) if has_jobs(plan) => options::with(config, "tombstone_ttl_ms", *ttl),
         _ => config,
     }
@@ -144,7 +153,9 @@ fn tune(mut config: Config, id: NodeId, plan: &Plan) -> Config {
 /// Whether nodes forget others soon after these are gone. This is safe only if no message arrives late.
 fn forgets_soon(plan: &Plan) -> bool {
     let is_late = |fault: &Fault| matches!(fault, Fault::Clog { .. } | Fault::Pause { .. });
-    plan.network.replay == Chance::NEVER && !plan.faults.iter().any(|(_, fault)| is_late(fault))
+    Steady::of(plan.seed).is_none()
+        && plan.network.replay == Chance::NEVER
+        && !plan.faults.iter().any(|(_, fault)| is_late(fault))
 }
 
 /// The address of a node: its number, followed by a long name in half of the plans.
@@ -161,6 +172,8 @@ pub struct Member {
     told: LiteMap<Tag, Bytes>,
     /// Whether each write of a client starts some jobs, which publish a key for a short time.
     has_jobs: bool,
+    /// The steady writes of the first process, and how long they last.
+    steady: Option<(Steady, Duration)>,
 }
 
 impl App<Driven> for Member {
@@ -168,6 +181,9 @@ impl App<Driven> for Member {
 
     fn on_start(&mut self, answers: &mut Answers<'_, Command, ()>) {
         answers.submit(Command::Join(self.contacts.clone()));
+        if let Some((steady, span)) = self.steady.take() {
+            steady.write(span, answers);
+        }
     }
 
     fn on_client(&mut self, k: u64, tag: Tag, command: &Command, answers: &mut Answers<'_, Command, ()>) {
@@ -190,10 +206,10 @@ impl App<Driven> for Member {
     }
 }
 
-/// Fault schedules with every kind of fault. Some have many short faults, and others partition the cluster in
-/// half for a long time.
+/// Fault schedules with every kind of fault. Some have many short faults, some partition the cluster for a
+/// long time, and some have steady writes.
 pub fn plan(seed: u64) -> Plan {
-    let mut plan = any_plan(seed);
+    let mut plan = Steady::of(seed).map_or_else(|| any_plan(seed), |steady| steady.plan(seed));
     if loses_most(&plan) {
         plan.liveness = Duration::ZERO;
     }

@@ -163,7 +163,7 @@ impl Invariant<Group> for Calm {
     }
 }
 
-fn is_calm(plan: &Plan) -> bool {
+pub(super) fn is_calm(plan: &Plan) -> bool {
     let healthy = NetworkPlan { latency: plan.network.latency.clone(), ..NetworkPlan::default() };
     plan.faults.is_empty() && plan.network == healthy && plan.clocks.lateness < Duration::from_millis(5)
 }
