@@ -1,5 +1,6 @@
 use std::fmt;
 
+use quorate_gossip::Builder;
 use quorate_machine::NodeId;
 
 /// The configuration of a [`Member`](crate::Member).
@@ -10,6 +11,8 @@ pub struct Config {
     pub(crate) secret: String,
     /// Further secrets, for receiving only.
     pub(crate) accepted: Vec<String>,
+    /// The settings that are not in `gossip`.
+    pub(crate) builder: Builder,
     /// Intervals and limits, which must be the same on all members. `gossip.address` is the advertised host
     /// and port; if it is empty, the listen address is advertised.
     pub gossip: quorate_gossip::Config,
@@ -21,8 +24,23 @@ impl Config {
     ///
     /// Anyone who knows or guesses the secret can join, so use a long random string.
     pub fn new(id: u64, listen: impl Into<String>, secret: impl Into<String>) -> Self {
-        let gossip = quorate_gossip::Config::new(NodeId(id), "");
-        Self { listen: listen.into(), secret: secret.into(), accepted: Vec::new(), gossip }
+        Self::from_builder(Builder::lan(NodeId(id), ""), listen, secret)
+    }
+
+    /// Like [`new`](Self::new), with the id and all settings of a [`GossipBuilder`](crate::GossipBuilder). If
+    /// its address is empty, the listen address is advertised.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    /// use quorate_group::{Config, GossipBuilder, NodeId};
+    ///
+    /// let builder = GossipBuilder::wan(NodeId(1), "").fanout(6).tombstone_ttl(Duration::from_secs(60));
+    /// let config = Config::from_builder(builder, "127.0.0.1:9301", "a long random text");
+    /// assert_eq!(config.gossip.probe_every, Duration::from_secs(5));
+    /// ```
+    pub fn from_builder(builder: Builder, listen: impl Into<String>, secret: impl Into<String>) -> Self {
+        let gossip = builder.config().clone();
+        Self { listen: listen.into(), secret: secret.into(), accepted: Vec::new(), builder, gossip }
     }
 
     /// Also accepts datagrams that are authenticated with this secret. The member still sends with the secret
@@ -48,7 +66,8 @@ impl Config {
 
 impl fmt::Debug for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { listen, secret: _, accepted: _, gossip } = self;
+        let Self { listen, secret: _, accepted: _, builder, gossip } = self;
+        let gossip = &builder.clone().configure(|config| config.clone_from(gossip));
         f.debug_struct("Config").field("listen", listen).field("gossip", gossip).finish_non_exhaustive()
     }
 }

@@ -20,7 +20,9 @@ mod view;
 
 // Types of the public interface, so that users depend on this crate alone.
 pub use bytes::Bytes;
-pub use quorate_gossip::{Config as GossipConfig, ConfigError as GossipConfigError, Refusal, Summary, Why};
+pub use quorate_gossip::{
+    Builder as GossipBuilder, Config as GossipConfig, ConfigError as GossipConfigError, Refusal, Summary, Why,
+};
 pub use quorate_machine::NodeId;
 
 pub use crate::{

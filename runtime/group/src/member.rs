@@ -6,8 +6,8 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorate_gossip::{Command, Gossip, Refusal};
-use quorate_machine::{Durable, Time};
+use quorate_gossip::{Command, Refusal};
+use quorate_machine::Time;
 use tokio::{
     sync::{broadcast, mpsc, oneshot, watch},
     time::timeout,
@@ -51,7 +51,7 @@ impl Member {
     /// # Errors
     /// If it cannot listen, or if the configuration is not valid.
     pub async fn start(config: Config) -> Result<(Self, mpsc::Receiver<Event>), Error> {
-        let Config { listen, secret, accepted, mut gossip } = config;
+        let Config { listen, secret, accepted, builder, mut gossip } = config;
         if secret.is_empty() || accepted.iter().any(String::is_empty) {
             return Err(Error::NoSecret);
         }
@@ -76,7 +76,7 @@ impl Member {
         // The seed must differ at every start, because it distinguishes a restarted member from its
         // predecessor.
         let seed = RandomState::new().build_hasher().finish();
-        let gossip = Gossip::recover(gossip, (), seed, Time::ZERO)?;
+        let gossip = builder.configure(|config| *config = gossip).start(seed, Time::ZERO)?;
         let (asks_in, asks) = mpsc::channel(ASKS_MAX);
         let (events, events_out) = mpsc::channel(EVENTS_MAX);
         let first = View { group: gossip.summary(), datagrams: Datagrams::default() };

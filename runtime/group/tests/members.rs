@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_group::{Config, Error, Event, Member, NodeId, Refusal, Why};
+use quorate_group::{Config, Error, Event, GossipBuilder, Member, NodeId, Refusal, Why};
 use tokio::sync::mpsc::Receiver;
 
 const LOOPBACK: &str = "127.0.0.1:0";
@@ -272,4 +272,22 @@ async fn mistakes_are_explained() {
     assert_eq!(format!("{joined:?}"), joined.to_string());
     assert!(joined.to_string().starts_with("\"127.0.0.1\" is not an address"));
     assert!(matches!(member.tell(vec![0; 1_400]).await, Err(Error::Refused(Refusal::TooLarge { .. }))));
+}
+
+#[tokio::test]
+async fn the_settings_of_a_builder_take_effect() {
+    let builder = GossipBuilder::lan(NodeId(1), "");
+    let error = Member::start(Config::from_builder(builder.clone().fanout(0), LOOPBACK, "secret")).await;
+    assert_eq!(error.unwrap_err().to_string(), "fanout is 0, but must be between 1 and 64");
+    for (ttl, expires) in [(Duration::from_nanos(1), true), (Duration::MAX, false)] {
+        let mut config = Config::from_builder(builder.clone().tombstone_ttl(ttl), LOOPBACK, "secret");
+        config.gossip.state_bytes_max = 100;
+        let (member, _) = Member::start(config).await.unwrap();
+        let mut accepts_all = true;
+        for job in 0..50 {
+            accepts_all &= member.set(job.to_string(), "runs").await.is_ok();
+            member.unset(job.to_string()).await.unwrap();
+        }
+        assert_eq!(accepts_all, expires);
+    }
 }
