@@ -6,7 +6,7 @@ use quorate_machine::Time;
 use crate::{
     Beat, Learned, Model, Sample, Stamp, Threshold,
     model::{IntervalError, Normal},
-    pulse::{Heard, Pulse},
+    stamp::{LastHeartbeat, Received},
 };
 
 /// A φ accrual failure detector for one peer.
@@ -35,7 +35,7 @@ pub struct Detector<M: Model = Normal> {
     model: M,
     stats: M::Stats,
     ring: Box<[u32]>,
-    pulse: Pulse,
+    last_heartbeat: LastHeartbeat,
     /// Whether the silence began with `excuse`, so that the time until the next heartbeat is not a sample.
     excused: bool,
     counts: Counts,
@@ -47,7 +47,7 @@ impl<M: Model> fmt::Debug for Detector<M> {
         f.debug_struct("Detector")
             .field("model", &self.model)
             .field("stats", &self.stats)
-            .field("pulse", &self.pulse)
+            .field("last_heartbeat", &self.last_heartbeat)
             .field("excused", &self.excused)
             .field("counts", &self.counts)
             .finish_non_exhaustive()
@@ -90,7 +90,14 @@ impl<M: Model> Detector<M> {
     pub fn new(model: M) -> Self {
         let mut ring = vec![0; model.slots()].into_boxed_slice();
         let stats = model.start(&mut ring);
-        Self { model, stats, ring, pulse: Pulse::default(), excused: false, counts: Counts::default() }
+        Self {
+            model,
+            stats,
+            ring,
+            last_heartbeat: LastHeartbeat::default(),
+            excused: false,
+            counts: Counts::default(),
+        }
     }
 
     /// Records a heartbeat without a sequence number.
@@ -122,16 +129,16 @@ impl<M: Model> Detector<M> {
     /// expect one now.
     #[doc(alias("reset", "reset_timer"))]
     pub fn excuse(&mut self, now: Time) {
-        self.pulse.last = self.pulse.last.max(now.as_nanos());
+        self.last_heartbeat.last = self.last_heartbeat.last.max(now.as_nanos());
         self.excused = true;
-        if self.pulse.heard == Heard::Never {
-            self.pulse.heard = Heard::Plain;
+        if self.last_heartbeat.received == Received::Never {
+            self.last_heartbeat.received = Received::Plain;
         }
     }
 
     fn on_heartbeat(&mut self, now: Time, stamp: Option<Stamp>) -> Beat {
-        let behind = now.as_nanos() < self.pulse.last;
-        let (beat, interval) = self.pulse.on_heartbeat(now, stamp);
+        let behind = now.as_nanos() < self.last_heartbeat.last;
+        let (beat, interval) = self.last_heartbeat.on_heartbeat(now, stamp);
         if beat == Beat::Stale {
             self.counts.stale += 1;
             return beat;
@@ -190,9 +197,11 @@ impl<M: Model> Detector<M> {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn phi(&self, now: Time) -> f64 {
-        match self.pulse.heard {
-            Heard::Never => 0.0,
-            Heard::Plain | Heard::Stamped => self.model.phi(&self.stats, self.pulse.silence(now)),
+        match self.last_heartbeat.received {
+            Received::Never => 0.0,
+            Received::Plain | Received::Stamped => {
+                self.model.phi(&self.stats, self.last_heartbeat.silence(now))
+            }
         }
     }
 
@@ -211,11 +220,11 @@ impl<M: Model> Detector<M> {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn deadline(&self, threshold: &Threshold) -> Option<Time> {
-        match self.pulse.heard {
-            Heard::Never => None,
-            Heard::Plain | Heard::Stamped => {
+        match self.last_heartbeat.received {
+            Received::Never => None,
+            Received::Plain | Received::Stamped => {
                 let horizon = self.model.horizon(&self.stats, threshold);
-                self.pulse.last.checked_add(horizon).map(Time::from_nanos)
+                self.last_heartbeat.last.checked_add(horizon).map(Time::from_nanos)
             }
         }
     }
@@ -223,12 +232,13 @@ impl<M: Model> Detector<M> {
     /// The time of the last heartbeat or [`excuse`](Self::excuse), or `None` if there was neither.
     #[doc(alias("is_monitoring", "last_heartbeat"))]
     pub fn last(&self) -> Option<Time> {
-        (self.pulse.heard != Heard::Never).then_some(Time::from_nanos(self.pulse.last))
+        (self.last_heartbeat.received != Received::Never)
+            .then_some(Time::from_nanos(self.last_heartbeat.last))
     }
 
     /// The greatest stamp so far.
     pub fn stamp(&self) -> Option<Stamp> {
-        (self.pulse.heard == Heard::Stamped).then_some(self.pulse.stamp)
+        (self.last_heartbeat.received == Received::Stamped).then_some(self.last_heartbeat.stamp)
     }
 
     /// The model.

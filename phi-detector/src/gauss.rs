@@ -18,16 +18,16 @@ use libm::{erfc, exp, fma, log1p, log10, nextafter, sqrt};
 /// assert!((gauss::phi(40.0) - 349.437_006_459_345_84).abs() < 1e-12); // here 1 − CDF would be 0
 /// ```
 pub fn phi(y: f64) -> f64 {
-    if y > ERFC_ENDS {
+    if y > ERFC_LIMIT {
         // Q = ½·erfc(x) and erfc(x) = e^(−x²)·erfcx(x). No factor here underflows.
-        return y * y * 0.5 * LOG10_E - log10(0.5 * erfcx_far(y * FRAC_1_SQRT_2));
+        return y * y * 0.5 * LOG10_E - log10(0.5 * erfcx_asymptotic(y * FRAC_1_SQRT_2));
     }
     if y >= 0.0 {
         return -log10(0.5 * erfc(y * FRAC_1_SQRT_2));
     }
-    if y > -ERFC_ENDS {
+    if y > -ERFC_LIMIT {
         // Q is near 1, so compute its complement, which is accurate.
-        return -log1p(-0.5 * erfc_of_halves(-y)) * LOG10_E;
+        return -log1p(-0.5 * erfc_over_sqrt_2(-y)) * LOG10_E;
     }
     0.0
 }
@@ -40,7 +40,7 @@ pub fn quantile(target: f64) -> f64 {
     let mut y = if target < 0.301 { -1.0 } else { sqrt(2.0 * target / LOG10_E) };
     for _ in 0..NEWTON_MAX {
         let step = (phi(y) - target) / (hazard(y) * LOG10_E);
-        y = (y - step.clamp(-STEP_MAX, STEP_MAX)).max(-ERFC_ENDS);
+        y = (y - step.clamp(-STEP_MAX, STEP_MAX)).max(-ERFC_LIMIT);
         if step.abs() <= f64::EPSILON * y.abs() {
             break;
         }
@@ -67,8 +67,8 @@ fn least_reaching(mut y: f64, target: f64) -> f64 {
 
 /// The density divided by the tail, which is the derivative of `−ln Q`.
 fn hazard(y: f64) -> f64 {
-    if y > ERFC_ENDS {
-        return sqrt(2.0 / PI) / erfcx_far(y * FRAC_1_SQRT_2);
+    if y > ERFC_LIMIT {
+        return sqrt(2.0 / PI) / erfcx_asymptotic(y * FRAC_1_SQRT_2);
     }
     let density = exp(-0.5 * y * y) / sqrt(2.0 * PI);
     density / (0.5 * erfc(y * FRAC_1_SQRT_2))
@@ -76,24 +76,24 @@ fn hazard(y: f64) -> f64 {
 
 /// `erfc(y/√2)` for `y ≥ 0`. Corrects for the rounding of `y/√2`, which would cost many digits where the
 /// function is steep.
-fn erfc_of_halves(y: f64) -> f64 {
+fn erfc_over_sqrt_2(y: f64) -> f64 {
     let x = y * FRAC_1_SQRT_2;
     let lost = fma(y, FRAC_1_SQRT_2, -x) + y * FRAC_1_SQRT_2_LOW;
     // −(ln erfc)′, accurate to two percent of the correction (Abramowitz and Stegun, 7.1.13).
-    let steepness = x + sqrt(x * x + 4.0 / PI);
-    erfc(x) * (1.0 - steepness * lost)
+    let tail_slope = x + sqrt(x * x + 4.0 / PI);
+    erfc(x) * (1.0 - tail_slope * lost)
 }
 
 /// `e^(x²)·erfc(x)` for `x` above 26, by its asymptotic series (Abramowitz and Stegun, 7.1.23). The omitted
 /// terms are below the last digit.
-fn erfcx_far(x: f64) -> f64 {
+fn erfcx_asymptotic(x: f64) -> f64 {
     let t = 0.5 / (x * x);
     let series = 1.0 - t * (1.0 - 3.0 * t * (1.0 - 5.0 * t * (1.0 - 7.0 * t * (1.0 - 9.0 * t))));
     series / (x * sqrt(PI))
 }
 
 /// Up to here the tail itself is a normal floating-point number: `erfc(26.2)` is about 10⁻³⁰⁰.
-const ERFC_ENDS: f64 = 26.2 * SQRT_2;
+const ERFC_LIMIT: f64 = 26.2 * SQRT_2;
 /// The rounding error of `FRAC_1_SQRT_2`.
 const FRAC_1_SQRT_2_LOW: f64 = -4.833_646_656_726_457e-17;
 const NEWTON_MAX: usize = 64;

@@ -7,7 +7,6 @@
 
 extern crate alloc;
 
-mod agenda;
 pub mod calibration;
 mod detector;
 pub mod gauss;
@@ -17,11 +16,12 @@ pub mod memory;
 pub mod model;
 pub mod monitor;
 mod nanos;
-mod pulse;
 pub mod qos;
 #[cfg(feature = "serde")]
 mod serial;
+mod stamp;
 mod threshold;
+mod timer_queue;
 pub mod trace;
 
 // Types of the public interface, so that users depend on this crate alone.
@@ -34,6 +34,6 @@ pub use quorate_machine::{
 pub use crate::{
     detector::{Counts, Detector},
     model::{Learned, Model, Sample},
-    pulse::{Beat, Stamp},
+    stamp::{Beat, Stamp},
     threshold::{Threshold, ThresholdError},
 };

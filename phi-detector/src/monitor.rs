@@ -67,20 +67,20 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod beat;
 mod config;
 mod durable;
 mod event;
-mod fire;
 mod message;
 mod pause;
 mod peers;
 mod receive;
 mod record;
+mod send;
 mod state;
 mod status;
 mod step;
 mod submit;
+mod suspicion;
 
 pub use self::{
     config::{Config, ConfigError},

@@ -68,7 +68,7 @@ impl Qos {
 
     /// The detector suspects the peer.
     pub fn suspected(&mut self, at: Time) {
-        self.pass(at);
+        self.advance(at);
         if self.suspected.is_some() {
             return;
         }
@@ -87,7 +87,7 @@ impl Qos {
 
     /// The detector trusts the peer.
     pub fn trusted(&mut self, at: Time) {
-        self.pass(at);
+        self.advance(at);
         let Some(suspected) = self.suspected else { return };
         self.suspected = None;
         if self.crashed.is_none() {
@@ -98,33 +98,33 @@ impl Qos {
 
     /// The peer has crashed. The detector cannot know this, but a test or a later analysis can.
     pub fn crashed(&mut self, at: Time) {
-        self.pass(at);
+        self.advance(at);
         if self.crashed.is_some() {
             return;
         }
         self.crashed = Some(self.now);
         // The suspicion was a mistake until now, although it is correct from now on.
         if let Some(suspected) = self.suspected {
-            self.quality.cut.push(self.now - suspected);
+            self.quality.censored.push(self.now - suspected);
         }
     }
 
     /// The quality if the run ended now. The run can continue.
     pub fn over(&self, at: Time) -> Quality {
         let mut ended = *self;
-        ended.pass(at);
+        ended.advance(at);
         let mut quality = ended.quality;
         quality.up = u128::from(ended.crashed.unwrap_or(ended.now) - ended.began);
         match (ended.crashed, ended.suspected) {
             (Some(crashed), Some(suspected)) => quality.detection.push(suspected.saturating_sub(crashed)),
             (Some(_), None) => quality.undetected = 1,
-            (None, Some(suspected)) => quality.cut.push(ended.now - suspected),
+            (None, Some(suspected)) => quality.censored.push(ended.now - suspected),
             (None, None) => {}
         }
         quality
     }
 
-    fn pass(&mut self, at: Time) {
+    fn advance(&mut self, at: Time) {
         self.now = self.now.max(at.as_nanos());
     }
 }
@@ -140,7 +140,7 @@ pub struct Quality {
     undetected: u64,
     detection: Spans,
     mistaken: Spans,
-    cut: Spans,
+    censored: Spans,
     recurrence: Spans,
     good: Spans,
 }
@@ -153,7 +153,7 @@ impl Quality {
         self.undetected = self.undetected.saturating_add(other.undetected);
         self.detection.merge(&other.detection);
         self.mistaken.merge(&other.mistaken);
-        self.cut.merge(&other.cut);
+        self.censored.merge(&other.censored);
         self.recurrence.merge(&other.recurrence);
         self.good.merge(&other.good);
     }
@@ -182,7 +182,7 @@ impl Quality {
     /// The number of false positives: times that a live peer was suspected.
     #[doc(alias = "false_positives")]
     pub const fn mistakes(&self) -> u64 {
-        self.mistaken.count().saturating_add(self.cut.count())
+        self.mistaken.count().saturating_add(self.censored.count())
     }
 
     /// `T_M`: the duration of mistakes that the detector corrected itself (§2.2). Mistakes that ended with a
@@ -194,7 +194,7 @@ impl Quality {
     /// The total duration of all mistakes while the peer was alive and watched, in nanoseconds. Includes
     /// mistakes whose end was not seen.
     pub const fn mistaken(&self) -> u128 {
-        self.mistaken.total().saturating_add(self.cut.total())
+        self.mistaken.total().saturating_add(self.censored.total())
     }
 
     /// `T_MR`: the time from the start of a mistake to the start of the next one in the same run (§2.2).
@@ -223,7 +223,7 @@ impl Quality {
     /// trusted (§2.3). It is `E(T_G²) ⁄ 2E(T_G)`, because a random instant is more likely to fall into a long
     /// period. `None` if there is no good period between two mistakes.
     pub fn forward_good_period(&self) -> Option<Duration> {
-        self.good.mean_residue()
+        self.good.mean_residual()
     }
 }
 

@@ -2,15 +2,15 @@
 #![allow(clippy::print_stdout, reason = "a test says what it reached")]
 #![allow(clippy::float_cmp, reason = "what is the same is the same to the bit")]
 
-mod arrivals;
+mod chen;
+mod compatible;
 mod defects;
-mod heard;
+mod heartbeats;
 pub(crate) mod kinds;
-mod known;
-mod laws;
-mod others;
-mod remembered;
-mod required;
+mod memories;
+mod properties;
+mod reference_values;
+mod requirements;
 mod tails;
 
 fn report(check: fn() -> Result<String, String>) {
@@ -19,62 +19,62 @@ fn report(check: fn() -> Result<String, String>) {
 
 #[test]
 fn phi_is_finite_and_never_falls() {
-    report(laws::phi_is_finite_and_never_falls);
+    report(properties::phi_is_finite_and_never_falls);
 }
 
 #[test]
 fn horizons_are_the_least_silences() {
-    report(laws::horizons_are_the_least_silences);
+    report(properties::horizons_are_the_least_silences);
 }
 
 #[test]
 fn equal_samples_make_equal_stats() {
-    report(laws::equal_samples_make_equal_stats);
+    report(properties::equal_samples_make_equal_stats);
 }
 
 #[test]
 fn rings_that_are_too_short_do_no_harm() {
-    report(laws::rings_that_are_too_short_do_no_harm);
+    report(properties::rings_that_are_too_short_do_no_harm);
 }
 
 #[test]
 fn stats_of_another_kind_say_nothing() {
-    report(laws::stats_of_another_kind_say_nothing);
+    report(properties::stats_of_another_kind_say_nothing);
 }
 
 #[test]
 fn expectations_are_those_of_all_arrivals() {
-    report(arrivals::expectations_are_those_of_all_arrivals);
+    report(chen::expectations_are_those_of_all_arrivals);
 }
 
 #[test]
 fn a_million_arrivals_do_not_drift() {
-    report(arrivals::a_million_arrivals_do_not_drift);
+    report(chen::a_million_arrivals_do_not_drift);
 }
 
 #[test]
 fn lost_heartbeats_are_no_lateness() {
-    report(arrivals::lost_heartbeats_are_no_lateness);
+    report(chen::lost_heartbeats_are_no_lateness);
 }
 
 #[test]
 fn the_later_of_two_windows_counts() {
-    report(arrivals::the_later_of_two_windows_counts);
+    report(chen::the_later_of_two_windows_counts);
 }
 
 #[test]
 fn overdue_heartbeats_do_not_hide_a_crash() {
-    report(arrivals::overdue_heartbeats_do_not_hide_a_crash);
+    report(chen::overdue_heartbeats_do_not_hide_a_crash);
 }
 
 #[test]
 fn a_burst_after_a_stall_does_not_move_the_schedule() {
-    report(arrivals::a_burst_after_a_stall_does_not_move_the_schedule);
+    report(chen::a_burst_after_a_stall_does_not_move_the_schedule);
 }
 
 #[test]
 fn a_resumed_sender_is_trusted_from_its_second_heartbeat() {
-    report(arrivals::a_resumed_sender_is_trusted_from_its_second_heartbeat);
+    report(chen::a_resumed_sender_is_trusted_from_its_second_heartbeat);
 }
 
 #[test]
@@ -114,62 +114,62 @@ fn lengths_of_runs_are_nearly_kept() {
 
 #[test]
 fn normal_phi_is_known_to_four_places() {
-    report(known::normal_phi_is_known_to_four_places);
+    report(reference_values::normal_phi_is_known_to_four_places);
 }
 
 #[test]
 fn normal_horizons_are_known_to_the_nanosecond() {
-    report(known::normal_horizons_are_known_to_the_nanosecond);
+    report(reference_values::normal_horizons_are_known_to_the_nanosecond);
 }
 
 #[test]
 fn exponential_is_known_to_four_places() {
-    report(known::exponential_is_known_to_four_places);
+    report(reference_values::exponential_is_known_to_four_places);
 }
 
 #[test]
 fn phi_is_what_akka_means() {
-    report(others::phi_is_what_akka_means);
+    report(compatible::phi_is_what_akka_means);
 }
 
 #[test]
 fn akka_suspects_when_it_would() {
-    report(others::akka_suspects_when_it_would);
+    report(compatible::akka_suspects_when_it_would);
 }
 
 #[test]
 fn akka_cases() {
-    report(others::akka_cases);
+    report(compatible::akka_cases);
 }
 
 #[test]
 fn windows_are_what_akka_remembers() {
-    report(others::windows_are_what_akka_remembers);
+    report(compatible::windows_are_what_akka_remembers);
 }
 
 #[test]
 fn cassandra_cases() {
-    report(others::cassandra_cases);
+    report(compatible::cassandra_cases);
 }
 
 #[test]
 fn chitchat_cases() {
-    report(others::chitchat_cases);
+    report(compatible::chitchat_cases);
 }
 
 #[test]
 fn excuse_gives_akkas_timeouts() {
-    report(others::excuse_gives_akkas_timeouts);
+    report(compatible::excuse_gives_akkas_timeouts);
 }
 
 #[test]
 fn initial_intervals_may_exceed_the_maximum() {
-    report(others::initial_intervals_may_exceed_the_maximum);
+    report(compatible::initial_intervals_may_exceed_the_maximum);
 }
 
 #[test]
-fn settings_beyond_our_limits_are_refused() {
-    report(others::settings_beyond_our_limits_are_refused);
+fn settings_beyond_our_limits_are_rejected() {
+    report(compatible::settings_beyond_our_limits_are_rejected);
 }
 
 #[test]
@@ -214,60 +214,60 @@ fn units_are_the_finest() {
 
 #[test]
 fn stale_heartbeats_change_nothing() {
-    report(heard::stale_heartbeats_change_nothing);
+    report(heartbeats::stale_heartbeats_change_nothing);
 }
 
 #[test]
 fn heartbeats_are_what_their_stamps_say() {
-    report(heard::heartbeats_are_what_their_stamps_say);
+    report(heartbeats::heartbeats_are_what_their_stamps_say);
 }
 
 #[test]
-fn a_new_life_forgets_the_old() {
-    report(heard::a_new_life_forgets_the_old);
+fn a_restart_resets_the_statistics() {
+    report(heartbeats::a_restart_resets_the_statistics);
 }
 
 #[test]
-fn clocks_that_go_backwards_take_nothing_back() {
-    report(heard::clocks_that_go_backwards_take_nothing_back);
+fn a_backward_clock_step_changes_nothing() {
+    report(heartbeats::a_backward_clock_step_changes_nothing);
 }
 
 #[test]
-fn who_was_never_heard_is_not_suspected() {
-    report(heard::who_was_never_heard_is_not_suspected);
+fn no_suspicion_before_the_first_heartbeat() {
+    report(heartbeats::no_suspicion_before_the_first_heartbeat);
 }
 
 #[test]
 fn windows_are_what_went_in() {
-    report(remembered::windows_are_what_went_in);
+    report(memories::windows_are_what_went_in);
 }
 
 #[test]
 fn decaying_memories_are_weighted_means() {
-    report(remembered::decaying_memories_are_weighted_means);
+    report(memories::decaying_memories_are_weighted_means);
 }
 
 #[test]
 fn empty_windows_know_nothing() {
-    report(remembered::empty_windows_know_nothing);
+    report(memories::empty_windows_know_nothing);
 }
 
 #[test]
 fn spans_may_be_of_any_scale() {
-    report(remembered::spans_may_be_of_any_scale);
+    report(memories::spans_may_be_of_any_scale);
 }
 
 #[test]
-fn models_that_cannot_be_are_refused() {
-    report(remembered::models_that_cannot_be_are_refused);
+fn invalid_models_are_rejected() {
+    report(memories::invalid_models_are_rejected);
 }
 
 #[test]
 fn requirements_are_kept() {
-    report(required::requirements_are_kept);
+    report(requirements::requirements_are_kept);
 }
 
 #[test]
 fn intervals_are_as_long_as_can_be() {
-    report(required::intervals_are_as_long_as_can_be);
+    report(requirements::intervals_are_as_long_as_can_be);
 }

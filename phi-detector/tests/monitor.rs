@@ -1,13 +1,13 @@
 //! The monitor, by itself and in simulated clusters under every fault of the fault model.
 #![allow(clippy::panic, clippy::print_stdout, reason = "a test says what it reached, and fails loudly")]
 
-mod agenda_model;
 mod cluster;
 mod invariants;
 mod poller;
 mod rounds;
 mod rules;
 mod script;
+mod timer_queue_model;
 
 use cluster::Cluster;
 use quorate_sim::{depth, replay_corpus, sweep};
@@ -32,7 +32,7 @@ fn clusters_watch_each_other() {
 }
 
 #[test]
-fn nobody_is_suspected_in_clusters_that_are_well() {
+fn healthy_clusters_have_no_suspicions() {
     let cluster = Cluster::well();
     let tally =
         sweep(&cluster, 0..depth::scaled(60), cluster::well).unwrap_or_else(|failure| panic!("{failure}"));
@@ -44,13 +44,13 @@ fn report(check: fn() -> Result<String, String>) {
 }
 
 #[test]
-fn the_agenda_is_an_ordered_set() {
-    report(agenda_model::the_agenda_is_an_ordered_set);
+fn the_timer_queue_is_an_ordered_set() {
+    report(timer_queue_model::the_timer_queue_is_an_ordered_set);
 }
 
 #[test]
 fn moves_are_bounded() {
-    report(agenda_model::moves_are_bounded);
+    report(timer_queue_model::moves_are_bounded);
 }
 
 #[test]
@@ -59,8 +59,8 @@ fn a_poller_sees_the_same() {
 }
 
 #[test]
-fn late_wakes_tell_in_order() {
-    report(poller::late_wakes_tell_in_order);
+fn late_wakes_report_in_order() {
+    report(poller::late_wakes_report_in_order);
 }
 
 #[test]
@@ -74,8 +74,8 @@ fn missed_rounds_are_left_out() {
 }
 
 #[test]
-fn no_heartbeat_before_its_life_is_durable() {
-    report(rounds::no_heartbeat_before_its_life_is_durable);
+fn no_heartbeat_before_its_generation_is_durable() {
+    report(rounds::no_heartbeat_before_its_generation_is_durable);
 }
 
 #[test]
@@ -84,13 +84,13 @@ fn a_pause_is_no_longer_than_the_run() {
 }
 
 #[test]
-fn a_place_is_given_back_clean() {
-    report(rules::a_place_is_given_back_clean);
+fn a_reused_entry_is_cleared() {
+    report(rules::a_reused_entry_is_cleared);
 }
 
 #[test]
-fn a_pause_suspects_nobody() {
-    report(rules::a_pause_suspects_nobody);
+fn a_local_pause_causes_no_suspicion() {
+    report(rules::a_local_pause_causes_no_suspicion);
 }
 
 #[test]
@@ -99,8 +99,8 @@ fn any_sign_of_life_counts() {
 }
 
 #[test]
-fn lives_only_rise() {
-    report(rules::lives_only_rise);
+fn generations_only_increase() {
+    report(rules::generations_only_increase);
 }
 
 #[test]
@@ -114,8 +114,8 @@ fn overdue_heartbeats_do_not_end_a_suspicion() {
 }
 
 #[test]
-fn nobody_is_woken_in_vain() {
-    report(rules::nobody_is_woken_in_vain);
+fn no_wake_is_spurious() {
+    report(rules::no_wake_is_spurious);
 }
 
 #[test]

@@ -6,8 +6,8 @@
 
 mod accounting;
 mod calibrated;
+mod confidence_limits;
 mod lateness;
-mod proportions;
 mod synthetic;
 
 macro_rules! tests {
@@ -28,9 +28,9 @@ tests! {
     lateness::heartbeats_are_late_where_the_horizon_was,
     lateness::stale_heartbeats_are_no_trials,
     lateness::counts_merge_by_threshold,
-    proportions::limits_have_the_risk_they_claim,
-    proportions::limits_hold_as_often_as_they_claim,
-    proportions::limits_of_great_numbers_are_those_of_others,
+    confidence_limits::limits_have_the_risk_they_claim,
+    confidence_limits::limits_hold_as_often_as_they_claim,
+    confidence_limits::limits_of_great_numbers_are_those_of_others,
     synthetic::traces_are_the_same_from_the_same_seed,
     synthetic::traces_are_distributed_as_they_say,
     synthetic::heartbeats_leave_in_order,

@@ -58,7 +58,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod capacity;
+mod admission;
+mod anti_entropy;
 mod compact;
 mod config;
 mod deliver;
@@ -69,7 +70,6 @@ mod members;
 mod message;
 mod persist;
 mod record;
-mod repair;
 #[cfg(feature = "serde")]
 mod serial;
 mod state;

@@ -46,7 +46,7 @@ pub const HEADER: &str = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n\n";
 
 mod check;
 mod error;
-mod form;
+mod layout;
 mod order;
 mod read;
 mod write;

@@ -1,6 +1,6 @@
 //! The values of one key that no other write has overwritten: a dotted version vector set.
 
-mod code;
+mod encoding;
 mod entry;
 #[cfg(feature = "serde")]
 mod serial;

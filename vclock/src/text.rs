@@ -138,7 +138,7 @@ impl<A: Ord + FromStr> VClock<A> {
         loop {
             let apart = scanner.space() | scanner.take(',');
             scanner.space();
-            if scanner.is_at_end() || scanner.looks_at('}') {
+            if scanner.is_at_end() || scanner.starts_with('}') {
                 break;
             }
             if !apart && !entries.is_empty() {
@@ -176,7 +176,7 @@ pub(crate) fn read_json(text: &str, own: &str) -> Result<(VClock<String>, bool),
             scanner.space();
         }
         let start = scanner;
-        if !scanner.looks_at('"') {
+        if !scanner.starts_with('"') {
             let mistake = if scanner.is_at_end() { TextMistake::Close } else { TextMistake::Actor };
             return Err(scanner.mistake(mistake));
         }

@@ -34,8 +34,8 @@ fn full_stores_empty_when_members_meet() {
 }
 
 #[test]
-fn messages_without_their_causes_block_nobody() {
-    reached(full::messages_without_their_causes_block_nobody());
+fn messages_without_their_causes_block_no_member() {
+    reached(full::messages_without_their_causes_block_no_member());
 }
 
 #[test]

@@ -2,7 +2,7 @@
 #![allow(clippy::cast_possible_truncation, reason = "what is drawn is small")]
 
 mod checks;
-mod laws;
+mod properties;
 
 use std::{
     collections::BTreeSet,
@@ -201,7 +201,7 @@ fn a_dense_clock_is_a_vector_clock_of_its_slots() {
 }
 
 #[test]
-fn a_dense_clock_refuses_slots_it_has_not() {
+fn a_dense_clock_rejects_slots_it_has_not() {
     let mut clock = DenseClock::from([u64::MAX, 0]);
     assert_eq!(clock.increment(0), Err(SlotError::Overflow { slot: 0 }));
     assert_eq!(clock.increment(2), Err(SlotError::NoSlot { slot: 2, slots: 2 }));

@@ -81,7 +81,7 @@ fn a_state_that_is_handed_over_frees_what_waited_for_it() {
 }
 
 #[test]
-fn the_last_counter_is_refused_with_the_payload() {
+fn the_last_counter_is_rejected_with_the_payload() {
     let mut buffer = CausalBuffer::starting(VClock::from([("a", u64::MAX)]), 1);
     let before = buffer.clone();
     assert_eq!(buffer.send("a", 7).expect_err("used up").payload, 7);
@@ -103,7 +103,7 @@ fn a_silent_member_holds_everything_back_until_it_is_removed() {
 }
 
 #[test]
-fn who_comes_late_takes_nothing_back_and_holds_back_what_is_to_come() {
+fn a_joining_member_delays_stability_but_does_not_undo_it() {
     let mut matrix = MatrixClock::new(["a"]);
     matrix.observe(&"a", &VClock::from([("a", 4)])).expect("a member");
     matrix.admit("b", VClock::from([("a", 2)])).expect("new");
@@ -116,7 +116,7 @@ fn who_comes_late_takes_nothing_back_and_holds_back_what_is_to_come() {
 }
 
 #[test]
-fn only_who_is_gone_and_seen_by_all_is_retired() {
+fn only_departed_and_stable_actors_are_retired() {
     let mut matrix = MatrixClock::new(["a", "b", "x"]);
     let last = Dot::new("x", 2).expect("counted from 1");
     assert_eq!(matrix.retirement(last), Err(NotStable::Member));

@@ -1,8 +1,8 @@
 //! Causal contexts and siblings.
 
 mod contexts;
-mod laws;
 mod paper;
+mod properties;
 mod siblings;
 
 use quorate_vclock::{CausalContext, Dot, DotRange, Gap, Overflow, VClock};

@@ -3,9 +3,9 @@
 mod bytes;
 mod executions;
 mod golden;
-mod laws;
 mod logs;
 mod parse;
+mod properties;
 mod serial;
 mod shiviz;
 mod words;

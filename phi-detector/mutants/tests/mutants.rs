@@ -12,34 +12,34 @@ extern crate quorate_phi_detector_mutants as quorate_phi_detector;
 
 #[path = "../../tests/statistics/accounting.rs"]
 mod accounting;
-#[path = "../../tests/models/arrivals.rs"]
-mod arrivals;
+#[path = "../../tests/models/chen.rs"]
+mod chen;
 #[path = "../../tests/golden/bits.rs"]
 mod bits;
 #[path = "../../tests/monitor/cluster.rs"]
 mod cluster;
 #[path = "../../tests/models/defects.rs"]
 mod defects;
-#[path = "../../tests/models/heard.rs"]
-mod heard;
+#[path = "../../tests/models/heartbeats.rs"]
+mod heartbeats;
 #[path = "../../tests/interval.rs"]
 mod interval;
 #[path = "../../tests/monitor/invariants.rs"]
 mod invariants;
 #[path = "../../tests/models/kinds.rs"]
 mod kinds;
-#[path = "../../tests/models/known.rs"]
-mod known;
+#[path = "../../tests/models/reference_values.rs"]
+mod reference_values;
 #[path = "../../tests/statistics/lateness.rs"]
 mod lateness;
-#[path = "../../tests/models/others.rs"]
-mod others;
+#[path = "../../tests/models/compatible.rs"]
+mod compatible;
 #[path = "../../tests/monitor/poller.rs"]
 mod poller;
-#[path = "../../tests/statistics/proportions.rs"]
-mod proportions;
-#[path = "../../tests/models/required.rs"]
-mod required;
+#[path = "../../tests/statistics/confidence_limits.rs"]
+mod confidence_limits;
+#[path = "../../tests/models/requirements.rs"]
+mod requirements;
 #[path = "../../tests/monitor/rounds.rs"]
 mod rounds;
 #[path = "../../tests/monitor/rules.rs"]

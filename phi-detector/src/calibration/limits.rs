@@ -27,12 +27,12 @@ impl Limits {
         let hits = hits.min(trials);
         // The rarer the event, the higher the chance of few hits.
         let (low, _) = if hits < trials {
-            bisect(|decades| !Binomial::new(hits, trials, decades).few_have_chance(risk))
+            bisect(|decades| !Binomial::new(hits, trials, decades).lower_tail_reaches(risk))
         } else {
             (0.0, 0.0)
         };
         let high = (hits > 0)
-            .then(|| bisect(|decades| Binomial::new(hits, trials, decades).many_have_chance(risk)))
+            .then(|| bisect(|decades| Binomial::new(hits, trials, decades).upper_tail_reaches(risk)))
             .map(|(_, high)| high);
         Self { low, high }
     }
@@ -68,7 +68,7 @@ impl Binomial {
     }
 
     /// Whether this number of hits or fewer has at least this chance.
-    fn few_have_chance(&self, risk: f64) -> bool {
+    fn lower_tail_reaches(&self, risk: f64) -> bool {
         let ratio =
             |down: f64| (self.hits - down) * self.complement / ((self.misses + down + 1.0) * self.event);
         // The median is next to the mean, so the chance is at least one half, which is above every risk.
@@ -76,7 +76,7 @@ impl Binomial {
     }
 
     /// Whether this number of hits or more has at least this chance.
-    fn many_have_chance(&self, risk: f64) -> bool {
+    fn upper_tail_reaches(&self, risk: f64) -> bool {
         let ratio = |up: f64| (self.misses - up) * self.event / ((self.hits + up + 1.0) * self.complement);
         self.fewer >= 0.0 || self.tail(risk, ratio)
     }
@@ -85,7 +85,7 @@ impl Binomial {
     /// one, and the ratios decrease from below 1. If the sum is cut off, the rest is overestimated, so the
     /// limits are never too narrow.
     fn tail(&self, risk: f64, ratio: impl Fn(f64) -> f64) -> bool {
-        let mut term = exp(self.log_chance());
+        let mut term = exp(self.log_probability());
         let (mut sum, mut index) = (term, 0.0);
         for _ in 0..TERMS_MAX {
             if sum >= risk || term <= sum * f64::EPSILON {
@@ -101,7 +101,7 @@ impl Binomial {
 
     /// The logarithm of the chance of exactly this number of hits, by deviance and Stirling's series (Loader
     /// 2000). Factorials of large numbers would cancel.
-    fn log_chance(&self) -> f64 {
+    fn log_probability(&self) -> f64 {
         let Self { hits, misses, event, complement, fewer } = *self;
         let trials = hits + misses;
         if hits == 0.0 {
@@ -112,12 +112,12 @@ impl Binomial {
         }
         let deviance = misses * log1p(fewer / (trials * complement)) - hits * log1p(fewer / hits);
         let scale = 0.5 * log(trials / (2.0 * PI * hits * misses));
-        scale - deviance + beyond_stirling(trials) - beyond_stirling(hits) - beyond_stirling(misses)
+        scale - deviance + stirling_error(trials) - stirling_error(hits) - stirling_error(misses)
     }
 }
 
 /// The error of Stirling's approximation: `ln n!` minus `(n + ½) ln n − n + ½ ln 2π`, for n ≥ 1.
-fn beyond_stirling(count: f64) -> f64 {
+fn stirling_error(count: f64) -> f64 {
     if count >= STIRLING_MIN {
         let square = count * count;
         return (1.0 / 12.0 - (1.0 / 360.0 - (1.0 / 1260.0 - 1.0 / (1680.0 * square)) / square) / square)

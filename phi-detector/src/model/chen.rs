@@ -72,10 +72,10 @@ impl Chen {
         if samples == 0 || samples > Window::SAMPLES_MAX {
             return Err(ChenError::Samples { samples });
         }
-        if !is_span(interval) {
+        if !is_valid_duration(interval) {
             return Err(ChenError::Interval { interval });
         }
-        if !is_span(margin) {
+        if !is_valid_duration(margin) {
             return Err(ChenError::Margin { margin });
         }
         let model = Self {
@@ -104,7 +104,7 @@ impl Chen {
     /// # Errors
     /// The shift is zero or longer than [`Window::LONGEST_MAX`].
     pub fn with_shift(self, shift: Duration) -> Result<Self, ChenError> {
-        if !is_span(shift) {
+        if !is_valid_duration(shift) {
             return Err(ChenError::Shift { shift });
         }
         Ok(self.shifted_by(nanos(shift)))
@@ -216,14 +216,14 @@ impl ChenStats {
     ///
     /// The k-th oldest arrival includes the errors of all later arrivals, so the k-th oldest error counts k
     /// times. Without the oldest arrival each error counts once less.
-    fn forget(&mut self, oldest: i64) {
+    fn remove_oldest(&mut self, oldest: i64) {
         self.errors = self.errors.saturating_sub(self.total);
         self.total = self.total.saturating_sub(oldest);
         self.len -= 1;
     }
 
     /// Adds an error, which counts for all arrivals so far.
-    fn remember(&mut self, error: i64) {
+    fn push(&mut self, error: i64) {
         self.len += 1;
         self.errors = self.errors.saturating_add(i64::from(self.len) * error);
         self.total = self.total.saturating_add(error);
@@ -235,7 +235,7 @@ fn margins(silence: u64, due: f64, margin: f64) -> f64 {
     ((to_float(coarse(silence)) - due) / margin).max(0.0)
 }
 
-fn is_span(span: Duration) -> bool {
+fn is_valid_duration(span: Duration) -> bool {
     !span.is_zero() && span <= Window::LONGEST_MAX
 }
 
@@ -264,9 +264,9 @@ impl Model for Chen {
         let units = i32::try_from((error + half) >> self.unit_bits).unwrap_or(i32::MAX);
         stats.carried = i32::try_from(error - (i64::from(units) << self.unit_bits)).unwrap_or(0);
         if stats.len == self.errors {
-            stats.forget(i64::from(i32::from_ne_bytes(slot.to_ne_bytes())));
+            stats.remove_oldest(i64::from(i32::from_ne_bytes(slot.to_ne_bytes())));
         }
-        stats.remember(i64::from(units));
+        stats.push(i64::from(units));
         *slot = u32::from_ne_bytes(units.to_ne_bytes());
         stats.next = if stats.next + 1 == self.errors { 0 } else { stats.next + 1 };
         Learned::AsItIs

@@ -119,8 +119,8 @@ impl<H: Memory> Normal<H> {
 }
 
 /// The lateness in standard deviations.
-fn lateness(silence: u64, mean: f64, narrowness: f64) -> f64 {
-    (to_float(coarse(silence)) - mean) * narrowness
+fn lateness(silence: u64, mean: f64, inverse_deviation: f64) -> f64 {
+    (to_float(coarse(silence)) - mean) * inverse_deviation
 }
 
 impl<H: Memory> Model for Normal<H> {
@@ -149,10 +149,10 @@ impl<H: Memory> Model for Normal<H> {
 
     fn horizon(&self, stats: &H::Stats, threshold: &Threshold) -> u64 {
         let (mean, deviation) = self.shape(stats);
-        let narrowness = 1.0 / deviation;
+        let inverse_deviation = 1.0 / deviation;
         // Only silences at the resolution are tried.
         least(mean + threshold.deviations() * deviation, |silence| {
-            (to_float(silence) - mean) * narrowness >= threshold.deviations()
+            (to_float(silence) - mean) * inverse_deviation >= threshold.deviations()
         })
     }
 

@@ -113,16 +113,16 @@ impl Tail {
     /// The mean and the standard deviation of the normal intervals.
     fn body(&self, stats: &TailStats) -> (f64, f64) {
         let scale = self.window.scale();
-        let mean = float_of(stats.sum) * scale / f64::from(stats.usual.max(1));
-        let deviation = deviation(stats.usual.into(), stats.sum, stats.squares) * scale;
+        let mean = float_of(stats.sum) * scale / f64::from(stats.inliers.max(1));
+        let deviation = deviation(stats.inliers.into(), stats.sum, stats.squares) * scale;
         (mean.max(1.0), deviation.max(self.deviation_min))
     }
 
     fn shape(&self, stats: &TailStats) -> Shape {
         let (mean, deviation) = self.body(stats);
         let outliers = f64::from(stats.outliers);
-        let outlying = float_of(stats.outlying) * self.window.scale();
-        let beyond = (outlying - outliers * limit(mean, deviation)).max(0.0);
+        let outlier_sum = float_of(stats.outlier_sum) * self.window.scale();
+        let beyond = (outlier_sum - outliers * limit(mean, deviation)).max(0.0);
         // Adds one outlier, a whole interval beyond the limit.
         let excess = (beyond + mean) / (outliers + 1.0);
         let rarity = (outliers + 1.0) / (f64::from(stats.len()) + 2.0);
@@ -134,7 +134,7 @@ impl Tail {
     /// Whether an interval is an outlier. It is not if there are already as many outliers as the window may
     /// have.
     fn is_outlier(&self, stats: &TailStats, value: u32) -> bool {
-        let may_be_outlier = (u32::from(stats.outliers) + 1) * OUTLIERS_PART <= stats.len() + 1;
+        let may_be_outlier = (u32::from(stats.outliers) + 1) * OUTLIER_RATIO <= stats.len() + 1;
         let (mean, deviation) = self.body(stats);
         may_be_outlier && f64::from(value) * self.window.scale() > limit(mean, deviation)
     }
@@ -146,7 +146,7 @@ impl Tail {
         }
         let value = self.window.in_units(interval);
         let slot = Slot { value, lost: run(lost), is_outlier: self.is_outlier(stats, value) };
-        stats.put(slot);
+        stats.push(slot);
         *bits = slot.pack();
         stats.next = if stats.next + 1 == self.window.samples() { 0 } else { stats.next + 1 };
         true
@@ -154,7 +154,7 @@ impl Tail {
 }
 
 /// At most one in this number of intervals is an outlier.
-const OUTLIERS_PART: u32 = 8;
+const OUTLIER_RATIO: u32 = 8;
 
 #[expect(clippy::cast_precision_loss, reason = "a sum has at most 38 bits")]
 const fn float_of(sum: u64) -> f64 {
@@ -167,9 +167,9 @@ const fn float_of(sum: u64) -> f64 {
 pub struct TailStats {
     sum: u64,
     squares: u64,
-    outlying: u64,
+    outlier_sum: u64,
     lost: u32,
-    usual: u16,
+    inliers: u16,
     outliers: u16,
     runs: u16,
     next: u16,
@@ -178,7 +178,7 @@ pub struct TailStats {
 impl TailStats {
     /// The number of stored intervals.
     pub const fn len(&self) -> u32 {
-        self.usual as u32 + self.outliers as u32
+        self.inliers as u32 + self.outliers as u32
     }
 
     /// Whether there are no intervals.
@@ -201,12 +201,12 @@ impl TailStats {
         self.lost
     }
 
-    fn put(&mut self, slot: Slot) {
+    fn push(&mut self, slot: Slot) {
         if slot.is_outlier {
             self.outliers += 1;
-            self.outlying += u64::from(slot.value);
+            self.outlier_sum += u64::from(slot.value);
         } else {
-            self.usual += 1;
+            self.inliers += 1;
             self.sum += u64::from(slot.value);
             self.squares += square(slot.value);
         }
@@ -220,9 +220,9 @@ impl TailStats {
     fn take(&mut self, slot: Slot) {
         if slot.is_outlier {
             self.outliers = self.outliers.saturating_sub(1);
-            self.outlying = self.outlying.saturating_sub(slot.value.into());
+            self.outlier_sum = self.outlier_sum.saturating_sub(slot.value.into());
         } else {
-            self.usual = self.usual.saturating_sub(1);
+            self.inliers = self.inliers.saturating_sub(1);
             self.sum = self.sum.saturating_sub(slot.value.into());
             self.squares = self.squares.saturating_sub(square(slot.value));
         }

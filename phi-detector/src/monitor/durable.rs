@@ -6,7 +6,7 @@ use thiserror::Error;
 use super::{
     config::{Config, ConfigError},
     record::{Image, Record, RecordError},
-    state::{Birth, Monitor},
+    state::{GenerationState, Monitor},
 };
 use crate::Model;
 
@@ -50,31 +50,31 @@ impl<M: Model> Monitor<M> {
     /// Persists the generation of this start, if that has not happened yet. No heartbeat is sent before it is
     /// durable.
     pub(super) fn begin(&mut self, now: Time, out: &mut OutboxOf<Self>) -> bool {
-        let Birth::Unborn { is_recorded, .. } = self.birth else { return false };
+        let GenerationState::Unrecorded { is_recorded, .. } = self.generation_state else { return false };
         if is_recorded {
             self.recorded = self.generation;
             let ticket = out.persist(Record::Born { generation: self.generation });
-            self.birth = Birth::Issued(Aside::new(ticket));
+            self.generation_state = GenerationState::Issued(Aside::new(ticket));
         } else {
-            self.birth = Birth::Durable;
+            self.generation_state = GenerationState::Durable;
         }
-        if self.may_beat() {
-            self.begin_to_beat(now);
+        if self.may_send() {
+            self.start_heartbeats(now);
         }
         true
     }
 
     pub(super) fn on_persisted(&mut self, now: Time, upto: Ticket, out: &OutboxOf<Self>) {
-        let Birth::Issued(ticket) = &self.birth else { return };
+        let GenerationState::Issued(ticket) = &self.generation_state else { return };
         if **ticket > upto || !out.has_issued(upto) {
             return;
         }
-        self.birth = Birth::Durable;
-        self.begin_to_beat(now);
+        self.generation_state = GenerationState::Durable;
+        self.start_heartbeats(now);
     }
 
     /// Whether heartbeats may be sent.
-    pub(super) fn may_beat(&self) -> bool {
-        matches!(self.birth, Birth::Durable)
+    pub(super) fn may_send(&self) -> bool {
+        matches!(self.generation_state, GenerationState::Durable)
     }
 }

@@ -103,6 +103,7 @@ pub enum Event {
         tag: Tag,
     },
     /// A command was rejected; nothing has changed.
+    #[doc(alias = "Rejected")]
     Refused {
         /// The tag of the command.
         tag: Tag,
@@ -126,6 +127,7 @@ impl Event {
 }
 
 /// Why a command is rejected.
+#[doc(alias = "Rejection")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum Refusal {

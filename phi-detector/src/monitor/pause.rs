@@ -10,21 +10,21 @@ use crate::nanos::nanos;
 /// A clock that each pause sets back. It starts at [`EPOCH`] nanoseconds, so that a pause longer than its
 /// running time does not make it negative.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct OwnClock {
+pub(super) struct PausableClock {
     clock: Clock,
     started: Time,
     /// The current time.
     latest: u64,
     /// The total time by which the clock has been set back.
-    behind: u64,
+    paused: u64,
     /// The end of the latest pause, including the time to read its backlog. Intervals that began earlier are
     /// not learned.
     pause_end: u64,
 }
 
-impl OwnClock {
+impl PausableClock {
     pub(super) const fn starting(now: Time) -> Self {
-        Self { clock: Clock::starting(now), started: now, latest: EPOCH, behind: 0, pause_end: 0 }
+        Self { clock: Clock::starting(now), started: now, latest: EPOCH, paused: 0, pause_end: 0 }
     }
 
     /// Advances to `now`, or to the latest instant so far if that is later.
@@ -47,14 +47,14 @@ impl OwnClock {
     /// The time at a future instant of the driver's clock, if there is no pause until then.
     pub(super) fn at(&self, now: Time) -> u64 {
         let run = now.as_nanos().saturating_sub(self.started.as_nanos());
-        EPOCH.saturating_add(run).saturating_sub(self.behind)
+        EPOCH.saturating_add(run).saturating_sub(self.paused)
     }
 
     /// Converts an instant to the driver's clock.
-    pub(super) fn world(&self, own: u64) -> Option<Time> {
+    pub(super) fn driver_time(&self, own: u64) -> Option<Time> {
         let run = match own.checked_sub(EPOCH) {
-            Some(shown) => shown.checked_add(self.behind)?,
-            None => self.behind.saturating_sub(EPOCH - own),
+            Some(shown) => shown.checked_add(self.paused)?,
+            None => self.paused.saturating_sub(EPOCH - own),
         };
         self.started.as_nanos().checked_add(run).map(Time::from_nanos)
     }
@@ -66,7 +66,7 @@ impl OwnClock {
 
     /// Records a pause of `span` that has just ended, followed by `grace` to read the backlog.
     pub(super) fn pause(&mut self, now: Time, span: Duration, grace: Duration) {
-        self.behind = self.behind.saturating_add(nanos(span)).saturating_add(nanos(grace));
+        self.paused = self.paused.saturating_add(nanos(span)).saturating_add(nanos(grace));
         // Heartbeats that were received before this call may have a later time than the clock has now.
         let end = self.at(now + grace).max(self.latest.saturating_add(1));
         self.pause_end = self.pause_end.max(end);

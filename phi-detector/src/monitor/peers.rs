@@ -11,7 +11,7 @@ use super::event::Duty;
 use crate::{
     Beat, Model, Stamp,
     memory::{DecayStats, WindowStats},
-    pulse::{Heard, Pulse},
+    stamp::{LastHeartbeat, Received},
 };
 
 /// The data that every heartbeat needs. Fits into a cache line with the statistics of a window or a decaying
@@ -27,9 +27,9 @@ pub(super) struct Peer<S> {
     pub(super) stats: S,
     /// The number of levels that it has reached.
     pub(super) level: u8,
-    heard: Heard,
+    received: Received,
     /// Whether the last interval was treated as an outage and not learned.
-    pub(super) was_away: bool,
+    pub(super) skipped_outage: bool,
     /// `None` if the place is free.
     pub(super) duty: Option<Duty>,
 }
@@ -40,15 +40,25 @@ impl<S> Peer<S> {
     /// A peer whose silence starts now.
     pub(super) const fn new(own: u64, stats: S, duty: Option<Duty>) -> Self {
         let stamp = Stamp { generation: 0, sequence: 0 };
-        Self { last: own, stamp, due: u64::MAX, stats, level: 0, heard: Heard::Never, was_away: false, duty }
+        Self {
+            last: own,
+            stamp,
+            due: u64::MAX,
+            stats,
+            level: 0,
+            received: Received::Never,
+            skipped_outage: false,
+            duty,
+        }
     }
 
     /// Records a heartbeat. Returns its kind and the length of the silence before it.
     pub(super) fn on_heartbeat(&mut self, own: u64, stamp: Option<Stamp>) -> (Beat, u64) {
-        let mut pulse = Pulse { last: self.last, stamp: self.stamp, heard: self.heard };
-        let heard = pulse.on_heartbeat(quorate_machine::Time::from_nanos(own), stamp);
-        Pulse { last: self.last, stamp: self.stamp, heard: self.heard } = pulse;
-        heard
+        let mut last_heartbeat =
+            LastHeartbeat { last: self.last, stamp: self.stamp, received: self.received };
+        let received = last_heartbeat.on_heartbeat(quorate_machine::Time::from_nanos(own), stamp);
+        LastHeartbeat { last: self.last, stamp: self.stamp, received: self.received } = last_heartbeat;
+        received
     }
 
     /// The instant at which to check the peer, on the monitor's clock.
@@ -57,11 +67,11 @@ impl<S> Peer<S> {
     }
 
     pub(super) fn stamp(&self) -> Option<Stamp> {
-        (self.heard == Heard::Stamped).then_some(self.stamp)
+        (self.received == Received::Stamped).then_some(self.stamp)
     }
 
     pub(super) fn was_heard(&self) -> bool {
-        self.heard != Heard::Never
+        self.received != Received::Never
     }
 
     pub(super) fn expects_heartbeats(&self) -> bool {
@@ -106,7 +116,7 @@ impl<M: Model> Peers<M> {
     }
 
     /// The number of places, including free ones.
-    pub(super) fn places(&self) -> usize {
+    pub(super) fn entries(&self) -> usize {
         self.hot.len()
     }
 
@@ -123,9 +133,9 @@ impl<M: Model> Peers<M> {
     }
 
     pub(super) fn get_mut(&mut self, number: u32) -> Option<(&mut Peer<M::Stats>, &mut [u32])> {
-        let place = number as usize;
-        let peer = self.hot.get_mut(place)?;
-        let ring = self.rings.get_mut(place * self.slots..(place + 1) * self.slots)?;
+        let index = number as usize;
+        let peer = self.hot.get_mut(index)?;
+        let ring = self.rings.get_mut(index * self.slots..(index + 1) * self.slots)?;
         Some((peer, ring))
     }
 
@@ -136,15 +146,15 @@ impl<M: Model> Peers<M> {
             Some(number) => number,
             None => u32::try_from(self.hot.len()).ok()?,
         };
-        let place = number as usize;
-        if place == self.hot.len() {
+        let index = number as usize;
+        if index == self.hot.len() {
             self.rings.resize(self.rings.len() + self.slots, 0);
-            let ring = self.rings.get_mut(place * self.slots..)?;
+            let ring = self.rings.get_mut(index * self.slots..)?;
             self.hot.push(Peer::new(own, model.start(ring), None));
             self.ids.push(id);
             self.free.reserve(self.hot.len());
         } else {
-            *self.ids.get_mut(place)? = id;
+            *self.ids.get_mut(index)? = id;
         }
         self.numbers.insert(id, number);
         Some(number)
@@ -166,9 +176,9 @@ impl<M: Model> Peers<M> {
 
     /// All peers with their ring buffers, in the order of their places.
     pub(super) fn iter(&self) -> impl Iterator<Item = (NodeId, &Peer<M::Stats>, &[u32])> {
-        let places = self.hot.iter().zip(&self.ids).enumerate();
-        places.filter(|(_, (peer, _))| peer.duty.is_some()).map(|(place, (peer, id))| {
-            let ring = self.rings.get(place * self.slots..(place + 1) * self.slots);
+        let entries = self.hot.iter().zip(&self.ids).enumerate();
+        entries.filter(|(_, (peer, _))| peer.duty.is_some()).map(|(index, (peer, id))| {
+            let ring = self.rings.get(index * self.slots..(index + 1) * self.slots);
             (*id, peer, ring.unwrap_or(&[]))
         })
     }

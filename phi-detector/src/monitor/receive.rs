@@ -7,7 +7,7 @@ use super::{
     peers::Peer,
     state::Monitor,
 };
-use crate::{Beat, Learned, Model, Sample, Stamp, Threshold, agenda::Agenda};
+use crate::{Beat, Learned, Model, Sample, Stamp, Threshold, timer_queue::TimerQueue};
 
 impl<M: Model> Monitor<M> {
     /// Records a heartbeat.
@@ -37,9 +37,9 @@ impl<M: Model> Monitor<M> {
                 out.emit(Event::Restarted { peer: from, generation });
             }
             Beat::Next { missed } => {
-                let is_away = self.config.unlearned.is_some_and(|level| peer.level > level);
-                peer.was_away = is_away && !peer.was_away;
-                if peer.was_away || !self.clock.no_pause_since(began) {
+                let is_outage = self.config.unlearned.is_some_and(|level| peer.level > level);
+                peer.skipped_outage = is_outage && !peer.skipped_outage;
+                if peer.skipped_outage || !self.clock.no_pause_since(began) {
                     self.counts.unlearned += 1;
                 } else {
                     let sample = Sample { interval: silence, missed };
@@ -69,31 +69,31 @@ impl<M: Model> Monitor<M> {
         Ok(())
     }
 
-    /// Call this after the deadline of a peer has changed. Usually it is later, and the agenda is not updated
-    /// unless this peer is its first entry.
+    /// Call this after the deadline of a peer has changed. Usually it is later, and the timer queue is not
+    /// updated unless this peer is its first entry.
     pub(super) fn reschedule(&mut self, number: u32, before: u64) {
         let Some(peer) = self.peers.get(number) else { return };
         if peer.due < before || before == u64::MAX {
-            if let Some(due) = peer.due().filter(|due| !self.agenda.comes_by(number, *due)) {
-                self.agenda.set(number, due);
+            if let Some(due) = peer.due().filter(|due| !self.timers.is_checked_by(number, *due)) {
+                self.timers.set(number, due);
             }
         }
-        if self.agenda.is_unsettled_by(number) {
+        if self.timers.is_unsettled_by(number) {
             self.settle();
         }
     }
 
-    /// The maximum number of agenda entries that one step corrects or moves. This is enough to move one entry
-    /// through all levels.
+    /// The maximum number of timer queue entries that one step corrects or moves. This is enough to move one
+    /// entry through all levels.
     pub(super) fn moves_max(&self) -> usize {
-        self.config.fires_max.saturating_mul(2 * Agenda::LEVELS)
+        self.config.fires_max.saturating_mul(2 * TimerQueue::LEVELS)
     }
 
-    /// Makes the first entry of the agenda exact.
+    /// Makes the first entry of the timer queue exact.
     pub(super) fn settle(&mut self) {
         let mut budget = self.moves_max();
         let peers = &self.peers;
-        self.agenda.settle(&mut budget, |number| peers.get(number).and_then(Peer::due));
+        self.timers.settle(&mut budget, |number| peers.get(number).and_then(Peer::due));
     }
 }
 

@@ -3,13 +3,13 @@ use core::fmt;
 use quorate_machine::{Aside, Ticket, Time};
 
 use super::{
-    beat::Beats,
     config::{Config, ConfigError},
-    pause::OwnClock,
+    pause::PausableClock,
     peers::Peers,
+    send::Schedule,
     status::Counts,
 };
-use crate::{Model, agenda::Agenda, nanos::nanos};
+use crate::{Model, nanos::nanos, timer_queue::TimerQueue};
 
 /// A failure detector for many peers that also sends the heartbeats. See the [module documentation](super),
 /// and the [guide](crate::guide) for an event loop.
@@ -36,14 +36,14 @@ use crate::{Model, agenda::Agenda, nanos::nanos};
 #[derive(Clone)]
 pub struct Monitor<M: Model> {
     pub(super) config: Config<M>,
-    pub(super) clock: OwnClock,
+    pub(super) clock: PausableClock,
     /// The delay, in nanoseconds, beyond which the node counts as paused.
     pub(super) stall: u64,
     pub(super) peers: Peers<M>,
-    pub(super) agenda: Agenda,
+    pub(super) timers: TimerQueue,
     /// `None` if this node only listens.
-    pub(super) beats: Option<Beats>,
-    pub(super) birth: Birth,
+    pub(super) beats: Option<Schedule>,
+    pub(super) generation_state: GenerationState,
     pub(super) generation: u64,
     /// The generation in the last issued record.
     pub(super) recorded: u64,
@@ -66,9 +66,9 @@ impl<M: Model> fmt::Debug for Monitor<M> {
 
 /// The durability of this node's generation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Birth {
+pub(super) enum GenerationState {
     /// Not recorded yet. The first wake does that, and is due now.
-    Unborn { at: Aside<Time>, is_recorded: bool },
+    Unrecorded { at: Aside<Time>, is_recorded: bool },
     /// Being written.
     Issued(Aside<Ticket>),
     /// Durable, or needs no disk.
@@ -95,12 +95,12 @@ impl<M: Model> Monitor<M> {
         config.check()?;
         let (batch, reserved) = (config.batch.min(config.peers_max), config.peers_reserved);
         let mut monitor = Self {
-            clock: OwnClock::starting(now),
+            clock: PausableClock::starting(now),
             stall: config.stall.map_or(u64::MAX, nanos),
             peers: Peers::new(&config.model),
-            agenda: Agenda::new(),
-            beats: config.beat.map(|beat| Beats::new(nanos(beat), batch)),
-            birth: Birth::Unborn { at: Aside::new(now), is_recorded },
+            timers: TimerQueue::new(),
+            beats: config.beat.map(|beat| Schedule::new(nanos(beat), batch)),
+            generation_state: GenerationState::Unrecorded { at: Aside::new(now), is_recorded },
             generation,
             recorded,
             not_before: Time::ZERO,
@@ -108,7 +108,7 @@ impl<M: Model> Monitor<M> {
             config,
         };
         monitor.peers.reserve(reserved);
-        monitor.agenda.reserve(reserved);
+        monitor.timers.reserve(reserved);
         if let Some(beats) = &mut monitor.beats {
             beats.reserve(reserved);
         }

@@ -64,7 +64,7 @@ impl<M: Model> Monitor<M> {
     /// `None` if no heartbeats are expected from it or all levels are reached.
     pub fn due(&self, peer: NodeId) -> Option<Time> {
         let peer = self.peers.get(self.peers.number(peer)?)?;
-        self.clock.world(peer.due()?)
+        self.clock.driver_time(peer.due()?)
     }
 
     /// The state of a peer; `None` if it is not watched.

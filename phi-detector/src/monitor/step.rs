@@ -6,11 +6,11 @@ use core::{
 use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Time};
 
 use super::{
-    beat::Beats,
     event::{Command, Event},
     message::Message,
     record::Record,
-    state::{Birth, Monitor},
+    send::Schedule,
+    state::{GenerationState, Monitor},
 };
 use crate::Model;
 
@@ -31,20 +31,21 @@ impl<M: Model> Machine for Monitor<M> {
     }
 
     fn deadline(&self) -> Option<Time> {
-        let birth = match &self.birth {
-            Birth::Unborn { at, .. } => Some(**at),
-            Birth::Issued(_) | Birth::Durable => None,
+        let generation_state = match &self.generation_state {
+            GenerationState::Unrecorded { at, .. } => Some(**at),
+            GenerationState::Issued(_) | GenerationState::Durable => None,
         };
-        let beat = self.beats.as_ref().filter(|_| self.may_beat()).and_then(Beats::deadline);
-        let level = self.agenda.earliest().and_then(|own| self.clock.world(own));
-        let first = [birth, beat, level].into_iter().flatten().min();
+        let beat = self.beats.as_ref().filter(|_| self.may_send()).and_then(Schedule::deadline);
+        let level = self.timers.earliest().and_then(|own| self.clock.driver_time(own));
+        let first = [generation_state, beat, level].into_iter().flatten().min();
         first.map(|at| at.max(self.not_before))
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (&self.birth, self.generation, self.recorded, self.peers.len()).hash(&mut hasher);
+        (&self.generation_state, self.generation, self.recorded, self.peers.len()).hash(&mut hasher);
         for (id, peer, ring) in self.peers.iter() {
-            (id, peer.stamp(), peer.was_heard(), peer.level, peer.was_away, peer.duty).hash(&mut hasher);
+            (id, peer.stamp(), peer.was_heard(), peer.level, peer.skipped_outage, peer.duty)
+                .hash(&mut hasher);
             (&peer.stats, ring).hash(&mut hasher);
         }
         if let Some(beats) = &self.beats {
@@ -59,7 +60,9 @@ impl<M: Model> Monitor<M> {
         if now < self.clock.seen() {
             self.counts.backwards += 1;
         }
-        if let (Some(due), Birth::Issued(_) | Birth::Durable) = (self.deadline(), &self.birth) {
+        if let (Some(due), GenerationState::Issued(_) | GenerationState::Durable) =
+            (self.deadline(), &self.generation_state)
+        {
             // A deadline before the latest step counts from that step.
             let late = now.as_nanos().saturating_sub(due.max(self.clock.seen()).as_nanos());
             if late > self.stall {

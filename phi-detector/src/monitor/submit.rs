@@ -38,7 +38,7 @@ impl<M: Model> Monitor<M> {
             None => {
                 let max = self.config.peers_max;
                 let number = self.peers.insert(peer, &self.config.model, own);
-                self.agenda.reserve(self.peers.places());
+                self.timers.reserve(self.peers.entries());
                 number.ok_or(Refusal::TooMany { max })?
             }
         };
@@ -70,7 +70,7 @@ impl<M: Model> Monitor<M> {
     fn forget(&mut self, peer: NodeId) -> Result<(), Refusal> {
         let number = self.peers.number(peer).ok_or(Refusal::NotWatched { peer })?;
         self.set_duty(Time::ZERO, number, None);
-        self.agenda.remove(number);
+        self.timers.remove(number);
         self.peers.remove(peer);
         self.settle();
         Ok(())

@@ -55,7 +55,7 @@ impl Spans {
     }
 
     /// The mean time from a random instant within the durations to the end of its duration.
-    pub(super) fn mean_residue(&self) -> Option<Duration> {
+    pub(super) fn mean_residual(&self) -> Option<Duration> {
         self.squares.checked_div(self.total.saturating_mul(2)).map(duration)
     }
 }

@@ -10,6 +10,7 @@ use crate::nanos::{nanos, to_float};
 ///
 /// `u` and `v` are uniform random numbers above 0 and at most 1, with 53 bits.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[doc(alias = "Distribution")]
 pub enum Spread {
     /// Always zero.
     #[default]

@@ -72,7 +72,7 @@ pub(crate) fn the_mean_is_time_per_heartbeat() -> Result<String, String> {
     }
     let mut peer = Peer::new(normal().into());
     for _ in 0..2_000 {
-        peer.hears(1_000_000_000);
+        peer.receives(1_000_000_000);
     }
     let (mean, half) = (peer.model.expected(&peer.stats), peer.phi(1_000_000_000));
     if (mean - 1e9).abs() > 1e-3 || (half - 2_f64.log10()).abs() > 1e-9 {
@@ -122,7 +122,7 @@ pub(crate) fn the_window_forgets() -> Result<String, String> {
 pub(crate) fn phi_has_no_end_and_no_noise() -> Result<String, String> {
     let mut peer = Peer::new(normal().into());
     for _ in 0..1_000 {
-        peer.hears(1_000_000_000);
+        peer.receives(1_000_000_000);
     }
     let mut before = 0.0;
     for late in [21, 22, 25, 38, 39, 100, 10_000, 1_000_000_000] {
@@ -147,8 +147,8 @@ pub(crate) fn a_pause_keeps_the_levels_apart() -> Result<String, String> {
     let mut chance = Rng::new(1);
     for _ in 0..1_500 {
         let interval = 950_000_000 + chance.below(100_000_000);
-        plain.hears(interval);
-        paused.hears(interval);
+        plain.receives(interval);
+        paused.receives(interval);
     }
     for phi in [0.5, 1.0, 3.0, 8.0, 16.0] {
         let apart = paused.horizon(&threshold(phi)) - plain.horizon(&threshold(phi));
@@ -198,8 +198,8 @@ pub(crate) fn regular_heartbeats_are_missed_soon() -> Result<String, String> {
     let exponential = Exponential::new(window, ms(1_000)).map_err(|error| error.to_string())?;
     let [mut slow, mut fast] = [exponential.into(), normal().into()].map(Peer::new);
     for _ in 0..1_000 {
-        slow.hears(1_000_000_000);
-        fast.hears(1_000_000_000);
+        slow.receives(1_000_000_000);
+        fast.receives(1_000_000_000);
     }
     let [slow, fast] = [slow, fast].map(|peer| peer.horizon(&threshold(8.0)));
     if slow != 18_420_680_744 || fast != 1_056_120_013 {

@@ -86,7 +86,7 @@ impl Peer {
         Self { model, stats, ring }
     }
 
-    pub(crate) fn hears(&mut self, interval: u64) {
+    pub(crate) fn receives(&mut self, interval: u64) {
         self.observes(Sample { interval, missed: 0 });
     }
 

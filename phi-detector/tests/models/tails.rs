@@ -111,7 +111,7 @@ pub(crate) fn outliers_do_not_hide_what_is_usual() -> Result<String, String> {
         tailed.observes(sample);
         plain.observes(sample);
         let usual = stalling(&mut again);
-        clean.hears(usual.interval.min(Trace::INTERVAL + 10_000_000));
+        clean.receives(usual.interval.min(Trace::INTERVAL + 10_000_000));
     }
     let at = |peer: &Peer| peer.horizon(&threshold(1.0)) as f64 / 1e6;
     let [clean, tailed, plain] = [at(&clean), at(&tailed), at(&plain)];
@@ -141,23 +141,23 @@ pub(crate) fn slower_senders_are_followed() -> Result<String, String> {
     for samples in [16_u16, 100, 1000, 4096] {
         let mut peer = Peer::new(tail(samples).into());
         for _ in 0..5_000 {
-            peer.hears(Trace::INTERVAL);
+            peer.receives(Trace::INTERVAL);
         }
         let slow = 10 * Trace::INTERVAL;
         let mut heartbeats = 0;
         while peer.horizon(&threshold(1.0)) < slow {
-            peer.hears(slow);
+            peer.receives(slow);
             heartbeats += 1;
             if heartbeats > u32::from(samples) / 4 {
                 return Err(format!("of {samples} samples {heartbeats} are not enough"));
             }
         }
         for _ in 0..samples {
-            peer.hears(slow);
+            peer.receives(slow);
         }
         let settled = peer.horizon(&threshold(1.0));
         for _ in 0..samples {
-            peer.hears(Trace::INTERVAL);
+            peer.receives(Trace::INTERVAL);
         }
         let back = peer.horizon(&threshold(1.0));
         if settled > slow * 102 / 100 || back > Trace::INTERVAL * 102 / 100 {
@@ -184,7 +184,7 @@ pub(crate) fn few_heartbeats_support_little() -> Result<String, String> {
             }
             highest = highest.max(phi / most);
         }
-        peer.hears(Trace::INTERVAL);
+        peer.receives(Trace::INTERVAL);
     }
     Ok(format!("φ is at most {highest:.2} of what is supported"))
 }

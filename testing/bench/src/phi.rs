@@ -1,11 +1,11 @@
 //! Compares failure detectors with other crates, on the same heartbeats: speed, memory and false positives.
 //!
-//! The others compute φ by a logistic approximation of the normal distribution. None has a deadline, so the caller has to
-//! poll. The module of chitchat's detector is private, so only its formula takes part.
+//! The others compute φ by a logistic approximation of the normal distribution. None has a deadline, so the
+//! caller has to poll. The module of chitchat's detector is private, so only its formula takes part.
 
-mod crowd;
-mod floods;
-mod judges;
+mod candidates;
+mod cpu_share;
+mod memory;
 mod peers;
 mod quality;
 mod single;
@@ -13,11 +13,11 @@ mod single;
 use crate::contest::{Made, Table};
 
 pub use self::{
-    crowd::{POLLED, monitored, polled},
-    floods::{KEPT, kept},
-    judges::{Judge, Made as MadeJudge, judges},
+    candidates::{AnyDetector, Candidate, candidates},
+    cpu_share::{POLLED, monitored, polled},
+    memory::{SIZED, keep_in_memory},
     peers::{Accrual, Approximate, Pekko},
-    quality::{LEVELS, RATES, Record, Setting, TRACES, calibrated, judged},
+    quality::{LEVELS, RATES, Record, Setting, TRACES, calibrated, evaluate},
 };
 
 /// The table of times.

@@ -2,11 +2,11 @@
 //! compute the same result.
 
 mod clocks;
-mod codes;
+mod encoding;
 mod grid;
+mod hlc;
+mod interval_tree;
 mod sets;
-mod stamps;
-mod times;
 
 use crate::contest::{Contest, Table};
 pub use crate::vclock::{
@@ -22,8 +22,8 @@ pub const TABLES: [Table<Contest>; 10] = [
     ("increment", grid::increment),
     ("causal context, insert", sets::contexts),
     ("siblings", sets::siblings),
-    ("hybrid clock", times::contests),
-    ("interval tree clock", stamps::contests),
-    ("encode", codes::encoding),
-    ("decode", codes::decoding),
+    ("hybrid clock", hlc::contests),
+    ("interval tree clock", interval_tree::contests),
+    ("encode", encoding::encoding),
+    ("decode", encoding::decoding),
 ];

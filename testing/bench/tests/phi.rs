@@ -1,4 +1,5 @@
-//! Demonstrates the defects of other failure detectors. If one is fixed, its test fails, and the documentation must change.
+//! Demonstrates the defects of other failure detectors. If one is fixed, its test fails, and the
+//! documentation must change.
 
 use core::{
     f64::consts::{LOG10_2, LOG10_E},
@@ -8,7 +9,7 @@ use std::panic;
 
 use phi_accrual::PhiFailureDetector;
 use phi_detector::PingWindow;
-use quorate_bench::phi::{Accrual, Approximate, Pekko, TRACES, calibrated, judged, judges};
+use quorate_bench::phi::{Accrual, Approximate, Pekko, TRACES, calibrated, candidates, evaluate};
 use quorate_machine::Time;
 use quorate_phi_detector::{Detector, Threshold, gauss, memory::Window, model::Normal};
 
@@ -29,7 +30,8 @@ fn normal() -> Detector<Normal> {
     Detector::new(Normal::new(Window::new(100, 16 * second).expect("some"), ms, second).expect("a second"))
 }
 
-/// The milliseconds of silence after which it suspects a node, after this number of heartbeats one second apart.
+/// The milliseconds of silence after which it suspects a node, after this number of heartbeats one second
+/// apart.
 fn timeout(heartbeats: u64, pause: Duration) -> u64 {
     let detector = pekko(pause);
     (1..=heartbeats).for_each(|beat| detector.heartbeat(beat * SECOND));
@@ -103,21 +105,22 @@ fn phi_detector_has_neither_a_window_nor_a_variance() {
     assert_eq!((window.normal_dist().mu(), window.normal_dist().sigma()), (ms(878), ms(307)));
     let mut window = PingWindow::new(ms(5_000));
     (0..1_000).for_each(|_| window.add_ping(ms(100)));
-    // One interval in a thousand was different. The deviation stays as it was while the mean was still far off.
+    // One interval in a thousand was different. The deviation stays as it was while the mean was still far
+    // off.
     assert_eq!((window.normal_dist().mu(), window.normal_dist().sigma()), (ms(104), ms(124)));
 }
 
 #[test]
 fn logistic_approximations_end_where_the_tail_begins() {
-    let mut rival = Approximate::new(Duration::from_secs(1));
-    (1..=100).for_each(|beat| rival.heartbeat(beat * SECOND));
+    let mut peer_detector = Approximate::new(Duration::from_secs(1));
+    (1..=100).for_each(|beat| peer_detector.heartbeat(beat * SECOND));
     let last = 100 * SECOND;
     // Its deviation is a millisecond, the smallest possible one.
-    let phis = [1_005, 1_010, 1_021].map(|silence| rival.phi(last + silence * MS));
+    let phis = [1_005, 1_010, 1_021].map(|silence| peer_detector.phi(last + silence * MS));
     assert!(near(phis, [7.299_947, 37.584_713, 298.386_943]), "{phis:?}");
     let exact = [5.0, 10.0, 21.0].map(gauss::phi);
     assert!(near(exact, [6.542_646, 23.118_053, 97.484_222]), "{exact:?}");
-    assert!(rival.phi(last + 1_022 * MS).is_infinite());
+    assert!(peer_detector.phi(last + 1_022 * MS).is_infinite());
     // So at the threshold of 8, which is Akka's default, exact φ is 7.06.
     let approximate = |late: f64| late * (1.5976 + 0.070_566 * late * late) * LOG10_E;
     assert!((approximate(5.225_99) - 8.0).abs() < 1e-3);
@@ -137,7 +140,7 @@ fn a_pause_in_the_mean_hides_the_levels_below() {
 #[test]
 fn tables_are_the_same_each_time() {
     let [lan, ..] = TRACES;
-    let made = judges().into_iter().nth(1).unwrap();
-    let figures = || format!("{:?}", calibrated(&judged(&made, &lan, 2, 2_000)));
+    let candidate = candidates().into_iter().nth(1).unwrap();
+    let figures = || format!("{:?}", calibrated(&evaluate(&candidate, &lan, 2, 2_000)));
     assert_eq!(figures(), figures());
 }

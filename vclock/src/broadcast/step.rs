@@ -37,7 +37,7 @@ impl Machine for Broadcast {
         (&self.members, &self.snapshot, &self.compacted, &self.snapshot_issued, &self.base).hash(&mut hasher);
         self.store.keys().for_each(|dot| dot.hash(&mut hasher));
         self.pending.keys().for_each(|dot| dot.hash(&mut hasher));
-        (&self.gathered, self.store_bytes, self.waiting_bytes).hash(&mut hasher);
+        (&self.batched, self.store_bytes, self.waiting_bytes).hash(&mut hasher);
         self.tags.keys().for_each(|dot| dot.hash(&mut hasher));
         self.unsynced.iter().for_each(|(_, mark)| mark.hash(&mut hasher));
         (&self.buffer, &self.matrix, &self.births, &self.digests_sent).hash(&mut hasher);

@@ -61,7 +61,7 @@ impl Broadcast {
             return Err(Refusal::Full);
         }
         self.used = dot.counter.get();
-        self.gather(Arc::new(entry), bytes);
+        self.add_to_batch(Arc::new(entry), bytes);
         Ok(dot)
     }
 

@@ -35,7 +35,7 @@ impl<A: Ord + FromStr> FromStr for CausalContext<A> {
                 return Err(start.mistake(TextMistake::Twice));
             }
             scanner.space();
-            if !scanner.is_at_end() && !scanner.looks_at('}') {
+            if !scanner.is_at_end() && !scanner.starts_with('}') {
                 scanner.expect(',')?;
                 scanner.space();
             }
@@ -54,7 +54,7 @@ fn events(scanner: &mut Scanner<'_>, budget: &mut u64) -> Result<Seen, TextError
         let first = NonZeroU64::new(scanner.number()?).filter(|first| first.get() - 1 > latest);
         let first = first.ok_or_else(|| start.mistake(TextMistake::NoGap))?;
         let mut last = first;
-        if scanner.looks_at('.') {
+        if scanner.starts_with('.') {
             last = scanner.range_end(first)?;
             let left = budget.checked_sub(last.get() - first.get() + 1);
             *budget = left.ok_or_else(|| start.mistake(TextMistake::Limit))?;

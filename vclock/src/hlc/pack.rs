@@ -6,7 +6,7 @@ use super::HlcStamp;
 const LOGICAL_BITS: u32 = 16;
 
 /// The number of ticks since the epoch that can be packed.
-const WALLS: u64 = 1 << (u64::BITS - LOGICAL_BITS);
+const WALL_LIMIT: u64 = 1 << (u64::BITS - LOGICAL_BITS);
 
 /// Why a timestamp cannot be packed or unpacked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -72,7 +72,7 @@ impl HlcStamp {
     pub const fn pack(self, epoch: u64) -> Result<u64, PackError> {
         let Self { wall, logical } = self;
         let Some(since) = wall.checked_sub(epoch) else { return Err(PackError::BeforeEpoch { wall, epoch }) };
-        if since >= WALLS {
+        if since >= WALL_LIMIT {
             return Err(PackError::TooLate { wall, epoch });
         }
         if logical >> LOGICAL_BITS != 0 {

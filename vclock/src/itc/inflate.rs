@@ -101,7 +101,7 @@ pub(super) fn grow(id: &Tree, history: &mut Tree, growth: Growth) {
     while let Some(parent) = history.nodes.get_mut(at).filter(|node| !node.is_leaf()) {
         parent.size += growth.added();
         let half;
-        (owner, half) = towards(owner, growth.owner);
+        (owner, half) = half_containing(owner, growth.owner);
         at += 1;
         if half == Half::Right {
             at += history.nodes[at].size;
@@ -113,7 +113,7 @@ pub(super) fn grow(id: &Tree, history: &mut Tree, growth: Growth) {
         chain.push(Node { base, size: 1 + 2 * left });
         base = 0;
         let half;
-        (owner, half) = towards(owner, growth.owner);
+        (owner, half) = half_containing(owner, growth.owner);
         match half {
             Half::Left => after += 1,
             Half::Right => chain.push(Node::leaf(0)),
@@ -125,7 +125,7 @@ pub(super) fn grow(id: &Tree, history: &mut Tree, growth: Growth) {
 }
 
 /// The half of the id that contains the leaf `owner`.
-fn towards(id: Cursor<'_>, owner: usize) -> (Cursor<'_>, Half) {
+fn half_containing(id: Cursor<'_>, owner: usize) -> (Cursor<'_>, Half) {
     let (left, right) = id.split();
     if owner < right.at { (left, Half::Left) } else { (right, Half::Right) }
 }

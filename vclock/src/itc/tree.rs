@@ -195,12 +195,12 @@ impl Builder {
             };
             let (at, raise) = (parent.at, parent.raise);
             self.open.pop();
-            self.normalise(at, right, raise);
+            self.normalize(at, right, raise);
         }
     }
 
     /// The rule `norm` of §5.2 for the parent at `at`, whose right half starts at `right` and ends the list.
-    fn normalise(&mut self, at: usize, right: usize, raise: Option<Half>) {
+    fn normalize(&mut self, at: usize, right: usize, raise: Option<Half>) {
         let (mut left_root, mut right_root) = (self.nodes[at + 1], self.nodes[right]);
         let high = left_root.base.max(right_root.base);
         match raise {

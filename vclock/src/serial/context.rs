@@ -9,7 +9,7 @@ use crate::{CausalContext, Dot, VClock, context::seen::Seen};
 /// The events of one actor: the floor, and the events above it in ascending order.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Seen")]
-struct Shown {
+struct Form {
     floor: u64,
     above: Vec<NonZeroU64>,
 }
@@ -18,12 +18,12 @@ struct Shown {
 /// there are many, use [`wire`](crate::wire), which is smaller.
 impl<A: Serialize> Serialize for CausalContext<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let entries = self.actors.iter().map(|(actor, seen)| (actor, Shown::of(seen)));
+        let entries = self.actors.iter().map(|(actor, seen)| (actor, Form::of(seen)));
         write_by_actor(serializer, self.actors.iter().map(|(actor, _)| actor), entries)
     }
 }
 
-impl Shown {
+impl Form {
     fn of(seen: &Seen) -> Self {
         let bits = seen.blocks.iter().flat_map(|(block, bits)| {
             let first = block * u64::from(u64::BITS);
@@ -34,7 +34,7 @@ impl Shown {
     }
 
     /// Whether there is an event, and those above the floor are in ascending order and leave a gap.
-    fn is_sound(&self) -> bool {
+    fn is_valid(&self) -> bool {
         let rises = self.above.iter().zip(self.above.iter().skip(1)).all(|(left, right)| left < right);
         let has_gap = self.above.first().is_none_or(|first| first.get() - 1 > self.floor);
         rises && has_gap && (self.floor > 0 || !self.above.is_empty())
@@ -45,11 +45,11 @@ impl Shown {
 impl<'de, A: Ord + Clone + Deserialize<'de>> Deserialize<'de> for CausalContext<A> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let what = "a floor, and ascending events above it that leave a gap";
-        let actors: Vec<(A, Shown)> = by_actor(deserializer, what, Shown::is_sound)?;
-        let floors = actors.iter().map(|(actor, shown)| (actor.clone(), shown.floor));
+        let actors: Vec<(A, Form)> = by_actor(deserializer, what, Form::is_valid)?;
+        let floors = actors.iter().map(|(actor, form)| (actor.clone(), form.floor));
         let mut context = Self::from(floors.collect::<VClock<A>>());
-        let above = actors.into_iter().flat_map(|(actor, shown)| {
-            shown.above.into_iter().map(move |counter| Dot { actor: actor.clone(), counter })
+        let above = actors.into_iter().flat_map(|(actor, form)| {
+            form.above.into_iter().map(move |counter| Dot { actor: actor.clone(), counter })
         });
         context.extend(above);
         Ok(context)

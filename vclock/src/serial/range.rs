@@ -15,12 +15,12 @@ pub(crate) struct Claimed<A> {
 
 #[derive(Debug, Error)]
 #[error("the last event is before the first")]
-pub(crate) struct Backwards;
+pub(crate) struct Reversed;
 
 impl<A> TryFrom<Claimed<A>> for DotRange<A> {
-    type Error = Backwards;
+    type Error = Reversed;
 
-    fn try_from(Claimed { actor, first, last }: Claimed<A>) -> Result<Self, Backwards> {
-        if first <= last { Ok(Self { actor, first, last }) } else { Err(Backwards) }
+    fn try_from(Claimed { actor, first, last }: Claimed<A>) -> Result<Self, Reversed> {
+        if first <= last { Ok(Self { actor, first, last }) } else { Err(Reversed) }
     }
 }

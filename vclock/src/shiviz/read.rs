@@ -3,7 +3,7 @@ use core::{mem, str::FromStr};
 
 use super::{
     Event, Execution, Log, LogError, LogMistake,
-    form::{Delimiter, Form, Layout, header, read_line, without_words},
+    layout::{Delimiter, Form, Layout, header, read_line, skip_words},
 };
 use crate::VClock;
 
@@ -22,21 +22,21 @@ impl FromStr for Log {
         let usual = guess(text).and_then(|form| read(text, Layout::new(form), Delimiter::Customary, 0));
         usual.or_else(|error| {
             let read = |layout| read(text, layout, Delimiter::Customary, 0).ok();
-            Layout::UNUSUAL.into_iter().find_map(read).ok_or(error)
+            Layout::FALLBACKS.into_iter().find_map(read).ok_or(error)
         })
     }
 }
 
 fn read(text: &str, layout: Layout, delimiter: Delimiter<'_>, skipped: usize) -> Result<Log, LogError> {
-    let mut reading = Reading::new(layout);
+    let mut parser = Parser::new(layout);
     for (at, line) in text.lines().enumerate().skip(skipped) {
-        reading.line(at + 1, line, delimiter)?;
+        parser.line(at + 1, line, delimiter)?;
     }
-    reading.end_execution()?;
-    if reading.executions.is_empty() {
+    parser.end_execution()?;
+    if parser.executions.is_empty() {
         return Err(LogError { line: 1, mistake: LogMistake::Empty });
     }
-    Ok(Log { executions: reading.executions })
+    Ok(Log { executions: parser.executions })
 }
 
 /// Guesses the form of a log from its first and last lines.
@@ -59,9 +59,9 @@ fn guess(text: &str) -> Result<Form, LogError> {
 }
 
 /// The line number, the host and its clock.
-type Clocked = (usize, String, VClock<String>);
+type ClockLine = (usize, String, VClock<String>);
 
-struct Reading<'a> {
+struct Parser<'a> {
     layout: Layout,
     executions: Vec<Execution>,
     execution: Execution,
@@ -70,10 +70,10 @@ struct Reading<'a> {
     /// The line where that text starts.
     text_line: usize,
     /// The clock whose text follows.
-    open: Option<Clocked>,
+    open: Option<ClockLine>,
 }
 
-impl<'a> Reading<'a> {
+impl<'a> Parser<'a> {
     fn new(layout: Layout) -> Self {
         Self {
             layout,
@@ -94,20 +94,20 @@ impl<'a> Reading<'a> {
             return Ok(());
         }
         if self.layout.is_one_line() {
-            return self.whole(number, line);
+            return self.read_single_line(number, line);
         }
-        match read_line(without_words(line, self.layout.before_host)) {
+        match read_line(skip_words(line, self.layout.before_host)) {
             Some(Ok((host, clock))) => self.clock((number, host.to_owned(), clock)),
             Some(Err(mistake)) if !self.text.is_empty() => return Err(LogError { line: number, mistake }),
             Some(Err(_)) | None => {
-                self.text(number, without_words(line, self.layout.before_text).trim_end());
+                self.text(number, skip_words(line, self.layout.before_text).trim_end());
             }
         }
         Ok(())
     }
 
     /// Reads a line that is a whole event.
-    fn whole(&mut self, number: usize, line: &'a str) -> Result<(), LogError> {
+    fn read_single_line(&mut self, number: usize, line: &'a str) -> Result<(), LogError> {
         if line.trim().is_empty() {
             return Ok(());
         }
@@ -128,7 +128,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    fn clock(&mut self, clocked: Clocked) {
+    fn clock(&mut self, clocked: ClockLine) {
         match self.layout.form {
             Form::TextFirst | Form::TextThenClock => self.event(clocked),
             Form::ClockFirst | Form::ClockThenText => {
@@ -139,7 +139,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    fn event(&mut self, (line, host, clock): Clocked) {
+    fn event(&mut self, (line, host, clock): ClockLine) {
         let text = mem::take(&mut self.text).join("\n").trim_end().to_owned();
         self.execution.events.push(Event { host, clock, text, line });
     }

@@ -3,7 +3,7 @@ use core::fmt::{Display, Write as _};
 
 use thiserror::Error;
 
-use super::form::{Delimiter, is_expression, split};
+use super::layout::{Delimiter, is_expression, split};
 use crate::VClock;
 
 /// The host's name cannot be written. Nothing was appended.

@@ -9,7 +9,7 @@ use crate::serial::{by_actor, write_by_actor};
 /// The number of writes of an actor that have been seen, and the values of the latest ones.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Writes")]
-struct Shown<T> {
+struct Form<T> {
     seen: NonZeroU64,
     values: T,
 }
@@ -18,7 +18,7 @@ struct Shown<T> {
 impl<A: Serialize, V: Serialize> Serialize for Siblings<A, V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let entries =
-            self.entries.iter().map(|Entry { actor, seen, values }| (actor, Shown { seen: *seen, values }));
+            self.entries.iter().map(|Entry { actor, seen, values }| (actor, Form { seen: *seen, values }));
         write_by_actor(serializer, self.entries.iter().map(|entry| &entry.actor), entries)
     }
 }
@@ -31,9 +31,9 @@ where
 {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let what = "a number of writes, and no more values than writes";
-        let is_sound = |shown: &Shown<Vec<V>>| shown.values.len() as u64 <= shown.seen.get();
-        let entries = by_actor(deserializer, what, is_sound)?.into_iter();
-        let entry = |(actor, Shown { seen, values })| Entry { actor, seen, values };
+        let is_valid = |form: &Form<Vec<V>>| form.values.len() as u64 <= form.seen.get();
+        let entries = by_actor(deserializer, what, is_valid)?.into_iter();
+        let entry = |(actor, Form { seen, values })| Entry { actor, seen, values };
         Ok(Self { entries: entries.map(entry).collect() })
     }
 }

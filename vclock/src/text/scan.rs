@@ -6,32 +6,32 @@ use super::{TextError, TextMistake};
 /// The rest of a text that is being parsed.
 #[derive(Clone, Copy)]
 pub(crate) struct Scanner<'a> {
-    whole: &'a str,
+    text: &'a str,
     rest: &'a str,
 }
 
 impl<'a> Scanner<'a> {
     pub(crate) const fn new(text: &'a str) -> Self {
-        Self { whole: text, rest: text }
+        Self { text, rest: text }
     }
 
     pub(crate) const fn is_at_end(&self) -> bool {
         self.rest.is_empty()
     }
 
-    pub(crate) fn looks_at(&self, char: char) -> bool {
+    pub(crate) fn starts_with(&self, char: char) -> bool {
         self.rest.starts_with(char)
     }
 
     /// An error at the current position.
     pub(crate) fn mistake(&self, mistake: TextMistake) -> TextError {
-        self.mistake_at(self.rest, mistake)
+        self.error_at(self.rest, mistake)
     }
 
     /// An error at the position where `rest` starts.
-    fn mistake_at(&self, rest: &str, mistake: TextMistake) -> TextError {
-        let read = self.whole.len().saturating_sub(rest.len());
-        let column = self.whole.get(..read).map_or(0, |read| read.chars().count()) + 1;
+    fn error_at(&self, rest: &str, mistake: TextMistake) -> TextError {
+        let read = self.text.len().saturating_sub(rest.len());
+        let column = self.text.get(..read).map_or(0, |read| read.chars().count()) + 1;
         TextError { column, mistake }
     }
 
@@ -88,7 +88,7 @@ impl<'a> Scanner<'a> {
     /// Takes an actor and its colon, which is the last one of `entry`. The rest must start with `entry`.
     pub(crate) fn actor_before_colon<A: FromStr>(&mut self, entry: &str) -> Result<A, TextError> {
         let Some((name, _)) = entry.rsplit_once(':') else {
-            return Err(self.mistake_at(self.rest.split_at(entry.len()).1, TextMistake::Colon));
+            return Err(self.error_at(self.rest.split_at(entry.len()).1, TextMistake::Colon));
         };
         let actor = self.actor(name)?;
         self.rest = self.rest.split_at(name.len() + 1).1;
@@ -97,8 +97,8 @@ impl<'a> Scanner<'a> {
 
     /// An actor and its counter.
     pub(super) fn entry(&mut self) -> Result<(String, u64), TextError> {
-        let quoted = self.looks_at('"');
-        let name = if quoted { self.quoted()? } else { self.bare()?.to_owned() };
+        let quoted = self.starts_with('"');
+        let name = if quoted { self.quoted()? } else { self.unquoted_name()?.to_owned() };
         self.space();
         if !self.take(':') && !self.take('=') {
             return Err(self.mistake(TextMistake::Colon));
@@ -108,7 +108,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// The name before the last colon of a word, or the whole word if the colon follows after a space.
-    fn bare(&mut self) -> Result<&'a str, TextError> {
+    fn unquoted_name(&mut self) -> Result<&'a str, TextError> {
         let (word, after) = self.word();
         let is_colon = |char| matches!(char, ':' | '=');
         let is_whole = after.trim_start().starts_with(is_colon);
@@ -150,7 +150,7 @@ impl<'a> Scanner<'a> {
                 Some('"') => break,
                 Some('\\') => {
                     let (char, after) =
-                        escape(chars.as_str()).ok_or_else(|| self.mistake_at(here, TextMistake::Escape))?;
+                        escape(chars.as_str()).ok_or_else(|| self.error_at(here, TextMistake::Escape))?;
                     name.push(char);
                     chars = after.chars();
                 }

@@ -60,7 +60,7 @@ const fn rise(value: u64, before: Option<u64>) -> u64 {
     }
 }
 
-fn risen(before: Option<u64>, max: u64, reader: &mut Reader<'_>) -> Result<u64, DecodeError> {
+fn read_delta(before: Option<u64>, max: u64, reader: &mut Reader<'_>) -> Result<u64, DecodeError> {
     let too_large = reader.refused_here(Malformed::TooLarge);
     let rise = reader.varint()?;
     let value = before.unwrap_or(0).checked_add(rise);
@@ -82,7 +82,7 @@ macro_rules! numbers {
 
             fn decode(before: Option<&Self>, reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
                 let too_large = reader.refused_here(Malformed::TooLarge);
-                let value = risen(before.map(|before| u64::from(*before)), u64::from(Self::MAX), reader)?;
+                let value = read_delta(before.map(|before| u64::from(*before)), u64::from(Self::MAX), reader)?;
                 Self::try_from(value).map_err(|_| too_large)
             }
         }

@@ -29,12 +29,12 @@ fn config(id: NodeId, birth: u64) -> Config {
 struct Group {
     lab: Lab<Broadcast>,
     /// The messages that each application has received.
-    told: BTreeMap<NodeId, VClock<Origin>>,
+    emitted: BTreeMap<NodeId, VClock<Origin>>,
 }
 
 impl Group {
     fn new(change: impl Fn(&mut Config)) -> Result<Self, String> {
-        let mut group = Self { lab: Lab::new(), told: BTreeMap::new() };
+        let mut group = Self { lab: Lab::new(), emitted: BTreeMap::new() };
         for id in MEMBERS {
             let mut config = config(id, 1);
             change(&mut config);
@@ -45,17 +45,17 @@ impl Group {
     }
 
     fn start(&mut self, id: NodeId, config: Config) -> Result<(), String> {
-        self.told.remove(&id);
+        self.emitted.remove(&id);
         self.lab.start(id, config).map_err(|error| error.to_string())
     }
 
     fn next_event(&mut self, within: Duration) -> Option<Event> {
         let (id, event) = self.lab.next_event(within)?;
         if let Event::Delivered { delivered: clock, .. } = &event {
-            self.told.insert(id, clock.clone());
+            self.emitted.insert(id, clock.clone());
         }
         if let Event::Restored { snapshot } = &event {
-            self.told.insert(id, snapshot.cut.clone());
+            self.emitted.insert(id, snapshot.cut.clone());
         }
         Some(event)
     }
@@ -65,7 +65,7 @@ impl Group {
             self.lab.run(SECOND);
             while self.next_event(Duration::ZERO).is_some() {}
             for id in MEMBERS {
-                let cut = self.told.get(&id).cloned().unwrap_or_default();
+                let cut = self.emitted.get(&id).cloned().unwrap_or_default();
                 self.lab.submit(id, Command::Compact { cut, state: "state".into() });
             }
         }
@@ -78,7 +78,7 @@ impl Group {
             if matches!(event, Event::Done { tag: done, .. } if done == tag) {
                 return true;
             }
-            if matches!(event, Event::Refused { tag: refused, .. } if refused == tag) {
+            if matches!(event, Event::Refused { tag: rejected, .. } if rejected == tag) {
                 return false;
             }
         }
@@ -141,7 +141,7 @@ pub(crate) fn full_stores_empty_when_members_meet() -> Result<String, String> {
 
 /// If a disk is lost with the first of many messages, the others are never delivered. They use capacity, but
 /// leave enough for progress.
-pub(crate) fn messages_without_their_causes_block_nobody() -> Result<String, String> {
+pub(crate) fn messages_without_their_causes_block_no_member() -> Result<String, String> {
     let mut group = Group::new(|_| ())?;
     let lost = NodeId(4);
     for birth in 2..6 {

@@ -41,13 +41,13 @@ fn entries<'a>(step: &Step<'a, Group>) -> impl Iterator<Item = &'a Entry> {
 }
 
 /// The messages that the step sends or delivers.
-fn told<'a>(step: &Step<'a, Group>) -> impl Iterator<Item = &'a Entry> {
-    let told = step.effects.iter().flat_map(|effect| match effect {
+fn emitted<'a>(step: &Step<'a, Group>) -> impl Iterator<Item = &'a Entry> {
+    let emitted = step.effects.iter().flat_map(|effect| match effect {
         Effect::Send { message: Message::Data { entries }, .. }
         | Effect::Emit(Event::Delivered { entries, .. }) => &**entries,
         Effect::Emit(_) | Effect::Send { .. } | Effect::Persist { .. } => &[],
     });
-    told.map(|entry| &**entry)
+    emitted.map(|entry| &**entry)
 }
 
 /// A message is delivered once to each instance, and after everything that its sender's application had
@@ -139,7 +139,7 @@ impl Invariant<Group> for OneNameOneMessage {
                 return Err(format!("{} is said to have made {seen}, and has not", step.node));
             }
         }
-        for entry in told(step) {
+        for entry in emitted(step) {
             let is = (entry.payload.clone(), entry.after.clone());
             let was = self.named.entry(entry.dot).or_insert_with(|| is.clone());
             if *was != is {

@@ -28,7 +28,7 @@ struct Rig {
     node: Broadcast,
     out: OutboxOf<Broadcast>,
     image: Image,
-    told: Vec<Event>,
+    emitted: Vec<Event>,
     sent: Vec<Message>,
 }
 
@@ -41,9 +41,9 @@ impl Rig {
 
     fn recovered(config: Config, image: Image) -> Self {
         let node = Broadcast::recover(config, image.clone(), 0, Time::ZERO).expect("usable");
-        let mut rig = Self { node, out: OutboxOf::<Broadcast>::new(), image, told: vec![], sent: vec![] };
+        let mut rig = Self { node, out: OutboxOf::<Broadcast>::new(), image, emitted: vec![], sent: vec![] };
         rig.feed(Input::Wake);
-        rig.told.clear();
+        rig.emitted.clear();
         rig.sent.clear();
         rig
     }
@@ -56,7 +56,7 @@ impl Rig {
             for effect in self.out.drain() {
                 match effect {
                     Effect::Send { message, .. } => self.sent.push(message),
-                    Effect::Emit(event) => self.told.push(event),
+                    Effect::Emit(event) => self.emitted.push(event),
                     Effect::Persist { ticket, record } => {
                         Broadcast::absorb(&mut self.image, record).expect("its own");
                         inputs.extend(ticket.map(Input::Persisted));
@@ -71,21 +71,21 @@ impl Rig {
 
     fn submit(&mut self, command: Command) -> Vec<Event> {
         self.feed(Input::Submit { tag: Tag(7), command });
-        core::mem::take(&mut self.told)
+        core::mem::take(&mut self.emitted)
     }
 
     fn hear(&mut self, message: Message) -> Vec<Event> {
         self.feed(Input::Receive { from: TWO, message });
-        core::mem::take(&mut self.told)
+        core::mem::take(&mut self.emitted)
     }
 
-    fn hear_digest(&mut self, delivered: &[(Origin, u64)]) -> Vec<Event> {
+    fn receive_digest(&mut self, delivered: &[(Origin, u64)]) -> Vec<Event> {
         let delivered = delivered.iter().copied().collect();
         self.hear(Message::Digest { birth: 1, delivered, answer: false, want: None })
     }
 
     /// The command is returned unchanged with this reason, and nothing else happens.
-    fn is_refused(&mut self, command: &Command, refusal: Refusal) {
+    fn is_rejected(&mut self, command: &Command, refusal: Refusal) {
         let before = self.image.clone();
         let expected = Event::Refused { tag: Tag(7), command: command.clone(), refusal };
         assert_eq!(self.submit(command.clone()), [expected]);
@@ -132,21 +132,21 @@ fn what_is_too_long_too_much_or_of_no_member_comes_back() {
         config.snapshot_bytes_max = 4;
         config.window_max = 1;
     });
-    rig.is_refused(&say("hello"), Refusal::TooLong { bytes: 5, max: 4 });
+    rig.is_rejected(&say("hello"), Refusal::TooLong { bytes: 5, max: 4 });
     let state = Bytes::from_static(b"hello");
-    rig.is_refused(&Command::Compact { cut: VClock::new(), state }, Refusal::TooLong { bytes: 5, max: 4 });
+    rig.is_rejected(&Command::Compact { cut: VClock::new(), state }, Refusal::TooLong { bytes: 5, max: 4 });
     assert_eq!(texts(&rig.submit(say("one"))), [b"one"]);
-    rig.is_refused(&say("two"), Refusal::Window { max: 1 });
-    rig.hear_digest(&[(origin(ONE), 1)]); // now it is stable
+    rig.is_rejected(&say("two"), Refusal::Window { max: 1 });
+    rig.receive_digest(&[(origin(ONE), 1)]); // now it is stable
     assert_eq!(texts(&rig.submit(say("two"))), [b"two"]);
 
     let mut stranger = Rig::new(|config| config.founders = vec![TWO]);
-    stranger.is_refused(&say("hi"), Refusal::NotMember);
+    stranger.is_rejected(&say("hi"), Refusal::NotMember);
     let mut few = Rig::new(|config| config.members_max = 2);
-    few.is_refused(&Command::Admit(NodeId(3)), Refusal::TooManyMembers { max: 2 });
+    few.is_rejected(&Command::Admit(NodeId(3)), Refusal::TooManyMembers { max: 2 });
     let mut narrow = Rig::new(|config| config.origins_max = 1);
     narrow.hear(heard(1, &[], "first"));
-    narrow.is_refused(&say("hi"), Refusal::TooManyOrigins { max: 1 });
+    narrow.is_rejected(&say("hi"), Refusal::TooManyOrigins { max: 1 });
 }
 
 #[test]
@@ -159,19 +159,19 @@ fn a_snapshot_must_be_of_a_cut() {
         state: Bytes::from_static(b"state"),
     };
     let ahead = [(origin(ONE), 2)];
-    rig.is_refused(&compact(&ahead), Refusal::NotACut);
+    rig.is_rejected(&compact(&ahead), Refusal::NotACut);
     let without_its_cause = [(origin(TWO), 1)];
-    rig.is_refused(&compact(&without_its_cause), Refusal::NotACut);
+    rig.is_rejected(&compact(&without_its_cause), Refusal::NotACut);
     assert_eq!(rig.submit(compact(&[(origin(ONE), 1)])), [Event::Compacted { tag: Tag(7) }]);
     let back = [];
-    rig.is_refused(&compact(&back), Refusal::NotACut);
+    rig.is_rejected(&compact(&back), Refusal::NotACut);
 }
 
 #[test]
 fn what_is_stable_and_in_the_snapshot_is_forgotten_and_comes_back_as_a_state() {
     let mut rig = Rig::new(|_| ());
     rig.submit(say("one"));
-    rig.hear_digest(&[(origin(ONE), 1)]);
+    rig.receive_digest(&[(origin(ONE), 1)]);
     let cut = VClock::from([(origin(ONE), 1)]);
     rig.submit(Command::Compact { cut: cut.clone(), state: Bytes::from_static(b"one") });
     assert_eq!((rig.node.status().store_entries, rig.node.status().store_bytes), (0, 0));
@@ -195,7 +195,7 @@ fn a_state_that_would_take_something_back_is_not_taken_without_it() {
     let mut rig = Rig::new(|config| config.founders = vec![ONE, TWO]);
     rig.submit(say("ours"));
     let ours = rig.image.entries().next().cloned().expect("it is on disk");
-    rig.hear_digest(&[(origin(ONE), 1)]);
+    rig.receive_digest(&[(origin(ONE), 1)]);
     rig.submit(Command::Compact {
         cut: [(origin(ONE), 1)].into_iter().collect(),
         state: Bytes::from_static(b"ours"),
@@ -249,11 +249,11 @@ fn what_is_asked_for_goes_before_the_answer() {
 /// Its disk was rolled back, or another process uses its name. It must stop sending, so that it does not
 /// reuse dots.
 #[test]
-fn whoever_hears_of_dots_of_its_own_that_it_has_not_made_sends_no_more() {
+fn a_node_that_detects_an_impostor_stops_sending() {
     let mut rig = Rig::new(|_| ());
-    assert_eq!(rig.hear_digest(&[(origin(ONE), 3)]), [Event::Impostor { seen: dot(ONE, 3) }]);
-    rig.is_refused(&say("hello"), Refusal::Impostor);
-    assert_eq!(rig.hear_digest(&[(origin(ONE), 4)]), [], "it is told once");
+    assert_eq!(rig.receive_digest(&[(origin(ONE), 3)]), [Event::Impostor { seen: dot(ONE, 3) }]);
+    rig.is_rejected(&say("hello"), Refusal::Impostor);
+    assert_eq!(rig.receive_digest(&[(origin(ONE), 4)]), [], "it is told once");
     assert_eq!(texts(&rig.hear(heard(1, &[], "others"))), [b"others"], "it still hears the others");
 }
 
@@ -292,15 +292,15 @@ fn concurrent_changes_of_members_end_alike() {
 }
 
 #[test]
-fn foreign_and_contradictory_journals_are_refused() {
+fn foreign_and_contradictory_journals_are_rejected() {
     let mut image = Image::default();
     Broadcast::absorb(&mut image, Record::Birth(origin(TWO))).expect("the first");
     let expected = RecordError::Reborn { before: origin(TWO), origin: origin(ONE) };
-    let refused = Broadcast::absorb(&mut image, Record::Birth(origin(ONE)));
-    assert_eq!(refused, Err(RecoverError::Record(expected)));
+    let rejected = Broadcast::absorb(&mut image, Record::Birth(origin(ONE)));
+    assert_eq!(rejected, Err(RecoverError::Record(expected)));
     let pruned = Record::Pruned(VClock::from([(origin(ONE), 1)]));
-    let refused = Broadcast::absorb(&mut image, pruned);
-    assert_eq!(refused, Err(RecoverError::Record(RecordError::PrunedTooMuch)));
+    let rejected = Broadcast::absorb(&mut image, pruned);
+    assert_eq!(rejected, Err(RecoverError::Record(RecordError::PrunedTooMuch)));
     let recovered = Broadcast::recover(Config::new(ONE, 1, vec![]), image, 0, Time::ZERO);
     assert_eq!(recovered.err(), Some(RecoverError::Foreign { found: TWO, expected: ONE }));
     let unborn = Broadcast::recover(Config::new(ONE, 0, vec![]), Image::default(), 0, Time::ZERO);

@@ -50,12 +50,12 @@ fn contexts_come_back_and_nothing_else() {
         r#"{"7":{"floor":2,"above":[4,4]}}"#,
     ] {
         assert!(
-            refused::<CausalContext<u8>>(wrong).contains("ascending events above it that leave a gap"),
+            rejected::<CausalContext<u8>>(wrong).contains("ascending events above it that leave a gap"),
             "{wrong}"
         );
     }
     let twice = r#"{"7":{"floor":2,"above":[]},"7":{"floor":3,"above":[]}}"#;
-    assert!(refused::<CausalContext<u8>>(twice).contains("duplicate actor"));
+    assert!(rejected::<CausalContext<u8>>(twice).contains("duplicate actor"));
     assert!(postcard::from_bytes::<CausalContext<u8>>(&[2, 9, 1, 0, 7, 1, 0]).is_err(), "9 before 7");
 }
 
@@ -70,27 +70,27 @@ fn siblings_come_back_and_nothing_else() {
     key.update(&read, 7, "w".to_owned()).unwrap();
     comes_back(&key, r#"{"7":{"seen":3,"values":["w"]},"9":{"seen":1,"values":["z"]}}"#);
     assert!(
-        refused::<Siblings<u8, u8>>(r#"{"7":{"seen":1,"values":[1,2]}}"#).contains("no more values than")
+        rejected::<Siblings<u8, u8>>(r#"{"7":{"seen":1,"values":[1,2]}}"#).contains("no more values than")
     );
-    assert!(refused::<Siblings<u8, u8>>(r#"{"7":{"seen":0,"values":[]}}"#).contains("nonzero"));
+    assert!(rejected::<Siblings<u8, u8>>(r#"{"7":{"seen":0,"values":[]}}"#).contains("nonzero"));
     let twice = r#"{"7":{"seen":1,"values":[]},"7":{"seen":1,"values":[]}}"#;
-    assert!(refused::<Siblings<u8, u8>>(twice).contains("duplicate actor"));
+    assert!(rejected::<Siblings<u8, u8>>(twice).contains("duplicate actor"));
 }
 
-fn refused<T: DeserializeOwned + Debug>(json: &str) -> String {
+fn rejected<T: DeserializeOwned + Debug>(json: &str) -> String {
     serde_json::from_str::<T>(json).unwrap_err().to_string()
 }
 
 #[test]
-fn what_does_not_hold_together_is_refused() {
-    assert!(refused::<VClock<String>>(r#"{"a":0}"#).contains("nonzero"));
-    assert!(refused::<VClock<String>>(r#"{"a":1,"b":1,"a":2}"#).contains("duplicate actor"));
-    assert!(refused::<VClock<String>>(r#"{"a":-1}"#).contains("invalid value"));
-    assert!(refused::<VClock<u8>>(r#"{"256":1}"#).contains("expected u8"));
-    assert!(refused::<Dot<u8>>(r#"{"actor":1,"counter":0}"#).contains("nonzero"));
-    assert!(refused::<DotRange<u8>>(r#"{"actor":1,"first":3,"last":2}"#).contains("before the first"));
-    assert!(refused::<DenseClock<2>>("[1]").contains("expected 2 counters"));
-    assert!(refused::<DenseClock<2>>("[1,2,3]").contains("trailing characters"));
+fn inconsistent_input_is_rejected() {
+    assert!(rejected::<VClock<String>>(r#"{"a":0}"#).contains("nonzero"));
+    assert!(rejected::<VClock<String>>(r#"{"a":1,"b":1,"a":2}"#).contains("duplicate actor"));
+    assert!(rejected::<VClock<String>>(r#"{"a":-1}"#).contains("invalid value"));
+    assert!(rejected::<VClock<u8>>(r#"{"256":1}"#).contains("expected u8"));
+    assert!(rejected::<Dot<u8>>(r#"{"actor":1,"counter":0}"#).contains("nonzero"));
+    assert!(rejected::<DotRange<u8>>(r#"{"actor":1,"first":3,"last":2}"#).contains("before the first"));
+    assert!(rejected::<DenseClock<2>>("[1]").contains("expected 2 counters"));
+    assert!(rejected::<DenseClock<2>>("[1,2,3]").contains("trailing characters"));
     let zero = postcard::to_allocvec(&BTreeMap::from([(1_u8, 0_u64)])).unwrap();
     assert!(postcard::from_bytes::<VClock<u8>>(&zero).is_err());
     // A count that the bytes cannot contain reserves no memory.

@@ -30,7 +30,7 @@ fn clocks_come_back_from_json_and_postcard() -> Result<(), Box<dyn Error>> {
 }
 
 #[test]
-fn what_is_no_clock_is_refused() {
+fn invalid_clocks_are_rejected() {
     let stamp = |json| serde_json::from_str::<Stamp>(json).map_err(|error| error.to_string());
     assert!(stamp("[137,145]").is_err_and(|why| why.contains("not canonical")));
     assert!(stamp("[137]").is_err_and(|why| why.contains("does not end")));

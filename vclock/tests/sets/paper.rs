@@ -44,7 +44,7 @@ fn what_was_not_read_becomes_a_sibling() {
 }
 
 #[test]
-fn who_has_read_all_overwrites_all() {
+fn a_write_with_the_full_context_overwrites_all() {
     let mut key = written([(0, "v1"), (0, "v2")]);
     let read = key.context();
     put(&mut key, &read, "b", "v3");
@@ -144,7 +144,7 @@ fn two_writes_of_one_server_with_one_context_are_both_kept() {
 }
 
 #[test]
-fn a_refused_write_comes_back() {
+fn a_rejected_write_comes_back() {
     let mut key = Key::new();
     key.discard(&clock([("a", u64::MAX)]));
     let before = key.clone();

@@ -51,7 +51,7 @@ fn the_bytes_of_contexts_and_stamps_as_they_are() {
 }
 
 #[test]
-fn contexts_that_say_nothing_or_too_much_are_refused() {
+fn contexts_that_say_nothing_or_too_much_are_rejected() {
     use Malformed::{Count, NotMinimal, Nothing, TooLarge, Unsorted};
 
     type Context = CausalContext<u8>;
@@ -121,7 +121,7 @@ fn refused<T: Wire>(bytes: &[u8]) -> (usize, Malformed) {
 }
 
 #[test]
-fn zeros_duplicates_disorder_and_leftovers_are_refused() {
+fn zeros_duplicates_disorder_and_leftovers_are_rejected() {
     use Malformed::{Ends, NotText, TooLarge, Trailing, Unsorted, ZeroCounter};
 
     type Numbers = VClock<u8>;

@@ -95,7 +95,7 @@ fn events_may_have_one_line_and_a_time() {
 }
 
 #[test]
-fn executions_are_told_apart() {
+fn executions_are_separated() {
     let log = "=== first run ===\nt\na {\"a\":1}\n\n======\nt\na {\"a\":1}\nu\na {\"a\":2}\n";
     let log: Log = log.parse().unwrap();
     let found: Vec<(&str, usize)> =
@@ -105,7 +105,7 @@ fn executions_are_told_apart() {
 }
 
 #[test]
-fn mistakes_have_a_line() {
+fn errors_have_a_line() {
     let refused = |text: &str| {
         let LogError { line, mistake } = text.parse::<Log>().unwrap_err();
         (line, mistake)
@@ -134,7 +134,7 @@ fn broken(log: &str) -> Vec<String> {
 }
 
 #[test]
-fn what_is_broken_is_told_with_its_line() {
+fn violations_are_reported_with_their_line() {
     assert_eq!(broken("\na {\"a\":0}\n"), ["line 2: the clock does not count this event of a"]);
     assert_eq!(broken("\na {\"a\":2}\n"), ["line 2: event 2 of a comes where event 1 is next"]);
     assert_eq!(broken("\na {\"a\":1}\n\na {\"a\":1}\n"), ["line 4: line 2 is event 1 of a already"]);

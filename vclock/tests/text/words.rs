@@ -49,7 +49,7 @@ fn forgiving_variants_are_read() {
 }
 
 #[test]
-fn mistakes_have_a_column() {
+fn errors_have_a_column() {
     use TextMistake::{
         Actor, Close, Colon, Comma, Counter, Escape, Nothing, Quote, TooLarge, Trailing, Twice,
     };

@@ -92,7 +92,7 @@ fn a_clock_set_back_by_an_hour_rises_as_long_as_its_drift_allows() {
 }
 
 #[test]
-fn a_forward_jump_is_followed_refused_by_others_and_waited_out() {
+fn a_forward_jump_is_followed_rejected_by_others_and_waited_out() {
     const HOUR: u64 = 3_600_000;
     let (mut jumped, mut other) = (Hlc::restore(0, 500), Hlc::new(500));
     jumped.persisted(3 * HOUR);

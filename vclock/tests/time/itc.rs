@@ -103,7 +103,7 @@ fn stamps_are_encoded_as_the_paper_encodes_them() {
 }
 
 #[test]
-fn bytes_that_are_no_stamp_are_refused() {
+fn bytes_that_are_no_stamp_are_rejected() {
     let decode = |bits: &str| Stamp::decode(&bytes(bits), Limits::default());
     let not_canonical = |at| Err(DecodeError::NotCanonical { at });
     assert_eq!(Stamp::decode(&[], Limits::default()), Err(DecodeError::Truncated { bytes: 0 }));
@@ -124,7 +124,7 @@ fn bytes_that_are_no_stamp_are_refused() {
 }
 
 #[test]
-fn every_changed_bit_is_refused_or_another_stamp() -> Result<(), Box<dyn Error>> {
+fn every_changed_bit_is_rejected_or_another_stamp() -> Result<(), Box<dyn Error>> {
     let (a, mut b) = Stamp::seed().fork()?;
     let (mut b, mut c) = {
         b.event()?;
@@ -190,7 +190,7 @@ fn the_last_counter_is_not_passed() -> Result<(), Box<dyn Error>> {
 }
 
 #[test]
-fn what_would_pass_a_limit_is_refused_and_nothing_changes() -> Result<(), Box<dyn Error>> {
+fn what_would_pass_a_limit_is_rejected_and_nothing_changes() -> Result<(), Box<dyn Error>> {
     let limits = Limits { nodes_max: 5, depth_max: 2 };
     let (a, mut b) = Stamp::seed().fork_within(limits)?;
     let (mut c, mut d) = a.fork_within(limits)?;
@@ -219,7 +219,7 @@ fn what_would_pass_a_limit_is_refused_and_nothing_changes() -> Result<(), Box<dy
 }
 
 #[test]
-fn a_hundred_thousand_levels_are_refused_and_within_limits_no_danger() -> Result<(), Box<dyn Error>> {
+fn a_hundred_thousand_levels_are_rejected_and_within_limits_no_danger() -> Result<(), Box<dyn Error>> {
     let levels = if depth::is_full() { 100_000 } else { 20_000 };
     let deep = bytes(&format!("{} 001 1000", "01".repeat(levels)));
     let max = Limits::default().depth_max;

@@ -8,7 +8,7 @@ fn stamps_rise_along_happened_before() {
 }
 
 #[test]
-fn the_last_time_is_used_once_and_then_refused() {
+fn the_last_time_is_used_once_and_then_rejected() {
     let mut clock = Lamport::after(u64::MAX - 1);
     assert_eq!(clock.tick(), Ok(u64::MAX));
     assert_eq!(clock.tick(), Err(Overflow));

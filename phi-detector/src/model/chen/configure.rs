@@ -65,8 +65,8 @@ impl Chen {
         if !(0.0..1.0).contains(&network.loss) {
             return Err(ConfigureError::Loss { loss: network.loss });
         }
-        let asked = Targets::new(requirements, network);
-        let interval = asked.longest_interval().ok_or(ConfigureError::Unreachable)?;
+        let targets = Targets::new(requirements, network);
+        let interval = targets.longest_interval().ok_or(ConfigureError::Unreachable)?;
         let interval = Duration::try_from_secs_f64(interval).map_err(|_| ConfigureError::Unreachable)?;
         let margin = requirements.detection.saturating_sub(interval);
         Ok(Self::new(samples, interval, margin)?)
@@ -106,23 +106,23 @@ impl Targets {
 
     /// Whether false positives are rare enough. One begins when a heartbeat is late and none of the later
     /// ones has arrived either.
-    fn is_rare(&self, interval: f64) -> bool {
-        let mut rarity = log(interval);
+    fn meets_recurrence(&self, interval: f64) -> bool {
+        let mut log_recurrence = log(interval);
         for sent in 1..Chen::HEARTBEATS_MAX {
             let late = self.detection - f64::from(sent) * interval;
             if late <= 0.0 {
                 break;
             }
-            rarity -= log(self.missing(late));
+            log_recurrence -= log(self.missing(late));
         }
-        rarity >= log(self.recurrence)
+        log_recurrence >= log(self.recurrence)
     }
 
     /// The longest interval that meets all requirements, to within about a hundredth.
     fn longest_interval(&self) -> Option<f64> {
         // A false positive lasts until a heartbeat arrives in time; each one does with this probability.
         let in_time = 1.0 - self.missing(self.detection);
-        let longest = (in_time * self.duration).min(self.detection * LONGEST_PART);
+        let longest = (in_time * self.duration).min(self.detection * INTERVAL_FRACTION_MAX);
         let shortest = self.detection / f64::from(Chen::HEARTBEATS_MAX);
         let mut interval = longest;
         for _ in 0..STEPS_MAX {
@@ -130,7 +130,7 @@ impl Targets {
             if !(interval >= shortest && interval > 0.0) {
                 return None;
             }
-            if self.is_rare(interval) {
+            if self.meets_recurrence(interval) {
                 return Some(interval);
             }
             interval *= STEP;
@@ -140,7 +140,7 @@ impl Targets {
 }
 
 /// The rest of the detection time is the margin, which must not be zero.
-const LONGEST_PART: f64 = 0.999;
+const INTERVAL_FRACTION_MAX: f64 = 0.999;
 const STEP: f64 = 0.99;
 /// 0.99 to this power is below a thousandth.
 const STEPS_MAX: usize = 700;

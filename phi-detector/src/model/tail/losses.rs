@@ -7,9 +7,9 @@ use libm::{ceil, log10};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Losses {
     /// `−log₁₀` of the probability that a run begins.
-    begins: f64,
+    start_phi: f64,
     /// `−log₁₀` of the probability that a run continues.
-    goes_on: f64,
+    continue_phi: f64,
 }
 
 impl Losses {
@@ -18,21 +18,21 @@ impl Losses {
     pub(super) fn new(heartbeats: u32, runs: u32, lost: u32) -> Self {
         let probability = |times: u32, of: u32| (f64::from(times) + 1.0) / (f64::from(of) + 2.0);
         Self {
-            begins: -log10(probability(runs, heartbeats)),
-            goes_on: -log10(probability(lost.saturating_sub(runs), lost)),
+            start_phi: -log10(probability(runs, heartbeats)),
+            continue_phi: -log10(probability(lost.saturating_sub(runs), lost)),
         }
     }
 
     /// φ of a run of more than `lost` heartbeats.
     #[expect(clippy::cast_precision_loss, reason = "exact up to 2⁵³ heartbeats")]
     pub(super) fn phi(&self, lost: u64) -> f64 {
-        self.begins + lost as f64 * self.goes_on
+        self.start_phi + lost as f64 * self.continue_phi
     }
 
     /// The shortest run whose φ is at least `phi`. The detector must wait for as many intervals.
     pub(super) fn least(&self, phi: f64) -> u64 {
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
-        let mut lost = ceil((phi - self.begins) / self.goes_on) as u64;
+        let mut lost = ceil((phi - self.start_phi) / self.continue_phi) as u64;
         for _ in 0..ROUNDING_MAX {
             if lost == 0 || self.phi(lost - 1) < phi {
                 break;

@@ -17,7 +17,7 @@ pub(super) struct Shape {
     /// Their standard deviation.
     deviation: f64,
     /// The inverse of the deviation.
-    narrowness: f64,
+    inverse_deviation: f64,
     /// The mean excess of outliers over the limit.
     excess: f64,
     /// `−ln` of the probability of an outlier.
@@ -25,7 +25,7 @@ pub(super) struct Shape {
     /// The losses, if there were any.
     losses: Option<Losses>,
     /// The increase of φ per nanosecond among outliers.
-    steepness: f64,
+    tail_slope: f64,
 }
 
 /// The distribution of outliers.
@@ -48,8 +48,8 @@ pub(super) fn limit(mean: f64, deviation: f64) -> f64 {
 impl Shape {
     pub(super) fn new(mean: f64, deviation: f64, outliers: Outliers, losses: Option<Losses>) -> Self {
         let Outliers { excess, rarity } = outliers;
-        let (narrowness, steepness) = (1.0 / deviation, LOG10_E / excess);
-        Self { mean, deviation, narrowness, excess, rarity, losses, steepness }
+        let (inverse_deviation, tail_slope) = (1.0 / deviation, LOG10_E / excess);
+        Self { mean, deviation, inverse_deviation, excess, rarity, losses, tail_slope }
     }
 
     /// The length above which an interval is an outlier.
@@ -59,19 +59,19 @@ impl Shape {
 
     /// The lateness in standard deviations.
     fn lateness(&self, silence: u64) -> f64 {
-        (to_float(coarse(silence)) - self.mean) * self.narrowness
+        (to_float(coarse(silence)) - self.mean) * self.inverse_deviation
     }
 
     /// φ according to the outlier distribution. It is never below the φ of being an outlier at all, because
     /// the exact end of the normal intervals is unknown.
-    fn outlying(&self, silence: u64) -> f64 {
+    fn outlier_phi(&self, silence: u64) -> f64 {
         let beyond = (to_float(coarse(silence)) - self.limit()).max(0.0);
-        beyond * self.steepness + self.rarity * LOG10_E
+        beyond * self.tail_slope + self.rarity * LOG10_E
     }
 
     /// φ if no heartbeat was lost.
-    fn delayed(&self, silence: u64) -> f64 {
-        gauss::phi(self.lateness(silence)).min(self.outlying(silence))
+    fn delay_phi(&self, silence: u64) -> f64 {
+        gauss::phi(self.lateness(silence)).min(self.outlier_phi(silence))
     }
 
     /// The duration of one lost heartbeat.
@@ -93,19 +93,19 @@ impl Shape {
     /// The first value decreases with j and the second increases, so the maximum is where they meet, or one
     /// before.
     pub(super) fn phi(&self, silence: u64) -> f64 {
-        let delayed = self.delayed(silence);
-        let Some(losses) = self.losses.filter(|losses| losses.phi(0) < delayed) else { return delayed };
+        let delay_phi = self.delay_phi(silence);
+        let Some(losses) = self.losses.filter(|losses| losses.phi(0) < delay_phi) else { return delay_phi };
         // With more losses no silence remains. The binary search takes at most 64 steps.
         let (mut low, mut high) = (0, (silence / self.beat()).saturating_add(1));
         while low < high {
             let middle = low + (high - low) / 2;
-            if losses.phi(middle) >= self.delayed(self.without(silence, middle)) {
+            if losses.phi(middle) >= self.delay_phi(self.without(silence, middle)) {
                 high = middle;
             } else {
                 low = middle + 1;
             }
         }
-        let met = self.delayed(self.without(silence, low));
+        let met = self.delay_phi(self.without(silence, low));
         if low == 0 { met } else { met.max(losses.phi(low - 1)) }
     }
 
@@ -114,15 +114,15 @@ impl Shape {
         let lost = self.losses.map_or(0, |losses| losses.least(threshold.phi()));
         let reaches = |silence| {
             let silence = self.without(silence, lost);
-            self.lateness(silence) >= threshold.deviations() && self.outlying(silence) >= threshold.phi()
+            self.lateness(silence) >= threshold.deviations() && self.outlier_phi(silence) >= threshold.phi()
         };
         if reaches(0) {
             return 0;
         }
         let body = self.mean + threshold.deviations() * self.deviation;
         let rarer = threshold.nats() - self.rarity;
-        let outlying = if rarer > 0.0 { self.limit() + self.excess * rarer } else { 0.0 };
+        let outlier_phi = if rarer > 0.0 { self.limit() + self.excess * rarer } else { 0.0 };
         let beats = to_float(lost.saturating_mul(self.beat()));
-        least(body.max(outlying).max(0.0) + beats, reaches)
+        least(body.max(outlier_phi).max(0.0) + beats, reaches)
     }
 }

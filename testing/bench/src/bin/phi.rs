@@ -5,7 +5,7 @@ use std::{alloc::System, env, error::Error};
 
 use quorate_bench::{
     contest,
-    phi::{KEPT, POLLED, TABLE, kept, monitored, polled},
+    phi::{POLLED, SIZED, TABLE, keep_in_memory, monitored, polled},
 };
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
@@ -45,12 +45,12 @@ fn bytes<T>(made: impl FnOnce(&mut dyn FnMut()) -> T) -> (T, isize) {
 fn memory() {
     const COUNT: usize = 1_000;
     println!("\n| one detector | bytes | allocations in one heartbeat |\n|---|---:|---:|");
-    for name in KEPT {
+    for name in SIZED {
         let region = Region::new(ALLOCATOR);
         let allocations = || region.change().allocations + region.change().reallocations;
         let (mut before, mut after) = (0, 0);
         let ((), bytes) = bytes(|done| {
-            kept(name, COUNT, &mut || before = allocations(), &mut || {
+            keep_in_memory(name, COUNT, &mut || before = allocations(), &mut || {
                 after = allocations();
                 done();
             });

@@ -1,11 +1,12 @@
-//! Compares the accuracy and speed of failure detectors: `phi_quality [SEEDS] [HEARTBEATS]` prints tables in Markdown.
+//! Compares the accuracy and speed of failure detectors: `phi_quality [SEEDS] [HEARTBEATS]` prints tables in
+//! Markdown.
 //!
 //! The same arguments print the same tables on every machine, because nothing is timed.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 
 use std::{env, error::Error};
 
-use quorate_bench::phi::{LEVELS, RATES, Record, TRACES, calibrated, judged, judges};
+use quorate_bench::phi::{LEVELS, RATES, Record, TRACES, calibrated, candidates, evaluate};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = env::args().skip(1);
@@ -14,7 +15,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("{seeds} seeds of {beats} heartbeats\n");
     let mut records: Vec<(&str, Vec<Record>)> = vec![];
     for setting in TRACES {
-        let all = judges().iter().map(|made| judged(made, &setting, seeds, beats)).collect();
+        let all = candidates().iter().map(|candidate| evaluate(candidate, &setting, seeds, beats)).collect();
         records.push((setting.name, all));
     }
     for (name, records) in &records {
@@ -27,7 +28,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn calibration(trace: &str, records: &[Record]) {
     let levels: Vec<String> = LEVELS.iter().map(|level| format!("φ {level}")).collect();
     println!("| {trace} | {} |\n|---|{}", levels.join(" | "), "---:|".repeat(levels.len()));
-    for (made, record) in judges().iter().zip(records).filter(|(made, _)| made.is_phi) {
+    for (candidate, record) in candidates().iter().zip(records).filter(|(candidate, _)| candidate.is_phi) {
         let cells: Vec<String> = calibrated(record)
             .iter()
             .map(|level| match (level.measured, level.limits.high) {
@@ -35,7 +36,7 @@ fn calibration(trace: &str, records: &[Record]) {
                 _ => format!("> {:.2}", level.limits.low),
             })
             .collect();
-        println!("| {} | {} |", made.name, cells.join(" | "));
+        println!("| {} | {} |", candidate.name, cells.join(" | "));
     }
     println!();
 }
@@ -43,7 +44,7 @@ fn calibration(trace: &str, records: &[Record]) {
 fn detection(records: &[(&str, Vec<Record>)]) {
     let traces: Vec<&str> = records.iter().map(|(name, _)| *name).collect();
     println!("| `T_D`, ms | {} |\n|---|{}", traces.join(" | "), "---:|".repeat(traces.len()));
-    for (index, made) in judges().iter().enumerate() {
+    for (index, candidate) in candidates().iter().enumerate() {
         let cells: Vec<String> = records
             .iter()
             .map(|(_, all)| {
@@ -54,6 +55,6 @@ fn detection(records: &[(&str, Vec<Record>)]) {
                 times.join(" / ")
             })
             .collect();
-        println!("| {} | {} |", made.name, cells.join(" | "));
+        println!("| {} | {} |", candidate.name, cells.join(" | "));
     }
 }

@@ -12,7 +12,7 @@ use quorate_phi_detector::{
     trace::{Arrival, Trace, TraceConfig},
 };
 
-use super::judges::{Judge, Made};
+use super::candidates::{AnyDetector, Candidate};
 
 /// A trace and its expected interval.
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +37,7 @@ pub const LEVELS: [f64; 6] = [1.0, 2.0, 3.0, 4.0, 5.0, 8.0];
 /// The false positives per second at which detection times are compared.
 pub const RATES: [f64; 4] = [1e-2, 1e-3, 1e-4, 1e-5];
 /// The heartbeats of the warm-up.
-const LEARNED: usize = 1_000;
+const WARM_UP: usize = 1_000;
 /// The number of thresholds to try, from 0.1 to 10,000.
 const TRIED: u32 = 280;
 
@@ -60,25 +60,26 @@ struct Counted {
     /// The number of heartbeats that came after each of the thresholds, but not after the next one.
     reached: Vec<u64>,
     seconds: f64,
-    /// For each threshold, the detection time integrated over the time in which the crash can happen, in seconds squared.
+    /// For each threshold, the detection time integrated over the time in which the crash can happen, in
+    /// seconds squared.
     waited: Vec<f64>,
     /// The total time between the heartbeats for which detection times were computed.
     asked: f64,
 }
 
 /// Feeds a detector with this number of heartbeats for each seed of a trace.
-pub fn judged(made: &Made, setting: &Setting, seeds: u64, beats: usize) -> Record {
+pub fn evaluate(candidate: &Candidate, setting: &Setting, seeds: u64, beats: usize) -> Record {
     let tried = tried();
     let one = |seed| {
         let trace = Trace::new((setting.config)(), seed).expect("a trace with a name");
-        count(made, (made.new)(setting).as_mut(), trace.take(LEARNED + beats), &tried)
+        count(candidate, (candidate.new)(setting).as_mut(), trace.take(WARM_UP + beats), &tried)
     };
     Record { seeds: (0..seeds).map(one).collect() }
 }
 
 fn count(
-    made: &Made,
-    judge: &mut dyn Judge,
+    candidate: &Candidate,
+    detector: &mut dyn AnyDetector,
     trace: impl Iterator<Item = Arrival>,
     tried: &[Threshold],
 ) -> Counted {
@@ -90,8 +91,8 @@ fn count(
         let (now, sent) = (arrival.at.as_nanos(), arrival.sent.as_nanos());
         // Overtaken heartbeats do not count for the accuracy, but detectors without numbers receive them.
         let newer = last.filter(|last| last.stamp < arrival.stamp);
-        if let Some(before) = newer.filter(|_| index >= LEARNED) {
-            let phi = judge.phi(now.saturating_sub(1).max(before.at.as_nanos()));
+        if let Some(before) = newer.filter(|_| index >= WARM_UP) {
+            let phi = detector.phi(now.saturating_sub(1).max(before.at.as_nanos()));
             counted.trials += 1;
             for (late, level) in counted.late.iter_mut().zip(LEVELS) {
                 *late += u64::from(phi >= level);
@@ -110,10 +111,10 @@ fn count(
                 }
             }
         }
-        judge.hear(now, arrival.stamp);
+        detector.receive(now, arrival.stamp);
         horizons.clear();
-        if (index as u64).is_multiple_of(made.asked_each) && newer.is_some() {
-            horizons.extend(tried.iter().map(|threshold| judge.horizon(now, threshold)));
+        if (index as u64).is_multiple_of(candidate.sample_every) && newer.is_some() {
+            horizons.extend(tried.iter().map(|threshold| detector.horizon(now, threshold)));
         }
         if last.is_none_or(|last| last.stamp < arrival.stamp) {
             last = Some(arrival);
@@ -162,8 +163,8 @@ impl Record {
 pub struct Calibrated {
     /// `None` if no heartbeat was late.
     pub measured: Option<f64>,
-    /// The wider of two intervals, because heartbeats of one trace depend on each other: Clopper and Pearson's over all
-    /// heartbeats, and Student's over the shares of the seeds.
+    /// The wider of two intervals, because heartbeats of one trace depend on each other: Clopper and
+    /// Pearson's over all heartbeats, and Student's over the shares of the seeds.
     pub limits: Limits,
 }
 

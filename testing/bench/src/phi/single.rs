@@ -79,7 +79,7 @@ pub(super) fn contests() -> Vec<Made> {
     vec![Box::new(heartbeats), Box::new(deadlines), Box::new(phis)]
 }
 
-fn beating<M: Model + 'static>(name: &'static str, model: M) -> Entrant {
+fn heartbeat_entrant<M: Model + 'static>(name: &'static str, model: M) -> Entrant {
     entrant(name, Detector::new(model), |detector, now| {
         detector.heartbeat(Time::from_nanos(now));
         0
@@ -91,34 +91,34 @@ fn heartbeats() -> Contest {
     contest(
         "heartbeat",
         vec![
-            beating("Normal", normal(100)),
-            beating("Normal, 1000", normal(1_000)),
-            beating("Normal, decaying", decaying(100)),
-            beating("Exponential", exponential(100)),
-            beating("Chen", chen()),
-            beating("Tail", tail()),
-            beating("Timeout", Timeout::new(FIRST).expect("a second")),
-            entrant("phi-accrual-failure-detector", pekko, |rival, now| {
-                rival.heartbeat(now);
+            heartbeat_entrant("Normal", normal(100)),
+            heartbeat_entrant("Normal, 1000", normal(1_000)),
+            heartbeat_entrant("Normal, decaying", decaying(100)),
+            heartbeat_entrant("Exponential", exponential(100)),
+            heartbeat_entrant("Chen", chen()),
+            heartbeat_entrant("Tail", tail()),
+            heartbeat_entrant("Timeout", Timeout::new(FIRST).expect("a second")),
+            entrant("phi-accrual-failure-detector", pekko, |other, now| {
+                other.heartbeat(now);
                 0
             }),
-            entrant("phi-detector", Approximate::new(FIRST), |rival, now| {
-                rival.heartbeat(now);
+            entrant("phi-detector", Approximate::new(FIRST), |other, now| {
+                other.heartbeat(now);
                 0
             }),
-            entrant("phi-accrual, 100", Accrual::new(100), |rival, now| {
-                rival.heartbeat(now);
+            entrant("phi-accrual, 100", Accrual::new(100), |other, now| {
+                other.heartbeat(now);
                 0
             }),
-            entrant("phi-accrual, 10", Accrual::new(10), |rival, now| {
-                rival.heartbeat(now);
+            entrant("phi-accrual, 10", Accrual::new(10), |other, now| {
+                other.heartbeat(now);
                 0
             }),
         ],
     )
 }
 
-fn waiting<M: Model + 'static>(name: &'static str, model: M) -> Entrant {
+fn deadline_entrant<M: Model + 'static>(name: &'static str, model: M) -> Entrant {
     let threshold = Threshold::new(8.0).expect("above zero");
     entrant(name, Detector::new(model), move |detector, now| {
         detector.heartbeat(Time::from_nanos(now));
@@ -131,18 +131,18 @@ fn deadlines() -> Contest {
     contest(
         "heartbeat and deadline",
         vec![
-            waiting("Normal", normal(100)),
-            waiting("Normal, 1000", normal(1_000)),
-            waiting("Normal, decaying", decaying(100)),
-            waiting("Exponential", exponential(100)),
-            waiting("Chen", chen()),
-            waiting("Tail", tail()),
-            waiting("Timeout", Timeout::new(FIRST).expect("a second")),
+            deadline_entrant("Normal", normal(100)),
+            deadline_entrant("Normal, 1000", normal(1_000)),
+            deadline_entrant("Normal, decaying", decaying(100)),
+            deadline_entrant("Exponential", exponential(100)),
+            deadline_entrant("Chen", chen()),
+            deadline_entrant("Tail", tail()),
+            deadline_entrant("Timeout", Timeout::new(FIRST).expect("a second")),
         ],
     )
 }
 
-fn asked<M: Model + 'static>(name: &'static str, model: M) -> Entrant {
+fn phi_entrant<M: Model + 'static>(name: &'static str, model: M) -> Entrant {
     let mut detector = Detector::new(model);
     let last = learned(|now| _ = detector.heartbeat(Time::from_nanos(now)));
     entrant(name, detector, move |detector, now| {
@@ -171,24 +171,24 @@ fn phis() -> Contest {
     let mut approximate = Approximate::new(FIRST);
     learned(|now| approximate.heartbeat(now));
     let accrual = |name, samples| {
-        let mut rival = Accrual::new(samples);
-        learned(|now| rival.heartbeat(now));
-        entrant(name, rival, move |rival, now| rival.phi(last + silence(now)).to_bits())
+        let mut other = Accrual::new(samples);
+        learned(|now| other.heartbeat(now));
+        entrant(name, other, move |other, now| other.phi(last + silence(now)).to_bits())
     };
     contest(
         "φ",
         vec![
-            asked("Normal", normal(100)),
-            asked("Normal, 1000", normal(1_000)),
-            asked("Normal, decaying", decaying(100)),
-            asked("Exponential", exponential(100)),
-            asked("Chen", chen()),
-            asked("Tail", tail()),
-            asked("Timeout", Timeout::new(FIRST).expect("a second")),
-            entrant("phi-accrual-failure-detector", pekko, move |rival, now| {
-                rival.phi(last + silence(now)).to_bits()
+            phi_entrant("Normal", normal(100)),
+            phi_entrant("Normal, 1000", normal(1_000)),
+            phi_entrant("Normal, decaying", decaying(100)),
+            phi_entrant("Exponential", exponential(100)),
+            phi_entrant("Chen", chen()),
+            phi_entrant("Tail", tail()),
+            phi_entrant("Timeout", Timeout::new(FIRST).expect("a second")),
+            entrant("phi-accrual-failure-detector", pekko, move |other, now| {
+                other.phi(last + silence(now)).to_bits()
             }),
-            entrant("phi-detector", approximate, move |rival, now| rival.phi(last + silence(now)).to_bits()),
+            entrant("phi-detector", approximate, move |other, now| other.phi(last + silence(now)).to_bits()),
             accrual("phi-accrual, 100", 100),
             accrual("phi-accrual, 10", 10),
         ],

@@ -195,8 +195,8 @@ pub(super) fn merge() -> Vec<Contest> {
     contests
 }
 
-/// Merges clocks of 32 fixed members. `vec_clock` branches on each counter, which is fast only if there are so
-/// few pairs that the processor learns them. It also records the receive event, so both do.
+/// Merges clocks of 32 fixed members. `vec_clock` branches on each counter, which is fast only if there are
+/// so few pairs that the processor learns them. It also records the receive event, so both do.
 pub(super) fn dense_merge() -> Vec<Contest> {
     fn entrant<C: 'static>(
         name: &'static str,

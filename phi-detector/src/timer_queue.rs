@@ -7,59 +7,60 @@ use alloc::{boxed::Box, vec, vec::Vec};
 /// The next entries are in a small heap. All later ones are in the buckets of a hierarchical timing wheel
 /// (Varghese and Lauck 1987, §6.2), linked by their numbers. When the heap is empty, the first bucket of the
 /// wheel moves into it, so the first instant is exact whatever the width of the buckets. Inserting takes
-/// O(1), and an entry moves down at most [`Agenda::LEVELS`] times. The heap holds the entries of one bucket
-/// of the finest level, about a millisecond, and entries that were added before that.
+/// O(1), and an entry moves down at most [`TimerQueue::LEVELS`] times. The heap holds the entries of one
+/// bucket of the finest level, about a millisecond, and entries that were added before that.
 ///
 /// An entry may be outdated, but is never later than the real deadline. Most deadlines are postponed many
-/// times before they expire, so an entry is corrected lazily, when it reaches the front ([`Agenda::settle`]).
+/// times before they expire, so an entry is corrected lazily, when it reaches the front
+/// ([`TimerQueue::settle`]).
 #[derive(Clone, Debug)]
-pub(crate) struct Agenda {
+pub(crate) struct TimerQueue {
     entries: Vec<Entry>,
-    near: Vec<(u64, u32)>,
+    heap: Vec<(u64, u32)>,
     /// The first entry of each bucket, or [`NONE`].
     heads: Box<[u32]>,
     /// The non-empty buckets of each level.
-    occupied: [u64; Agenda::LEVELS],
+    occupied: [u64; TimerQueue::LEVELS],
     /// The position of the wheel. No entry of the wheel is earlier, and the heap holds all entries up to and
     /// including the finest bucket around it.
     cursor: u64,
     /// A lower bound for all entries of the wheel; `u64::MAX` if it is empty.
-    far_start: u64,
+    wheel_start: u64,
     /// The bucket that `far_start` belongs to.
-    far_bucket: u16,
+    wheel_bucket: u16,
     /// Whether the first entry was up to date when it was last checked.
     is_settled: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    place: Place,
+    location: Location,
     next: u32,
-    before: u32,
+    previous: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum Location {
     Nowhere,
     /// In the heap, at this position.
-    Near(u32),
+    Heap(u32),
     /// In this bucket of the wheel.
-    Far(u16),
+    Wheel(u16),
 }
 
-impl Agenda {
+impl TimerQueue {
     /// The maximum number of times that an entry moves down.
     pub(crate) const LEVELS: usize = (u64::BITS - FINEST_BITS).div_ceil(DIGIT_BITS) as usize;
 
     pub(crate) fn new() -> Self {
         Self {
             entries: Vec::new(),
-            near: Vec::new(),
+            heap: Vec::new(),
             heads: vec![NONE; Self::LEVELS << DIGIT_BITS].into_boxed_slice(),
             occupied: [0; Self::LEVELS],
             cursor: 0,
-            far_start: u64::MAX,
-            far_bucket: 0,
+            wheel_start: u64::MAX,
+            wheel_bucket: 0,
             is_settled: true,
         }
     }
@@ -67,31 +68,31 @@ impl Agenda {
     /// Allocates memory for all numbers below `numbers`.
     pub(crate) fn reserve(&mut self, numbers: usize) {
         if self.entries.len() < numbers {
-            self.entries.resize(numbers, Entry { place: Place::Nowhere, next: NONE, before: NONE });
+            self.entries.resize(numbers, Entry { location: Location::Nowhere, next: NONE, previous: NONE });
         }
-        self.near.reserve(numbers.saturating_sub(self.near.len()));
+        self.heap.reserve(numbers.saturating_sub(self.heap.len()));
     }
 
     /// Whether the number has an entry that will be checked by this instant.
-    pub(crate) fn comes_by(&self, number: u32, at: u64) -> bool {
-        match self.entries.get(number as usize).map(|entry| entry.place) {
-            Some(Place::Near(position)) => {
-                self.near.get(position as usize).is_some_and(|(near, _)| *near <= at)
+    pub(crate) fn is_checked_by(&self, number: u32, at: u64) -> bool {
+        match self.entries.get(number as usize).map(|entry| entry.location) {
+            Some(Location::Heap(position)) => {
+                self.heap.get(position as usize).is_some_and(|(heap, _)| *heap <= at)
             }
-            Some(Place::Far(bucket)) => self.start(bucket) <= at,
-            Some(Place::Nowhere) | None => false,
+            Some(Location::Wheel(bucket)) => self.start(bucket) <= at,
+            Some(Location::Nowhere) | None => false,
         }
     }
 
     /// Sets the only entry of a number. Requires that its memory is reserved.
     pub(crate) fn set(&mut self, number: u32, at: u64) {
         self.remove(number);
-        if self.near.is_empty() && self.far_start == u64::MAX {
+        if self.heap.is_empty() && self.wheel_start == u64::MAX {
             // If there is no other entry, the wheel can start anywhere.
             self.cursor = at;
         }
         if at >> FINEST_BITS <= self.cursor >> FINEST_BITS {
-            self.push_near(number, at);
+            self.push_heap(number, at);
         } else {
             self.link(number, at);
         }
@@ -100,52 +101,52 @@ impl Agenda {
     /// Removes the entry of a number.
     pub(crate) fn remove(&mut self, number: u32) {
         let Some(entry) = self.entries.get_mut(number as usize) else { return };
-        match core::mem::replace(&mut entry.place, Place::Nowhere) {
-            Place::Nowhere => {}
-            Place::Near(position) => self.take_near(position as usize),
-            Place::Far(bucket) => self.unlink(number, bucket),
+        match core::mem::replace(&mut entry.location, Location::Nowhere) {
+            Location::Nowhere => {}
+            Location::Heap(position) => self.take_from_heap(position as usize),
+            Location::Wheel(bucket) => self.unlink(number, bucket),
         }
     }
 
-    /// A lower bound for all entries. After [`Agenda::settle`] it is the exact first instant.
+    /// A lower bound for all entries. After [`TimerQueue::settle`] it is the exact first instant.
     pub(crate) fn earliest(&self) -> Option<u64> {
-        let near = self.near.first().map_or(u64::MAX, |(at, _)| *at);
-        let earliest = near.min(self.far_start);
+        let heap = self.heap.first().map_or(u64::MAX, |(at, _)| *at);
+        let earliest = heap.min(self.wheel_start);
         (earliest < u64::MAX).then_some(earliest)
     }
 
     /// Whether the first entry may be outdated after the deadline of this number has changed.
     pub(crate) fn is_unsettled_by(&self, number: u32) -> bool {
-        match self.near.first() {
-            Some((at, first)) => !self.is_settled || *first == number || *at >= self.far_start,
-            None => self.far_start < u64::MAX,
+        match self.heap.first() {
+            Some((at, first)) => !self.is_settled || *first == number || *at >= self.wheel_start,
+            None => self.wheel_start < u64::MAX,
         }
     }
 
-    /// Corrects entries from the front until the first one is up to date, and returns it. `truth` returns the
-    /// real deadline of a number, if any. Each corrected or moved entry uses one unit of `budget`; returns
-    /// `None` if that runs out.
+    /// Corrects entries from the front until the first one is up to date, and returns it. `deadline_of`
+    /// returns the real deadline of a number, if any. Each corrected or moved entry uses one unit of
+    /// `budget`; returns `None` if that runs out.
     pub(crate) fn settle(
         &mut self,
         budget: &mut usize,
-        truth: impl Fn(u32) -> Option<u64>,
+        deadline_of: impl Fn(u32) -> Option<u64>,
     ) -> Option<(u64, u32)> {
         self.is_settled = false;
         loop {
-            let number = match self.near.first() {
+            let number = match self.heap.first() {
                 // Equal instants are ordered by number, so move all entries that may be equal into the heap
                 // first.
-                Some(&(at, number)) if at < self.far_start => {
-                    if truth(number) == Some(at) {
+                Some(&(at, number)) if at < self.wheel_start => {
+                    if deadline_of(number) == Some(at) {
                         self.is_settled = true;
                         return Some((at, number));
                     }
                     number
                 }
-                Some(_) | None => self.first_far()?,
+                Some(_) | None => self.first_in_wheel()?,
             };
             *budget = budget.checked_sub(1)?;
-            match truth(number) {
+            match deadline_of(number) {
                 Some(at) => self.set(number, at),
                 None => self.remove(number),
             }
@@ -153,12 +154,12 @@ impl Agenda {
     }
 
     /// An entry of the first bucket of the wheel. Moves the wheel there.
-    fn first_far(&mut self) -> Option<u32> {
-        if self.far_start == u64::MAX {
+    fn first_in_wheel(&mut self) -> Option<u32> {
+        if self.wheel_start == u64::MAX {
             return None;
         }
-        self.cursor = self.far_start;
-        self.heads.get(usize::from(self.far_bucket)).copied().filter(|first| *first != NONE)
+        self.cursor = self.wheel_start;
+        self.heads.get(usize::from(self.wheel_bucket)).copied().filter(|first| *first != NONE)
     }
 
     /// The first non-empty bucket, and a lower bound for its entries.
@@ -196,27 +197,27 @@ impl Agenda {
         let Some(head) = self.heads.get_mut(usize::from(bucket)) else { return };
         let next = core::mem::replace(head, number);
         if let Some(entry) = self.entries.get_mut(number as usize) {
-            *entry = Entry { place: Place::Far(bucket), next, before: NONE };
+            *entry = Entry { location: Location::Wheel(bucket), next, previous: NONE };
         }
         if let Some(next) = self.entries.get_mut(next as usize) {
-            next.before = number;
+            next.previous = number;
         }
         if let Some(slots) = self.occupied.get_mut(level) {
             *slots |= 1 << slot;
         }
         // Among buckets with an equal start the coarser comes first, as in `first_bucket`.
-        if start < self.far_start || start == self.far_start && bucket > self.far_bucket {
-            (self.far_start, self.far_bucket) = (start, bucket);
+        if start < self.wheel_start || start == self.wheel_start && bucket > self.wheel_bucket {
+            (self.wheel_start, self.wheel_bucket) = (start, bucket);
         }
     }
 
     fn unlink(&mut self, number: u32, bucket: u16) {
-        let Some(&Entry { next, before, .. }) = self.entries.get(number as usize) else { return };
+        let Some(&Entry { next, previous, .. }) = self.entries.get(number as usize) else { return };
         if let Some(next) = self.entries.get_mut(next as usize) {
-            next.before = before;
+            next.previous = previous;
         }
-        if let Some(before) = self.entries.get_mut(before as usize) {
-            before.next = next;
+        if let Some(previous) = self.entries.get_mut(previous as usize) {
+            previous.next = next;
             return;
         }
         if let Some(head) = self.heads.get_mut(usize::from(bucket)) {
@@ -227,67 +228,67 @@ impl Agenda {
             if let Some(slots) = self.occupied.get_mut(level) {
                 *slots &= !(1 << slot);
             }
-            if bucket == self.far_bucket {
-                (self.far_start, self.far_bucket) = self.first_bucket().unwrap_or((u64::MAX, 0));
+            if bucket == self.wheel_bucket {
+                (self.wheel_start, self.wheel_bucket) = self.first_bucket().unwrap_or((u64::MAX, 0));
             }
         }
     }
 
-    fn push_near(&mut self, number: u32, at: u64) {
-        self.near.push((at, number));
-        self.rise(self.near.len() - 1);
+    fn push_heap(&mut self, number: u32, at: u64) {
+        self.heap.push((at, number));
+        self.sift_up(self.heap.len() - 1);
     }
 
-    fn take_near(&mut self, position: usize) {
-        if position >= self.near.len() {
+    fn take_from_heap(&mut self, position: usize) {
+        if position >= self.heap.len() {
             return;
         }
-        self.near.swap_remove(position);
-        if position < self.near.len() {
-            let position = self.rise(position);
-            self.sink(position);
+        self.heap.swap_remove(position);
+        if position < self.heap.len() {
+            let position = self.sift_up(position);
+            self.sift_down(position);
         }
     }
 
     /// Moves an entry towards the front of the heap until the order is right.
-    fn rise(&mut self, mut position: usize) -> usize {
+    fn sift_up(&mut self, mut position: usize) -> usize {
         while position > 0 {
             let parent = (position - 1) / 2;
-            if self.near.get(parent) <= self.near.get(position) {
+            if self.heap.get(parent) <= self.heap.get(position) {
                 break;
             }
-            self.near.swap(parent, position);
-            self.note(position);
+            self.heap.swap(parent, position);
+            self.store_position(position);
             position = parent;
         }
-        self.note(position);
+        self.store_position(position);
         position
     }
 
     /// Moves an entry away from the front of the heap until the order is right.
-    fn sink(&mut self, mut position: usize) {
+    fn sift_down(&mut self, mut position: usize) {
         loop {
             let left = 2 * position + 1;
-            let Some(&smaller) = self.near.get(left) else { break };
-            let child = match self.near.get(left + 1) {
+            let Some(&smaller) = self.heap.get(left) else { break };
+            let child = match self.heap.get(left + 1) {
                 Some(right) if *right < smaller => left + 1,
                 Some(_) | None => left,
             };
-            if self.near.get(position) <= self.near.get(child) {
+            if self.heap.get(position) <= self.heap.get(child) {
                 break;
             }
-            self.near.swap(child, position);
-            self.note(position);
+            self.heap.swap(child, position);
+            self.store_position(position);
             position = child;
         }
-        self.note(position);
+        self.store_position(position);
     }
 
     /// Stores the heap position of an entry.
-    fn note(&mut self, position: usize) {
-        let Some((_, number)) = self.near.get(position) else { return };
+    fn store_position(&mut self, position: usize) {
+        let Some((_, number)) = self.heap.get(position) else { return };
         if let Some(entry) = self.entries.get_mut(*number as usize) {
-            entry.place = Place::Near(u32::try_from(position).unwrap_or(NONE));
+            entry.location = Location::Heap(u32::try_from(position).unwrap_or(NONE));
         }
     }
 }

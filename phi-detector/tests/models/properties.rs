@@ -126,7 +126,7 @@ pub(crate) fn stats_of_another_kind_say_nothing() -> Result<String, String> {
             }
             peer.model = *model;
             let before = peer.stats;
-            peer.hears(Trace::INTERVAL);
+            peer.receives(Trace::INTERVAL);
             if peer.phi(u64::MAX) != 0.0 || peer.horizon(threshold) != u64::MAX || peer.stats != before {
                 return Err(format!("{name} with stats of {other}"));
             }

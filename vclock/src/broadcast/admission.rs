@@ -20,11 +20,11 @@ use super::{
 use crate::{Dot, VClock};
 
 /// Decides which messages of a batch are stored when the store is at least half full.
-pub(super) struct Intake {
+pub(super) struct Admission {
     /// What this node has delivered, and will have delivered once the stored part of the batch is on disk.
-    soon: VClock<Origin>,
+    deliverable: VClock<Origin>,
     /// How much of its quota each origin uses, in bytes.
-    taken: BTreeMap<Origin, usize>,
+    admitted: BTreeMap<Origin, usize>,
 }
 
 impl Broadcast {
@@ -36,46 +36,48 @@ impl Broadcast {
     }
 
     /// `None` if the store stays at most half full, so that the whole batch is accepted.
-    pub(super) fn intake(&self, bytes: usize) -> Option<Intake> {
-        let is_crowded = self.store_bytes.saturating_add(bytes) > self.config.store_bytes_max / 2;
-        is_crowded.then(|| Intake { soon: self.buffer.delivered().clone(), taken: BTreeMap::new() })
+    pub(super) fn admission(&self, bytes: usize) -> Option<Admission> {
+        let is_half_full = self.store_bytes.saturating_add(bytes) > self.config.store_bytes_max / 2;
+        is_half_full
+            .then(|| Admission { deliverable: self.buffer.delivered().clone(), admitted: BTreeMap::new() })
     }
 }
 
-impl Intake {
+impl Admission {
     /// Whether to store this message. Dropping it is safe, because the node requests it again later.
-    pub(super) fn takes(&mut self, entry: &Entry, bytes: usize, node: &Broadcast) -> bool {
+    pub(super) fn admits(&mut self, entry: &Entry, bytes: usize, node: &Broadcast) -> bool {
         let max = node.config.store_bytes_max;
         let fits = node.store_bytes.saturating_add(bytes) <= max;
         if !self.is_next(entry) {
             // Some messages wait forever, so leave half of the store to others.
             return fits && node.waiting_bytes.saturating_add(bytes) <= max / 2;
         }
-        let takes = self.is_within_quota(entry.dot, bytes, node) || fits;
-        if takes {
-            self.soon.observe(entry.dot);
+        let is_admitted = self.is_within_quota(entry.dot, bytes, node) || fits;
+        if is_admitted {
+            self.deliverable.observe(entry.dot);
         }
-        takes
+        is_admitted
     }
 
     /// Whether the message can be delivered as soon as it is on disk.
     fn is_next(&self, entry: &Entry) -> bool {
         let Dot { actor, counter } = entry.dot;
-        self.soon.get(&actor) == counter.get() - 1
-            && entry.after.diff(&self.soon).all(|range| *range.actor == actor)
+        self.deliverable.get(&actor) == counter.get() - 1
+            && entry.after.diff(&self.deliverable).all(|range| *range.actor == actor)
     }
 
     /// Charges the message to its origin, and returns whether the origin is within its quota.
     fn is_within_quota(&mut self, dot: Dot<Origin>, bytes: usize, node: &Broadcast) -> bool {
         let config = &node.config;
         let quota = config.store_bytes_max / config.members_max.max(1);
-        let is_known = self.soon.get(&dot.actor) > 0 || self.soon.len() < config.clock_len_max();
-        let taken = self.taken.entry(dot.actor).or_insert_with(|| {
+        let is_known =
+            self.deliverable.get(&dot.actor) > 0 || self.deliverable.len() < config.clock_len_max();
+        let admitted = self.admitted.entry(dot.actor).or_insert_with(|| {
             let first = Dot { counter: NonZeroU64::MIN, ..dot };
             let earlier = node.store.range(first..dot).chain(node.pending.range(first..dot));
             earlier.map(|(_, entry)| entry_bytes(entry)).sum()
         });
-        *taken = taken.saturating_add(bytes);
-        is_known && *taken <= quota
+        *admitted = admitted.saturating_add(bytes);
+        is_known && *admitted <= quota
     }
 }

@@ -161,7 +161,8 @@ pub(crate) fn the_later_of_two_windows_counts() -> Result<String, String> {
     Ok(format!("{last} times the last arrival was later, {all} times all of them"))
 }
 
-/// A detector with this margin in seconds that has received 1,000 heartbeats, one per second and each on time.
+/// A detector with this margin in seconds that has received 1,000 heartbeats, one per second and each on
+/// time.
 fn after_steady_heartbeats(margin: u64) -> Detector<Chen> {
     let mut peer = Detector::new(Chen::new(100, ms(1_000), ms(1_000 * margin)).expect("a model"));
     for second in 1..=1_000 {

@@ -14,7 +14,7 @@ struct Heard {
 
 impl Heard {
     /// The expected kind of a heartbeat with this stamp.
-    fn judge(&self, stamp: Stamp) -> Beat {
+    fn classify(&self, stamp: Stamp) -> Beat {
         match self.stamp {
             None if self.last.is_none() => Beat::First,
             None => Beat::Next { missed: 0 },
@@ -29,7 +29,7 @@ impl Heard {
 }
 
 /// Everything that a detector returns.
-fn said(peer: &Detector<AnyModel>, now: Time, thresholds: &[Threshold]) -> (u64, Vec<Option<Time>>) {
+fn outputs(peer: &Detector<AnyModel>, now: Time, thresholds: &[Threshold]) -> (u64, Vec<Option<Time>>) {
     (peer.phi(now).to_bits(), thresholds.iter().map(|threshold| peer.deadline(threshold)).collect())
 }
 
@@ -77,7 +77,7 @@ pub(crate) fn stale_heartbeats_change_nothing() -> Result<String, String> {
     let delivered = deliveries(1, |peer, now, stamp, rng| {
         let is_news = peer.stamp().is_none_or(|last| stamp > last);
         let later = now + core::time::Duration::from_nanos(rng.below(1_000_000_000));
-        let (before, counted) = (said(peer, later, &levels), peer.counts().stale);
+        let (before, counted) = (outputs(peer, later, &levels), peer.counts().stale);
         let beat = peer.stamped(now, stamp);
         if (beat == Beat::Stale) == is_news {
             return Err(format!("{stamp:?} is {beat:?}"));
@@ -86,7 +86,7 @@ pub(crate) fn stale_heartbeats_change_nothing() -> Result<String, String> {
             return Ok(());
         }
         stale += 1;
-        if said(peer, later, &levels) != before || peer.counts().stale != counted + 1 {
+        if outputs(peer, later, &levels) != before || peer.counts().stale != counted + 1 {
             return Err(format!("{stamp:?}, which is no news, changed what is said"));
         }
         Ok(())
@@ -101,7 +101,7 @@ pub(crate) fn heartbeats_are_what_their_stamps_say() -> Result<String, String> {
         if peer.last().is_none() {
             heard = Heard::default();
         }
-        let expected = heard.judge(stamp);
+        let expected = heard.classify(stamp);
         let beat = peer.stamped(now, stamp);
         if beat != expected {
             return Err(format!("{stamp:?} after {:?} is {beat:?}, not {expected:?}", heard.stamp));
@@ -124,7 +124,7 @@ pub(crate) fn heartbeats_are_what_their_stamps_say() -> Result<String, String> {
     Ok(format!("{met:?} first, next, restarted and stale ones"))
 }
 
-pub(crate) fn a_new_life_forgets_the_old() -> Result<String, String> {
+pub(crate) fn a_restart_resets_the_statistics() -> Result<String, String> {
     let (levels, mut restarts) = (thresholds(), 0);
     deliveries(3, |peer, now, stamp, _| {
         if peer.stamped(now, stamp) != Beat::Restarted {
@@ -133,7 +133,7 @@ pub(crate) fn a_new_life_forgets_the_old() -> Result<String, String> {
         let mut fresh = Detector::new(*peer.model());
         fresh.stamped(peer.last().unwrap_or(now), stamp);
         restarts += 1;
-        if fresh.stats() != peer.stats() || said(&fresh, now, &levels) != said(peer, now, &levels) {
+        if fresh.stats() != peer.stats() || outputs(&fresh, now, &levels) != outputs(peer, now, &levels) {
             return Err(format!("after a restart {:?} is known", peer.stats()));
         }
         Ok(())
@@ -152,7 +152,7 @@ pub(crate) fn a_new_life_forgets_the_old() -> Result<String, String> {
     Ok(format!("{restarts} restarts"))
 }
 
-pub(crate) fn clocks_that_go_backwards_take_nothing_back() -> Result<String, String> {
+pub(crate) fn a_backward_clock_step_changes_nothing() -> Result<String, String> {
     let (levels, mut backwards) = (thresholds(), 0);
     deliveries(4, |peer, now, stamp, _| {
         let (last, stats) = (peer.last(), *peer.stats());
@@ -184,7 +184,7 @@ pub(crate) fn clocks_that_go_backwards_take_nothing_back() -> Result<String, Str
     Ok(format!("{backwards} clocks went backwards"))
 }
 
-pub(crate) fn who_was_never_heard_is_not_suspected() -> Result<String, String> {
+pub(crate) fn no_suspicion_before_the_first_heartbeat() -> Result<String, String> {
     for (name, model) in all() {
         let mut peer = Detector::new(model);
         let unheard = thresholds().iter().all(|threshold| peer.deadline(threshold).is_none());

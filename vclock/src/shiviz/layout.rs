@@ -32,7 +32,7 @@ impl Layout {
     }
 
     /// The layouts to try for a log without a header, if the usual one (two lines without times) fails.
-    pub(super) const UNUSUAL: [Self; 5] = [
+    pub(super) const FALLBACKS: [Self; 5] = [
         Self::new(Form::ClockThenText),
         Self::new(Form::TextThenClock),
         Self { form: Form::ClockFirst, before_host: 1, before_text: 0 },
@@ -48,14 +48,14 @@ impl Layout {
     pub(super) fn halves(self, line: &str) -> Option<(&str, &str)> {
         let line = line.trim();
         if self.form == Form::ClockThenText {
-            let line = without_words(line, self.before_host);
+            let line = skip_words(line, self.before_host);
             let (clocked, text) = line.split_at_checked(end_of_clock(line)?)?;
             return Some((text.trim(), clocked));
         }
         let (before, _) = line.rsplit_once(" {")?;
         let host = before.rfind(' ').map_or(0, |space| space + 1);
         let (text, clocked) = line.split_at_checked(host)?;
-        Some((without_words(text, self.before_text).trim(), clocked))
+        Some((skip_words(text, self.before_text).trim(), clocked))
     }
 }
 
@@ -76,7 +76,7 @@ fn end_of_clock(line: &str) -> Option<usize> {
 }
 
 /// The rest of a line after this many words.
-pub(super) fn without_words(line: &str, words: usize) -> &str {
+pub(super) fn skip_words(line: &str, words: usize) -> &str {
     (0..words).fold(line, |line, _| line.split_once(' ').map_or("", |(_, rest)| rest))
 }
 

@@ -20,8 +20,8 @@ const SECOND: u64 = 1_000_000_000;
 const WARM_UP: u64 = 100;
 const MEASURED: u64 = 11;
 
-/// Calls `receive` with the second, time and sender of each heartbeat, in order. Each peer has its time within
-/// the second, and varies by up to 5 %. Returns the median share of a core.
+/// Calls `receive` with the second, time and sender of each heartbeat, in order. Each peer has its time
+/// within the second, and varies by up to 5 %. Returns the median share of a core.
 fn cpu_share(mut receive: impl FnMut(u64, u64, u32)) -> f64 {
     let (mut rng, mut times) = (Rng::new(3), vec![]);
     for second in 0..WARM_UP + MEASURED {
@@ -86,13 +86,13 @@ pub fn polled(name: &str, rate: u64) -> f64 {
         "phi-accrual-failure-detector" => poll(
             rate,
             || Pekko::new(100, DEVIATION_MIN, Duration::ZERO, FIRST),
-            |rival, now| rival.heartbeat(now),
-            |rival, now| rival.is_available(now),
+            |other, now| other.heartbeat(now),
+            |other, now| other.is_available(now),
         ),
         "phi-detector" => {
-            poll(rate, || Approximate::new(FIRST), Approximate::heartbeat, |rival, now| rival.phi(now) < 8.0)
+            poll(rate, || Approximate::new(FIRST), Approximate::heartbeat, |other, now| other.phi(now) < 8.0)
         }
-        _ => poll(rate, || Accrual::new(10), Accrual::heartbeat, |rival, now| rival.phi(now) < 8.0),
+        _ => poll(rate, || Accrual::new(10), Accrual::heartbeat, |other, now| other.phi(now) < 8.0),
     }
 }
 

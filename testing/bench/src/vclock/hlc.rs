@@ -1,5 +1,5 @@
-//! Hybrid logical clocks. `SystemHlc` and `uhlc` take a lock, and `Hlc` does not. The physical clock is an atomic
-//! integer, except in the contest that reads the system clock.
+//! Hybrid logical clocks. `SystemHlc` and `uhlc` take a lock, and `Hlc` does not. The physical clock is an
+//! atomic integer, except in the contest that reads the system clock.
 
 use core::{
     hint::black_box,
@@ -16,7 +16,8 @@ use crate::contest::{Contest, Entrant};
 /// The physical clock. `uhlc` takes a function without a state, so the state is here, for all.
 static PHYSICAL: AtomicU64 = AtomicU64::new(0);
 
-/// `uhlc` stores its counter in the four lowest bits of the time, so physical time moves in steps of this size.
+/// `uhlc` stores its counter in the four lowest bits of the time, so physical time moves in steps of this
+/// size.
 const STEP: u64 = 16;
 
 const DRIFT: Duration = Duration::from_secs(3_600);
@@ -110,8 +111,8 @@ fn system_stamps() -> Contest {
     contest("a stamp, from the system clock", entrants)
 }
 
-/// Receives messages whose timestamps are ahead of the physical clock and of all earlier ones. The result is the number of
-/// accepted ones. `uhlc` does less work here, because it returns no timestamp.
+/// Receives messages whose timestamps are ahead of the physical clock and of all earlier ones. The result is
+/// the number of accepted ones. `uhlc` does less work here, because it returns no timestamp.
 fn received() -> Contest {
     let mine = Entrant::new("quorate", move |times| {
         let (mut clock, mut taken) = (ours(), 0);

@@ -180,56 +180,56 @@ pub(crate) fn spans_may_be_of_any_scale() -> Result<String, String> {
 }
 
 /// Invalid models are rejected with the reason, not adjusted.
-pub(crate) fn models_that_cannot_be_are_refused() -> Result<String, String> {
+pub(crate) fn invalid_models_are_rejected() -> Result<String, String> {
     let (day, zero) = (Window::LONGEST_MAX, Duration::ZERO);
     let (longer, second) = (day + Duration::from_nanos(1), ms(1_000));
     let usual = window(100, second);
     let mut wrong = vec![];
-    let mut refused = |what: &str, is: bool| {
+    let mut rejected = |what: &str, is: bool| {
         if !is {
             wrong.push(what.to_owned());
         }
     };
-    refused("samples", Window::new(0, second) == Err(WindowError::Samples { samples: 0 }));
-    refused("samples", Window::new(4_097, second) == Err(WindowError::Samples { samples: 4_097 }));
+    rejected("samples", Window::new(0, second) == Err(WindowError::Samples { samples: 0 }));
+    rejected("samples", Window::new(4_097, second) == Err(WindowError::Samples { samples: 4_097 }));
     for longest in [zero, longer, Duration::MAX] {
-        refused("longest", Window::new(1, longest) == Err(WindowError::Longest { longest }));
-        refused("decay", Decay::new(1, longest) == Err(DecayError::Longest { longest }));
-        refused("timeout", Timeout::new(longest).is_err_and(|error| error.timeout == longest));
+        rejected("longest", Window::new(1, longest) == Err(WindowError::Longest { longest }));
+        rejected("decay", Decay::new(1, longest) == Err(DecayError::Longest { longest }));
+        rejected("timeout", Timeout::new(longest).is_err_and(|error| error.timeout == longest));
         let interval = longest;
-        refused("interval", Chen::new(1, interval, second) == Err(ChenError::Interval { interval }));
+        rejected("interval", Chen::new(1, interval, second) == Err(ChenError::Interval { interval }));
         let margin = longest;
-        refused("margin", Chen::new(1, second, margin) == Err(ChenError::Margin { margin }));
+        rejected("margin", Chen::new(1, second, margin) == Err(ChenError::Margin { margin }));
         let shift = longest;
         let shifted = Chen::new(1, second, second).and_then(|model| model.with_shift(shift));
-        refused("shift", shifted == Err(ChenError::Shift { shift }));
+        rejected("shift", shifted == Err(ChenError::Shift { shift }));
         let deviation_min = longest;
         let error = NormalError::DeviationMin { deviation_min };
-        refused("deviation", Normal::new(usual, deviation_min, ms(100)) == Err(error));
+        rejected("deviation", Normal::new(usual, deviation_min, ms(100)) == Err(error));
         let error = TailError::DeviationMin { deviation_min };
-        refused("deviation", Tail::new(usual, deviation_min, ms(100)) == Err(error));
+        rejected("deviation", Tail::new(usual, deviation_min, ms(100)) == Err(error));
     }
-    refused("decay", Decay::new(0, second) == Err(DecayError::Samples));
-    refused("samples", Chen::new(0, second, second) == Err(ChenError::Samples { samples: 0 }));
-    refused(
+    rejected("decay", Decay::new(0, second) == Err(DecayError::Samples));
+    rejected("samples", Chen::new(0, second, second) == Err(ChenError::Samples { samples: 0 }));
+    rejected(
         "samples",
         Tail::new(window(15, second), second, ms(1)) == Err(TailError::Samples { samples: 15 }),
     );
     for first in [zero, second, day, longer, Duration::MAX] {
-        refused("first", Normal::new(usual, second, first) == Err(NormalError::First { first }));
-        refused("first", Tail::new(usual, second, first) == Err(TailError::First { first }));
+        rejected("first", Normal::new(usual, second, first) == Err(NormalError::First { first }));
+        rejected("first", Tail::new(usual, second, first) == Err(TailError::First { first }));
     }
     for first in [zero, longer, Duration::MAX] {
-        refused("first", Exponential::new(usual, first).is_err_and(|error| error.first == first));
+        rejected("first", Exponential::new(usual, first).is_err_and(|error| error.first == first));
     }
     let paused = Normal::new(usual, second, ms(100)).and_then(|model| model.with_pause(longer));
-    refused("pause", paused == Err(NormalError::Pause { pause: longer }));
+    rejected("pause", paused == Err(NormalError::Pause { pause: longer }));
     for phi in [0.0, -0.0, -1.0, f64::NAN, f64::INFINITY, 9e-7, 1.1e6] {
-        refused("threshold", Threshold::new(phi).is_err_and(|error| error.phi.to_bits() == phi.to_bits()));
+        rejected("threshold", Threshold::new(phi).is_err_and(|error| error.phi.to_bits() == phi.to_bits()));
     }
     // Values at the limits are valid.
     let fits = Normal::new(window(1, day), day, day * 4 / 5).and_then(|model| model.with_pause(day));
-    refused("the widest", fits.is_ok_and(|model| model.slots() == 1));
-    refused("the least", Chen::new(1, Duration::from_nanos(1), day).is_ok());
+    rejected("the widest", fits.is_ok_and(|model| model.slots() == 1));
+    rejected("the least", Chen::new(1, Duration::from_nanos(1), day).is_ok());
     if wrong.is_empty() { Ok("fifty settings".into()) } else { Err(wrong.join(", ")) }
 }

@@ -15,14 +15,15 @@ use super::{
 };
 
 /// A detector of one peer.
-pub trait Judge: Debug {
+pub trait AnyDetector: Debug {
     /// Receives a heartbeat. Some detectors use its number.
-    fn hear(&mut self, now: u64, stamp: Stamp);
+    fn receive(&mut self, now: u64, stamp: Stamp);
 
     /// φ, or the detector's own measure of suspicion.
     fn phi(&mut self, now: u64) -> f64;
 
-    /// The silence after which it reaches a threshold, if the last heartbeat came at `last`. The default is a binary search.
+    /// The silence after which it reaches a threshold, if the last heartbeat came at `last`. The default is a
+    /// binary search.
     fn horizon(&mut self, last: u64, threshold: &Threshold) -> u64 {
         let (mut below, mut reaches) = (0, SILENCE_MAX);
         while reaches - below > RESOLUTION {
@@ -39,58 +40,60 @@ const RESOLUTION: u64 = 1_000;
 
 /// Creates a detector.
 #[derive(Clone, Copy, Debug)]
-pub struct Made {
+pub struct Candidate {
     /// The name in tables.
     pub name: &'static str,
     /// Whether its measure claims to be φ.
     pub is_phi: bool,
     /// The interval, in heartbeats, at which its detection times are computed.
-    pub asked_each: u64,
+    pub sample_every: u64,
     /// Creates it.
-    pub new: fn(&Setting) -> Box<dyn Judge>,
+    pub new: fn(&Setting) -> Box<dyn AnyDetector>,
 }
 
-const fn own(name: &'static str, new: fn(&Setting) -> Box<dyn Judge>) -> Made {
-    Made { name, is_phi: true, asked_each: 199, new }
+const fn own(name: &'static str, new: fn(&Setting) -> Box<dyn AnyDetector>) -> Candidate {
+    Candidate { name, is_phi: true, sample_every: 199, new }
 }
 
 /// A detector whose detection times need a search.
-const fn rival(name: &'static str, new: fn(&Setting) -> Box<dyn Judge>) -> Made {
-    Made { name, is_phi: true, asked_each: 19_997, new }
+const fn searched(name: &'static str, new: fn(&Setting) -> Box<dyn AnyDetector>) -> Candidate {
+    Candidate { name, is_phi: true, sample_every: 19_997, new }
 }
 
 /// All detectors, ours first.
-pub fn judges() -> Vec<Made> {
+pub fn candidates() -> Vec<Candidate> {
     vec![
-        Made { is_phi: false, ..own("fixed timeout", |setting| Box::new(Fixed::new(setting))) },
-        own("Normal", |setting| Box::new(Own(Detector::new(normal(setting))))),
+        Candidate { is_phi: false, ..own("fixed timeout", |setting| Box::new(Fixed::new(setting))) },
+        own("Normal", |setting| Box::new(Stamped(Detector::new(normal(setting))))),
         own("Normal, a pause of one interval", |setting| {
-            Box::new(Own(Detector::new(normal(setting).with_pause(setting.interval).expect("a second"))))
+            Box::new(Stamped(Detector::new(normal(setting).with_pause(setting.interval).expect("a second"))))
         }),
         own("Normal, decaying", |setting| {
             let memory = Decay::new(SAMPLES, LONGEST).expect("some");
-            Box::new(Own(Detector::new(
+            Box::new(Stamped(Detector::new(
                 Normal::new(memory, DEVIATION_MIN, setting.interval).expect("a second"),
             )))
         }),
-        own("Tail", |setting| Box::new(Own(Detector::new(tail(setting))))),
+        own("Tail", |setting| Box::new(Stamped(Detector::new(tail(setting))))),
         own("Tail, not numbered", |setting| Box::new(Unnumbered(Detector::new(tail(setting))))),
-        Made { is_phi: false, ..own("Chen", |setting| Box::new(Own(Detector::new(chen(setting))))) },
-        Made {
+        Candidate { is_phi: false, ..own("Chen", |setting| Box::new(Stamped(Detector::new(chen(setting))))) },
+        Candidate {
             is_phi: false,
-            ..own("Chen, two windows", |setting| Box::new(Own(Detector::new(chen(setting).two_windows()))))
+            ..own("Chen, two windows", |setting| {
+                Box::new(Stamped(Detector::new(chen(setting).two_windows())))
+            })
         },
-        own("Exponential", |setting| Box::new(Own(Detector::new(exponential(setting))))),
-        rival("Akka's formula", |setting| Box::new(Logistic(Detector::new(normal(setting))))),
-        rival("chitchat's formula", |setting| {
+        own("Exponential", |setting| Box::new(Stamped(Detector::new(exponential(setting))))),
+        searched("Akka's formula", |setting| Box::new(Logistic(Detector::new(normal(setting))))),
+        searched("chitchat's formula", |setting| {
             Box::new(Means(Detector::new(exponential(setting).with_weight(5))))
         }),
-        rival("phi-accrual-failure-detector", |setting| {
+        searched("phi-accrual-failure-detector", |setting| {
             let least = Duration::from_millis(1);
             Box::new(Pekko::new(SAMPLES.into(), least, Duration::ZERO, setting.interval))
         }),
-        rival("phi-detector", |setting| Box::new(Approximate::new(setting.interval))),
-        rival("phi-accrual", |_| Box::new(Accrual::new(10))),
+        searched("phi-detector", |setting| Box::new(Approximate::new(setting.interval))),
+        searched("phi-accrual", |_| Box::new(Accrual::new(10))),
     ]
 }
 
@@ -121,10 +124,10 @@ fn chen(setting: &Setting) -> Chen {
 
 /// One of our detectors.
 #[derive(Debug)]
-struct Own<M: Model>(Detector<M>);
+struct Stamped<M: Model>(Detector<M>);
 
-impl<M: Model> Judge for Own<M> {
-    fn hear(&mut self, now: u64, stamp: Stamp) {
+impl<M: Model> AnyDetector for Stamped<M> {
+    fn receive(&mut self, now: u64, stamp: Stamp) {
         self.0.stamped(Time::from_nanos(now), stamp);
     }
 
@@ -141,8 +144,8 @@ impl<M: Model> Judge for Own<M> {
 #[derive(Debug)]
 struct Unnumbered<M: Model>(Detector<M>);
 
-impl<M: Model> Judge for Unnumbered<M> {
-    fn hear(&mut self, now: u64, _: Stamp) {
+impl<M: Model> AnyDetector for Unnumbered<M> {
+    fn receive(&mut self, now: u64, _: Stamp) {
         self.0.heartbeat(Time::from_nanos(now));
     }
 
@@ -174,8 +177,8 @@ impl Fixed {
     clippy::cast_sign_loss,
     reason = "a day has 47 bits"
 )]
-impl Judge for Fixed {
-    fn hear(&mut self, now: u64, _: Stamp) {
+impl AnyDetector for Fixed {
+    fn receive(&mut self, now: u64, _: Stamp) {
         self.last = now;
     }
 
@@ -192,8 +195,8 @@ impl Judge for Fixed {
 #[derive(Debug)]
 struct Logistic(Detector<Normal<Window>>);
 
-impl Judge for Logistic {
-    fn hear(&mut self, now: u64, stamp: Stamp) {
+impl AnyDetector for Logistic {
+    fn receive(&mut self, now: u64, stamp: Stamp) {
         self.0.stamped(Time::from_nanos(now), stamp);
     }
 
@@ -207,12 +210,13 @@ impl Judge for Logistic {
     }
 }
 
-/// The silence divided by the mean interval, without the factor that makes it a decimal logarithm. This is chitchat's φ.
+/// The silence divided by the mean interval, without the factor that makes it a decimal logarithm. This is
+/// chitchat's φ.
 #[derive(Debug)]
 struct Means(Detector<Exponential<Window>>);
 
-impl Judge for Means {
-    fn hear(&mut self, now: u64, stamp: Stamp) {
+impl AnyDetector for Means {
+    fn receive(&mut self, now: u64, stamp: Stamp) {
         self.0.stamped(Time::from_nanos(now), stamp);
     }
 
@@ -221,8 +225,8 @@ impl Judge for Means {
     }
 }
 
-impl Judge for Pekko {
-    fn hear(&mut self, now: u64, _: Stamp) {
+impl AnyDetector for Pekko {
+    fn receive(&mut self, now: u64, _: Stamp) {
         self.heartbeat(now);
     }
 
@@ -231,8 +235,8 @@ impl Judge for Pekko {
     }
 }
 
-impl Judge for Approximate {
-    fn hear(&mut self, now: u64, _: Stamp) {
+impl AnyDetector for Approximate {
+    fn receive(&mut self, now: u64, _: Stamp) {
         self.heartbeat(now);
     }
 
@@ -241,8 +245,8 @@ impl Judge for Approximate {
     }
 }
 
-impl Judge for Accrual {
-    fn hear(&mut self, now: u64, _: Stamp) {
+impl AnyDetector for Accrual {
+    fn receive(&mut self, now: u64, _: Stamp) {
         self.heartbeat(now);
     }
 

@@ -1,58 +1,58 @@
-//! The agenda, compared with an ordered set.
+//! The timer queue, compared with an ordered set.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::Rng;
 use quorate_sim::depth;
 
-#[path = "../../src/agenda.rs"]
+#[path = "../../src/timer_queue.rs"]
 #[allow(dead_code, reason = "what the monitor needs besides")]
-mod agenda;
+mod timers;
 
-use agenda::Agenda;
+use timers::TimerQueue;
 
 const NUMBERS: u64 = 40;
 
-/// An agenda, the real deadlines, and the deadlines that it was given.
+/// A timer queue, the real deadlines, and the deadlines that it was given.
 struct Both {
-    agenda: Agenda,
-    truth: BTreeMap<u32, u64>,
-    told: BTreeMap<u32, u64>,
+    timers: TimerQueue,
+    deadlines: BTreeMap<u32, u64>,
+    scheduled: BTreeMap<u32, u64>,
 }
 
 impl Both {
     fn new() -> Self {
-        let mut agenda = Agenda::new();
-        agenda.reserve(usize::try_from(NUMBERS).unwrap_or(0));
-        Self { agenda, truth: BTreeMap::new(), told: BTreeMap::new() }
+        let mut timers = TimerQueue::new();
+        timers.reserve(usize::try_from(NUMBERS).unwrap_or(0));
+        Self { timers, deadlines: BTreeMap::new(), scheduled: BTreeMap::new() }
     }
 
     fn set(&mut self, number: u32, at: u64) {
-        self.truth.insert(number, at);
-        self.told.insert(number, at);
-        self.agenda.set(number, at);
+        self.deadlines.insert(number, at);
+        self.scheduled.insert(number, at);
+        self.timers.set(number, at);
     }
 
     fn remove(&mut self, number: u32) {
-        self.truth.remove(&number);
-        self.told.remove(&number);
-        self.agenda.remove(number);
+        self.deadlines.remove(&number);
+        self.scheduled.remove(&number);
+        self.timers.remove(number);
     }
 
     /// The first deadline. Equal instants are ordered by number.
     fn first(&self) -> Option<(u64, u32)> {
-        let due: BTreeSet<_> = self.truth.iter().map(|(number, at)| (*at, *number)).collect();
+        let due: BTreeSet<_> = self.deadlines.iter().map(|(number, at)| (*at, *number)).collect();
         due.first().copied()
     }
 
-    /// Settles the agenda in steps of at most `length` moves. Returns the first entry and the number of
+    /// Settles the timer queue in steps of at most `length` moves. Returns the first entry and the number of
     /// steps.
     fn settle(&mut self, length: usize) -> Result<(Option<(u64, u32)>, u64), String> {
         for steps in 1..10_000 {
             let mut budget = length;
-            let truth = &self.truth;
-            let first = self.agenda.settle(&mut budget, |number| truth.get(&number).copied());
-            let bound = self.agenda.earliest();
+            let deadlines = &self.deadlines;
+            let first = self.timers.settle(&mut budget, |number| deadlines.get(&number).copied());
+            let bound = self.timers.earliest();
             if let Some((at, _)) = self.first() {
                 if bound.is_none_or(|bound| bound > at) {
                     return Err(format!("it says {bound:?}, and {at} is due"));
@@ -79,10 +79,10 @@ fn some_instant(rng: &mut Rng, now: u64) -> u64 {
     }
 }
 
-/// The first entry of the agenda is that of an ordered set, after any sequence of operations: setting,
-/// removing, moving forward, and postponing without updating the agenda. Instants may be any distance apart,
-/// and settling may take many short steps.
-pub(crate) fn the_agenda_is_an_ordered_set() -> Result<String, String> {
+/// The first entry of the timer queue is that of an ordered set, after any sequence of operations: setting,
+/// removing, moving forward, and postponing without updating the timer queue. Instants may be any distance
+/// apart, and settling may take many short steps.
+pub(crate) fn the_timer_queue_is_an_ordered_set() -> Result<String, String> {
     let (mut settled, mut steps_max, mut fired) = (0_u64, 0, 0_u64);
     for seed in 0..depth::scaled(400) {
         let mut rng = Rng::new(seed);
@@ -94,8 +94,8 @@ pub(crate) fn the_agenda_is_an_ordered_set() -> Result<String, String> {
             match rng.below(10) {
                 0..4 => both.set(number, some_instant(&mut rng, now)),
                 4..7 => {
-                    // Postpone the deadline without updating the agenda.
-                    if let Some(at) = both.truth.get_mut(&number) {
+                    // Postpone the deadline without updating the timer queue.
+                    if let Some(at) = both.deadlines.get_mut(&number) {
                         let bits = rng.below(50);
                         *at = at.saturating_add(rng.below(1 << bits)).min(u64::MAX - 1);
                     }
@@ -124,7 +124,7 @@ pub(crate) fn the_agenda_is_an_ordered_set() -> Result<String, String> {
             }
             both.remove(expected.1);
         }
-        if both.agenda.earliest().is_some() && both.settle(length)?.0.is_some() {
+        if both.timers.earliest().is_some() && both.settle(length)?.0.is_some() {
             return Err(format!("seed {seed}: something is left over"));
         }
     }
@@ -138,21 +138,21 @@ pub(crate) fn moves_are_bounded() -> Result<String, String> {
     let mut worst = 0;
     for peers in [10_u32, 1_000, 20_000] {
         let mut rng = Rng::new(u64::from(peers));
-        let mut agenda = Agenda::new();
-        agenda.reserve(peers as usize);
+        let mut timers = TimerQueue::new();
+        timers.reserve(peers as usize);
         let mut due: Vec<u64> = (0..peers).map(|_| rng.below(3_000_000_000)).collect();
-        (0..peers).for_each(|number| agenda.set(number, due[number as usize]));
+        (0..peers).for_each(|number| timers.set(number, due[number as usize]));
         let (mut moves, mut taken) = (0_u64, 0_u64);
         // Each entry is postponed by about a second twice, and taken the third time.
         while taken < u64::from(peers) * 3 {
             let mut budget = usize::MAX;
-            let first = agenda.settle(&mut budget, |number| due.get(number as usize).copied());
+            let first = timers.settle(&mut budget, |number| due.get(number as usize).copied());
             moves += (usize::MAX - budget) as u64;
             let Some((at, number)) = first else { return Err("it is empty".into()) };
             taken += 1;
             let next = at + 900_000_000 + rng.below(200_000_000);
             due[number as usize] = next;
-            agenda.set(number, next);
+            timers.set(number, next);
             for _ in 0..2 {
                 let other = rng.below(u64::from(peers));
                 let other = usize::try_from(other).unwrap_or(0);

@@ -15,13 +15,13 @@ use crate::{Model, Stamp};
 /// when another is added; otherwise a peer would suspect this node because its heartbeats shift. The number
 /// of the round is the sequence number of its heartbeats.
 #[derive(Clone, Debug)]
-pub(super) struct Beats {
+pub(super) struct Schedule {
     interval: u64,
     batch: u32,
     /// The number of peers in each slot that get heartbeats.
     slots: Vec<u32>,
     /// The start of the current round.
-    begun: Time,
+    round_start: Time,
     round: u64,
     /// The last slot of this round that has been handled.
     done: Option<u32>,
@@ -31,13 +31,13 @@ pub(super) struct Beats {
 /// Whether the slot belongs to the next round, and its time in units of 2⁻³² of a round.
 type Next = (bool, u32);
 
-impl Beats {
+impl Schedule {
     pub(super) fn new(interval: u64, batch: usize) -> Self {
         Self {
             interval,
             batch: u32::try_from(batch).unwrap_or(u32::MAX),
             slots: Vec::new(),
-            begun: Time::ZERO,
+            round_start: Time::ZERO,
             round: 0,
             done: None,
             next: None,
@@ -61,41 +61,41 @@ impl Beats {
     /// Adds a peer that gets heartbeats.
     pub(super) fn add(&mut self, now: Time, number: u32) {
         let slot = number / self.batch;
-        let place = slot as usize;
-        if self.slots.len() <= place {
-            self.slots.resize(place + 1, 0);
+        let index = slot as usize;
+        if self.slots.len() <= index {
+            self.slots.resize(index + 1, 0);
         }
-        let Some(peers) = self.slots.get_mut(place) else { return };
+        let Some(peers) = self.slots.get_mut(index) else { return };
         *peers += 1;
         if *peers > 1 {
             return;
         }
-        let part = slot.reverse_bits();
+        let phase = slot.reverse_bits();
         if self.next.is_none() {
             self.begin(now);
             return;
         }
         self.roll(now);
-        let is_over = self.done.is_some_and(|done| part <= done) || self.at((false, part)) < now;
-        self.next = self.next.map(|next| next.min((is_over, part)));
+        let is_over = self.done.is_some_and(|done| phase <= done) || self.at((false, phase)) < now;
+        self.next = self.next.map(|next| next.min((is_over, phase)));
     }
 
     /// Starts the next round if this one is over and has no slot left, so that the times of all slots are
     /// unambiguous.
     fn roll(&mut self, now: Time) {
-        let Some((true, part)) = self.next else { return };
-        let begun = self.begun.as_nanos().saturating_add(self.interval);
-        if begun <= now.as_nanos() {
-            (self.begun, self.done) = (Time::from_nanos(begun), None);
-            (self.round, self.next) = (self.round.saturating_add(1), Some((false, part)));
+        let Some((true, phase)) = self.next else { return };
+        let round_start = self.round_start.as_nanos().saturating_add(self.interval);
+        if round_start <= now.as_nanos() {
+            (self.round_start, self.done) = (Time::from_nanos(round_start), None);
+            (self.round, self.next) = (self.round.saturating_add(1), Some((false, phase)));
         }
     }
 
     /// Starts a round now.
     fn begin(&mut self, now: Time) {
-        (self.begun, self.done) = (now, None);
+        (self.round_start, self.done) = (now, None);
         self.round = self.round.saturating_add(1);
-        self.next = self.following();
+        self.next = self.next_slot();
     }
 
     /// Removes a peer that gets no more heartbeats.
@@ -108,9 +108,9 @@ impl Beats {
         }
         // No slot of this round comes before the one that was next.
         match self.next {
-            Some((is_of_next_round, part)) if part == slot.reverse_bits() => {
-                self.done = Some(if is_of_next_round { u32::MAX } else { part });
-                self.next = self.following();
+            Some((is_of_next_round, phase)) if phase == slot.reverse_bits() => {
+                self.done = Some(if is_of_next_round { u32::MAX } else { phase });
+                self.next = self.next_slot();
             }
             Some(_) | None => {}
         }
@@ -121,46 +121,47 @@ impl Beats {
         self.next.map(|next| self.at(next))
     }
 
-    fn at(&self, (is_of_next_round, part): Next) -> Time {
-        let begun = self.begun.as_nanos().saturating_add(if is_of_next_round { self.interval } else { 0 });
-        let offset = (u128::from(self.interval) * u128::from(part)) >> u32::BITS;
-        Time::from_nanos(begun.saturating_add(u64::try_from(offset).unwrap_or(u64::MAX)))
+    fn at(&self, (is_of_next_round, phase): Next) -> Time {
+        let round_start =
+            self.round_start.as_nanos().saturating_add(if is_of_next_round { self.interval } else { 0 });
+        let offset = (u128::from(self.interval) * u128::from(phase)) >> u32::BITS;
+        Time::from_nanos(round_start.saturating_add(u64::try_from(offset).unwrap_or(u64::MAX)))
     }
 
     /// Takes the slot that is due. Rounds that were missed completely are skipped, because their heartbeats
     /// would be redundant.
     fn take(&mut self, now: Time) -> Option<u32> {
         let at = self.deadline().filter(|at| *at <= now)?;
-        let (is_of_next_round, part) = self.next?;
+        let (is_of_next_round, phase) = self.next?;
         let late = now.as_nanos().saturating_sub(at.as_nanos());
         let missed = late.checked_div(self.interval).unwrap_or(0);
-        let begun = self.begun.as_nanos().saturating_add(missed.saturating_mul(self.interval));
-        self.begun = Time::from_nanos(begun);
+        let round_start = self.round_start.as_nanos().saturating_add(missed.saturating_mul(self.interval));
+        self.round_start = Time::from_nanos(round_start);
         if is_of_next_round {
-            self.begun = Time::from_nanos(begun.saturating_add(self.interval));
+            self.round_start = Time::from_nanos(round_start.saturating_add(self.interval));
             self.round = self.round.saturating_add(1);
         }
-        self.done = Some(part);
-        self.next = self.following();
-        Some(part.reverse_bits())
+        self.done = Some(phase);
+        self.next = self.next_slot();
+        Some(phase.reverse_bits())
     }
 
     /// The next slot after `done` that has any peers.
-    fn following(&self) -> Option<Next> {
+    fn next_slot(&self) -> Option<Next> {
         let is_used =
-            |part: &u32| self.slots.get(part.reverse_bits() as usize).is_some_and(|peers| *peers > 0);
+            |phase: &u32| self.slots.get(phase.reverse_bits() as usize).is_some_and(|peers| *peers > 0);
         let bits = self.slots.len().next_power_of_two().trailing_zeros();
-        let parts =
+        let phases =
             |from: u32| (from..1 << bits).map(move |nth| nth.checked_shl(u32::BITS - bits).unwrap_or(0));
         let over = self.done.map_or(0, |done| done.checked_shr(u32::BITS - bits).unwrap_or(0) + 1);
-        let here = parts(over).find(is_used).map(|part| (false, part));
-        here.or_else(|| parts(0).find(is_used).map(|part| (true, part)))
+        let here = phases(over).find(is_used).map(|phase| (false, phase));
+        here.or_else(|| phases(0).find(is_used).map(|phase| (true, phase)))
     }
 }
 
 impl<M: Model> Monitor<M> {
     /// Starts to send heartbeats, now that the generation is durable.
-    pub(super) fn begin_to_beat(&mut self, now: Time) {
+    pub(super) fn start_heartbeats(&mut self, now: Time) {
         if let Some(beats) = &mut self.beats {
             beats.begin(now);
         }
@@ -168,7 +169,7 @@ impl<M: Model> Monitor<M> {
 
     /// Sends the heartbeats that are due, at most one batch.
     pub(super) fn beat(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if !self.may_beat() {
+        if !self.may_send() {
             return;
         }
         let Some(beats) = &mut self.beats else { return };

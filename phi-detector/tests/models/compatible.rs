@@ -282,7 +282,7 @@ pub(crate) fn initial_intervals_may_exceed_the_maximum() -> Result<String, Strin
 }
 
 /// Invalid settings are rejected, not adjusted.
-pub(crate) fn settings_beyond_our_limits_are_refused() -> Result<String, String> {
+pub(crate) fn settings_beyond_our_limits_are_rejected() -> Result<String, String> {
     let day = Window::LONGEST_MAX;
     holds("no samples", Akka { max_sample_size: 0, ..Akka::default() }.model().is_err())?;
     holds("too many", Cassandra { sample_size: 4_097, ..Cassandra::default() }.model().is_err())?;

@@ -106,7 +106,7 @@ pub(crate) fn normal_horizons_are_known_to_the_nanosecond() -> Result<String, St
     let model = Normal::new(window(64, ms(10_000)), ms(100), ms(1_000)).expect("a model");
     let mut peer = Peer::new(model.into());
     for _ in 0..64 {
-        peer.hears(1_000_000_000);
+        peer.receives(1_000_000_000);
     }
     let mut worst = 0;
     for (y, known) in PHI.into_iter().filter(|(y, _)| *y >= -10.0 && y.fract() == 0.0) {
@@ -129,7 +129,7 @@ pub(crate) fn normal_horizons_are_known_to_the_nanosecond() -> Result<String, St
 pub(crate) fn exponential_is_known_to_four_places() -> Result<String, String> {
     let model = Exponential::new(window(64, ms(10_000)), ms(1_000)).expect("a model");
     let mut peer = Peer::new(model.into());
-    peer.hears(1_000_000_000);
+    peer.receives(1_000_000_000);
     let mut worst = 0;
     for (means, known) in DECADES {
         #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "whole and positive")]

@@ -11,9 +11,9 @@ impl<M: Model> Monitor<M> {
         let mut budget = self.moves_max();
         for _ in 0..self.config.fires_max {
             let peers = &self.peers;
-            let truth = |number| peers.get(number).and_then(Peer::due);
-            let Some((at, number)) = self.agenda.settle(&mut budget, truth) else { return };
-            if self.clock.world(at).is_none_or(|at| at > now) {
+            let deadline_of = |number| peers.get(number).and_then(Peer::due);
+            let Some((at, number)) = self.timers.settle(&mut budget, deadline_of) else { return };
+            if self.clock.driver_time(at).is_none_or(|at| at > now) {
                 return;
             }
             self.reach(number, out);
@@ -31,8 +31,8 @@ impl<M: Model> Monitor<M> {
         peer.level += 1;
         peer.due = due(&self.config.model, &self.config.levels, peer);
         match peer.due() {
-            Some(due) => self.agenda.set(number, due),
-            None => self.agenda.remove(number),
+            Some(due) => self.timers.set(number, due),
+            None => self.timers.remove(number),
         }
     }
 }

@@ -72,7 +72,7 @@ impl Broadcast {
             self.digests_sent.remove(&from);
         }
         let before = self.matrix.stable().clone();
-        self.on_own_row(out);
+        self.update_own_row(out);
         // Fails if the sender is only a contact, because then it has no row.
         let _observed = self.matrix.observe(&Origin { node: from, birth }, delivered);
         self.on_stable(&before, out);
@@ -85,13 +85,13 @@ impl Broadcast {
     /// Chooses a peer, round-robin, and builds a request for the messages that were already missing at the
     /// last tick.
     fn want(&mut self) -> Option<(NodeId, Want)> {
-        let (lacking, turn) = self.lacking()?;
-        let sought = ends(*lacking.first()?).0;
+        let (lacking, turn) = self.missing_ranges()?;
+        let sought = bounds(*lacking.first()?).0;
         self.turn = self.turn.wrapping_add(1);
         let row = |peer: NodeId| self.matrix.row(&self.origin_of(peer));
         let has_it = |peer: &NodeId| row(*peer).is_some_and(|row| row.contains(&sought));
-        let who: Vec<_> = self.peers().into_iter().filter(has_it).collect();
-        let peer = *who.get(turn.checked_rem(who.len())?)?;
+        let candidates: Vec<_> = self.peers().into_iter().filter(has_it).collect();
+        let peer = *candidates.get(turn.checked_rem(candidates.len())?)?;
         let its = row(peer)?;
         let its = |range: DotRange<Origin>| {
             DotRange::new(range.actor, range.first.get(), range.last.get().min(its.get(&range.actor)))
@@ -105,9 +105,9 @@ impl Broadcast {
     ///
     /// Each origin's next messages come first, because a full store accepts only these. Their order rotates,
     /// because a response has a maximum size, and because some of them may be lost on all nodes.
-    fn lacking(&self) -> Option<(Vec<DotRange<Origin>>, usize)> {
+    fn missing_ranges(&self) -> Option<(Vec<DotRange<Origin>>, usize)> {
         let delivered = self.buffer.delivered();
-        let lacking = self.overdue.diff(delivered).flat_map(|range| self.absent(range.cloned()));
+        let lacking = self.overdue.diff(delivered).flat_map(|range| self.not_received(range.cloned()));
         let (mut next, mut later): (Vec<_>, Vec<_>) =
             lacking.partition(|range| range.first.get() - 1 == delivered.get(&range.actor));
         if next.is_empty() {
@@ -121,13 +121,13 @@ impl Broadcast {
     }
 
     /// The parts of the range that are neither on disk nor being written.
-    fn absent(&self, range: DotRange<Origin>) -> Vec<DotRange<Origin>> {
-        let unstored = self.unstored(range).into_iter();
-        unstored.flat_map(|range| gaps(range, &self.pending)).collect()
+    fn not_received(&self, range: DotRange<Origin>) -> Vec<DotRange<Origin>> {
+        let not_stored = self.not_stored(range).into_iter();
+        not_stored.flat_map(|range| gaps(range, &self.pending)).collect()
     }
 
     /// The parts of the range that are not in the store.
-    pub(super) fn unstored(&self, range: DotRange<Origin>) -> Vec<DotRange<Origin>> {
+    pub(super) fn not_stored(&self, range: DotRange<Origin>) -> Vec<DotRange<Origin>> {
         gaps(range, &self.store)
     }
 
@@ -138,7 +138,7 @@ impl Broadcast {
             self.counters.nonsense += 1;
             return;
         }
-        let snapshot = self.snapshot.clone().filter(|snapshot| self.is_needed(snapshot, ranges));
+        let snapshot = self.snapshot.clone().filter(|snapshot| self.needs_snapshot(snapshot, ranges));
         if let Some(snapshot) = &snapshot {
             if let Some(entries) = self.attachments(snapshot, cut) {
                 out.send(from, Message::Snapshot { snapshot: snapshot.clone(), entries });
@@ -147,7 +147,7 @@ impl Broadcast {
         let mut budget = self.config.repair_bytes_max;
         let mut entries: Vec<Arc<Entry>> = Vec::new();
         for range in ranges {
-            let (first, last) = ends(*range);
+            let (first, last) = bounds(*range);
             if first > last {
                 continue;
             }
@@ -190,11 +190,11 @@ impl Broadcast {
     }
 
     /// Whether a requested message exists only in the snapshot.
-    fn is_needed(&self, snapshot: &Snapshot, ranges: &[DotRange<Origin>]) -> bool {
+    fn needs_snapshot(&self, snapshot: &Snapshot, ranges: &[DotRange<Origin>]) -> bool {
         ranges.iter().any(|range| {
             let upto = range.last.get().min(snapshot.cut.get(&range.actor));
             DotRange::new(range.actor, range.first.get(), upto).is_some_and(|covered| {
-                let (first, last) = ends(covered);
+                let (first, last) = bounds(covered);
                 let kept = self.store.range(first..=last).count();
                 u64::try_from(kept).is_ok_and(|kept| kept < covered.len())
             })
@@ -203,23 +203,23 @@ impl Broadcast {
 
     /// Stores new messages. A message is delivered once it and all its causes are on disk.
     pub(super) fn on_data(&mut self, entries: Vec<Arc<Entry>>, out: &mut OutboxOf<Self>) {
-        let mut intake = self.intake(entries.iter().map(|entry| entry_bytes(entry)).sum());
+        let mut admission = self.admission(entries.iter().map(|entry| entry_bytes(entry)).sum());
         for entry in entries {
             let bytes = entry_bytes(&entry);
-            if !self.is_sound(&entry) {
+            if !self.is_valid(&entry) {
                 self.counters.nonsense += 1;
             } else if self.has_entry(&entry.dot) {
                 self.counters.repeated += 1;
-            } else if intake.as_mut().is_some_and(|intake| !intake.takes(&entry, bytes, self)) {
+            } else if admission.as_mut().is_some_and(|admission| !admission.admits(&entry, bytes, self)) {
                 self.counters.full += 1;
             } else {
                 self.detect_impostor(&VClock::from_iter([entry.dot]), out);
-                self.gather(entry, bytes);
+                self.add_to_batch(entry, bytes);
             }
         }
     }
 
-    fn is_sound(&self, entry: &Entry) -> bool {
+    fn is_valid(&self, entry: &Entry) -> bool {
         let fits = match &entry.payload {
             Content::Payload(bytes) => bytes.len() <= self.config.payload_bytes_max,
             Content::Admit(_) | Content::Remove(_) => true,
@@ -231,17 +231,17 @@ impl Broadcast {
     }
 
     /// Whether another node's snapshot is within this node's limits.
-    pub(super) fn fits(&self, snapshot: &Snapshot, entries: &[Arc<Entry>]) -> bool {
+    pub(super) fn is_within_limits(&self, snapshot: &Snapshot, entries: &[Arc<Entry>]) -> bool {
         snapshot.state.len() <= self.config.snapshot_bytes_max
             && snapshot.cut.len() <= self.config.clock_len_max()
-            && entries.iter().all(|entry| self.is_sound(entry))
+            && entries.iter().all(|entry| self.is_valid(entry))
             && entries.iter().map(|entry| entry_bytes(entry)).sum::<usize>() <= self.config.store_bytes_max
     }
 }
 
 /// The parts of the range that are not in `held`.
 fn gaps(range: DotRange<Origin>, held: &BTreeMap<Dot<Origin>, Arc<Entry>>) -> Vec<DotRange<Origin>> {
-    let (first, last) = ends(range);
+    let (first, last) = bounds(range);
     let (mut gaps, mut from) = (Vec::new(), Some(range.first.get()));
     for (dot, _) in held.range(first..=last) {
         let before = from.and_then(|from| DotRange::new(range.actor, from, dot.counter.get() - 1));
@@ -252,7 +252,7 @@ fn gaps(range: DotRange<Origin>, held: &BTreeMap<Dot<Origin>, Arc<Entry>>) -> Ve
     gaps
 }
 
-pub(super) fn ends(range: DotRange<Origin>) -> (Dot<Origin>, Dot<Origin>) {
+pub(super) fn bounds(range: DotRange<Origin>) -> (Dot<Origin>, Dot<Origin>) {
     let DotRange { actor, first, last } = range;
     (Dot { actor, counter: first }, Dot { actor, counter: last })
 }

@@ -10,8 +10,8 @@ use super::{
     single::{DEVIATION_MIN, FIRST, decaying, normal},
 };
 
-/// The names for [`kept`].
-pub const KEPT: [&str; 6] = [
+/// The names for [`keep_in_memory`].
+pub const SIZED: [&str; 6] = [
     "Normal, 100",
     "Normal, 1000",
     "Normal, decaying",
@@ -20,9 +20,9 @@ pub const KEPT: [&str; 6] = [
     "phi-accrual, 100",
 ];
 
-/// Creates detectors that have heard 1,100 heartbeats each, to measure their memory. Calls `filled` before the last
-/// heartbeat of each, and `done` while all of them are in memory.
-pub fn kept(name: &str, count: usize, filled: &mut dyn FnMut(), done: &mut dyn FnMut()) {
+/// Creates detectors that have heard 1,100 heartbeats each, to measure their memory. Calls `filled` before
+/// the last heartbeat of each, and `done` while all of them are in memory.
+pub fn keep_in_memory(name: &str, count: usize, filled: &mut dyn FnMut(), done: &mut dyn FnMut()) {
     fn all<T>(
         count: usize,
         new: impl Fn() -> T,
@@ -54,7 +54,7 @@ pub fn kept(name: &str, count: usize, filled: &mut dyn FnMut(), done: &mut dyn F
         "Normal, decaying" => own(count, &decaying(100), calls),
         "phi-accrual-failure-detector, 100" => {
             let new = || Pekko::new(100, DEVIATION_MIN, Duration::ZERO, FIRST);
-            all(count, new, |rival, now| rival.heartbeat(now), calls);
+            all(count, new, |other, now| other.heartbeat(now), calls);
         }
         "phi-detector" => all(count, || Approximate::new(FIRST), Approximate::heartbeat, calls),
         _ => all(count, || Accrual::new(100), Accrual::heartbeat, calls),

@@ -32,16 +32,16 @@ pub enum Beat {
 
 /// The time and stamp of a peer's last heartbeat.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Pulse {
+pub(crate) struct LastHeartbeat {
     /// The start of the current silence, on the caller's clock.
     pub(crate) last: u64,
     pub(crate) stamp: Stamp,
-    pub(crate) heard: Heard,
+    pub(crate) received: Received,
 }
 
 /// Which kinds of heartbeats have been received.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) enum Heard {
+pub(crate) enum Received {
     /// None.
     #[default]
     Never,
@@ -51,27 +51,27 @@ pub(crate) enum Heard {
     Stamped,
 }
 
-impl Pulse {
+impl LastHeartbeat {
     /// Records a heartbeat. Returns its kind and the length of the silence before it.
     pub(crate) fn on_heartbeat(&mut self, now: Time, stamp: Option<Stamp>) -> (Beat, u64) {
-        let beat = self.judge(stamp);
+        let beat = self.classify(stamp);
         if beat == Beat::Stale {
             return (beat, 0);
         }
         let interval = now.as_nanos().saturating_sub(self.last);
         self.last = self.last.max(now.as_nanos());
         if let Some(stamp) = stamp {
-            (self.stamp, self.heard) = (stamp, Heard::Stamped);
-        } else if self.heard == Heard::Never {
-            self.heard = Heard::Plain;
+            (self.stamp, self.received) = (stamp, Received::Stamped);
+        } else if self.received == Received::Never {
+            self.received = Received::Plain;
         }
         (beat, interval)
     }
 
     /// The kind of a heartbeat with this stamp.
-    fn judge(&self, stamp: Option<Stamp>) -> Beat {
-        let Some(stamp) = stamp.filter(|_| self.heard == Heard::Stamped) else {
-            return if self.heard == Heard::Never { Beat::First } else { Beat::Next { missed: 0 } };
+    fn classify(&self, stamp: Option<Stamp>) -> Beat {
+        let Some(stamp) = stamp.filter(|_| self.received == Received::Stamped) else {
+            return if self.received == Received::Never { Beat::First } else { Beat::Next { missed: 0 } };
         };
         if stamp <= self.stamp {
             return Beat::Stale;
