@@ -107,7 +107,9 @@ fn poll<T>(
     cpu_share(|_, at, peer| {
         if next_poll <= at {
             next_poll += SECOND / rate;
-            detectors.iter_mut().for_each(|detector| _ = black_box(is_available(detector, at)));
+            for detector in &mut detectors {
+                black_box(is_available(detector, at));
+            }
         }
         if let Some(detector) = detectors.get_mut(peer as usize) {
             heartbeat(detector, at);
