@@ -12,9 +12,9 @@
 //! | `acceptor` | what a node promises, and when it votes |
 //! | `election` | leader election, and the log that a new leader adopts |
 //! | `leader`, `commit` | sending the log, counting votes, delivering entries |
-//! | `initial`, `epoch`, `readiness`, `change` | the initial voters, and membership changes |
-//! | `catch_up`, `serve`, `snapshot`, `compaction` | catching up from any node, and log compaction |
-//! | `propose`, `forward`, `read` | commands from submission to outcome |
+//! | `initial_voters`, `epoch`, `readiness`, `membership_change` | the initial voters, and membership changes |
+//! | `catch_up`, `catch_up_source`, `snapshot`, `compaction` | catching up from any node, and log compaction |
+//! | `propose`, `forward`, `quorum_read` | commands from submission to outcome |
 //! | `capacity` | memory limits and backpressure |
 //! | `disk`, `record`, `recover` | the write-ahead log (WAL) and recovery |
 //! | `bootstrap` | a new cluster from existing state |
@@ -25,7 +25,7 @@ mod acceptor;
 mod bootstrap;
 mod capacity;
 mod catch_up;
-mod change;
+mod catch_up_source;
 mod commit;
 mod compaction;
 mod config;
@@ -36,15 +36,15 @@ mod epoch;
 mod event;
 mod forward;
 mod id;
-mod initial;
+mod initial_voters;
 mod leader;
+mod membership_change;
 mod message;
 mod propose;
-mod read;
+mod quorum_read;
 mod readiness;
 mod record;
 mod recover;
-mod serve;
 mod snapshot;
 mod state;
 mod status;

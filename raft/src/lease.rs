@@ -34,13 +34,13 @@ impl Raft {
     }
 
     /// Serves the pending read requests if the lease is valid.
-    pub(crate) fn answer_by_lease(&mut self, now: Time, out: &mut impl Effects) {
+    pub(crate) fn serve_reads_by_lease(&mut self, now: Time, out: &mut impl Effects) {
         let lease = self.config.election_timeout / 4 * 3;
         let confirmed_at = self.leading().and_then(|leading| leading.rounds.confirmed_at());
         if self.uses_leases() && confirmed_at.is_some_and(|at| now < at + lease) {
             let (requesters, index) = self.take_requesters();
             for requester in requesters {
-                self.answer(requester, index, out);
+                self.send_read_index(requester, index, out);
             }
         }
     }

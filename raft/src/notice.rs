@@ -12,16 +12,16 @@ pub(crate) enum Notice {
     /// The leader has stepped down, so the receiver may vote immediately.
     SteppedDown,
     /// The leader has stepped down, and invites the receiver to succeed it (thesis §3.10).
-    Succeed,
+    TimeoutNow,
     /// The leader has stepped down without appending these forwarded batches. Send them to the next leader.
-    NotTaken { incarnation: u64, batches: Batches },
+    NotAppended { incarnation: u64, batches: Batches },
     /// The receiver is not in the committed membership at this index.
     Removed { at: Index },
     /// The leader reports which membership entries it supports, and asks the receiver the same.
     QuerySupport { supports: Support },
-    /// The sender reports which membership entries it supports. With `asks_back`, it asks its leader the
+    /// The sender reports which membership entries it supports. With `queries_back`, it asks its leader the
     /// same.
-    ReportSupport { supports: Support, asks_back: bool },
+    ReportSupport { supports: Support, queries_back: bool },
 }
 
 /// Batches of forwarded proposals, by their sequence numbers in one incarnation of their sender.
@@ -81,16 +81,16 @@ impl Notice {
         let incarnation = NO_INCARNATION;
         match self {
             Self::SteppedDown => Body::Commit { committed: Index::ZERO }, // a leader commits at least its no-op
-            Self::Succeed => Body::Forwarded { incarnation, sequence: 0, first: None },
-            Self::NotTaken { incarnation: of, batches } => {
+            Self::TimeoutNow => Body::Forwarded { incarnation, sequence: 0, first: None },
+            Self::NotAppended { incarnation: of, batches } => {
                 Body::Forwarded { incarnation, sequence: batches.number(), first: Some(Index(of)) }
             }
             // Older releases read this as `ReportSupport`, which only a leader acts on.
             Self::Removed { at } => Body::AnsweredRead { incarnation, sequence: 2, index: at },
             Self::QuerySupport { supports } => Body::AskRead { incarnation, sequence: supports.level() },
             // An older leader treats this as a response for another incarnation, and ignores it.
-            Self::ReportSupport { supports, asks_back } => {
-                let (sequence, index) = (if asks_back { 1 } else { 0 }, Index(supports.level()));
+            Self::ReportSupport { supports, queries_back } => {
+                let (sequence, index) = (if queries_back { 1 } else { 0 }, Index(supports.level()));
                 Body::AnsweredRead { incarnation, sequence, index }
             }
         }
@@ -100,9 +100,9 @@ impl Notice {
     pub(crate) const fn of(body: &Body) -> Option<Self> {
         Some(match body {
             Body::Commit { committed: Index::ZERO } => Self::SteppedDown,
-            Body::Forwarded { incarnation: NO_INCARNATION, first: None, .. } => Self::Succeed,
+            Body::Forwarded { incarnation: NO_INCARNATION, first: None, .. } => Self::TimeoutNow,
             Body::Forwarded { incarnation: NO_INCARNATION, sequence, first: Some(of) } => {
-                Self::NotTaken { incarnation: of.0, batches: Batches::of(*sequence) }
+                Self::NotAppended { incarnation: of.0, batches: Batches::of(*sequence) }
             }
             Body::AskRead { incarnation: NO_INCARNATION, sequence } => {
                 Self::QuerySupport { supports: Support::of(*sequence) }
@@ -111,15 +111,15 @@ impl Notice {
                 Self::Removed { at: *index }
             }
             Body::AnsweredRead { incarnation: NO_INCARNATION, sequence, index } => {
-                Self::ReportSupport { supports: Support::of(index.0), asks_back: *sequence == 1 }
+                Self::ReportSupport { supports: Support::of(index.0), queries_back: *sequence == 1 }
             }
             _ => return None,
         })
     }
 
-    /// The invitation for releases that don't know [`Self::Succeed`]. A real pre-vote response can look the
-    /// same, so nodes that know `Succeed` give it no special meaning.
-    pub(crate) const fn old_invitation(term: Term) -> Body {
+    /// The invitation for releases that don't know [`Self::TimeoutNow`]. A real pre-vote response can look the
+    /// same, so nodes that know `TimeoutNow` give it no special meaning.
+    pub(crate) const fn legacy_timeout_now(term: Term) -> Body {
         Body::PreVoted { campaign: term.next(), granted: true }
     }
 }

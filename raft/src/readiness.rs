@@ -39,7 +39,7 @@ impl Raft {
     #[doc(alias("recent_active", "is_responsive"))]
     pub fn hears(&self, member: NodeId) -> bool {
         let is_recent = |at| self.clock.latest().since(at) <= self.config.election_timeout;
-        self.progress_of(member).is_some_and(|peer| peer.has_answered && is_recent(peer.contact_at))
+        self.progress_of(member).is_some_and(|peer| peer.has_responded && is_recent(peer.contact_at))
     }
 
     /// Whether this leader has waited an election timeout for any response of another member.
@@ -67,6 +67,6 @@ impl Raft {
     }
 
     fn progress_of(&self, member: NodeId) -> Option<&Progress> {
-        self.leading()?.peers.get(self.roster.slot_of(member))
+        self.leading()?.peers.get(self.membership.slot_of(member))
     }
 }

@@ -10,7 +10,7 @@ use super::{
     id::{Index, LogId},
     record::Record,
     recover::RecoverError,
-    snapshot::{Snapshot, record_parts},
+    snapshot::{Snapshot, record_chunks},
     step::ROUNDS_AHEAD_MAX,
 };
 
@@ -57,7 +57,7 @@ impl Config {
         let empty = Snapshot::new(last, epoch.clone(), Vec::new());
         let mut records = alloc::vec![empty.record(last, false), Record::Promise(last.ballot)];
         let snapshot = Snapshot::new(last, epoch, split(state.into(), self.snapshot_part_bytes_max));
-        record_parts(snapshot.parts(), &mut |record| records.push(record));
+        record_chunks(snapshot.parts(), &mut |record| records.push(record));
         records.push(snapshot.record(last, false));
         Ok(records)
     }

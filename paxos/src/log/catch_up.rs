@@ -11,13 +11,13 @@ use super::{
     entry::Entries,
     epoch::Epoch,
     id::{Index, LogId},
-    message::{Body, part_bound},
+    message::{Body, chunk_bound},
     snapshot::{Assembly, Snapshot},
     state::{Log, State},
 };
 
 /// How many snapshot chunks are sent per request. The receiver then requests more.
-pub(crate) const PARTS_PER_REQUEST: u32 = 16;
+pub(crate) const CHUNKS_PER_REQUEST: u32 = 16;
 
 /// A snapshot that is being fetched. Always from one node, because others may have split theirs differently.
 #[derive(Clone, Debug, Hash)]
@@ -61,7 +61,7 @@ impl Log {
             return self.request(now, to, out);
         }
         // A candidate needs the entries of one particular node.
-        let is_bound = self.partial.is_some() || !matches!(self.state, State::Preparing(_));
+        let is_bound = self.partial.is_some() || !matches!(self.state, State::Candidate(_));
         if !(is_bound && self.source.is_some_and(|source| now < source.busy_until)) {
             self.request(now, self.snapshot_source(now).unwrap_or(to), out);
         }
@@ -124,7 +124,7 @@ impl Log {
 
     /// Frees an incomplete snapshot if the log is already committed up to its last entry.
     #[cold]
-    pub(crate) fn drop_obsolete_parts(&mut self) {
+    pub(crate) fn drop_obsolete_chunks(&mut self) {
         self.partial.take_if(|partial| partial.last.index <= self.committed);
     }
 
@@ -145,8 +145,10 @@ impl Log {
     fn known_from(&self, other: NodeId) -> Index {
         match &self.state {
             State::Follower(following) if self.leader == Some(other) => following.matched,
-            State::Preparing(preparing) if preparing.copies_from(other) => preparing.copied(),
-            State::Follower(_) | State::Asking(_) | State::Preparing(_) | State::Leader(_) => Index::ZERO,
+            State::Candidate(candidate) if candidate.fetches_from(other) => candidate.fetched(),
+            State::Follower(_) | State::PreCandidate(_) | State::Candidate(_) | State::Leader(_) => {
+                Index::ZERO
+            }
         }
         .max(self.committed)
     }
@@ -159,7 +161,8 @@ impl Log {
         committed: Index,
         out: &mut OutboxOf<Self>,
     ) {
-        let waits = matches!(self.state, State::Follower(_) | State::Asking(_)) && self.leader.is_none();
+        let waits =
+            matches!(self.state, State::Follower(_) | State::PreCandidate(_)) && self.leader.is_none();
         if waits && committed > self.committed {
             self.fetch(now, from, out);
         }
@@ -176,8 +179,8 @@ impl Log {
         out: &mut OutboxOf<Self>,
     ) {
         let end = prev.index.plus(entries.len() as u64);
-        let copies = copies_vote && matches!(&self.state, State::Preparing(it) if it.copies_from(from));
-        if !self.is_sane(prev, &entries) {
+        let copies = copies_vote && matches!(&self.state, State::Candidate(it) if it.fetches_from(from));
+        if !self.is_valid_accept(prev, &entries) {
             self.counters.nonsense += 1;
             return;
         }
@@ -191,9 +194,9 @@ impl Log {
         let (epoch, is_new) = (self.epoch(), committed.min(end) > self.committed);
         self.advance_commit(now, committed.min(end), out);
         if copies && self.epoch() == epoch {
-            return self.on_copied(now, from, end, out);
+            return self.on_log_fetched(now, from, end, out);
         }
-        if !is_new || matches!(self.state, State::Preparing(_)) {
+        if !is_new || matches!(self.state, State::Candidate(_)) {
             return self.fetch_committed(now, from, committed, out);
         }
         // A node's own leader sends the remaining entries without a request.
@@ -212,7 +215,7 @@ impl Log {
         (part, parts, bytes): (u32, u32, Bytes),
         out: &mut OutboxOf<Self>,
     ) {
-        let fits = part_bound(&epoch.voters, &bytes) <= self.config.batch_bytes_max;
+        let fits = chunk_bound(&epoch.voters, &bytes) <= self.config.batch_bytes_max;
         if part >= parts || !fits || last.index > committed || last.index == Index::END {
             self.counters.nonsense += 1;
             return;
@@ -238,7 +241,7 @@ impl Log {
         }
         let Some(partial) = self.partial.as_mut().filter(|partial| same(partial)) else { return };
         let held = partial.held.count();
-        partial.held.insert(part, bytes, PARTS_PER_REQUEST as usize);
+        partial.held.insert(part, bytes, CHUNKS_PER_REQUEST as usize);
         let count = partial.held.count();
         if count == parts {
             let parts = self.partial.take().map(|partial| partial.held.into_chunks()).unwrap_or_default();
@@ -246,7 +249,7 @@ impl Log {
             self.advance_commit(now, last.index, out);
         }
         self.on_source_progress(now, from, count < parts || self.leader != Some(from));
-        if count == parts || count / PARTS_PER_REQUEST > held / PARTS_PER_REQUEST {
+        if count == parts || count / CHUNKS_PER_REQUEST > held / CHUNKS_PER_REQUEST {
             self.request(now, from, out);
         }
     }

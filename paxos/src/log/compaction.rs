@@ -62,9 +62,9 @@ impl Log {
     /// A batch of the snapshot up to `last` is durable.
     pub(crate) fn continue_compaction(&mut self, last: Index, out: &mut OutboxOf<Self>) {
         if let Some(compaction) = self.compaction.as_mut().filter(|it| it.snapshot.last.index == last) {
-            let parts_min =
+            let chunks_min =
                 compaction.writer.pace(self.capacity.used(&self.slots), self.config.log_bytes_max);
-            self.write_batch(parts_min, out);
+            self.write_batch(chunks_min, out);
         }
     }
 
@@ -73,10 +73,10 @@ impl Log {
         self.write_batch(usize::MAX, out);
     }
 
-    fn write_batch(&mut self, parts_min: usize, out: &mut OutboxOf<Self>) {
+    fn write_batch(&mut self, chunks_min: usize, out: &mut OutboxOf<Self>) {
         let Some(mut compaction) = self.compaction.take() else { return };
         let last = compaction.snapshot.last;
-        let mut batch = compaction.writer.next_batch(self.config.batch_bytes_max, parts_min);
+        let mut batch = compaction.writer.next_batch(self.config.batch_bytes_max, chunks_min);
         // The last record of a batch has the ticket. In the last batch, that is the record of the snapshot.
         let end = if compaction.writer.is_complete() { None } else { batch.pop() };
         for (part, bytes) in batch {
@@ -84,7 +84,7 @@ impl Log {
         }
         if let Some((part, bytes)) = end {
             self.compaction = Some(compaction);
-            return self.persist(Record::Part { part, bytes }, Mark::Parts(last.index), out);
+            return self.persist(Record::Part { part, bytes }, Mark::Chunks(last.index), out);
         }
         let Compaction { tag, snapshot, .. } = compaction;
         self.trim_log(last.index, snapshot.bytes());

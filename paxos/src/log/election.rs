@@ -7,7 +7,7 @@ use quorate_quorum::{Outcome, Tally};
 
 use super::{
     id::Index,
-    leader::Leading,
+    leader::LeaderState,
     message::Body,
     record::Vote,
     state::{Log, State},
@@ -16,35 +16,35 @@ use crate::synod::Ballot;
 
 /// What a candidate has learned in phase 1.
 #[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct Preparing {
+pub(crate) struct Candidate {
     promises: Tally,
     /// The highest vote that a promise has reported; among equal votes, the one with the longest log.
-    best: Option<Best>,
+    highest: Option<HighestVote>,
     /// Up to where the log equals the best one. `None` until a quorum has promised.
-    copied: Option<Index>,
+    fetched: Option<Index>,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
-struct Best {
+struct HighestVote {
     vote: Vote,
     last: Index,
     node: NodeId,
 }
 
-impl Preparing {
+impl Candidate {
     /// Whether a quorum has promised, and the log of `node` is the one to adopt.
-    pub(crate) fn copies_from(&self, node: NodeId) -> bool {
-        self.copied.is_some() && self.best.is_some_and(|best| best.node == node)
+    pub(crate) fn fetches_from(&self, node: NodeId) -> bool {
+        self.fetched.is_some() && self.highest.is_some_and(|highest| highest.node == node)
     }
 
-    pub(crate) fn copied(&self) -> Index {
-        self.copied.unwrap_or_default()
+    pub(crate) fn fetched(&self) -> Index {
+        self.fetched.unwrap_or_default()
     }
 
-    fn note(&mut self, found: Best) {
-        let is_better = |best: &Best| (found.vote, found.last) > (best.vote, best.last);
-        if self.best.as_ref().is_none_or(is_better) {
-            self.best = Some(found);
+    fn record_promise(&mut self, found: HighestVote) {
+        let is_better = |highest: &HighestVote| (found.vote, found.last) > (highest.vote, highest.last);
+        if self.highest.as_ref().is_none_or(is_better) {
+            self.highest = Some(found);
         }
     }
 }
@@ -53,30 +53,30 @@ impl Log {
     /// The election timeout has passed. Runs a pre-vote first: checks that a quorum has no live leader,
     /// without beginning a ballot.
     pub(crate) fn on_election_timeout(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if matches!(self.state, State::Preparing(_)) && self.is_only_voter() {
+        if matches!(self.state, State::Candidate(_)) && self.is_only_voter() {
             // It waits only for its disk, and a new ballot would wait longer.
-            self.redraw_election(now);
-            return self.prepare_again(now, out);
+            self.randomize_election_timer(now);
+            return self.retransmit_prepare(now, out);
         }
         self.leader = None;
-        self.redraw_election(now);
-        self.reads.ask_again();
+        self.randomize_election_timer(now);
+        self.reads.on_leader_change();
         self.flush_soon(now);
         if self.own_slot.is_none() {
-            return self.poll_voters(now, out);
+            return self.request_prevotes(now, out);
         }
         self.counters.elections += 1;
         let mut tally = Tally::default();
         tally.record(self.voters(), self.config.id, true);
-        self.state = State::Asking(tally);
+        self.state = State::PreCandidate(tally);
         self.emit_role(out);
         self.send_to_all(&Body::Ask, out);
-        self.count_answers(now, out);
+        self.count_prevotes(now, out);
     }
 
     /// A non-voter follows the log by polling random voters until one has new entries. The voters in its log
     /// may have been replaced and stopped, so it also polls those in its configuration.
-    fn poll_voters(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    fn request_prevotes(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if let Some(source) = self.recent_source(now) {
             return self.fetch(now, source, out);
         }
@@ -94,14 +94,14 @@ impl Log {
     }
 
     pub(crate) fn on_answered(&mut self, now: Time, from: NodeId, free: bool, out: &mut OutboxOf<Self>) {
-        if let State::Asking(tally) = &mut self.state {
+        if let State::PreCandidate(tally) = &mut self.state {
             tally.record(&self.epochs.current().voters, from, free);
-            self.count_answers(now, out);
+            self.count_prevotes(now, out);
         }
     }
 
-    fn count_answers(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if matches!(&self.state, State::Asking(tally) if tally.outcome(self.voters()) == Outcome::Won) {
+    fn count_prevotes(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        if matches!(&self.state, State::PreCandidate(tally) if tally.outcome(self.voters()) == Outcome::Won) {
             self.become_candidate(now, out);
         }
     }
@@ -114,8 +114,8 @@ impl Log {
         }
         self.raise_ballot(self.seen.next(self.config.id), out);
         self.leader = None;
-        self.state = State::Preparing(Preparing::default());
-        self.redraw_election(now);
+        self.state = State::Candidate(Candidate::default());
+        self.randomize_election_timer(now);
         self.heartbeat_at = now + self.config.heartbeat;
         self.emit_role(out);
     }
@@ -124,7 +124,7 @@ impl Log {
         let found = (self.vote, self.slots.last_sealed());
         if self.count_promise(self.config.id, found) {
             self.send_to_all(&Body::Prepare, out);
-            self.adopt_best_log(now, out);
+            self.adopt_highest_log(now, out);
         }
     }
 
@@ -137,46 +137,46 @@ impl Log {
     ) {
         // Until its own promise is on disk, a candidate has sent no requests.
         let has_asked =
-            matches!(&self.state, State::Preparing(preparing) if preparing.promises.granted() > 0);
+            matches!(&self.state, State::Candidate(candidate) if candidate.promises.granted() > 0);
         if has_asked && self.count_promise(from, found) {
-            self.adopt_best_log(now, out);
+            self.adopt_highest_log(now, out);
         }
     }
 
     /// Counts a promise. Returns whether it matters: only the first one of each voter does, until a quorum
     /// has promised.
     fn count_promise(&mut self, node: NodeId, (vote, last): (Vote, Index)) -> bool {
-        let State::Preparing(preparing) = &mut self.state else { return false };
-        let counts = preparing.copied.is_none()
-            && preparing.promises.record(&self.epochs.current().voters, node, true);
+        let State::Candidate(candidate) = &mut self.state else { return false };
+        let counts = candidate.fetched.is_none()
+            && candidate.promises.record(&self.epochs.current().voters, node, true);
         if counts {
-            preparing.note(Best { vote, last, node });
+            candidate.record_promise(HighestVote { vote, last, node });
         }
         counts
     }
 
     /// Once a quorum has promised, adopts the log of its highest vote, which contains everything that lower
     /// ballots have committed.
-    fn adopt_best_log(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let State::Preparing(preparing) = &mut self.state else { return };
-        let Some(best) = preparing.best else { return };
-        if preparing.promises.outcome(&self.epochs.current().voters) != Outcome::Won {
+    fn adopt_highest_log(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        let State::Candidate(candidate) = &mut self.state else { return };
+        let Some(highest) = candidate.highest else { return };
+        if candidate.promises.outcome(&self.epochs.current().voters) != Outcome::Won {
             return;
         }
-        if best.node == self.config.id {
+        if highest.node == self.config.id {
             return self.become_leader(now, self.slots.last_sealed(), out);
         }
-        preparing.copied = Some(self.committed);
-        self.fetch(now, best.node, out);
+        candidate.fetched = Some(self.committed);
+        self.fetch(now, highest.node, out);
     }
 
     /// The log equals that of `from` up to `end`. Becomes the leader once that covers the log that `from`
     /// reported in its promise.
-    pub(crate) fn on_copied(&mut self, now: Time, from: NodeId, end: Index, out: &mut OutboxOf<Self>) {
-        let State::Preparing(preparing) = &mut self.state else { return };
-        preparing.copied = preparing.copied.max(Some(end));
-        let is_all = preparing.best.is_some_and(|best| end >= best.last);
-        self.reset_election(now);
+    pub(crate) fn on_log_fetched(&mut self, now: Time, from: NodeId, end: Index, out: &mut OutboxOf<Self>) {
+        let State::Candidate(candidate) = &mut self.state else { return };
+        candidate.fetched = candidate.fetched.max(Some(end));
+        let is_all = candidate.highest.is_some_and(|highest| end >= highest.last);
+        self.reset_election_timer(now);
         if is_all {
             self.become_leader(now, end, out);
         } else {
@@ -189,55 +189,55 @@ impl Log {
     fn become_leader(&mut self, now: Time, found: Index, out: &mut OutboxOf<Self>) {
         let found = found.max(self.committed);
         self.vote_for(found, out);
-        self.state = State::Leader(Leading::new(self.voters().len(), found, now));
+        self.state = State::Leader(LeaderState::new(self.voters().len(), found, now));
         self.leader = Some(self.config.id);
         self.counters.leaderships += 1;
-        self.reads.ask_again();
-        self.expect_waiting(now);
+        self.reads.on_leader_change();
+        self.on_follower_command(now);
         self.emit_role(out);
         self.send_heartbeats(now, out);
     }
 
     /// A candidate retransmits what may be lost.
-    pub(crate) fn prepare_again(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    pub(crate) fn retransmit_prepare(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.heartbeat_at = now + self.config.heartbeat;
-        let State::Preparing(preparing) = &self.state else { return };
-        match preparing.best.filter(|_| preparing.copied.is_some()) {
-            Some(best) => self.fetch(now, best.node, out),
-            None if preparing.promises.granted() > 0 => self.send_to_all(&Body::Prepare, out),
+        let State::Candidate(candidate) = &self.state else { return };
+        match candidate.highest.filter(|_| candidate.fetched.is_some()) {
+            Some(highest) => self.fetch(now, highest.node, out),
+            None if candidate.promises.granted() > 0 => self.send_to_all(&Body::Prepare, out),
             None => {}
         }
     }
 
     /// Waits for another leader, in the same ballot or a higher one.
     pub(crate) fn become_follower(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        self.record_fresh(out); // a leader's last entries may have no record yet
-        self.keep_answers();
+        self.record_entries(out); // a leader's last entries may have no record yet
+        self.keep_responses();
         self.state = State::following(self.committed);
         self.leader = None;
         self.contact_at = None;
-        self.redraw_election(now);
-        self.reads.ask_again();
+        self.randomize_election_timer(now);
+        self.reads.on_leader_change();
         self.emit_role(out);
     }
 
     /// Another node has promised a higher ballot, and so rejects this one: steps down.
     pub(crate) fn on_nudge(&mut self, now: Time, ballot: Ballot, out: &mut OutboxOf<Self>) {
-        if ballot > self.promised && matches!(self.state, State::Leader(_) | State::Preparing(_)) {
+        if ballot > self.promised && matches!(self.state, State::Leader(_) | State::Candidate(_)) {
             self.become_follower(now, out);
         }
     }
 
     /// Restarts the election timer with a new random timeout, which makes competing candidates rare.
-    pub(crate) fn redraw_election(&mut self, now: Time) {
+    pub(crate) fn randomize_election_timer(&mut self, now: Time) {
         let timeout = self.config.election_timeout;
-        self.drawn_timeout = self.rng.span(timeout..timeout.saturating_mul(2));
-        self.reset_election(now);
+        self.randomized_timeout = self.rng.span(timeout..timeout.saturating_mul(2));
+        self.reset_election_timer(now);
     }
 
     #[inline]
-    pub(crate) fn reset_election(&mut self, now: Time) {
-        self.election_at = now + self.drawn_timeout;
+    pub(crate) fn reset_election_timer(&mut self, now: Time) {
+        self.election_at = now + self.randomized_timeout;
     }
 
     /// Whether this node is the leader, or has received a message from the leader within the minimum election

@@ -145,7 +145,7 @@ impl Log {
         }
         self.own_slot = self.voters().slot_of(self.config.id);
         self.flush_soon(now); // a removed node rejects the commands that wait
-        self.settle_changes(out);
+        self.complete_changes(out);
         self.become_follower(now, out);
         // The entry that set the voters was recorded before its commit, so its record does not show that.
         self.record_commit(Mark::Epoch(self.epoch()), out);

@@ -42,7 +42,7 @@ struct Batch {
 /// A leader's response to the latest batch of one follower. A duplicate gets the same response, and an older
 /// batch none.
 #[derive(Clone, Copy, Debug, Default, Hash)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     to: Option<NodeId>,
     /// The follower's incarnation and the batch's number in it.
     batch: (u64, u64),
@@ -52,9 +52,9 @@ pub(crate) struct Answer {
 /// The last ballot that this instance has led, with its responses. It accepts no further batch of that
 /// ballot.
 #[derive(Clone, Debug, Hash)]
-pub(crate) struct Led {
+pub(crate) struct PastLeadership {
     ballot: Ballot,
-    answers: Vec<Answer>,
+    responses: Vec<Response>,
 }
 
 impl Forwards {
@@ -112,7 +112,7 @@ impl Log {
         self.send(leader, Body::Forward { incarnation: self.incarnation, sequence, entries }, out);
     }
 
-    pub(crate) fn forward_again(&mut self, now: Time, leader: NodeId, out: &mut OutboxOf<Self>) {
+    pub(crate) fn retransmit_forwards(&mut self, now: Time, leader: NodeId, out: &mut OutboxOf<Self>) {
         let (incarnation, sequence) = (self.incarnation, self.proposals.forwards.sequence);
         let Some(batch) = &mut self.proposals.forwards.sent else { return };
         if batch.ballot == self.promised && batch.retry.is_due(now) {
@@ -130,9 +130,9 @@ impl Log {
         entries: &Entries,
         out: &mut OutboxOf<Self>,
     ) {
-        self.expect_waiting(now);
+        self.on_follower_command(now);
         let State::Leader(leading) = &self.state else { return };
-        let Some(before) = leading.peers.get(slot).map(|peer| peer.answer) else { return };
+        let Some(before) = leading.peers.get(slot).map(|peer| peer.response) else { return };
         if batch < before.batch {
             self.counters.repeated_forwards += 1;
             return;
@@ -141,11 +141,11 @@ impl Log {
             self.counters.repeated_forwards += 1;
             before.first
         } else {
-            self.take_forwarded(now, entries, out)
+            self.append_forwarded(now, entries, out)
         };
         if let State::Leader(leading) = &mut self.state {
             if let Some(peer) = leading.peers.get_mut(slot) {
-                peer.answer = Answer { to: Some(from), batch, first };
+                peer.response = Response { to: Some(from), batch, first };
             }
         }
         let (incarnation, sequence) = batch;
@@ -153,28 +153,28 @@ impl Log {
     }
 
     /// Keeps the responses when a leader steps down. Its vote is still that of the ballot that it has led.
-    pub(crate) fn keep_answers(&mut self) {
+    pub(crate) fn keep_responses(&mut self) {
         if let State::Leader(leading) = &self.state {
-            let answers = leading.peers.iter().map(|peer| peer.answer).collect();
-            self.led = Some(Led { ballot: self.vote.ballot, answers });
+            let responses = leading.peers.iter().map(|peer| peer.response).collect();
+            self.past_leadership = Some(PastLeadership { ballot: self.vote.ballot, responses });
         }
     }
 
     pub(crate) fn has_led(&self, ballot: Ballot) -> bool {
-        self.led.as_ref().is_some_and(|led| led.ballot == ballot)
+        self.past_leadership.as_ref().is_some_and(|led| led.ballot == ballot)
     }
 
     /// A batch arrives after this node has stepped down. Rejects it, unless it is a duplicate.
     pub(crate) fn on_late_forward(&self, from: NodeId, batch: (u64, u64), out: &mut OutboxOf<Self>) {
-        let mut answers = self.led.iter().flat_map(|led| &led.answers);
-        let before = answers.find(|answer| answer.to == Some(from)).copied().unwrap_or_default();
+        let mut responses = self.past_leadership.iter().flat_map(|led| &led.responses);
+        let before = responses.find(|response| response.to == Some(from)).copied().unwrap_or_default();
         if batch >= before.batch {
             let ((incarnation, sequence), first) = (batch, before.first.filter(|_| batch == before.batch));
             self.send(from, Body::Forwarded { incarnation, sequence, first }, out);
         }
     }
 
-    fn take_forwarded(&mut self, now: Time, entries: &Entries, out: &mut OutboxOf<Self>) -> Option<Index> {
+    fn append_forwarded(&mut self, now: Time, entries: &Entries, out: &mut OutboxOf<Self>) -> Option<Index> {
         let (last, others) = entries.split_last()?;
         let max = self.config.proposal_bytes_max;
         let too_long = |entry: &Entry| entry.payload.data().is_some_and(|data| data.len() > max);
@@ -191,7 +191,7 @@ impl Log {
             self.push(entry.payload.clone());
         }
         if ends_epoch(&last.payload) {
-            self.record_fresh(out); // nothing may follow it
+            self.record_entries(out); // nothing may follow it
         }
         self.flush_soon(now);
         Some(first)
@@ -218,14 +218,14 @@ impl Log {
         };
         for Queued { tag, command, since } in commands {
             next = next.plus(entries_of(&command) as u64);
-            self.proposals.place(tag, LogId { ballot, index: next.previous() }, since);
+            self.proposals.insert_appended(tag, LogId { ballot, index: next.previous() }, since);
         }
         // They may be delivered already.
         let first = first.unwrap_or_default();
         let delivered: Vec<Entry> = self.delivered_from(first).collect();
-        self.settle_proposals(first, &delivered, out);
+        self.complete_proposals(first, &delivered, out);
         if ballot != self.promised {
-            self.lose_placed(self.slots.last_index().next(), out);
+            self.report_appended_unknown(self.slots.last_index().next(), out);
         }
     }
 
@@ -248,7 +248,7 @@ impl Log {
     }
 
     /// Ends the forwarded commands as unknown.
-    fn lose_forwards(&mut self, out: &mut OutboxOf<Self>) {
+    fn report_forwards_unknown(&mut self, out: &mut OutboxOf<Self>) {
         for command in self.proposals.forwards.sent.take().into_iter().flat_map(|batch| batch.commands) {
             out.emit(Event::Unknown { tag: command.tag });
         }
@@ -257,7 +257,7 @@ impl Log {
     pub(crate) fn expire_forwards(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let forwards = &self.proposals.forwards;
         if forwards.lost_at().min(forwards.oldest() + self.config.outcome_timeout) <= now {
-            self.lose_forwards(out);
+            self.report_forwards_unknown(out);
             self.flush_soon(now); // the next batch may wait
         }
     }

@@ -149,7 +149,7 @@ impl Message {
                 Body::Accept { entries, .. }
                 | Body::Fetched { entries, .. }
                 | Body::Forward { entries, .. } => entries.bytes_bound(),
-                Body::Part { epoch, bytes, .. } => part_bound(&epoch.voters, bytes),
+                Body::Part { epoch, bytes, .. } => chunk_bound(&epoch.voters, bytes),
                 Body::Ask
                 | Body::Answered { .. }
                 | Body::Prepare
@@ -175,6 +175,6 @@ impl Body {
     }
 }
 
-pub(crate) fn part_bound(voters: &Voters, bytes: &Bytes) -> usize {
+pub(crate) fn chunk_bound(voters: &Voters, bytes: &Bytes) -> usize {
     voters_bound(voters) + bytes.len()
 }

@@ -159,7 +159,7 @@ impl Log {
 
     /// The disk works. Reports how much of the committed log it holds.
     #[cold]
-    pub(crate) fn answer_probe(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    pub(crate) fn respond_to_probe(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let Some(asker) = self.proposals.readiness.probed_by.take() else { return };
         let Some(prev) = self.slots.id_at(self.committed.min(self.disk.log)) else { return };
         if asker == self.config.id {

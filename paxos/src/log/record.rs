@@ -221,14 +221,14 @@ impl Image {
                 if part == 0 {
                     self.parts.clear();
                 }
-                self.check_parts(part)?;
+                self.check_chunks(part)?;
                 self.parts.push(bytes);
             }
             Record::Snapshot { last, epoch, parts, base, keep } => {
                 if parts == 0 {
                     self.parts.clear(); // the initial voters, after a snapshot that a crash has interrupted
                 }
-                self.check_parts(parts)?;
+                self.check_chunks(parts)?;
                 let held = core::mem::take(&mut *self.parts);
                 self.absorb_snapshot(Snapshot::new(last, epoch, held), base, keep)?;
             }
@@ -250,7 +250,7 @@ impl Image {
         Ok(())
     }
 
-    fn check_parts(&self, part: u32) -> Result<(), RecordError> {
+    fn check_chunks(&self, part: u32) -> Result<(), RecordError> {
         let before = self.parts.len();
         if before == part as usize { Ok(()) } else { Err(RecordError::PartOutOfOrder { part, before }) }
     }

@@ -93,22 +93,22 @@ impl Log {
         }
         self.epochs.restart(last.index, snapshot.epoch.clone());
         self.counters.installs += 1;
-        record_parts(snapshot.parts(), &mut |record| out.note(record));
+        record_chunks(snapshot.parts(), &mut |record| out.note(record));
         self.replace_snapshot(snapshot, keep, Mark::Installed(last.index), out);
     }
 
     pub(crate) fn checkpoint_snapshot(&self, record: &mut dyn FnMut(Record)) {
         if let Some(snapshot) = &self.snapshot {
-            record_parts(snapshot.parts(), record);
+            record_chunks(snapshot.parts(), record);
             record(snapshot.record(self.slots.base(), false));
         }
         if let Some(compaction) = &self.compaction {
-            record_parts(compaction.writer.written(), record);
+            record_chunks(compaction.writer.written(), record);
         }
     }
 }
 
-pub(crate) fn record_parts(parts: &[Bytes], record: &mut dyn FnMut(Record)) {
+pub(crate) fn record_chunks(parts: &[Bytes], record: &mut dyn FnMut(Record)) {
     for (part, bytes) in (0..).zip(parts) {
         record(Record::Part { part, bytes: bytes.clone() });
     }

@@ -178,11 +178,11 @@ impl Run {
         if self.origin.is_some() {
             return Event::Unknown { tag: self.call.tag };
         }
-        self.refused(Refusal::NoQuorum)
+        self.rejected(Refusal::NoQuorum)
     }
 
     /// The outcome of a command that has proposed nothing.
-    pub(crate) fn refused(&self, refusal: Refusal) -> Event {
+    pub(crate) fn rejected(&self, refusal: Refusal) -> Event {
         Event::Refused { tag: self.call.tag, command: self.call.command.clone(), refusal }
     }
 }

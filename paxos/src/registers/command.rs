@@ -38,7 +38,7 @@ impl Registers {
     }
 
     /// Begins, retransmits or ends the command that runs for this register.
-    pub(crate) fn on_due(&mut self, now: Time, key: &Bytes, out: &mut OutboxOf<Self>) {
+    pub(crate) fn on_timeout(&mut self, now: Time, key: &Bytes, out: &mut OutboxOf<Self>) {
         let Some(run) = self.queues.run(key) else { return };
         if run.call.since + self.config.outcome_timeout <= now {
             let event = run.expired();
@@ -63,7 +63,7 @@ impl Registers {
         let is_query = run.is_query(is_known);
         let creates = matches!(run.call.command, Command::Swap { version: 0, .. });
         if creates && is_full {
-            let event = run.refused(Refusal::Full);
+            let event = run.rejected(Refusal::Full);
             return self.finish(now, key, event, out);
         }
         self.schedule(now, key, self.config.resend_after);
@@ -135,7 +135,7 @@ impl Registers {
         }
     }
 
-    /// Schedules [`on_due`](Self::on_due) for this register after `wait`, and at the latest when its command
+    /// Schedules [`on_timeout`](Self::on_timeout) for this register after `wait`, and at the latest when its command
     /// times out.
     fn schedule(&mut self, now: Time, key: &Bytes, wait: Duration) {
         let Some(run) = self.queues.run(key) else { return };

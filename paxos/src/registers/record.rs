@@ -82,10 +82,10 @@ impl Image {
                 Ok(())
             }
             Record::Promise { key, ballot } => {
-                self.registers.entry(key).or_default().prepare(ballot).map(drop).map_err(refused(ballot))
+                self.registers.entry(key).or_default().prepare(ballot).map(drop).map_err(rejected(ballot))
             }
             Record::Vote { key, vote: Vote { ballot, value } } => {
-                self.registers.entry(key).or_default().accept(ballot, value).map_err(refused(ballot))
+                self.registers.entry(key).or_default().accept(ballot, value).map_err(rejected(ballot))
             }
         }
     }
@@ -105,6 +105,6 @@ impl Image {
     }
 }
 
-const fn refused(ballot: Ballot) -> impl Fn(Outdated) -> RecordError {
+const fn rejected(ballot: Ballot) -> impl Fn(Outdated) -> RecordError {
     move |Outdated { promised }| RecordError::Outdated { ballot, promised }
 }

@@ -12,7 +12,7 @@ use super::{
 
 /// A message may name rounds up to this far above all that the node has seen. Otherwise a single faulty
 /// message could exhaust the rounds. A node in a crash loop needs 2²⁴ starts to get this far.
-const LEAP_MAX: u64 = ROUNDS_RESERVED << 24;
+const ROUNDS_AHEAD_MAX: u64 = ROUNDS_RESERVED << 24;
 
 impl Machine for Registers {
     type Message = Message;
@@ -54,7 +54,7 @@ impl Registers {
             return;
         }
         let (round, _) = body.content();
-        if round > self.highest.saturating_add(LEAP_MAX) {
+        if round > self.highest.saturating_add(ROUNDS_AHEAD_MAX) {
             self.counters.leaps += 1;
             return;
         }
@@ -85,7 +85,7 @@ impl Registers {
         }
         // At `Time::MAX` nothing can be rescheduled for later, so the loop would not end.
         while let Some(key) = self.queues.agenda().peek_due(now).filter(|_| now < Time::MAX) {
-            self.on_due(now, &key.clone(), out);
+            self.on_timeout(now, &key.clone(), out);
         }
     }
 }

@@ -124,7 +124,7 @@ impl Builder {
     /// If the settings contradict each other or the image.
     pub fn start(self, image: Image, seed: u64, now: Time) -> Result<RaftNode, RecoverError> {
         let mut raft = Raft::recover_member(self.config, image, seed, now)?;
-        raft.roster.set_initial_addresses(&self.initial);
+        raft.membership.set_initial_addresses(&self.initial);
         if self.lease_reads {
             raft.use_leases(now);
         }
@@ -166,7 +166,7 @@ impl Builder {
         let mut members = Members::initial(voters.clone());
         members.set_initial_addresses(&self.initial);
         let mut chunks = split(&state.into(), *snapshot_part_bytes_max);
-        chunks.push(members.placed_at(last.index).encode());
+        chunks.push(members.at_index(last.index).encode());
 
         let parts = u32::try_from(chunks.len()).unwrap_or(u32::MAX);
         let chunks = (0..parts).zip(chunks).map(|(part, bytes)| Record::Part { last, part, bytes });

@@ -26,7 +26,7 @@ impl RaftNode {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn address(&self, node: NodeId) -> Option<&Bytes> {
-        let lists = self.raft.roster.newest_first().map(Members::addresses).chain([&self.initial]);
+        let lists = self.raft.membership.newest_first().map(Members::addresses).chain([&self.initial]);
         lists.filter_map(|addresses| addresses.get(&node)).find(|address| !address.is_empty())
     }
 
@@ -44,7 +44,7 @@ impl RaftNode {
 
     /// Forgets the changes that have ended in this step. Raft returns a rejected one as a proposal, so this
     /// puts the original command back.
-    pub(super) fn settle_changes(&mut self, out: &mut OutboxOf<Self>) {
+    pub(super) fn complete_changes(&mut self, out: &mut OutboxOf<Self>) {
         if self.changes.is_empty() {
             return;
         }

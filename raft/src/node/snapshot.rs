@@ -45,7 +45,7 @@ impl RaftNode {
 pub(super) fn split(state: &Bytes, bytes_max: usize) -> Vec<Bytes> {
     let mut parts: Vec<Bytes> = state.chunks(bytes_max).map(|chunk| state.slice_ref(chunk)).collect();
     // A snapshot needs a chunk, and its last one must not look like the membership.
-    if parts.last().is_none_or(|last| members::is_marked(last)) {
+    if parts.last().is_none_or(|last| members::has_membership_prefix(last)) {
         parts.push(Bytes::new());
     }
     parts

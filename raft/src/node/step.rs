@@ -107,7 +107,7 @@ impl RaftNode {
     /// Everything that this type adds to a step of [`Raft`]. Most steps need none of it.
     #[cold]
     fn follow_up(&mut self, out: &mut OutboxOf<Self>) {
-        self.settle_changes(out);
+        self.complete_changes(out);
         self.confirm_transfer(out);
         self.request_snapshot(out);
         let timers = [self.transfer.map(|it| it.until), self.request.map(|it| it.repeat_at)];

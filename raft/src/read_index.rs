@@ -20,7 +20,7 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reads {
     /// The reads of the next request.
-    gathering: Vec<Tag>,
+    pending: Vec<Tag>,
     /// When the first of these was submitted.
     since: Time,
     /// Oldest first. They survive a leader change: they are resent to the next leader, which is harmless.
@@ -28,7 +28,7 @@ pub(crate) struct Reads {
     /// The number of the latest request.
     sequence: u64,
     /// Whether some request was not sent to the current leader yet.
-    unasked: bool,
+    has_unsent: bool,
     /// How many reads wait, over all requests.
     waiting: usize,
 }
@@ -39,8 +39,8 @@ struct Request {
     tags: Vec<Tag>,
     since: Time,
     /// When to retransmit the request; `None` if it was not sent to the current leader yet.
-    asked: Option<Retry>,
-    answer: Option<Index>,
+    retry: Option<Retry>,
+    read_index: Option<Index>,
 }
 
 /// A leader's confirmation rounds. Every message to a follower carries the latest round's number, and every
@@ -51,7 +51,7 @@ pub(crate) struct Rounds {
     /// The latest round's number.
     current: u64,
     /// The requests for the next round.
-    gathering: Vec<Requester>,
+    pending: Vec<Requester>,
     /// The rounds that are not confirmed yet, oldest first.
     open: VecDeque<Round>,
     /// When the latest confirmed round began.
@@ -81,27 +81,28 @@ impl Reads {
     }
 
     pub(crate) fn oldest(&self) -> Time {
-        let gathering = if self.gathering.is_empty() { Time::MAX } else { self.since };
-        oldest(&self.requests, |request| request.since).min(gathering)
+        let pending = if self.pending.is_empty() { Time::MAX } else { self.since };
+        oldest(&self.requests, |request| request.since).min(pending)
     }
 
     /// Whether no request is open.
-    pub(crate) fn are_settled(&self) -> bool {
+    pub(crate) fn have_no_requests(&self) -> bool {
         self.requests.is_empty()
     }
 
     /// The leader has changed: marks the requests without a response to be sent again.
-    pub(crate) fn ask_again(&mut self) {
-        for request in self.requests.iter_mut().filter(|request| request.answer.is_none()) {
-            request.asked = None;
-            self.unasked = true;
+    pub(crate) fn on_leader_change(&mut self) {
+        for request in self.requests.iter_mut().filter(|request| request.read_index.is_none()) {
+            request.retry = None;
+            self.has_unsent = true;
         }
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.gathering.len(), self.sequence).hash(&mut hasher);
+        (self.pending.len(), self.sequence).hash(&mut hasher);
         for request in &self.requests {
-            (request.sequence, request.tags.len(), request.asked.is_some(), request.answer).hash(&mut hasher);
+            (request.sequence, request.tags.len(), request.retry.is_some(), request.read_index)
+                .hash(&mut hasher);
         }
     }
 }
@@ -116,7 +117,7 @@ impl Rounds {
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.current, &self.gathering).hash(&mut hasher);
+        (self.current, &self.pending).hash(&mut hasher);
         for round in &self.open {
             (round.number, round.index, &round.requesters).hash(&mut hasher);
         }
@@ -132,11 +133,11 @@ impl Raft {
         if self.outstanding() >= self.config.outstanding_max {
             return Err((Command::Read, Refusal::Busy));
         }
-        self.expect_outcome(now);
-        if self.reads.gathering.is_empty() {
+        self.start_command_timer(now);
+        if self.reads.pending.is_empty() {
             self.reads.since = now;
         }
-        self.reads.gathering.push(tag);
+        self.reads.pending.push(tag);
         self.reads.waiting += 1;
         self.flush_soon(now);
         Ok(())
@@ -144,31 +145,31 @@ impl Raft {
 
     /// Combines the reads submitted since the last flush into one request, and sends the unsent requests to
     /// the leader. A leader queues them for its own next round.
-    pub(crate) fn ask_reads(&mut self, now: Time, out: &mut impl Effects) {
-        if !self.reads.gathering.is_empty() {
+    pub(crate) fn request_read_index(&mut self, now: Time, out: &mut impl Effects) {
+        if !self.reads.pending.is_empty() {
             if self.knows_own_removal() {
-                let tags = core::mem::take(&mut self.reads.gathering);
+                let tags = core::mem::take(&mut self.reads.pending);
                 return self.reject_reads(tags, Refusal::NotAMember { node: self.config.id }, out);
             }
             self.reads.sequence += 1;
             let request = Request {
                 sequence: self.reads.sequence,
-                tags: core::mem::take(&mut self.reads.gathering),
+                tags: core::mem::take(&mut self.reads.pending),
                 since: self.reads.since,
-                asked: None,
-                answer: None,
+                retry: None,
+                read_index: None,
             };
             self.reads.requests.push_back(request);
-            self.reads.unasked = true;
+            self.reads.has_unsent = true;
         }
-        let Some(leader) = self.leader.filter(|_| self.reads.unasked && self.disk.incarnation) else {
+        let Some(leader) = self.leader.filter(|_| self.reads.has_unsent && self.disk.incarnation) else {
             return;
         };
-        self.reads.unasked = false;
+        self.reads.has_unsent = false;
         let (own, incarnation) = (self.config.id, self.incarnation);
         let mut requests = core::mem::take(&mut self.reads.requests);
-        for request in requests.iter_mut().filter(|request| request.asked.is_none()) {
-            request.asked = Some(Retry::new(now, self.config.heartbeat));
+        for request in requests.iter_mut().filter(|request| request.retry.is_none()) {
+            request.retry = Some(Retry::new(now, self.config.heartbeat));
             let sequence = request.sequence;
             if leader == own {
                 self.add_requester(Requester { node: own, incarnation, sequence });
@@ -181,10 +182,10 @@ impl Raft {
 
     /// Retransmits requests without a response. Called when a message from the leader arrives, which shows
     /// that it is reachable.
-    pub(crate) fn ask_reads_again(&mut self, now: Time, leader: NodeId, out: &mut impl Effects) {
+    pub(crate) fn retransmit_reads(&mut self, now: Time, leader: NodeId, out: &mut impl Effects) {
         let (term, incarnation) = (self.term, self.incarnation);
-        for request in self.reads.requests.iter_mut().filter(|request| request.answer.is_none()) {
-            if request.asked.as_mut().is_some_and(|retry| retry.is_due(now)) {
+        for request in self.reads.requests.iter_mut().filter(|request| request.read_index.is_none()) {
+            if request.retry.as_mut().is_some_and(|retry| retry.is_due(now)) {
                 let body = Body::AskRead { incarnation, sequence: request.sequence };
                 out.send(leader, Message { term, body });
             }
@@ -192,11 +193,11 @@ impl Raft {
     }
 
     pub(crate) fn on_ask_read(&mut self, now: Time, from: NodeId, incarnation: u64, sequence: u64) {
-        self.expect_waiting(now);
+        self.on_follower_command(now);
         let max = self.config.outstanding_max;
         let Some(leading) = self.leading() else { return };
         let held = leading.rounds.open.iter().map(|round| round.requesters.len()).sum::<usize>();
-        if held + leading.rounds.gathering.len() < max {
+        if held + leading.rounds.pending.len() < max {
             self.add_requester(Requester { node: from, incarnation, sequence });
             self.flush_soon(now);
         }
@@ -204,7 +205,7 @@ impl Raft {
 
     fn add_requester(&mut self, requester: Requester) {
         if let Some(leading) = self.leading_mut() {
-            leading.rounds.gathering.push(requester);
+            leading.rounds.pending.push(requester);
         }
     }
 
@@ -214,7 +215,7 @@ impl Raft {
 
     /// Begins a round for the requests that have arrived. Returns whether there are any.
     pub(crate) fn open_round(&mut self, now: Time) -> bool {
-        let has_requests = self.leading().is_some_and(|leading| !leading.rounds.gathering.is_empty());
+        let has_requests = self.leading().is_some_and(|leading| !leading.rounds.pending.is_empty());
         if has_requests {
             self.begin_round(now);
         }
@@ -240,7 +241,7 @@ impl Raft {
     pub(crate) fn take_requesters(&mut self) -> (Vec<Requester>, Index) {
         let committed = self.committed;
         let Some(leading) = self.leading_mut() else { return (Vec::new(), committed) };
-        (core::mem::take(&mut leading.rounds.gathering), committed.max(leading.noop))
+        (core::mem::take(&mut leading.rounds.pending), committed.max(leading.noop))
     }
 
     /// Responds to the requests of every round that a quorum has confirmed (§6.4, step 3).
@@ -257,23 +258,23 @@ impl Raft {
         let (current, peers) = (leading.rounds.current, &leading.peers);
         let echoed =
             |slot: usize| if slot == own { current } else { peers.get(slot).map_or(0, |peer| peer.round) };
-        let confirmed = self.roster.voters().committed_by_slot(echoed);
+        let confirmed = self.membership.voters().committed_by_slot(echoed);
         while let Some(round) = self.pop_confirmed(confirmed) {
             if let Some(leading) = self.leading_mut() {
                 *leading.rounds.confirmed_at = Some(round.begun_at);
             }
             for requester in round.requesters {
-                self.answer(requester, round.index, out);
+                self.send_read_index(requester, round.index, out);
             }
         }
-        self.settle_reads(out);
+        self.complete_reads(out);
     }
 
     fn pop_confirmed(&mut self, confirmed: u64) -> Option<Round> {
         pop_front_if(&mut self.leading_mut()?.rounds.open, |round| round.number <= confirmed)
     }
 
-    pub(crate) fn answer(&mut self, requester: Requester, index: Index, out: &mut impl Effects) {
+    pub(crate) fn send_read_index(&mut self, requester: Requester, index: Index, out: &mut impl Effects) {
         let Requester { node, incarnation, sequence } = requester;
         if node == self.config.id {
             self.on_answered_read(incarnation, sequence, index, out);
@@ -292,26 +293,26 @@ impl Raft {
         if incarnation != self.incarnation {
             return;
         }
-        let of = |request: &&mut Request| request.sequence == sequence && request.answer.is_none();
+        let of = |request: &&mut Request| request.sequence == sequence && request.read_index.is_none();
         if let Some(request) = self.reads.requests.iter_mut().find(of) {
-            request.answer = Some(index);
-            self.settle_reads(out);
+            request.read_index = Some(index);
+            self.complete_reads(out);
         }
     }
 
     /// Reports the reads whose index was delivered.
     #[inline]
-    pub(crate) fn settle_reads(&mut self, out: &mut impl Effects) {
-        if !self.reads.are_settled() {
-            self.settle_waiting_reads(out);
+    pub(crate) fn complete_reads(&mut self, out: &mut impl Effects) {
+        if !self.reads.have_no_requests() {
+            self.complete_waiting_reads(out);
         }
     }
 
-    fn settle_waiting_reads(&mut self, out: &mut impl Effects) {
+    fn complete_waiting_reads(&mut self, out: &mut impl Effects) {
         let delivered = self.delivered;
         let reads = &mut self.reads;
         reads.requests.retain(|request| {
-            let Some(index) = request.answer.filter(|index| *index <= delivered) else { return true };
+            let Some(index) = request.read_index.filter(|index| *index <= delivered) else { return true };
             reads.waiting -= request.tags.len();
             for tag in &request.tags {
                 out.emit(Event::Readable { tag: *tag, index });

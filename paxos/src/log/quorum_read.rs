@@ -26,7 +26,7 @@ pub(crate) struct Reads {
     /// includes yet.
     waiting: VecDeque<Waiting>,
     /// How many of them have an index.
-    answered: usize,
+    confirmed: usize,
     /// The number of the latest request.
     sequence: u64,
     query: Option<Query>,
@@ -44,7 +44,7 @@ struct Waiting {
 struct Query {
     /// How many reads it is for.
     reads: usize,
-    answers: Tally,
+    responses: Tally,
     /// The highest index in any response.
     upto: Index,
     retry: Retry,
@@ -63,15 +63,15 @@ impl Reads {
 
     /// The ballot or the voters have changed: the index that a quorum reported may never be committed, or
     /// others may have committed more. All waiting reads move to the next request.
-    pub(crate) fn ask_again(&mut self) {
-        (self.query, self.answered) = (None, 0);
+    pub(crate) fn on_leader_change(&mut self) {
+        (self.query, self.confirmed) = (None, 0);
         self.waiting.iter_mut().for_each(|read| read.index = None);
     }
 
     fn pop(&mut self) -> Option<Waiting> {
         let read = self.waiting.pop_front()?;
         if read.index.is_some() {
-            self.answered -= 1;
+            self.confirmed -= 1;
         } else if let Some(query) = &mut self.query {
             query.reads = query.reads.saturating_sub(1);
         }
@@ -79,10 +79,10 @@ impl Reads {
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.waiting.len(), self.answered, self.sequence).hash(&mut hasher);
+        (self.waiting.len(), self.confirmed, self.sequence).hash(&mut hasher);
         self.waiting.iter().for_each(|read| read.index.hash(&mut hasher));
         if let Some(query) = &self.query {
-            (query.reads, &query.answers, query.upto).hash(&mut hasher);
+            (query.reads, &query.responses, query.upto).hash(&mut hasher);
         }
     }
 }
@@ -96,7 +96,7 @@ impl Log {
         if self.outstanding() >= self.config.outstanding_max {
             return Err((Command::Read, Refusal::Busy));
         }
-        self.expect_outcome(now);
+        self.start_command_timer(now);
         self.reads.waiting.push_back(Waiting { tag, since: now, index: None });
         self.flush_soon(now);
         Ok(())
@@ -104,15 +104,15 @@ impl Log {
 
     /// Queries all voters, unless the last request is still open. This node's own response counts like any
     /// other.
-    pub(crate) fn ask_reads(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let reads = self.reads.waiting.len() - self.reads.answered;
+    pub(crate) fn start_quorum_read(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        let reads = self.reads.waiting.len() - self.reads.confirmed;
         if reads == 0 || self.reads.query.is_some() || !self.disk.incarnation {
             return;
         }
         self.reads.sequence += 1;
         let retry = Retry::new(now, self.config.heartbeat);
-        let (answers, upto) = (Tally::default(), Index::ZERO);
-        self.reads.query = Some(Query { reads, answers, upto, retry });
+        let (responses, upto) = (Tally::default(), Index::ZERO);
+        self.reads.query = Some(Query { reads, responses, upto, retry });
         self.send_query(out);
         self.count_read(now, self.config.id, self.reach(), out);
     }
@@ -123,7 +123,7 @@ impl Log {
     }
 
     /// Retransmits the open request if a response is overdue.
-    pub(crate) fn ask_again(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    pub(crate) fn retransmit_query(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if self.reads.query.as_mut().is_some_and(|query| query.retry.is_due(now)) {
             self.send_query(out);
         }
@@ -136,7 +136,7 @@ impl Log {
         (incarnation, sequence): (u64, u64),
         out: &mut OutboxOf<Self>,
     ) {
-        self.expect_waiting(now);
+        self.on_follower_command(now);
         self.send(from, Body::AnsweredRead { incarnation, sequence, upto: self.reach() }, out);
     }
 
@@ -165,25 +165,25 @@ impl Log {
     fn count_read(&mut self, now: Time, from: NodeId, upto: Index, out: &mut OutboxOf<Self>) {
         let Some(query) = &mut self.reads.query else { return };
         let voters = &self.epochs.current().voters;
-        if !query.answers.record(voters, from, true) {
+        if !query.responses.record(voters, from, true) {
             return;
         }
         query.upto = query.upto.max(upto);
-        if query.answers.outcome(voters) != Outcome::Won {
+        if query.responses.outcome(voters) != Outcome::Won {
             return;
         }
         let (reads, index) = (query.reads, query.upto);
         self.reads.query = None;
-        let answered = self.reads.answered;
-        self.reads.waiting.range_mut(answered..answered + reads).for_each(|read| read.index = Some(index));
-        self.reads.answered += reads;
+        let confirmed = self.reads.confirmed;
+        self.reads.waiting.range_mut(confirmed..confirmed + reads).for_each(|read| read.index = Some(index));
+        self.reads.confirmed += reads;
         self.flush_soon(now); // others may wait for the next query
-        self.settle_reads(out);
+        self.complete_reads(out);
     }
 
     /// Reports the reads whose index was delivered.
     #[inline]
-    pub(crate) fn settle_reads(&mut self, out: &mut OutboxOf<Self>) {
+    pub(crate) fn complete_reads(&mut self, out: &mut OutboxOf<Self>) {
         while let Some(Waiting { tag, index: Some(index), .. }) = self.reads.waiting.front().copied() {
             if index > self.delivered {
                 return;

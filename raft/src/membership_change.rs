@@ -15,7 +15,7 @@ use crate::{
     message::Body,
     notice::{Notice, Support},
     progress::Progress,
-    propose::{Placed, Proposal},
+    propose::{Appended, Proposal},
     shared::backlog::{Proposed, Queued},
     state::{Raft, State},
 };
@@ -24,7 +24,7 @@ impl Raft {
     /// The membership in effect on this node. It may be stale, or belong to a change that is not committed
     /// yet.
     pub const fn members(&self) -> &Members {
-        self.roster.members()
+        self.membership.members()
     }
 
     /// Declares that every node of this cluster supports membership changes: none runs a release without
@@ -32,19 +32,19 @@ impl Raft {
     /// after [`recover_member`](Self::recover_member). Otherwise each leader first queries all members, and a
     /// member that is down can block a change.
     pub const fn all_follow_changes(&mut self) {
-        self.roster.all_follow_changes = true;
+        self.membership.all_follow_changes = true;
     }
 
     /// Whether the membership is committed and no change is in progress, as far as this node knows.
     #[inline]
     pub fn are_members_settled(&self) -> bool {
-        !self.roster.is_unsettled(self.committed)
+        !self.membership.is_unsettled(self.committed)
     }
 
     /// A member's match index: how much of this leader's log it is known to have, for example while it joins.
     /// `None` if this node is not the leader, or the member has not responded yet.
     pub fn copied_by(&self, member: NodeId) -> Option<Index> {
-        let peer = self.leading()?.peers.get(self.roster.slot_of(member))?;
+        let peer = self.leading()?.peers.get(self.membership.slot_of(member))?;
         (peer.supports > Support::Nothing).then_some(peer.matched)
     }
 
@@ -64,7 +64,7 @@ impl Raft {
     /// If the leader rejects the change. Nothing has changed, and the error returns the proposal.
     pub fn change(&mut self, now: Time, tag: Tag, members: Members) -> Result<(), (Command, Refusal)> {
         let proposal = Proposal::One(members.encode());
-        if !self.roster.is_open {
+        if !self.membership.allows_changes {
             return Err((proposal.into_command(), Refusal::Fixed));
         }
         if !matches!(self.state, State::Leader(_)) || self.is_handing_over() {
@@ -77,14 +77,14 @@ impl Raft {
             if let Err(refusal) = fits.and_then(|()| self.check_capacity(bytes)) {
                 return Err((proposal.into_command(), refusal));
             }
-            self.expect_outcome(now);
+            self.start_command_timer(now);
             self.queue(now, tag, proposal);
             return Ok(());
         }
         match self.begin_change(now, members) {
             Ok(at) => {
-                self.expect_outcome(now);
-                self.proposals.place(Placed::new(tag, at, (1, false), now));
+                self.start_command_timer(now);
+                self.proposals.insert_appended(Appended::new(tag, at, (1, false), now));
                 Ok(())
             }
             Err(refusal) => Err((proposal.into_command(), refusal)),
@@ -98,7 +98,7 @@ impl Raft {
     }
 
     fn check_change(&self, members: &Members) -> Result<(), Refusal> {
-        if !self.roster.is_open {
+        if !self.membership.allows_changes {
             return Err(Refusal::Fixed);
         }
         let is_latest = (members.at(), members.voters()) == (self.members().at(), self.members().voters());
@@ -134,11 +134,11 @@ impl Raft {
     }
 
     /// Takes the next step of a membership change or of a leadership transfer.
-    pub(crate) fn proceed(&mut self, now: Time, out: &mut impl Effects) {
+    pub(crate) fn advance_change(&mut self, now: Time, out: &mut impl Effects) {
         if self.is_handing_over() {
-            return self.hand_over_when_ready(now, out);
+            return self.transfer_when_ready(now, out);
         }
-        if !self.roster.is_open || !self.may_change() {
+        if !self.membership.allows_changes || !self.may_change() {
             return;
         }
         if self.is_membership_stable() {
@@ -183,7 +183,7 @@ impl Raft {
 
     /// Whether this node votes. Voters have the first slots.
     pub(crate) fn is_voter(&self) -> bool {
-        self.own_slot < self.roster.voters().len()
+        self.own_slot < self.membership.voters().len()
     }
 
     /// Appends an entry with this membership, which takes effect immediately.
@@ -191,14 +191,14 @@ impl Raft {
         members.supports_learners = self.all_support(&members, Support::Learners);
         let index = self.log.last_index().next();
         self.log.push_members(Entry { term: self.term, payload: Payload::Data(members.encode()) });
-        let before = self.roster.receivers().to_vec();
-        self.roster.adopt(members.placed_at(index));
-        self.own_slot = self.roster.slot_of(self.config.id);
+        let before = self.membership.replicas().to_vec();
+        self.membership.adopt(members.at_index(index));
+        self.own_slot = self.membership.slot_of(self.config.id);
         if let State::Leader(leading) = &mut self.state {
             let mut known: alloc::collections::BTreeMap<_, _> =
                 before.into_iter().zip(core::mem::take(&mut leading.peers)).collect();
             let progress = |id| known.remove(id).unwrap_or_else(|| Progress::new(index, now));
-            leading.peers = self.roster.receivers().iter().map(progress).collect();
+            leading.peers = self.membership.replicas().iter().map(progress).collect();
         }
         self.flush_soon(now);
         LogId { term: self.term, index }
@@ -207,10 +207,10 @@ impl Raft {
     /// Whether a voter is known to support such membership entries, from its report to this leader or from
     /// the log.
     fn supports(&self, node: NodeId, needed: Support) -> bool {
-        let slot = self.roster.slot_of(node);
+        let slot = self.membership.slot_of(node);
         let peer = self.leading().and_then(|leading| leading.peers.get(slot));
-        (self.roster.all_follow_changes && needed == Support::Changes)
-            || self.roster.was_found_to_support(node, needed)
+        (self.membership.all_follow_changes && needed == Support::Changes)
+            || self.membership.was_found_to_support(node, needed)
             || node == self.config.id
             || peer.is_some_and(|peer| peer.supports >= needed)
     }
@@ -218,8 +218,8 @@ impl Raft {
     /// Asks the members which membership entries they support. An older release cannot read such entries, so
     /// it is sent none, and no change can begin while it remains a member.
     pub(crate) fn query_support(&self, out: &mut impl Effects) {
-        let Some(leading) = self.leading().filter(|_| self.roster.is_open) else { return };
-        for (peer, to) in leading.peers.iter().zip(self.roster.receivers()) {
+        let Some(leading) = self.leading().filter(|_| self.membership.allows_changes) else { return };
+        for (peer, to) in leading.peers.iter().zip(self.membership.replicas()) {
             if peer.supports < Support::ALL && *to != self.config.id {
                 self.notify(*to, Notice::QuerySupport { supports: Support::ALL }, out);
             }
@@ -232,20 +232,20 @@ impl Raft {
         leader_supports: Support,
         out: &mut impl Effects,
     ) {
-        if !self.roster.is_open {
+        if !self.membership.allows_changes {
             return;
         }
         if let State::Follower(following) = &mut self.state {
             following.leader_supports = leader_supports; // only the leader of this term asks
         }
-        self.notify(from, Notice::ReportSupport { supports: Support::ALL, asks_back: false }, out);
+        self.notify(from, Notice::ReportSupport { supports: Support::ALL, queries_back: false }, out);
     }
 
     /// Asks a new leader what it supports, unless that is known. A leader reports it only once to each
     /// member, and this node may have restarted since.
     pub(crate) fn query_leader_support(&self, leader: NodeId, out: &mut impl Effects) {
-        if self.roster.is_open && !self.leader_supports(leader, Support::ALL) {
-            self.notify(leader, Notice::ReportSupport { supports: Support::ALL, asks_back: true }, out);
+        if self.membership.allows_changes && !self.leader_supports(leader, Support::ALL) {
+            self.notify(leader, Notice::ReportSupport { supports: Support::ALL, queries_back: true }, out);
         }
     }
 
@@ -256,7 +256,7 @@ impl Raft {
 
     /// An older leader would append a membership change like any other proposal. So this rejects the change,
     /// and asks the leader what it supports.
-    pub(crate) fn refuse_to_forward(&mut self, leader: NodeId, out: &mut impl Effects) {
+    pub(crate) fn reject_unsupported_change(&mut self, leader: NodeId, out: &mut impl Effects) {
         let Some(Queued { tag, command: proposal, .. }) = self.proposals.queued.pop() else { return };
         let refusal = Refusal::Silent { node: leader };
         out.emit(Event::Refused { tag, command: proposal.into_command(), refusal });
@@ -273,15 +273,15 @@ impl Raft {
         &mut self,
         now: Time,
         from: NodeId,
-        (supports, asks_back): (Support, bool),
+        (supports, queries_back): (Support, bool),
         out: &mut impl Effects,
     ) {
-        let Some(peer) = self.peer_mut(self.roster.slot_of(from)) else {
+        let Some(peer) = self.peer_mut(self.membership.slot_of(from)) else {
             return self.notify_removed(from, self.log.last(), out);
         };
         peer.supports = supports;
         self.flush_soon(now);
-        if asks_back {
+        if queries_back {
             self.notify(from, Notice::QuerySupport { supports: Support::ALL }, out);
         }
     }
@@ -300,6 +300,6 @@ impl Raft {
                 | Body::Vote { .. }
                 | Body::Rejected { .. }
         );
-        self.roster.is_open && (is_accepted || Notice::of(body).is_some())
+        self.membership.allows_changes && (is_accepted || Notice::of(body).is_some())
     }
 }

@@ -16,7 +16,7 @@ use crate::{
 
 /// A leadership transfer in progress: the leader waits for a successor to catch up.
 #[derive(Clone, Debug)]
-pub(crate) struct HandOver {
+pub(crate) struct LeadershipTransfer {
     until: Time,
     /// The requested successor, or `None` for any voter.
     to: Option<NodeId>,
@@ -25,7 +25,7 @@ pub(crate) struct HandOver {
     withheld: BTreeSet<(NodeId, u64, u64)>,
 }
 
-impl HandOver {
+impl LeadershipTransfer {
     pub(crate) const fn withheld(&self) -> &BTreeSet<(NodeId, u64, u64)> {
         &self.withheld
     }
@@ -40,7 +40,7 @@ impl Raft {
     /// leader. Use it before you stop a node.
     #[doc(alias = "transfer_leadership")]
     pub fn hand_over(&mut self, now: Time) {
-        self.look_for_successor(now, None);
+        self.begin_transfer_to(now, None);
     }
 
     /// Transfers leadership like [`hand_over`](Self::hand_over), but only to this voter. Does nothing if
@@ -48,17 +48,17 @@ impl Raft {
     /// balance the leaders of many groups.
     #[doc(alias = "transfer_leadership_to")]
     pub fn hand_over_to(&mut self, now: Time, successor: NodeId) {
-        self.look_for_successor(now, Some(successor));
+        self.begin_transfer_to(now, Some(successor));
     }
 
-    fn look_for_successor(&mut self, now: Time, to: Option<NodeId>) {
+    fn begin_transfer_to(&mut self, now: Time, to: Option<NodeId>) {
         if !self.peers().any(|peer| to.is_none_or(|to| to == peer && !self.is_unreachable(to))) {
             return; // no eligible successor
         }
         let until = now + self.config.election_timeout;
         if let Some(leading) = self.leading_mut() {
-            let withheld = leading.hand_over.take().map(|before| before.withheld).unwrap_or_default();
-            leading.hand_over = Some(HandOver { until, to, withheld });
+            let withheld = leading.transfer.take().map(|before| before.withheld).unwrap_or_default();
+            leading.transfer = Some(LeadershipTransfer { until, to, withheld });
             self.flush_soon(now);
         }
     }
@@ -66,37 +66,37 @@ impl Raft {
     /// Whether this node is the leader and a leadership transfer is in progress.
     #[doc(alias = "is_transferring_leadership")]
     pub fn is_handing_over(&self) -> bool {
-        self.leading().is_some_and(|leading| leading.hand_over.is_some())
+        self.leading().is_some_and(|leading| leading.transfer.is_some())
     }
 
     /// Holds back a follower's batch during a leadership transfer. Returns false if there is no transfer.
     pub(crate) fn withhold(&mut self, from: NodeId, (incarnation, sequence): (u64, u64)) -> bool {
         let max = self.config.outstanding_max;
-        let Some(hand_over) = self.leading_mut().and_then(|leading| leading.hand_over.as_mut()) else {
+        let Some(transfer) = self.leading_mut().and_then(|leading| leading.transfer.as_mut()) else {
             return false;
         };
         // Correct followers have only a few batches in flight. What a faulty one sends beyond the limit ends
         // as unknown there.
-        if hand_over.withheld.len() < max {
-            hand_over.withheld.insert((from, incarnation, sequence));
+        if transfer.withheld.len() < max {
+            transfer.withheld.insert((from, incarnation, sequence));
         }
         true
     }
 
     /// Steps down if a successor is ready. A leader that is no longer a voter also steps down when the
     /// transfer times out.
-    pub(crate) fn hand_over_when_ready(&mut self, now: Time, out: &mut impl Effects) {
-        let Some(until) = self.leading().and_then(|leading| Some(leading.hand_over.as_ref()?.until)) else {
+    pub(crate) fn transfer_when_ready(&mut self, now: Time, out: &mut impl Effects) {
+        let Some(until) = self.leading().and_then(|leading| Some(leading.transfer.as_ref()?.until)) else {
             return;
         };
         if let Some(successor) = self.successor(now) {
-            return self.resign_to(now, successor, out);
+            return self.step_down_for(now, successor, out);
         }
         if until > now {
             return;
         }
         if let Some(leading) = self.leading_mut() {
-            leading.hand_over = None; // followers retransmit what was withheld
+            leading.transfer = None; // followers retransmit what was withheld
         }
         self.flush_soon(now); // for this node's own waiting proposals
         if !self.is_voter() {
@@ -107,49 +107,49 @@ impl Raft {
     /// A voter that has the whole log and is responsive.
     fn successor(&self, now: Time) -> Option<NodeId> {
         let (leading, last) = (self.leading()?, self.log.last_index());
-        let to = leading.hand_over.as_ref()?.to;
-        let voters = leading.peers.iter().zip(self.roster.voters().ids());
+        let to = leading.transfer.as_ref()?.to;
+        let voters = leading.peers.iter().zip(self.membership.voters().ids());
         let is_ready = |(peer, id): &(&crate::progress::Progress, &NodeId)| {
-            let answers = now.since(peer.contact_at) <= self.config.heartbeat.saturating_mul(2);
-            **id != self.config.id && peer.matched == last && answers
+            let is_responsive = now.since(peer.contact_at) <= self.config.heartbeat.saturating_mul(2);
+            **id != self.config.id && peer.matched == last && is_responsive
         };
         voters.filter(is_ready).map(|(_, id)| *id).find(|id| to.is_none_or(|to| to == *id))
     }
 
     /// Steps down, invites the successor to start an election, and notifies the others that they may vote.
-    fn resign_to(&mut self, now: Time, successor: NodeId, out: &mut impl Effects) {
+    fn step_down_for(&mut self, now: Time, successor: NodeId, out: &mut impl Effects) {
         // This comes first, because forwarded proposals without a response end as unknown when the next term
         // begins.
-        let mut answers = self.leading_mut().map(|it| mem::take(&mut it.answers)).unwrap_or_default();
-        for peer in self.roster.receivers().iter().filter(|peer| **peer != self.config.id) {
-            self.notify(*peer, answers.remove(peer).unwrap_or_default().last_notice(), out);
+        let mut responses = self.leading_mut().map(|it| mem::take(&mut it.responses)).unwrap_or_default();
+        for peer in self.membership.replicas().iter().filter(|peer| **peer != self.config.id) {
+            self.notify(*peer, responses.remove(peer).unwrap_or_default().last_notice(), out);
         }
-        let hand_over = self.leading_mut().and_then(|leading| leading.hand_over.take());
+        let transfer = self.leading_mut().and_then(|leading| leading.transfer.take());
         // A follower requeues each returned batch at the front, so the oldest must be sent last.
         for (from, incarnation, sequence) in
-            hand_over.map(|it| it.withheld).unwrap_or_default().into_iter().rev()
+            transfer.map(|it| it.withheld).unwrap_or_default().into_iter().rev()
         {
-            self.notify(from, Notice::NotTaken { incarnation, batches: Batches::One(sequence) }, out);
+            self.notify(from, Notice::NotAppended { incarnation, batches: Batches::One(sequence) }, out);
         }
-        self.invite(now, (self.term, successor), out);
+        self.send_timeout_now(now, (self.term, successor), out);
         self.become_follower(now, self.term, out);
     }
 
     /// The messages have the `term` that this node led, so nodes that have left it ignore them.
-    fn invite(&mut self, now: Time, (term, successor): (Term, NodeId), out: &mut impl Effects) {
+    fn send_timeout_now(&mut self, now: Time, (term, successor): (Term, NodeId), out: &mut impl Effects) {
         for peer in self.peers().filter(|peer| *peer != successor) {
             out.send(peer, Message { term, body: Notice::SteppedDown.into_body() });
         }
-        out.send(successor, Message { term, body: Notice::Succeed.into_body() });
-        out.send(successor, Message { term, body: Notice::old_invitation(term) });
+        out.send(successor, Message { term, body: Notice::TimeoutNow.into_body() });
+        out.send(successor, Message { term, body: Notice::legacy_timeout_now(term) });
         (self.invited, self.retransmit_at) = (Some((term, successor)), now + self.config.heartbeat);
     }
 
     /// The leader has stepped down and invites this node to lead (`TimeoutNow`): starts an election
     /// immediately.
-    pub(crate) fn take_over(&mut self, now: Time, out: &mut impl Effects) {
+    pub(crate) fn on_timeout_now(&mut self, now: Time, out: &mut impl Effects) {
         self.contact_at = None;
-        if self.roster.may_campaign(self.config.id, self.committed) {
+        if self.membership.may_campaign(self.config.id, self.committed) {
             self.become_candidate(now, out);
             (self.invited, self.retransmit_at) = (None, now + self.config.heartbeat);
         }
@@ -163,10 +163,10 @@ impl Raft {
         if matches!(self.state, State::Candidate(_)) {
             self.retransmit_at = now + self.config.heartbeat;
             if self.disk.votes_are_durable() {
-                self.ask_for_votes(out);
+                self.request_votes(out);
             }
         } else if let Some(invited) = self.invited.filter(|_| self.leader.is_none()) {
-            self.invite(now, invited, out);
+            self.send_timeout_now(now, invited, out);
         } else {
             self.stop_retransmitting();
         }
@@ -188,7 +188,7 @@ impl Raft {
     pub(crate) fn forget_leader(&mut self, out: &mut impl Effects) {
         if self.leader.take().is_some() && matches!(self.state, State::Follower(_)) {
             self.contact_at = None;
-            self.reads.ask_again();
+            self.reads.on_leader_change();
             self.emit_role(out);
         }
     }

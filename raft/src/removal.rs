@@ -15,16 +15,18 @@ use crate::{
     event::Refusal,
     id::{Index, LogId},
     log::last_not_above,
+    membership_log::MembershipLog,
     message::Body,
     notice::{Notice, Support},
-    roster::Roster,
     state::Raft,
 };
 
 impl Raft {
     /// Whether this node is the leader, and `node` is not a member.
     fn is_removed(&self, node: NodeId) -> bool {
-        self.roster.is_open && self.leading().is_some() && self.roster.slot_of(node) == Roster::NO_SLOT
+        self.membership.allows_changes
+            && self.leading().is_some()
+            && self.membership.slot_of(node) == MembershipLog::NO_SLOT
     }
 
     /// Responds to a pre-vote request, if it comes from a removed node.
@@ -55,7 +57,8 @@ impl Raft {
     /// joining node is in no earlier membership, so its commands wait until it is added.
     #[inline]
     pub(crate) fn knows_own_removal(&self) -> bool {
-        let was_member = || self.roster.newest_first().any(|it| it.addresses().contains_key(&self.config.id));
+        let was_member =
+            || self.membership.newest_first().any(|it| it.addresses().contains_key(&self.config.id));
         self.removed_at > self.committed || (self.is_excluded() && self.leading().is_none() && was_member())
     }
 
@@ -68,7 +71,7 @@ impl Raft {
 
     /// Whether the latest membership is a committed entry without this node.
     fn is_excluded(&self) -> bool {
-        self.own_slot == Roster::NO_SLOT
+        self.own_slot == MembershipLog::NO_SLOT
             && (Index::ZERO.next()..=self.committed).contains(&self.members().at())
     }
 }

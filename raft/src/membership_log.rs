@@ -20,10 +20,10 @@ use crate::{
 
 /// The current membership, and earlier ones that may still be needed.
 #[derive(Clone, Debug)]
-pub(crate) struct Roster {
+pub(crate) struct MembershipLog {
     /// Whether this node takes part in membership changes: it was started with them enabled, or its log has
     /// one.
-    pub(crate) is_open: bool,
+    pub(crate) allows_changes: bool,
     /// Whether all nodes are declared to support membership changes.
     pub(crate) all_follow_changes: bool,
     current: Members,
@@ -32,48 +32,48 @@ pub(crate) struct Roster {
     earlier: Vec<Members>,
     /// The voters by slot, then the joining nodes and the learners. A leader keeps their progress in this
     /// order.
-    receivers: Vec<NodeId>,
+    replicas: Vec<NodeId>,
 }
 
-impl Roster {
+impl MembershipLog {
     /// The slot of a node that is not a member.
     pub(crate) const NO_SLOT: usize = usize::MAX;
 
     /// The initial members, until the log has others.
-    fn fixed(voters: Voters) -> Self {
-        let receivers = voters.ids().to_vec();
+    fn initial(voters: Voters) -> Self {
+        let replicas = voters.ids().to_vec();
         Self {
-            is_open: false,
+            allows_changes: false,
             all_follow_changes: false,
             current: Members::initial(voters),
             earlier: Vec::new(),
-            receivers,
+            replicas,
         }
     }
 
     /// The members according to the snapshot and the log, which begins after `base`.
     pub(crate) fn recovered(
         initial: Voters,
-        is_open: bool,
+        allows_changes: bool,
         snapshot: Option<&Snapshot>,
         base: Index,
         log: &VecDeque<Entry>,
     ) -> Self {
-        let mut roster = Self { is_open, ..Self::fixed(initial) };
+        let mut membership = Self { allows_changes, ..Self::initial(initial) };
         // A snapshot that was rebuilt from `Snapshot::parts` has no membership. Then the entries that it
         // covers count, too.
         let mut covered = Index::ZERO;
         if let Some((snapshot, members)) = snapshot.zip(snapshot.and_then(Snapshot::members)) {
             covered = snapshot.last.index;
-            roster.adopt(members);
+            membership.adopt(members);
         }
         let later = (0..).zip(log).map(|(nth, entry)| (base.plus(nth).next(), entry));
         for (index, entry) in later.filter(|(index, _)| *index > covered) {
             if let Some(members) = entry.payload.members(index) {
-                roster.adopt(members);
+                membership.adopt(members);
             }
         }
-        roster
+        membership
     }
 
     /// Gives the initial members their addresses, which then reach the log with them.
@@ -95,12 +95,12 @@ impl Roster {
     }
 
     /// All nodes to which a leader replicates the log, by slot.
-    pub(crate) fn receivers(&self) -> &[NodeId] {
-        &self.receivers
+    pub(crate) fn replicas(&self) -> &[NodeId] {
+        &self.replicas
     }
 
     pub(crate) fn slot_of(&self, node: NodeId) -> usize {
-        self.receivers.iter().position(|id| *id == node).unwrap_or(Self::NO_SLOT)
+        self.replicas.iter().position(|id| *id == node).unwrap_or(Self::NO_SLOT)
     }
 
     /// Whether this voter was found to support such entries when the current or an earlier membership was
@@ -114,7 +114,7 @@ impl Roster {
     /// Whether the entry with the current members may still be replaced, or a change is in progress.
     #[inline]
     pub(crate) fn is_unsettled(&self, committed: Index) -> bool {
-        self.is_open && (self.current.at() > committed || self.current.are_changing())
+        self.allows_changes && (self.current.at() > committed || self.current.are_changing())
     }
 
     /// What the node at this slot must support to be sent the log, which may contain the entries of an
@@ -134,15 +134,15 @@ impl Roster {
     /// Makes this the current membership, regardless of how the node was started: with its configured list,
     /// it would count different quorums than the other nodes.
     pub(crate) fn adopt(&mut self, members: Members) {
-        self.is_open = true;
+        self.allows_changes = true;
         let before = core::mem::replace(&mut self.current, members);
         self.earlier.push(before);
-        self.list_receivers();
+        self.list_replicas();
     }
 
     /// Adopts the memberships in entries that were appended from `first` on. Returns whether there were any.
     #[cold]
-    pub(crate) fn read(&mut self, first: Index, entries: &Entries) -> bool {
+    pub(crate) fn append(&mut self, first: Index, entries: &Entries) -> bool {
         let before = self.current.at();
         for (nth, entry) in (0..).zip(entries.iter()) {
             if let Some(members) = entry.payload.members(first.plus(nth)) {
@@ -160,7 +160,7 @@ impl Roster {
             let Some(members) = self.earlier.pop() else { break };
             self.current = members;
         }
-        self.list_receivers();
+        self.list_replicas();
         self.current.at() != before
     }
 
@@ -187,10 +187,10 @@ impl Roster {
         self.compact(snapshot.last.index);
     }
 
-    fn list_receivers(&mut self) {
-        self.receivers = self.current.voters().ids().to_vec();
-        self.receivers.extend(self.current.joining());
+    fn list_replicas(&mut self) {
+        self.replicas = self.current.voters().ids().to_vec();
+        self.replicas.extend(self.current.joining());
         let voters = self.current.voters();
-        self.receivers.extend(self.current.learners().iter().filter(|id| !voters.contains(**id)));
+        self.replicas.extend(self.current.learners().iter().filter(|id| !voters.contains(**id)));
     }
 }

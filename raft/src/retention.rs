@@ -5,7 +5,7 @@ use quorate_machine::Time;
 
 use crate::{
     id::Index,
-    progress::{Flow, Progress, Transfer},
+    progress::{Flow, Progress, SnapshotTransfer},
     shared::retention::{Compaction, Position, Retention},
     snapshot::Snapshot,
     state::{Raft, State},
@@ -23,7 +23,7 @@ impl Raft {
     /// `lagging`.
     pub(crate) fn observe_followers(&mut self, now: Time, lagging: impl Fn(&Progress) -> bool) {
         let State::Leader(leading) = &mut self.state else { return };
-        for (peer, id) in leading.peers.iter_mut().zip(self.roster.receivers()) {
+        for (peer, id) in leading.peers.iter_mut().zip(self.membership.replicas()) {
             let is_behind = lagging(peer) || leading.retention.contains(*id);
             let position = match &mut peer.flow {
                 Flow::Snapshot(transfer) => {
@@ -66,11 +66,11 @@ impl Raft {
     /// log after their snapshot. That frees the old snapshot.
     pub(crate) fn renew_idle_transfers(&mut self, snapshot: &Snapshot) {
         let State::Leader(leading) = &mut self.state else { return };
-        for (peer, id) in leading.peers.iter_mut().zip(self.roster.receivers()) {
+        for (peer, id) in leading.peers.iter_mut().zip(self.membership.replicas()) {
             let Flow::Snapshot(transfer) = &peer.flow else { continue };
             let is_obsolete = transfer.last().index < self.log.base().index;
             if is_obsolete || !transfer.has_begun() || !leading.retention.contains(*id) {
-                peer.transfer(Transfer::waiting(snapshot.clone()));
+                peer.send_snapshot(SnapshotTransfer::waiting(snapshot.clone()));
             }
         }
     }

@@ -7,7 +7,7 @@ use core::hash::{Hash, Hasher};
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use super::{
-    catch_up::PARTS_PER_REQUEST,
+    catch_up::CHUNKS_PER_REQUEST,
     entry::Entries,
     id::{Index, LogId},
     message::Body,
@@ -80,7 +80,7 @@ impl Log {
         }
         // A membership change probes with an old index, although its node needs no snapshot.
         if after.max(committed) < base {
-            return self.send_parts(now, from, held, out);
+            return self.send_chunks(now, from, held, out);
         }
         let after = after.max(base);
         let last = if copies_vote { self.slots.last_sealed() } else { self.committed };
@@ -105,14 +105,14 @@ impl Log {
 
     /// Continues the snapshot of which the receiver holds chunks, if this node still has it. Otherwise begins
     /// the latest one.
-    fn send_parts(&mut self, now: Time, to: NodeId, held: Option<(LogId, u32)>, out: &mut OutboxOf<Self>) {
+    fn send_chunks(&mut self, now: Time, to: NodeId, held: Option<(LogId, u32)>, out: &mut OutboxOf<Self>) {
         let held_of = |snapshot: &Snapshot| held.filter(|(of, _)| *of == snapshot.last).map(|(_, held)| held);
         let begun = self.serving.end_transfer(to).filter(|snapshot| held_of(snapshot).is_some());
         let Some(snapshot) = begun.or_else(|| self.snapshot.clone()) else { return };
         let (last, parts, held) = (snapshot.last, snapshot.count(), held_of(&snapshot).unwrap_or(0));
         let epoch = self.epoch_to_send(&snapshot.epoch);
         for (part, bytes) in
-            (held..parts).zip(snapshot.parts().iter().skip(held as usize).take(PARTS_PER_REQUEST as usize))
+            (held..parts).zip(snapshot.parts().iter().skip(held as usize).take(CHUNKS_PER_REQUEST as usize))
         {
             self.send(to, Body::Part { last, epoch: epoch.clone(), part, parts, bytes: bytes.clone() }, out);
         }

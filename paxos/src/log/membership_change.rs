@@ -40,14 +40,14 @@ impl Log {
         let retry = Retry::new(now, self.config.heartbeat);
         self.expire_at = self.expire_at.min(retry.at());
         self.proposals.change = Some(Change { tag, at, since, known_by: Tally::default(), retry });
-        self.ask_new_voters(at.index, out);
+        self.query_new_voters(at.index, out);
         if self.durable_epoch == at.index {
             self.count_new_voter(self.config.id, at.index, out);
         }
     }
 
     /// Requests the entry that changed the voters. A node that sends it has it on disk.
-    fn ask_new_voters(&self, change: Index, out: &mut OutboxOf<Self>) {
+    fn query_new_voters(&self, change: Index, out: &mut OutboxOf<Self>) {
         self.send_to_all(&Body::Fetch { after: change.previous(), held: None }, out);
     }
 
@@ -70,7 +70,7 @@ impl Log {
 
     /// A new epoch has begun. The previous change is complete, or its voters could not have committed this
     /// one. Waiting changes were based on the previous voters, and would revert this one.
-    pub(crate) fn settle_changes(&mut self, out: &mut OutboxOf<Self>) {
+    pub(crate) fn complete_changes(&mut self, out: &mut OutboxOf<Self>) {
         self.report_change(out);
         while self.reject_unready(Refusal::Outdated, out) {}
         for _ in 0..self.proposals.queued.len() {
@@ -111,7 +111,7 @@ impl Log {
             out.emit(Event::Unknown { tag });
         } else if change.retry.is_due(now) {
             let at = change.at.index;
-            self.ask_new_voters(at, out);
+            self.query_new_voters(at, out);
         }
     }
 }
