@@ -26,10 +26,10 @@ impl Raft {
     /// a node compacts a little earlier, so that not all write their snapshots at the same time.
     #[doc(alias = "SnapshotPolicy")]
     pub fn should_compact(&self) -> bool {
-        let last = self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
+        let last = self.snapshots.last().index;
         let is_replaying = self.delivered < self.committed.min(self.disk.log);
         let is_long = self.capacity.is_worth_compacting(&self.log, self.config.id, is_replaying);
-        self.compaction.is_none()
+        self.snapshots.compaction().is_none()
             && last < self.delivered
             && (is_long || (self.needs_snapshot() && !is_replaying))
     }
@@ -39,7 +39,7 @@ impl Raft {
     /// entries until it is restarted with higher limits.
     #[inline]
     pub fn refuses_snapshot(&self) -> Option<Refusal> {
-        let (_, held) = self.partial.as_ref().filter(|_| self.leader.is_some())?;
+        let held = &self.snapshots.incoming().filter(|_| self.leader().is_some())?.held;
         let (bytes, max) =
             held.excess(self.config.snapshot_parts_max, self.config.snapshot_part_bytes_max)?;
         Some(Refusal::TooLarge { bytes, max })
@@ -62,7 +62,7 @@ impl Raft {
 
     /// Call it when the log has been recovered, or compacted by a new snapshot.
     pub(crate) fn measure_log(&mut self) {
-        let snapshot = self.snapshot.as_ref().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
+        let snapshot = self.snapshots.latest().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
         self.capacity = Capacity::measure(&self.log, snapshot, self.delivered, self.config.log_bytes_max);
     }
 }

@@ -19,18 +19,18 @@ impl Raft {
     /// This is the low-level form of [`Builder::lease_reads`](crate::node::Builder::lease_reads), which cannot
     /// be forgotten at a restart.
     pub fn use_leases(&mut self, now: Time) {
-        self.quiet_until = Some(now + self.config.election_timeout);
+        self.leadership.enable_leases(now + self.config.election_timeout);
     }
 
     pub(crate) const fn uses_leases(&self) -> bool {
-        self.quiet_until.is_some()
+        self.leadership.quiet_until().is_some()
     }
 
     /// Whether a leader may hold a lease that counts on this node not to vote: the node has received its
     /// message within an election timeout, or may have just before a restart. A higher term changes nothing,
     /// since that leader may not know of it.
     pub(crate) fn is_bound_by_lease(&self, now: Time) -> bool {
-        self.quiet_until.is_some_and(|until| now < until || self.has_leader_contact(now))
+        self.leadership.quiet_until().is_some_and(|until| now < until || self.has_leader_contact(now))
     }
 
     /// Serves the pending read requests if the lease is valid.

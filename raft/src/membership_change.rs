@@ -15,7 +15,7 @@ use crate::{
     message::Body,
     notice::{Notice, Support},
     progress::Progress,
-    propose::{Appended, Proposal},
+    propose::{Appended, Proposal, Shape},
     shared::backlog::{Proposed, Queued},
     state::{Raft, State},
 };
@@ -84,7 +84,7 @@ impl Raft {
         match self.begin_change(now, members) {
             Ok(at) => {
                 self.start_command_timer(now);
-                self.proposals.insert_appended(Appended::new(tag, at, (1, false), now));
+                self.proposals.insert_appended(Appended::new(tag, at, Shape::ONE, now));
                 Ok(())
             }
             Err(refusal) => Err((proposal.into_command(), refusal)),
@@ -183,17 +183,16 @@ impl Raft {
 
     /// Whether this node votes. Voters have the first slots.
     pub(crate) fn is_voter(&self) -> bool {
-        self.own_slot < self.membership.voters().len()
+        self.membership.own_slot() < self.membership.voters().len()
     }
 
     /// Appends an entry with this membership, which takes effect immediately.
     fn append_members(&mut self, now: Time, mut members: Members) -> LogId {
         members.supports_learners = self.all_support(&members, Support::Learners);
         let index = self.log.last_index().next();
-        self.log.push_members(Entry { term: self.term, payload: Payload::Data(members.encode()) });
+        self.log.push_members(Entry { term: self.term(), payload: Payload::Data(members.encode()) });
         let before = self.membership.replicas().to_vec();
         self.membership.adopt(members.at_index(index));
-        self.own_slot = self.membership.slot_of(self.config.id);
         if let State::Leader(leading) = &mut self.state {
             let mut known: alloc::collections::BTreeMap<_, _> =
                 before.into_iter().zip(core::mem::take(&mut leading.peers)).collect();
@@ -201,7 +200,7 @@ impl Raft {
             leading.peers = self.membership.replicas().iter().map(progress).collect();
         }
         self.flush_soon(now);
-        LogId { term: self.term, index }
+        LogId { term: self.term(), index }
     }
 
     /// Whether a voter is known to support such membership entries, from its report to this leader or from
@@ -273,7 +272,8 @@ impl Raft {
         &mut self,
         now: Time,
         from: NodeId,
-        (supports, queries_back): (Support, bool),
+        supports: Support,
+        queries_back: bool,
         out: &mut impl Effects,
     ) {
         let Some(peer) = self.peer_mut(self.membership.slot_of(from)) else {

@@ -11,6 +11,7 @@ use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 
 use crate::{
+    config::Config,
     entry::{Entries, Entry},
     id::Index,
     members::Members,
@@ -26,6 +27,7 @@ pub(crate) struct MembershipLog {
     pub(crate) allows_changes: bool,
     /// Whether all nodes are declared to support membership changes.
     pub(crate) all_follow_changes: bool,
+    /// That of the last membership entry in the log or the snapshot, or else the initial one.
     current: Members,
     /// The earlier memberships, oldest first: a conflicting entry may remove the latest change, and a
     /// snapshot needs the membership as of its last entry.
@@ -33,33 +35,37 @@ pub(crate) struct MembershipLog {
     /// The voters by slot, then the joining nodes and the learners. A leader keeps their progress in this
     /// order.
     replicas: Vec<NodeId>,
+    own_id: NodeId,
+    /// The position of `own_id` in `replicas`, or [`Self::NO_SLOT`]. Both are derived from `current`, by
+    /// [`Self::list_replicas`] alone.
+    own_slot: usize,
+    /// The index of the latest committed membership without this node that a leader has reported.
+    removed_at: Index,
 }
 
 impl MembershipLog {
     /// The slot of a node that is not a member.
     pub(crate) const NO_SLOT: usize = usize::MAX;
 
-    /// The initial members, until the log has others.
-    fn initial(voters: Voters) -> Self {
-        let replicas = voters.ids().to_vec();
-        Self {
-            allows_changes: false,
-            all_follow_changes: false,
-            current: Members::initial(voters),
-            earlier: Vec::new(),
-            replicas,
-        }
-    }
-
     /// The members according to the snapshot and the log, which begins after `base`.
     pub(crate) fn recovered(
-        initial: Voters,
+        config: &Config,
         allows_changes: bool,
         snapshot: Option<&Snapshot>,
         base: Index,
         log: &VecDeque<Entry>,
     ) -> Self {
-        let mut membership = Self { allows_changes, ..Self::initial(initial) };
+        let mut membership = Self {
+            allows_changes,
+            all_follow_changes: false,
+            current: Members::initial(config.voters.clone()),
+            earlier: Vec::new(),
+            replicas: Vec::new(),
+            own_id: config.id,
+            own_slot: Self::NO_SLOT,
+            removed_at: Index::ZERO,
+        };
+        membership.list_replicas();
         // A snapshot that was rebuilt from `Snapshot::parts` has no membership. Then the entries that it
         // covers count, too.
         let mut covered = Index::ZERO;
@@ -103,6 +109,19 @@ impl MembershipLog {
         self.replicas.iter().position(|id| *id == node).unwrap_or(Self::NO_SLOT)
     }
 
+    pub(crate) const fn own_slot(&self) -> usize {
+        self.own_slot
+    }
+
+    pub(crate) fn on_removal_notice(&mut self, at: Index) {
+        self.removed_at = self.removed_at.max(at);
+    }
+
+    /// Whether a leader has reported a removal of this node that its own log has not reached.
+    pub(crate) fn is_reported_removed(&self, committed: Index) -> bool {
+        self.removed_at > committed
+    }
+
     /// Whether this voter was found to support such entries when the current or an earlier membership was
     /// accepted. A leader checks that for all voters that stay.
     pub(crate) fn was_found_to_support(&self, node: NodeId, needed: Support) -> bool {
@@ -140,28 +159,23 @@ impl MembershipLog {
         self.list_replicas();
     }
 
-    /// Adopts the memberships in entries that were appended from `first` on. Returns whether there were any.
+    /// Adopts the memberships in entries that were appended from `first` on.
     #[cold]
-    pub(crate) fn append(&mut self, first: Index, entries: &Entries) -> bool {
-        let before = self.current.at();
+    pub(crate) fn append(&mut self, first: Index, entries: &Entries) {
         for (nth, entry) in (0..).zip(entries.iter()) {
             if let Some(members) = entry.payload.members(first.plus(nth)) {
                 self.adopt(members);
             }
         }
-        self.current.at() != before
     }
 
-    /// The log was truncated from `first` on: reverts to the membership before that. Returns whether it
-    /// changed.
-    pub(crate) fn truncate(&mut self, first: Index) -> bool {
-        let before = self.current.at();
+    /// The log was truncated from `first` on: reverts to the membership before that.
+    pub(crate) fn truncate(&mut self, first: Index) {
         while self.current.at() >= first {
             let Some(members) = self.earlier.pop() else { break };
             self.current = members;
         }
         self.list_replicas();
-        self.current.at() != before
     }
 
     /// The membership as of an entry, for the snapshot that ends there. `None` if it was the initial one.
@@ -192,5 +206,6 @@ impl MembershipLog {
         self.replicas.extend(self.current.joining());
         let voters = self.current.voters();
         self.replicas.extend(self.current.learners().iter().filter(|id| !voters.contains(**id)));
+        self.own_slot = self.slot_of(self.own_id);
     }
 }

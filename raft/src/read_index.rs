@@ -162,7 +162,7 @@ impl Raft {
             self.reads.requests.push_back(request);
             self.reads.has_unsent = true;
         }
-        let Some(leader) = self.leader.filter(|_| self.reads.has_unsent && self.disk.incarnation) else {
+        let Some(leader) = self.leader().filter(|_| self.reads.has_unsent && self.disk.incarnation) else {
             return;
         };
         self.reads.has_unsent = false;
@@ -183,7 +183,7 @@ impl Raft {
     /// Retransmits requests without a response. Called when a message from the leader arrives, which shows
     /// that it is reachable.
     pub(crate) fn retransmit_reads(&mut self, now: Time, leader: NodeId, out: &mut impl Effects) {
-        let (term, incarnation) = (self.term, self.incarnation);
+        let (term, incarnation) = (self.term(), self.incarnation);
         for request in self.reads.requests.iter_mut().filter(|request| request.read_index.is_none()) {
             if request.retry.as_mut().is_some_and(|retry| retry.is_due(now)) {
                 let body = Body::AskRead { incarnation, sequence: request.sequence };
@@ -253,7 +253,7 @@ impl Raft {
     }
 
     fn confirm_open_rounds(&mut self, out: &mut impl Effects) {
-        let own = self.own_slot;
+        let own = self.membership.own_slot();
         let State::Leader(leading) = &mut self.state else { return };
         let (current, peers) = (leading.rounds.current, &leading.peers);
         let echoed =

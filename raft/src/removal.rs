@@ -59,19 +59,21 @@ impl Raft {
     pub(crate) fn knows_own_removal(&self) -> bool {
         let was_member =
             || self.membership.newest_first().any(|it| it.addresses().contains_key(&self.config.id));
-        self.removed_at > self.committed || (self.is_excluded() && self.leading().is_none() && was_member())
+        self.membership.is_reported_removed(self.committed)
+            || (self.is_excluded() && self.leading().is_none() && was_member())
     }
 
     /// Why a command has timed out. After a compaction, a removed node cannot tell that it was a member. It
     /// differs from a joining node that is still behind only in that no leader contacts it.
     pub(crate) fn timeout_reason(&self, usual: Refusal) -> Refusal {
-        let is_removed = self.removed_at > self.committed || (self.is_excluded() && self.leader.is_none());
+        let is_removed = self.membership.is_reported_removed(self.committed)
+            || (self.is_excluded() && self.leader().is_none());
         if is_removed { Refusal::NotAMember { node: self.config.id } } else { usual }
     }
 
     /// Whether the latest membership is a committed entry without this node.
     fn is_excluded(&self) -> bool {
-        self.own_slot == MembershipLog::NO_SLOT
+        self.membership.own_slot() == MembershipLog::NO_SLOT
             && (Index::ZERO.next()..=self.committed).contains(&self.members().at())
     }
 }

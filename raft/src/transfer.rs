@@ -8,7 +8,9 @@ use quorate_machine::{NodeId, Time};
 
 use crate::{
     effects::Effects,
+    forward::BatchId,
     id::Term,
+    leadership::Tenure,
     message::Message,
     notice::{Batches, Notice},
     state::{Raft, State},
@@ -20,14 +22,44 @@ pub(crate) struct LeadershipTransfer {
     until: Time,
     /// The requested successor, or `None` for any voter.
     to: Option<NodeId>,
-    /// The forwarded batches that have arrived during the transfer, as sender, incarnation and sequence
-    /// number. They are left for the next leader.
-    withheld: BTreeSet<(NodeId, u64, u64)>,
+    /// The forwarded batches that have arrived during the transfer, with their senders. They are left
+    /// for the next leader.
+    withheld: BTreeSet<(NodeId, BatchId)>,
 }
 
 impl LeadershipTransfer {
-    pub(crate) const fn withheld(&self) -> &BTreeSet<(NodeId, u64, u64)> {
+    pub(crate) const fn withheld(&self) -> &BTreeSet<(NodeId, BatchId)> {
         &self.withheld
+    }
+}
+
+/// Retransmission after the leader has stepped down: it repeats its `TimeoutNow`, and the successor its vote
+/// requests. Both stop when a leader is known or the election timeout passes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TransferRetry {
+    /// [`Time::MAX`] if there is nothing to retransmit, which is always so on a leader.
+    deadline: Time,
+    /// Only on the old leader.
+    invitation: Option<Invitation>,
+}
+
+/// A `TimeoutNow` that this node has sent.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct Invitation {
+    /// The term that this node led.
+    term: Term,
+    successor: NodeId,
+}
+
+impl TransferRetry {
+    pub(crate) const NONE: Self = Self { deadline: Time::MAX, invitation: None };
+
+    pub(crate) const fn deadline(&self) -> Time {
+        self.deadline
+    }
+
+    pub(crate) const fn invitation(&self) -> Option<Invitation> {
+        self.invitation
     }
 }
 
@@ -70,7 +102,7 @@ impl Raft {
     }
 
     /// Holds back a follower's batch during a leadership transfer. Returns false if there is no transfer.
-    pub(crate) fn withhold(&mut self, from: NodeId, (incarnation, sequence): (u64, u64)) -> bool {
+    pub(crate) fn withhold(&mut self, from: NodeId, batch: BatchId) -> bool {
         let max = self.config.outstanding_max;
         let Some(transfer) = self.leading_mut().and_then(|leading| leading.transfer.as_mut()) else {
             return false;
@@ -78,7 +110,7 @@ impl Raft {
         // Correct followers have only a few batches in flight. What a faulty one sends beyond the limit ends
         // as unknown there.
         if transfer.withheld.len() < max {
-            transfer.withheld.insert((from, incarnation, sequence));
+            transfer.withheld.insert((from, batch));
         }
         true
     }
@@ -100,7 +132,7 @@ impl Raft {
         }
         self.flush_soon(now); // for this node's own waiting proposals
         if !self.is_voter() {
-            self.become_follower(now, self.term, out);
+            self.become_follower(now, self.term(), out);
         }
     }
 
@@ -126,32 +158,34 @@ impl Raft {
         }
         let transfer = self.leading_mut().and_then(|leading| leading.transfer.take());
         // A follower requeues each returned batch at the front, so the oldest must be sent last.
-        for (from, incarnation, sequence) in
+        for (from, BatchId { incarnation, sequence }) in
             transfer.map(|it| it.withheld).unwrap_or_default().into_iter().rev()
         {
             self.notify(from, Notice::NotAppended { incarnation, batches: Batches::One(sequence) }, out);
         }
-        self.send_timeout_now(now, (self.term, successor), out);
-        self.become_follower(now, self.term, out);
+        self.send_timeout_now(now, Invitation { term: self.term(), successor }, out);
+        self.become_follower(now, self.term(), out);
     }
 
     /// The messages have the `term` that this node led, so nodes that have left it ignore them.
-    fn send_timeout_now(&mut self, now: Time, (term, successor): (Term, NodeId), out: &mut impl Effects) {
+    fn send_timeout_now(&mut self, now: Time, invitation: Invitation, out: &mut impl Effects) {
+        let Invitation { term, successor } = invitation;
         for peer in self.peers().filter(|peer| *peer != successor) {
             out.send(peer, Message { term, body: Notice::SteppedDown.into_body() });
         }
         out.send(successor, Message { term, body: Notice::TimeoutNow.into_body() });
         out.send(successor, Message { term, body: Notice::legacy_timeout_now(term) });
-        (self.invited, self.retransmit_at) = (Some((term, successor)), now + self.config.heartbeat);
+        self.transfer_retry =
+            TransferRetry { deadline: now + self.config.heartbeat, invitation: Some(invitation) };
     }
 
     /// The leader has stepped down and invites this node to lead (`TimeoutNow`): starts an election
     /// immediately.
     pub(crate) fn on_timeout_now(&mut self, now: Time, out: &mut impl Effects) {
-        self.contact_at = None;
+        self.leadership.clear_contact();
         if self.membership.may_campaign(self.config.id, self.committed) {
             self.become_candidate(now, out);
-            (self.invited, self.retransmit_at) = (None, now + self.config.heartbeat);
+            self.transfer_retry = TransferRetry { deadline: now + self.config.heartbeat, invitation: None };
         }
     }
 
@@ -161,33 +195,33 @@ impl Raft {
     #[cold]
     pub(crate) fn retransmit_transfer(&mut self, now: Time, out: &mut impl Effects) {
         if matches!(self.state, State::Candidate(_)) {
-            self.retransmit_at = now + self.config.heartbeat;
+            self.transfer_retry.deadline = now + self.config.heartbeat;
             if self.disk.votes_are_durable() {
                 self.request_votes(out);
             }
-        } else if let Some(invited) = self.invited.filter(|_| self.leader.is_none()) {
-            self.send_timeout_now(now, invited, out);
+        } else if let Some(invitation) = self.transfer_retry.invitation.filter(|_| self.leader().is_none()) {
+            self.send_timeout_now(now, invitation, out);
         } else {
             self.stop_retransmitting();
         }
     }
 
-    pub(crate) fn stop_retransmitting(&mut self) {
-        (self.invited, self.retransmit_at) = (None, Time::MAX);
+    pub(crate) const fn stop_retransmitting(&mut self) {
+        self.transfer_retry = TransferRetry::NONE;
     }
 
     /// The leader has stepped down. It never leads again in this term, so its delayed messages must not make
     /// this node follow it, and ignore the successor.
     pub(crate) fn on_stepped_down(&mut self, from: NodeId, out: &mut impl Effects) {
-        self.stepped_down = Some((self.term, from));
+        self.leadership.on_stepped_down(Tenure { term: self.term(), leader: from });
         self.forget_leader(out);
     }
 
     /// The leader is lost or has stepped down. This node may vote again, and commands wait for the next
     /// leader.
     pub(crate) fn forget_leader(&mut self, out: &mut impl Effects) {
-        if self.leader.take().is_some() && matches!(self.state, State::Follower(_)) {
-            self.contact_at = None;
+        if self.leadership.clear_leader() && matches!(self.state, State::Follower(_)) {
+            self.leadership.clear_contact();
             self.reads.on_leader_change();
             self.emit_role(out);
         }

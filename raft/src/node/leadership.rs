@@ -20,7 +20,7 @@ pub struct Transfer {
 impl Transfer {
     /// Whether this node follows the successor.
     pub fn is_done(&self, raft: &Raft) -> bool {
-        let (to, successor) = (self.to, raft.leader.filter(|leader| *leader != raft.config.id));
+        let (to, successor) = (self.to, raft.leader().filter(|leader| *leader != raft.config.id));
         successor.is_some() && (to.is_none() || to == successor)
     }
 }
@@ -65,7 +65,7 @@ impl Raft {
         transfer: &mut Option<Transfer>,
     ) -> Result<(), Refusal> {
         if self.role() != Role::Leader {
-            return Err(Refusal::NotLeader { leader: self.leader });
+            return Err(Refusal::NotLeader { leader: self.leader() });
         }
         if transfer.is_some() {
             return Err(Refusal::Busy);
@@ -106,7 +106,7 @@ impl Raft {
         if self.has_live_leader(now) {
             return Err(Refusal::LeaderMayBeAlive);
         }
-        self.election_at = now;
+        self.election_timer.expire(now);
         Ok(())
     }
 }

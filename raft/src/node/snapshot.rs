@@ -20,7 +20,7 @@ pub(super) struct Request {
 
 impl RaftNode {
     pub(super) fn request_snapshot(&mut self, out: &mut OutboxOf<Self>) {
-        let replaces = self.raft.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
+        let replaces = self.raft.snapshots.last().index;
         self.request.take_if(|request| request.replaces != replaces);
         if self.request.is_none() && self.should_compact() {
             let repeat_at = self.raft.clock.latest() + self.raft.config.outcome_timeout;

@@ -1,0 +1,76 @@
+//! Which node leads, and for how long this node must not vote for another one: leader stickiness (thesis
+//! §4.2.3), on which leases rely (§6.4.1).
+
+use core::time::Duration;
+
+use quorate_machine::{NodeId, Time};
+
+use crate::id::Term;
+
+/// What a node knows about the leader.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Leadership {
+    /// The leader of the current term. It is this node exactly if that has the role of the leader, and `None`
+    /// on a candidate or pre-candidate.
+    leader: Option<NodeId>,
+    /// When a leader's message last arrived, unless it has stepped down since. It outlives the leader's term,
+    /// as a lease does.
+    contact_at: Option<Time>,
+    /// Set if leaders have leases: the end of the quiet period after this start, in which the node does not
+    /// vote.
+    quiet_until: Option<Time>,
+    /// The last leader that has reported that it has stepped down. It never leads again in that term.
+    stepped_down: Option<Tenure>,
+}
+
+/// A node as the leader of one term.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Tenure {
+    pub(crate) term: Term,
+    pub(crate) leader: NodeId,
+}
+
+impl Leadership {
+    pub(crate) const fn leader(&self) -> Option<NodeId> {
+        self.leader
+    }
+
+    pub(crate) const fn set_leader(&mut self, leader: NodeId) {
+        self.leader = Some(leader);
+    }
+
+    /// Returns whether a leader was known. Its lease still binds this node.
+    pub(crate) const fn clear_leader(&mut self) -> bool {
+        self.leader.take().is_some()
+    }
+
+    pub(crate) const fn on_contact(&mut self, now: Time) {
+        self.contact_at = Some(now);
+    }
+
+    /// The leader no longer counts on this node, which may vote immediately.
+    pub(crate) const fn clear_contact(&mut self) {
+        self.contact_at = None;
+    }
+
+    pub(crate) fn has_contact(&self, now: Time, election_timeout: Duration) -> bool {
+        self.contact_at.is_some_and(|at| now.since(at) < election_timeout)
+    }
+
+    pub(crate) const fn on_stepped_down(&mut self, tenure: Tenure) {
+        self.stepped_down = Some(tenure);
+    }
+
+    pub(crate) const fn stepped_down(&self) -> Option<Tenure> {
+        self.stepped_down
+    }
+
+    pub(crate) const fn enable_leases(&mut self, quiet_until: Time) {
+        self.quiet_until = Some(quiet_until);
+    }
+
+    /// `None` without leases.
+    pub(crate) const fn quiet_until(&self) -> Option<Time> {
+        self.quiet_until
+    }
+}
