@@ -99,7 +99,7 @@ fn an_address_counts_for_the_rest_of_the_step() {
 }
 
 #[test]
-fn waiting_for_ever_ends_when_nothing_is_left_to_do() {
+fn waiting_forever_ends_when_nothing_is_left_to_do() {
     let mut lab = lab();
     lab.run(SECOND);
     assert_eq!((lab.next_event(Duration::MAX), lab.now()), (None, Time::ZERO + SECOND));

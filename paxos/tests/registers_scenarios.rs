@@ -21,7 +21,7 @@ struct Lab {
     net: quorate_machine::Lab<Registers>,
     configs: BTreeMap<u64, Config>,
     /// Sender, receiver, message.
-    flight: Vec<(u64, u64, Message)>,
+    in_flight: Vec<(u64, u64, Message)>,
     events: Vec<Event>,
 }
 
@@ -32,7 +32,7 @@ impl Lab {
 
     fn with(nodes: u64, change: fn(&mut Config)) -> Self {
         let (net, configs) = (quorate_machine::Lab::new(), BTreeMap::new());
-        let mut lab = Self { net, configs, flight: vec![], events: vec![] };
+        let mut lab = Self { net, configs, in_flight: vec![], events: vec![] };
         lab.net.lose(|_, _, _| true);
         for id in 1..=nodes {
             let mut config = Config::new(NodeId(id), voters(1..=nodes));
@@ -61,13 +61,13 @@ impl Lab {
         self.work(Duration::ZERO);
     }
 
-    /// Lets the nodes work for this time. Their messages wait in `flight`.
-    fn work(&mut self, span: Duration) {
-        self.net.run(span);
+    /// Lets the nodes work for this time. Their messages wait in `in_flight`.
+    fn work(&mut self, duration: Duration) {
+        self.net.run(duration);
         while let Some((_, event)) = self.net.next_event(Duration::ZERO) {
             self.events.push(event);
         }
-        self.flight.extend(self.net.lost().into_iter().map(|(from, to, message)| (from.0, to.0, message)));
+        self.in_flight.extend(self.net.lost().into_iter().map(|(from, to, message)| (from.0, to.0, message)));
     }
 
     fn submit(&mut self, id: u64, command: Command) -> Tag {
@@ -84,9 +84,9 @@ impl Lab {
     /// Delivers messages, and those that follow from them, as long as there are any that this allows.
     fn deliver(&mut self, allows: impl Fn(u64, u64, &Body) -> bool) {
         while let Some(at) =
-            self.flight.iter().position(|(from, to, message)| allows(*from, *to, &message.body))
+            self.in_flight.iter().position(|(from, to, message)| allows(*from, *to, &message.body))
         {
-            let (from, to, message) = self.flight.remove(at);
+            let (from, to, message) = self.in_flight.remove(at);
             self.receive(from, to, message);
         }
     }
@@ -94,7 +94,7 @@ impl Lab {
     /// Delivers everything among these nodes, and loses all other messages.
     fn deliver_among(&mut self, ids: &[u64]) {
         self.deliver(|from, to, _| ids.contains(&from) && ids.contains(&to));
-        self.flight.clear();
+        self.in_flight.clear();
     }
 
     /// Lets time pass until the next deadline of a node.
@@ -113,7 +113,7 @@ impl Lab {
         self.deliver(|from, to, _| is_with(vote, from, to));
         let promised = Ballot { round: ballot.round + 1, ..ballot };
         self.send(5, 1, Body::Answer(Answer::Outdated { ballot, promised }));
-        self.flight.clear();
+        self.in_flight.clear();
         self.pass();
     }
 
@@ -188,7 +188,7 @@ const fn is_accept(body: &Body) -> bool {
 
 /// The ballots in which a node has asked for promises, as far as these messages are in flight.
 fn prepared(lab: &Lab) -> Vec<Ballot> {
-    let ballots = lab.flight.iter().filter_map(|(_, _, message)| match message.body {
+    let ballots = lab.in_flight.iter().filter_map(|(_, _, message)| match message.body {
         Body::Request(Request::Prepare { ballot }) => Some(ballot),
         _ => None,
     });
@@ -201,7 +201,7 @@ pub(crate) fn a_vote_of_a_minority_is_not_read_and_then_lost() {
     let tag = lab.submit(1, swap(0, "x"));
     // Node 1 votes for its value, but no other node receives it.
     lab.deliver(|_, _, body| !is_accept(body));
-    lab.flight.clear();
+    lab.in_flight.clear();
     // Node 2 finds the vote: it must get the value chosen before it returns it, or node 3 could miss it.
     assert_eq!(lab.read(2, &[1, 2]), (1, Some(text("x"))));
     assert_eq!(lab.read(3, &[2, 3]), (1, Some(text("x"))));
@@ -218,7 +218,7 @@ pub(crate) fn a_swap_that_found_another_version_leaves_nothing_undecided() {
     let mut lab = Lab::new(3);
     lab.submit(1, swap(0, "x"));
     lab.deliver(|_, _, body| !is_accept(body));
-    lab.flight.clear();
+    lab.in_flight.clear();
     let stale = lab.run(2, swap(0, "y"), &[1, 2]);
     assert!(matches!(stale, Event::Stale { version: 1, .. }), "{stale:?}");
     assert_eq!(lab.read(3, &[2, 3]), (1, Some(text("x"))));
@@ -229,7 +229,7 @@ pub(crate) fn an_overtaken_swap_has_not_happened() {
     let mut lab = Lab::new(3);
     let tag = lab.submit(1, swap(0, "x"));
     lab.deliver(|_, _, body| !is_accept(body));
-    lab.flight.clear();
+    lab.in_flight.clear();
     // Nodes 2 and 3 know nothing of the vote of node 1.
     assert!(matches!(lab.run(3, swap(0, "y"), &[2, 3]), Event::Value { version: 1, .. }));
     while lab.outcome(tag).is_none() {
@@ -245,7 +245,7 @@ pub(crate) fn a_swap_that_was_overtaken_twice_is_unknown() {
     let mut lab = Lab::new(3);
     let tag = lab.submit(1, swap(0, "x"));
     lab.deliver(|_, _, body| !is_accept(body));
-    lab.flight.clear();
+    lab.in_flight.clear();
     for version in 0..2 {
         assert!(matches!(lab.run(3, swap(version, "y"), &[2, 3]), Event::Value { .. }));
     }
@@ -276,7 +276,7 @@ pub(crate) fn an_earlier_attempt_does_not_win_after_the_outcome() {
     let cell = Cell { version: 1, value: Some(text("z")), origin: ballot(1, 3) };
     lab.send(3, 2, Body::Request(Request::Accept { ballot: ballot(1, 3), cell }));
     lab.send(3, 1, Body::Request(Request::Prepare { ballot: ballot(1, 3) }));
-    lab.flight.clear();
+    lab.in_flight.clear();
     lab.stop_disk(1);
     let tag = lab.submit(1, swap(1, "x"));
     lab.attempt(&[2, 3, 4], &[2]);
@@ -286,14 +286,14 @@ pub(crate) fn an_earlier_attempt_does_not_win_after_the_outcome() {
 }
 
 #[test]
-pub(crate) fn a_swap_without_a_quorum_is_refused_before_it_votes_and_unknown_after() {
+pub(crate) fn a_swap_without_a_quorum_is_rejected_before_it_votes_and_unknown_after() {
     let mut lab = Lab::new(3);
     let refused = lab.run(1, swap(0, "x"), &[1]);
     assert!(matches!(refused, Event::Refused { refusal: Refusal::NoQuorum, .. }), "{refused:?}");
     let tag = lab.submit(1, swap(0, "x"));
     lab.deliver(|_, _, body| !is_accept(body));
     while lab.outcome(tag).is_none() {
-        lab.flight.clear();
+        lab.in_flight.clear();
         lab.pass();
     }
     assert_eq!(lab.outcome(tag), Some(Event::Unknown { tag }));
@@ -314,34 +314,34 @@ pub(crate) fn a_deleted_value_does_not_rise_again() {
 }
 
 #[test]
-pub(crate) fn an_answer_to_an_earlier_ballot_does_not_count() {
+pub(crate) fn a_response_to_an_earlier_ballot_does_not_count() {
     let mut lab = Lab::new(3);
     lab.submit(1, swap(0, "x"));
     let first = prepared(&lab)[0];
     lab.send(2, 1, Body::Answer(Answer::Outdated { ballot: first, promised: ballot(first.round, 2) }));
-    lab.flight.clear();
+    lab.in_flight.clear();
     lab.pass();
     let second = prepared(&lab)[0];
     assert!(second > first, "{second} follows {first}");
     for from in [2, 3] {
         lab.send(from, 1, Body::Answer(Answer::Promised { ballot: first, vote: None }));
     }
-    assert!(!lab.flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.flight);
+    assert!(!lab.in_flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.in_flight);
     lab.send(2, 1, Body::Answer(Answer::Promised { ballot: second, vote: None }));
-    assert!(lab.flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.flight);
+    assert!(lab.in_flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.in_flight);
 }
 
 /// A response to a read of an earlier incarnation may miss what was written since.
 #[test]
-pub(crate) fn an_answer_to_an_earlier_incarnation_does_not_count() {
+pub(crate) fn a_response_to_an_earlier_incarnation_does_not_count() {
     let mut lab = Lab::new(3);
     lab.submit(1, read());
     lab.deliver(|_, to, _| to != 1);
-    let late = core::mem::take(&mut lab.flight);
+    let late = core::mem::take(&mut lab.in_flight);
     lab.run(2, swap(0, "x"), &[2, 3]);
     lab.restart(1);
     let tag = lab.submit(1, read());
-    lab.flight = late;
+    lab.in_flight = late;
     lab.deliver(|_, _, _| true);
     assert_eq!(lab.outcome(tag), None);
 }
@@ -354,7 +354,7 @@ pub(crate) fn a_restarted_node_uses_new_ballots() {
     lab.stop_disk(1);
     lab.submit(1, swap(0, "x"));
     let before = prepared(&lab)[0];
-    lab.flight.clear();
+    lab.in_flight.clear();
     lab.restart(1);
     lab.submit(1, swap(0, "y"));
     let after = prepared(&lab)[0];
@@ -369,7 +369,7 @@ pub(crate) fn a_node_whose_disk_does_not_answer_asks_nothing() {
     lab.net.start(NodeId(1), lab.configs[&1].clone()).expect("a valid configuration");
     let tags = [read(), swap(0, "x")].map(|command| lab.submit(1, command));
     while tags.iter().any(|tag| lab.outcome(*tag).is_none()) {
-        assert!(lab.flight.is_empty(), "{:?}", lab.flight);
+        assert!(lab.in_flight.is_empty(), "{:?}", lab.in_flight);
         lab.pass();
     }
     for tag in tags {
@@ -381,10 +381,10 @@ pub(crate) fn a_node_whose_disk_does_not_answer_asks_nothing() {
 pub(crate) fn a_node_uses_no_round_before_it_is_reserved() {
     let mut lab = Lab::new(3);
     lab.send(2, 1, Body::Request(Request::Prepare { ballot: ballot(1 << 30, 2) }));
-    lab.flight.clear();
+    lab.in_flight.clear();
     lab.stop_disk(1);
     lab.submit(1, swap(0, "x"));
-    assert!(lab.flight.is_empty(), "{:?}", lab.flight);
+    assert!(lab.in_flight.is_empty(), "{:?}", lab.in_flight);
 }
 
 #[test]
@@ -394,7 +394,7 @@ pub(crate) fn nothing_is_answered_before_it_is_on_disk() {
     lab.send(1, 2, Body::Request(Request::Prepare { ballot: ballot(1, 1) }));
     lab.send(1, 2, Body::Request(Request::Accept { ballot: ballot(1, 1), cell: Cell::default() }));
     lab.send(3, 2, Body::Request(Request::Read { incarnation: 1, sequence: 1 }));
-    assert!(lab.flight.is_empty(), "{:?}", lab.flight);
+    assert!(lab.in_flight.is_empty(), "{:?}", lab.in_flight);
 }
 
 #[test]
@@ -404,7 +404,7 @@ pub(crate) fn an_acceptor_votes_without_a_promise_and_then_for_no_lower_ballot()
     lab.send(2, 1, Body::Request(Request::Accept { ballot: ballot(5, 2), cell: cell("x") }));
     lab.send(3, 1, Body::Request(Request::Prepare { ballot: ballot(4, 3) }));
     lab.send(3, 1, Body::Request(Request::Accept { ballot: ballot(4, 3), cell: cell("y") }));
-    let answers: Vec<_> = lab.flight.iter().map(|(_, _, message)| message.body.clone()).collect();
+    let answers: Vec<_> = lab.in_flight.iter().map(|(_, _, message)| message.body.clone()).collect();
     let outdated = Body::Answer(Answer::Outdated { ballot: ballot(4, 3), promised: ballot(5, 2) });
     let accepted = Body::Answer(Answer::Accepted { ballot: ballot(5, 2) });
     assert_eq!(answers, [accepted, outdated.clone(), outdated]);
@@ -417,16 +417,16 @@ pub(crate) fn a_node_that_answers_twice_counts_once() {
     let mut lab = Lab::new(5);
     lab.submit(1, swap(0, "x"));
     let ballot = prepared(&lab)[0];
-    lab.flight.clear();
+    lab.in_flight.clear();
     for _ in 0..3 {
         lab.send(2, 1, Body::Answer(Answer::Promised { ballot, vote: None }));
     }
-    assert!(lab.flight.is_empty(), "{:?}", lab.flight);
+    assert!(lab.in_flight.is_empty(), "{:?}", lab.in_flight);
 }
 
 /// Nodes 1 to 3 and 3 to 5 have no majority in common.
 #[test]
-pub(crate) fn strangers_and_nodes_with_other_voters_do_not_count() {
+pub(crate) fn non_members_and_nodes_with_other_voters_do_not_count() {
     let mut lab = Lab::new(3);
     let before = lab.status(1);
     let request = Body::Request(Request::Prepare { ballot: ballot(9, 3) });
@@ -436,11 +436,11 @@ pub(crate) fn strangers_and_nodes_with_other_voters_do_not_count() {
     lab.send(4, 1, Body::Request(Request::Prepare { ballot: ballot(9, 4) }));
     let after = lab.status(1);
     assert_eq!((after.counters.strangers, after.registers), (2, before.registers));
-    assert!(lab.flight.is_empty(), "{:?}", lab.flight);
+    assert!(lab.in_flight.is_empty(), "{:?}", lab.in_flight);
 }
 
 #[test]
-pub(crate) fn a_lost_message_is_repeated() {
+pub(crate) fn a_lost_message_is_retransmitted() {
     let kinds: [fn(&Body) -> bool; 6] = [
         |body| matches!(body, Body::Request(Request::Read { .. })),
         |body| matches!(body, Body::Answer(Answer::Held { .. })),
@@ -453,7 +453,7 @@ pub(crate) fn a_lost_message_is_repeated() {
         let mut lab = Lab::new(3);
         let tag = lab.submit(1, if nth < 2 { read() } else { swap(0, "x") });
         lab.deliver(|_, _, body| !is_lost(body));
-        lab.flight.clear();
+        lab.in_flight.clear();
         assert_eq!(lab.outcome(tag), None);
         lab.pass();
         lab.deliver_among(&[1, 2, 3]);
@@ -463,7 +463,7 @@ pub(crate) fn a_lost_message_is_repeated() {
 
 /// Each ballot preempts the other one, unless their backoffs differ.
 #[test]
-pub(crate) fn two_nodes_do_not_defeat_each_other_for_ever() {
+pub(crate) fn two_nodes_do_not_defeat_each_other_forever() {
     let mut lab = Lab::new(3);
     let tags = [1, 2].map(|id| lab.submit(id, swap(0, "x")));
     while tags.iter().any(|tag| lab.outcome(*tag).is_none()) {
@@ -534,7 +534,7 @@ pub(crate) fn a_full_node_helps_to_read_what_others_have() {
 
 /// The nodes have voted for different registers as their last two.
 #[test]
-pub(crate) fn registers_that_are_created_at_once_do_not_block_each_other() {
+pub(crate) fn registers_that_are_created_concurrently_do_not_block_each_other() {
     let mut lab = Lab::with(2, |config| config.registers_max = 1);
     let create = |key| Command::Swap { key: Bytes::from_static(key), version: 0, value: Some(text("x")) };
     lab.submit(1, create(b"a"));
@@ -545,7 +545,7 @@ pub(crate) fn registers_that_are_created_at_once_do_not_block_each_other() {
 }
 
 #[test]
-pub(crate) fn a_stale_swap_takes_no_room() {
+pub(crate) fn a_stale_swap_takes_no_capacity() {
     let mut lab = Lab::new(3);
     let stale = lab.run(1, swap(7, "x"), &[1, 2, 3]);
     assert!(matches!(stale, Event::Stale { version: 0, .. }), "{stale:?}");
@@ -553,7 +553,7 @@ pub(crate) fn a_stale_swap_takes_no_room() {
 }
 
 #[test]
-pub(crate) fn reads_that_wait_share_an_answer() {
+pub(crate) fn reads_that_wait_share_a_response() {
     let mut lab = Lab::new(3);
     lab.run(1, swap(0, "x"), &[1, 2, 3]);
     let reads: Vec<Tag> = (0..100).map(|_| lab.submit(1, read())).collect();
@@ -586,7 +586,7 @@ pub(crate) fn a_command_ends_in_time() {
     let mut lab = Lab::new(3);
     let tag = lab.submit(1, read());
     while lab.outcome(tag).is_none() {
-        lab.flight.clear();
+        lab.in_flight.clear();
         lab.pass();
     }
     assert_eq!(lab.net.now().since(Time::ZERO), Duration::from_secs(3));
@@ -614,21 +614,21 @@ pub(crate) fn a_stored_vote_is_a_promise() {
     lab.net.crash(NodeId(1));
     lab.net.replace_disk(NodeId(1), image);
     lab.restart(1);
-    lab.flight.clear();
+    lab.in_flight.clear();
     lab.send(2, 1, Body::Request(Request::Accept { ballot: lower, cell: Cell::default() }));
-    assert!(matches!(lab.flight[0].2.body, Body::Answer(Answer::Outdated { .. })), "{:?}", lab.flight);
+    assert!(matches!(lab.in_flight[0].2.body, Body::Answer(Answer::Outdated { .. })), "{:?}", lab.in_flight);
 }
 
 /// The responses to the first read are older than a swap that has ended before the second read begins.
 #[test]
-pub(crate) fn a_read_uses_no_answer_that_was_sent_before_it() {
+pub(crate) fn a_read_uses_no_response_that_was_sent_before_it() {
     let mut lab = Lab::new(3);
     let first = lab.submit(1, read());
     lab.deliver(|_, to, _| to != 1);
-    let late = core::mem::take(&mut lab.flight);
+    let late = core::mem::take(&mut lab.in_flight);
     lab.run(2, swap(0, "x"), &[2, 3]);
     let second = lab.submit(1, read());
-    lab.flight = [late.clone(), late].concat();
+    lab.in_flight = [late.clone(), late].concat();
     lab.deliver(|_, to, _| to == 1);
     assert!(lab.outcome(first).is_some());
     assert_eq!(lab.outcome(second), None);

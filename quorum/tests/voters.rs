@@ -39,14 +39,14 @@ fn settled_voters_are_the_incoming_majority() {
 }
 
 #[test]
-fn an_empty_side_is_refused() {
+fn an_empty_side_is_rejected() {
     assert_eq!(Voters::majority([]), Err(QuorumError::Empty));
     assert_eq!(Voters::joint([], nodes([1])), Err(QuorumError::Empty));
     assert_eq!(Voters::joint(nodes([1]), []), Err(QuorumError::Empty));
 }
 
 #[test]
-fn a_voter_named_twice_is_refused_on_either_side() {
+fn a_voter_named_twice_is_rejected_on_either_side() {
     let twice = Err(QuorumError::Duplicate { node: NodeId(5) });
     assert_eq!(Voters::majority(nodes([5, 2, 5])), twice);
     assert_eq!(Voters::joint(nodes([5, 2, 5]), nodes([1])), twice);

@@ -104,7 +104,7 @@ fn garbage_is_an_error_or_a_value_and_never_a_panic() {
 
 /// A truncated message is an error. A message with one changed byte is an error or another message.
 #[test]
-fn damage_is_never_taken_for_the_original() {
+fn corruption_is_never_taken_for_the_original() {
     fn holds(SomeMessage(message): SomeMessage, at: usize, change: u8) -> bool {
         let whole = encode(&message);
         let at = at % whole.len();

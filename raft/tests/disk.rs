@@ -38,8 +38,8 @@ fn a_leader_whose_disk_stops_answering_steps_down() {
     lab.submit(leader, Command::Propose("x".into()));
     let begun = lab.now();
     assert_eq!(reach(&mut lab, Role::Follower), leader);
-    let span = lab.now().since(begun);
-    assert!(disk_timeout <= span && span < Duration::from_secs(1), "{span:?}");
+    let duration = lab.now().since(begun);
+    assert!(disk_timeout <= duration && duration < Duration::from_secs(1), "{duration:?}");
     let status = lab.node(leader).expect("it runs").status();
     assert_eq!((status.counters.abdications, status.term), (1, Term(1)));
 }

@@ -51,7 +51,7 @@ fn compact(lab: &mut Lab<Raft>, id: NodeId, parts: usize) -> Option<Event> {
 }
 
 #[test]
-fn a_snapshot_may_have_any_number_of_parts() {
+fn a_snapshot_may_have_any_number_of_chunks() {
     let mut lab = cluster(&IDS[..1], |config| config.snapshot_parts_max = 1);
     let compacted = compact(&mut lab, IDS[0], 1_000);
     assert!(matches!(compacted, Some(Event::Compacted { .. })), "{compacted:?}");
@@ -76,7 +76,7 @@ fn a_log_has_a_least_size() {
 /// The application compacts its log only when `should_compact` says so: the log never gets full, and about as
 /// much is written for snapshots as for the log.
 #[test]
-fn a_log_that_is_compacted_when_the_node_says_so_never_refuses() {
+fn a_log_that_is_compacted_when_the_node_says_so_never_rejects() {
     let mut lab = cluster(&IDS, |config| config.log_bytes_max = 20_000);
     let mut snapshots = 0;
     for _ in 0..1_000 {
@@ -94,12 +94,12 @@ fn a_log_that_is_compacted_when_the_node_says_so_never_refuses() {
 }
 
 #[test]
-fn what_a_snapshot_includes_makes_room_if_there_is_none() {
-    assert!(a_full_log_has_room_after_its_snapshot());
+fn what_a_snapshot_includes_makes_capacity_if_there_is_none() {
+    assert!(a_full_log_has_capacity_after_its_snapshot());
 }
 
 /// The entries that are retained for followers would leave no capacity for the rejected proposal.
-pub(crate) fn a_full_log_has_room_after_its_snapshot() -> bool {
+pub(crate) fn a_full_log_has_capacity_after_its_snapshot() -> bool {
     let mut lab = cluster(&IDS[..1], |config| config.log_bytes_max = 1_000);
     let first = propose(&mut lab, 300);
     let refused = propose(&mut lab, 800);
@@ -148,15 +148,15 @@ fn receive(adjust: impl Fn(&mut Config)) -> (bool, bool) {
 
 #[test]
 fn a_follower_takes_what_fits_into_its_memory() {
-    assert!(a_large_snapshot_is_refused() && parts_may_have_another_length());
+    assert!(a_large_snapshot_is_rejected() && chunks_may_have_another_length());
 }
 
-pub(crate) fn a_large_snapshot_is_refused() -> bool {
+pub(crate) fn a_large_snapshot_is_rejected() -> bool {
     receive(|config| (config.snapshot_part_bytes_max, config.snapshot_parts_max) = (10, 50)) == (false, true)
 }
 
 /// Its own chunks would be shorter, or longer and fewer.
-pub(crate) fn parts_may_have_another_length() -> bool {
+pub(crate) fn chunks_may_have_another_length() -> bool {
     receive(|config| config.snapshot_part_bytes_max = 1) == (true, false)
         && receive(|config| (config.snapshot_part_bytes_max, config.snapshot_parts_max) = (10_000, 1))
             == (true, false)

@@ -194,10 +194,10 @@ pub fn a_campaign_does_not_end_a_lease() -> bool {
 fn poll(
     node: &mut Stepper<RaftNode>,
     now: &mut Time,
-    span: Duration,
+    duration: Duration,
     compact: fn(Index) -> Command,
 ) -> Vec<Event> {
-    let (end, mut events) = (*now + span, Vec::new());
+    let (end, mut events) = (*now + duration, Vec::new());
     while *now < end {
         while let Some(effect) = node.poll(*now) {
             assert!(events.len() < 1_000, "the loop does not end");

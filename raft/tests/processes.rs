@@ -20,7 +20,7 @@ use quorate_raft::{Body, LogId, Message, NodeId, Term};
 
 const AS_EXAMPLE: &str = "QUORATE_RUN_EXAMPLE";
 /// Only so that a failure does not hang.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     if env::var_os(AS_EXAMPLE).is_some() {
@@ -28,7 +28,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     let tests: [(&str, fn()); 3] = [
         ("the_sum_survives_kills_snapshots_and_a_replaced_member", the_sum_survives),
-        ("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", damaged_wals),
+        ("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", corrupt_wals),
         ("a_message_for_another_id_is_dropped", reused_address),
     ];
     let trials = tests.map(|(name, test)| {
@@ -71,7 +71,7 @@ impl Node {
     fn ask(&mut self, command: &str) -> String {
         writeln!(self.child.stdin.as_ref().unwrap(), "{command}").unwrap();
         loop {
-            let line = self.lines.recv_timeout(PATIENCE).unwrap();
+            let line = self.lines.recv_timeout(TIMEOUT).unwrap();
             if !line.starts_with("voters") {
                 return line;
             }
@@ -145,13 +145,13 @@ fn reused_address() {
         socket.send_to(&postcard::to_allocvec(&(NodeId(1), NodeId(to), message)).unwrap(), &address).unwrap();
     }
     let mut buffer = [0; 100];
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     let length = socket.recv(&mut buffer).unwrap();
     let (_, _, reply): (NodeId, NodeId, Message) = postcard::from_bytes(&buffer[..length]).unwrap();
     assert_eq!(reply.term, Term(5));
 }
 
-fn damaged_wals() {
+fn corrupt_wals() {
     let (directory, [address]) = (tempfile::tempdir().unwrap(), free_addresses());
     let (args, path) = (["1", &address, &address], directory.path().join("raft-1.wal"));
     let mut node = Node::start(directory.path(), &args);

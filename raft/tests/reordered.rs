@@ -8,7 +8,7 @@ use quorate_quorum::Voters;
 use quorate_raft::{Body, Command, Config, Index, Raft, Role};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
-const PARTS: u32 = 200;
+const CHUNKS: u32 = 200;
 
 fn config(id: NodeId) -> Config {
     let voters = Voters::majority(IDS).expect("distinct ids");
@@ -16,7 +16,7 @@ fn config(id: NodeId) -> Config {
 }
 
 #[test]
-fn an_entry_after_its_commit_is_delivered_at_once() {
+fn an_entry_after_its_commit_is_delivered_immediately() {
     assert!(an_overtaken_commit_is_not_forgotten());
 }
 
@@ -43,11 +43,11 @@ pub(crate) fn an_overtaken_commit_is_not_forgotten() -> bool {
 }
 
 #[test]
-fn parts_that_overtake_each_other_are_not_sent_again_and_again() {
-    assert!(overtaken_parts_are_sent_about_once());
+fn chunks_that_overtake_each_other_are_not_sent_again_and_again() {
+    assert!(overtaken_chunks_are_sent_about_once());
 }
 
-pub(crate) fn overtaken_parts_are_sent_about_once() -> bool {
+pub(crate) fn overtaken_chunks_are_sent_about_once() -> bool {
     let mut lab: Lab<Raft> = Lab::new();
     for id in [IDS[0], IDS[1]] {
         lab.start(id, config(id)).expect("a valid configuration");
@@ -56,7 +56,7 @@ pub(crate) fn overtaken_parts_are_sent_about_once() -> bool {
     lab.run(Duration::from_secs(2));
     for id in [IDS[0], IDS[1]] {
         let upto = lab.node(id).map_or(Index::ZERO, |node| node.status().delivered);
-        lab.submit(id, Command::Compact { upto, parts: vec!["part".into(); PARTS as usize] });
+        lab.submit(id, Command::Compact { upto, parts: vec!["part".into(); CHUNKS as usize] });
     }
     lab.run(Duration::from_secs(1));
 
@@ -64,11 +64,11 @@ pub(crate) fn overtaken_parts_are_sent_about_once() -> bool {
     let (count, mut rng) = (Rc::clone(&sent), Rng::new(1));
     lab.lose(move |_, _, message| {
         count.set(count.get() + u32::from(matches!(message.body, Body::Snapshot { .. })));
-        count.get() > 10 * PARTS // stops a leader that retransmits too much
+        count.get() > 10 * CHUNKS // stops a leader that retransmits too much
     });
     lab.delay(move |_, _, _| Duration::from_micros(1_000 + rng.below(100)));
     lab.start(IDS[2], config(IDS[2])).expect("a valid configuration");
     lab.run(Duration::from_secs(1));
     let has_it = lab.node(IDS[2]).is_some_and(|node| node.status().delivered > Index::ZERO);
-    has_it && sent.get() < 2 * PARTS
+    has_it && sent.get() < 2 * CHUNKS
 }

@@ -9,8 +9,8 @@ use quorate_paxos::log::{Body, Command, Event, Index};
 use super::lab::{ELECTION, Lab, id};
 
 const LOG_BYTES: usize = 2_000;
-const PARTS: usize = 800;
-const PART: &[u8] = &[0; 100];
+const CHUNKS: usize = 800;
+const CHUNK: &[u8] = &[0; 100];
 
 /// Three voters, of which one is down, and a state that takes 2 s to transfer. Returns the leader and the
 /// node that is down.
@@ -31,11 +31,11 @@ fn with_a_large_state() -> (Lab, NodeId, NodeId) {
 /// Writes steadily for some seconds. Each node compacts its log about five times per second.
 fn write(lab: &mut Lab, leader: NodeId, seconds: u32) {
     for _ in 0..seconds * 40 {
-        lab.net.submit(leader, Command::Propose(PART.into()));
+        lab.net.submit(leader, Command::Propose(CHUNK.into()));
         lab.pass(Duration::from_millis(25));
         for node in [1, 2, 3, 4].map(id) {
             if let Some(log) = lab.net.node(node).filter(|log| log.should_compact()) {
-                let (upto, parts) = (log.status().delivered, vec![Bytes::from_static(PART); PARTS]);
+                let (upto, parts) = (log.status().delivered, vec![Bytes::from_static(CHUNK); CHUNKS]);
                 lab.net.submit(node, Command::Compact { upto, parts });
             }
         }
@@ -88,7 +88,7 @@ pub fn an_incomplete_snapshot_is_freed_when_the_entries_arrive() {
     lab.net.lose(move |from, to, _| (from, to) == (leader, node));
     lab.propose(leader, "a");
     lab.pass(ELECTION / 3);
-    lab.net.submit(other, Command::Compact { upto: Index(1), parts: vec![Bytes::from_static(PART); 4] });
+    lab.net.submit(other, Command::Compact { upto: Index(1), parts: vec![Bytes::from_static(CHUNK); 4] });
     lab.pass(4 * ELECTION);
     assert!(lab.log(node).refuses_snapshot().is_some());
     lab.net.lose(|_, _, _| false);

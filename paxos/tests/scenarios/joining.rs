@@ -141,7 +141,7 @@ pub fn contacts_confirm_no_read() {
 
 /// A member crashes while it writes its first snapshot. It records the initial voters only after that.
 #[test]
-pub fn an_interrupted_snapshot_does_not_corrupt_the_journal() {
+pub fn an_interrupted_snapshot_does_not_corrupt_the_wal() {
     let mut lab = Lab::new(1);
     let mut image = Image::default();
     Log::absorb(&mut image, Record::Part { part: 0, bytes: "a".into() }).expect("the first part");

@@ -113,8 +113,8 @@ impl Lab {
     }
 
     /// Lets time pass.
-    pub(super) fn pass(&mut self, span: Duration) {
-        let end = self.net.now() + span;
+    pub(super) fn pass(&mut self, duration: Duration) {
+        let end = self.net.now() + duration;
         while let Some((id, event)) = self.net.next_event(end.since(self.net.now())) {
             self.events.entry(id).or_default().push(event);
         }

@@ -69,7 +69,7 @@ pub fn a_lost_message_of_any_kind_is_repaired() {
 /// Long after the election, a follower gets a proposal, and another one a read. Both learn of this and later
 /// commits without waiting for a heartbeat.
 #[test]
-pub fn followers_with_clients_learn_of_commits_at_once() {
+pub fn followers_with_clients_learn_of_commits_immediately() {
     let soon = Duration::from_millis(10); // a heartbeat comes every 50
     for command in [Command::Read, Command::Propose(Bytes::from_static(b"x"))] {
         let mut lab = Lab::new(3);
@@ -263,7 +263,7 @@ pub fn the_new_voters_can_go_on_without_the_old_ones() {
 
 /// A joining node that is a voter before it starts, and knows only the leader, gets the log from it.
 #[test]
-pub fn a_newcomer_that_knows_only_the_leader_is_served() {
+pub fn a_joining_node_that_knows_only_the_leader_is_served() {
     let mut lab = Lab::with(&[1, 2, 3], &[1], |_| {});
     lab.crash(id(3));
     lab.elect();
@@ -309,7 +309,7 @@ pub fn a_member_that_stays_reads_what_the_new_ones_write() {
 
 /// The members that a joining node knows from its log were replaced and stopped.
 #[test]
-pub fn a_newcomer_asks_the_member_that_it_is_given() {
+pub fn a_joining_node_asks_the_member_that_it_is_given() {
     let mut lab = Lab::with(&[1, 2, 3], &[1], |_| {});
     lab.elect();
     for (from, to) in [(1, 2), (2, 3)] {
@@ -330,7 +330,7 @@ pub fn a_newcomer_asks_the_member_that_it_is_given() {
 
 /// A node that restarts with a smaller limit drops what its snapshot includes.
 #[test]
-pub fn a_log_that_was_larger_has_room_after_a_restart() {
+pub fn a_log_that_was_larger_has_capacity_after_a_restart() {
     for log_bytes_max in [1 << 20, 10_000] {
         let mut lab = Lab::new(1);
         lab.elect();
@@ -350,7 +350,7 @@ pub fn a_log_that_was_larger_has_room_after_a_restart() {
 /// Entries that are retained after a snapshot leave capacity for the rejected proposal. The snapshot may have
 /// any number of chunks.
 #[test]
-pub fn a_full_log_has_room_after_its_snapshot() {
+pub fn a_full_log_has_capacity_after_its_snapshot() {
     let mut lab = Lab::with(&[1], &[1], |config| {
         (config.log_bytes_max, config.snapshot_parts_max) = (1_000, 1);
     });
@@ -371,7 +371,7 @@ pub fn a_full_log_has_room_after_its_snapshot() {
 
 /// The application compacts its log only when `should_compact` says so.
 #[test]
-pub fn a_log_that_is_compacted_when_the_node_says_so_never_refuses() {
+pub fn a_log_that_is_compacted_when_the_node_says_so_never_rejects() {
     let mut lab = Lab::with(&[1], &[1], |config| config.log_bytes_max = 10_000);
     lab.elect();
     for _ in 0..500 {
@@ -414,7 +414,7 @@ pub fn a_node_takes_snapshots_up_to_its_limit() {
 
 /// Of two changes that are based on the same voters, the second would revert the first.
 #[test]
-pub fn a_change_from_earlier_voters_is_refused() {
+pub fn a_change_from_earlier_voters_is_rejected() {
     let mut lab = Lab::with(&[1, 2, 3, 4, 5], &[1, 2, 3], |_| {});
     let leader = lab.elect();
     let first = lab.net.submit(leader, Command::ChangeVoters(voters(&[1, 2, 3, 4])));
@@ -451,7 +451,7 @@ pub fn a_read_does_not_wait_for_what_a_deposed_leader_holds() {
 
 /// Reordered chunks are kept, instead of being requested again at the next heartbeat.
 #[test]
-pub fn overtaken_parts_of_a_snapshot_are_kept() {
+pub fn overtaken_chunks_of_a_snapshot_are_kept() {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
     let leader = lab.elect();
     let behind = if leader == id(3) { id(2) } else { id(3) };
@@ -495,7 +495,7 @@ pub fn a_snapshot_keeps_the_votes_above_it() {
 }
 
 #[test]
-pub fn messages_of_strangers_and_of_absurd_ballots_are_counted_and_ignored() {
+pub fn messages_of_non_members_and_of_absurd_ballots_are_counted_and_ignored() {
     let mut lab = Lab::new(3);
     let leader = lab.elect();
     let before = lab.status(leader);
@@ -630,7 +630,7 @@ pub fn a_part_of_what_was_found_is_not_committed() {
 /// Node 2 has voted for an entry of node 1, and then for another one in its place. Its first response arrives
 /// when node 1 leads again, and must not count.
 #[test]
-pub fn an_answer_to_an_earlier_ballot_commits_nothing() {
+pub fn a_response_to_an_earlier_ballot_commits_nothing() {
     let mut lab = five();
     let is_elsewhere =
         |to, message: &Message, node| to != id(node) && matches!(message.body, Body::Accept { .. });

@@ -9,8 +9,8 @@ use quorate_raft::{Body, Event, Index, Message, Refusal, Role};
 use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, id};
 
 /// n1 leads, and knows that all members support membership changes.
-fn led(nodes: usize, founding: u64) -> Lab {
-    let mut lab = Lab::changing(nodes, founding);
+fn led(nodes: usize, initial: u64) -> Lab {
+    let mut lab = Lab::changing(nodes, initial);
     lab.elect(id(1));
     lab.beat(id(1), 2);
     lab
@@ -21,7 +21,7 @@ fn is_done(lab: &Lab, tag: Tag) -> bool {
 }
 
 /// Thesis §4.2.1: an unresponsive joining node gets no vote, so the others continue without it.
-pub fn a_silent_member_does_not_join() -> bool {
+pub fn an_unresponsive_member_does_not_join() -> bool {
     let mut lab = led(2, 1);
     lab.isolate(id(2));
     let change = lab.change(id(1), |members| members.add(id(2), "nowhere"));
@@ -164,7 +164,7 @@ pub fn an_older_version_blocks_changes() -> bool {
 
 /// All members have supported the first change. So a new leader needs no response from them before the next
 /// one.
-pub fn a_silent_member_stops_only_the_first_change() -> bool {
+pub fn an_unresponsive_member_stops_only_the_first_change() -> bool {
     let mut lab = Lab::changing(5, 3);
     lab.elect(id(1));
     lab.beat(id(1), 2);
@@ -254,7 +254,7 @@ pub fn an_older_leader_is_sent_no_change() -> bool {
 
 /// Pre-vote responses arrive after one of their senders has become the leader. They are not a leadership
 /// transfer.
-pub fn a_late_answer_deposes_nobody() -> bool {
+pub fn a_late_response_deposes_no_node() -> bool {
     let mut lab = led(3, 3);
     let term = lab.status(id(1)).term;
     let body = Body::PreVoted { campaign: term.next(), granted: true };
@@ -280,7 +280,7 @@ pub fn proposals_of_followers_wait_for_the_successor() -> bool {
 }
 
 /// The leader gets two transfer commands, and a client of a follower proposes something in between.
-pub fn handing_over_twice_loses_no_proposal() -> bool {
+pub fn transferring_leadership_twice_loses_no_proposal() -> bool {
     let mut lab = led(3, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
     lab.propose(id(1), "before");
@@ -349,7 +349,7 @@ pub fn learners_decide_nothing() -> bool {
 
 /// n4 gets all entries, and its clients write and read. n5 is down, and nothing waits for it, even when n4
 /// becomes a voter.
-pub fn a_silent_learner_delays_nothing() -> bool {
+pub fn an_unresponsive_learner_delays_nothing() -> bool {
     let mut lab = with_learners();
     lab.isolate(id(5));
     let write = lab.propose(id(4), "x");

@@ -38,7 +38,7 @@ struct Node {
     out: OutboxOf<Raft>,
     /// The node's own clock.
     now: Time,
-    lives: u64,
+    starts: u64,
     disk: Image,
     unsynced: VecDeque<(Option<Ticket>, Record)>,
     holds_disk: bool,
@@ -55,7 +55,7 @@ pub struct Lab {
     translates: Box<dyn Fn(&mut Packet)>,
     tags: u64,
     /// Whether the members can change.
-    is_open: bool,
+    allows_changes: bool,
 }
 
 pub fn id(number: u64) -> NodeId {
@@ -84,12 +84,12 @@ impl Lab {
     }
 
     /// Nodes that have never run. The first ones are members, the others can be added.
-    pub fn changing(nodes: usize, founding: u64) -> Self {
-        Self::changing_with(nodes, founding, |_| {})
+    pub fn changing(nodes: usize, initial: u64) -> Self {
+        Self::changing_with(nodes, initial, |_| {})
     }
 
-    pub fn changing_with(nodes: usize, founding: u64, adjust: impl Fn(&mut Config)) -> Self {
-        let voters = Voters::majority((1..=founding).map(NodeId)).expect("distinct ids");
+    pub fn changing_with(nodes: usize, initial: u64, adjust: impl Fn(&mut Config)) -> Self {
+        let voters = Voters::majority((1..=initial).map(NodeId)).expect("distinct ids");
         let adjust = |config: &mut Config| {
             config.voters = voters.clone();
             adjust(config);
@@ -97,7 +97,7 @@ impl Lab {
         Self::build(&vec![&[][..]; nodes], adjust, true)
     }
 
-    fn build(logs: &[&[u64]], adjust: impl Fn(&mut Config), is_open: bool) -> Self {
+    fn build(logs: &[&[u64]], adjust: impl Fn(&mut Config), allows_changes: bool) -> Self {
         let ids = (1..).map(NodeId).take(logs.len());
         let voters = Voters::majority(ids.clone()).expect("distinct ids");
         let mut lab = Self {
@@ -106,7 +106,7 @@ impl Lab {
             loses: Box::new(|_| false),
             translates: Box::new(|_| {}),
             tags: 0,
-            is_open,
+            allows_changes,
         };
         for (id, log) in ids.zip(logs) {
             let mut config = Config {
@@ -120,7 +120,7 @@ impl Lab {
                 raft: None,
                 out: Outbox::new(),
                 now: Time::ZERO,
-                lives: 0,
+                starts: 0,
                 disk: image_of(log),
                 unsynced: VecDeque::new(),
                 holds_disk: false,
@@ -243,7 +243,7 @@ impl Lab {
     /// The next message on the network. If there is none, lets nodes and disks work until there is.
     pub fn next(&mut self) -> Option<Packet> {
         while self.wire.is_empty() {
-            if !self.stir() {
+            if !self.settle() {
                 return None;
             }
         }
@@ -251,7 +251,7 @@ impl Lab {
     }
 
     /// Lets every node and disk do what it can do without waiting. Returns whether there was anything.
-    fn stir(&mut self) -> bool {
+    fn settle(&mut self) -> bool {
         let mut busy = false;
         for id in self.ids() {
             busy |= self.flush(id) || self.sync_unless_held(id);
@@ -359,17 +359,17 @@ impl Lab {
 
     /// Starts a node again with `Durable::recover`, as generic drivers do.
     pub fn restart_plainly(&mut self, id: NodeId) {
-        let is_open = core::mem::replace(&mut self.is_open, false);
+        let allows_changes = core::mem::replace(&mut self.allows_changes, false);
         self.restart_with(id, |_| {});
-        self.is_open = is_open;
+        self.allows_changes = allows_changes;
     }
 
     /// Starts a new process from the disk.
     pub fn restart(&mut self, id: NodeId) {
-        let recover = if self.is_open { Raft::recover_member } else { Raft::recover };
+        let recover = if self.allows_changes { Raft::recover_member } else { Raft::recover };
         let node = self.node_mut(id);
-        node.lives += 1;
-        let seed = 1000 * id.0 + node.lives;
+        node.starts += 1;
+        let seed = 1000 * id.0 + node.starts;
         let raft = recover(node.config.clone(), node.disk.clone(), seed, node.now);
         node.raft = Some(raft.expect("the records of a node are valid"));
         node.out = Outbox::new();
@@ -385,7 +385,7 @@ impl Lab {
     }
 
     /// How long a node that has just started waits for a leader before it asks for an election.
-    pub fn patience(&mut self, id: NodeId) -> Duration {
+    pub fn election_timeout(&mut self, id: NodeId) -> Duration {
         while self.flush(id) || self.sync(id) {}
         self.deadline(id).since(self.node(id).now)
     }

@@ -43,7 +43,7 @@ fn s6_4_1_the_lease_ends_before_others_vote() {
 
 /// Without this, the second and the third node could elect another leader while the first one has a lease.
 #[test]
-fn s6_4_1_a_restarted_node_votes_for_nobody_at_first() {
+fn s6_4_1_a_restarted_node_votes_for_no_node_at_first() {
     for has_leases in [false, true] {
         let mut lab = leased();
         lab.isolate(id(1));
@@ -76,7 +76,7 @@ fn s6_4_1_a_higher_term_does_not_end_the_promise() {
             lab.disk(id(2)).vote
         };
         assert_eq!(ask(&mut lab), None);
-        lab.patience(id(2)); // lets it do what is due now
+        lab.election_timeout(id(2)); // lets it do what is due now
         lab.age();
         assert_eq!(ask(&mut lab), Some(id(3)));
     }

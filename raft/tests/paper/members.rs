@@ -23,7 +23,7 @@ fn s4_1_changes_follow_the_log() {
 
 #[test]
 fn s4_2_1_new_members_vote_once_they_have_caught_up() {
-    assert!(changes::a_silent_member_does_not_join());
+    assert!(changes::an_unresponsive_member_does_not_join());
     assert!(changes::a_change_waits_for_a_majority());
     assert!(changes::a_joining_node_that_lacks_entries_does_not_vote());
 }
@@ -118,17 +118,17 @@ fn s4_2_2_a_leader_can_remove_itself() {
 }
 
 #[test]
-fn s3_10_a_leader_hands_over() {
+fn s3_10_a_leader_transfers_leadership() {
     assert!(changes::leadership_moves_without_a_timeout());
     assert!(changes::the_successor_has_the_whole_log());
     assert!(changes::proposals_of_followers_wait_for_the_successor());
-    assert!(changes::handing_over_twice_loses_no_proposal());
-    assert!(changes::a_late_answer_deposes_nobody());
+    assert!(changes::transferring_leadership_twice_loses_no_proposal());
+    assert!(changes::a_late_response_deposes_no_node());
 }
 
 /// A faulty follower keeps sending new batches during a leadership transfer. The leader remembers only some.
 #[test]
-fn a_leader_that_hands_over_remembers_few_batches() {
+fn a_leader_that_transfers_leadership_remembers_few_batches() {
     let mut lab = Lab::with(&[&[][..]; 3], |config| config.outstanding_max = 4);
     lab.elect(id(1));
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
@@ -168,7 +168,7 @@ fn joint_voters_that_are_fixed_stay() {
 
 /// A follower does not send what no leader could take.
 #[test]
-fn members_with_long_addresses_are_refused_at_once() {
+fn members_with_long_addresses_are_rejected_immediately() {
     let mut lab = Lab::changing_with(3, 3, |config| config.proposal_bytes_max = 100);
     lab.elect(id(1));
     lab.beat(id(1), 2);
@@ -194,19 +194,19 @@ fn a_single_member_goes_on_leading() {
 }
 
 #[test]
-fn the_log_has_the_founding_members() {
+fn the_log_has_the_initial_members() {
     assert!(changes::a_member_that_is_restarted_with_another_list_does_not_lead_alone());
 }
 
 #[test]
-fn a_silent_member_stops_only_the_first_change() {
-    assert!(changes::a_silent_member_stops_only_the_first_change());
+fn an_unresponsive_member_stops_only_the_first_change() {
+    assert!(changes::an_unresponsive_member_stops_only_the_first_change());
 }
 
 #[test]
 fn s4_2_1_learners_follow_without_a_vote() {
     assert!(changes::learners_decide_nothing());
-    assert!(changes::a_silent_learner_delays_nothing());
+    assert!(changes::an_unresponsive_learner_delays_nothing());
     assert!(changes::a_leader_can_become_a_learner());
     assert!(changes::a_removed_learner_learns_that_it_is_none());
     assert!(changes::an_older_version_blocks_learners());
@@ -241,7 +241,7 @@ fn older_versions_see_no_change() {
 /// All three members are replaced in one change, while the log is compacted. The new ones get the snapshot,
 /// with the members in it.
 #[test]
-fn all_members_can_be_replaced_at_once() {
+fn all_members_can_be_replaced_in_one_change() {
     let mut lab = Lab::changing(6, 3);
     lab.elect(id(1));
     lab.beat(id(1), 2);
@@ -284,7 +284,7 @@ fn proposals_cannot_pose_as_members() {
 
 /// Naming the leader itself, or a node that is not a voter, changes nothing.
 #[test]
-fn a_leader_hands_over_to_the_voter_that_is_named() {
+fn a_leader_transfers_leadership_to_the_voter_that_is_named() {
     for (named, leader) in [(2, 2), (3, 3), (1, 1), (9, 1)] {
         let mut lab = Lab::with(&[&[][..]; 3], |_| {});
         lab.elect(id(1));

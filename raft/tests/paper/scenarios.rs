@@ -52,7 +52,7 @@ pub fn an_earlier_round_confirms_no_later_read() -> bool {
 
 /// A node requests a read, restarts, and requests another. The response to the first must not count for the
 /// second.
-pub fn an_answer_to_an_earlier_incarnation_is_ignored() -> bool {
+pub fn a_response_to_an_earlier_incarnation_is_ignored() -> bool {
     let mut lab = three();
     lab.elect(id(1));
     lab.read(id(3));
@@ -95,7 +95,7 @@ pub fn a_restarted_node_may_forward_again() -> bool {
 
 /// Long after the election, a follower gets a proposal, and another one a read. Both learn of this and later
 /// commits without waiting for a heartbeat.
-pub fn followers_with_clients_learn_of_commits_at_once() -> bool {
+pub fn followers_with_clients_learn_of_commits_immediately() -> bool {
     [Command::Read, propose("x")].into_iter().all(|command| {
         let mut lab = three();
         lab.elect(id(1));
@@ -110,7 +110,7 @@ pub fn followers_with_clients_learn_of_commits_at_once() -> bool {
 
 /// First a follower's forwarded proposal is lost, then the response to its retransmission. Both only delay
 /// the outcome.
-pub fn a_lost_forward_is_repeated() -> bool {
+pub fn a_lost_forward_is_retransmitted() -> bool {
     let mut lab = three();
     lab.elect(id(1));
     let tag = lab.propose(id(3), "x");
@@ -125,7 +125,7 @@ pub fn a_lost_forward_is_repeated() -> bool {
 
 /// The first of many batches is lost. The leader remembers its responses to the latest batches only, so the
 /// follower must not send too many others before the first has a response.
-pub fn a_lost_forward_is_repeated_after_many_others() -> bool {
+pub fn a_lost_forward_is_retransmitted_after_many_others() -> bool {
     let mut lab = three();
     lab.elect(id(1));
     let first = lab.propose(id(3), "first");
@@ -143,7 +143,7 @@ pub fn a_lost_forward_is_repeated_after_many_others() -> bool {
 }
 
 /// A follower's request for a read is lost.
-pub fn a_lost_read_request_is_repeated() -> bool {
+pub fn a_lost_read_request_is_retransmitted() -> bool {
     let mut lab = three();
     lab.elect(id(1));
     let tag = lab.read(id(3));
@@ -210,7 +210,7 @@ pub fn s5_overwrites(lab: &mut Lab) -> NodeId {
 
 /// Two acknowledgements of n2 arrive at n1 in reverse order, while n1's own disk is slow. As soon as that
 /// disk has the entries, both are committed, without another response from n2.
-pub fn a_late_answer_lowers_nothing() -> bool {
+pub fn a_late_response_lowers_nothing() -> bool {
     let mut lab = three();
     lab.elect(id(1));
     lab.isolate(id(3));
@@ -246,7 +246,7 @@ pub fn a_proposal_does_not_wait_for_a_heartbeat() -> bool {
 }
 
 /// Raft §7: a snapshot cannot include entries that were not delivered to the application.
-pub fn a_snapshot_of_undelivered_entries_is_refused() -> bool {
+pub fn a_snapshot_of_undelivered_entries_is_rejected() -> bool {
     let mut lab = three();
     lab.elect(id(1));
     lab.isolate(id(1));
@@ -259,7 +259,7 @@ pub fn a_snapshot_of_undelivered_entries_is_refused() -> bool {
 
 /// A WAL without snapshots can hold far more than the log's limit. Its nodes accept writes immediately after
 /// each restart.
-pub fn a_long_recovered_log_has_room() -> bool {
+pub fn a_long_recovered_log_has_capacity() -> bool {
     let mut lab =
         Lab::with(&[&[], &[], &[]], |config| (config.log_bytes_max, config.log_keep_entries) = (1_000, 0));
     for _ in 0..3 {
@@ -341,7 +341,7 @@ pub fn a_restarted_leader_is_elected_again() -> bool {
 
 /// Raft §7: n3 has crashed while it wrote its own snapshot. Another chunk arrives late, from a leader that
 /// has split its snapshot up to the same entry differently.
-pub fn own_parts_are_never_completed_by_a_leader() -> bool {
+pub fn own_chunks_are_never_completed_by_a_leader() -> bool {
     let mut lab = three();
     lab.elect(id(1));
     lab.propose(id(1), "x");

@@ -14,7 +14,7 @@ fn led(nodes: usize) -> Lab {
 }
 
 /// The leader steps down for `successor` and stops. Returns its last messages to n3, which are in flight.
-fn resign(lab: &mut Lab, leader: u64, successor: u64) -> Vec<Packet> {
+fn step_down(lab: &mut Lab, leader: u64, successor: u64) -> Vec<Packet> {
     lab.hand_over_to(id(leader), id(successor));
     lab.flush(id(leader));
     assert_eq!(lab.role(id(leader)), Role::Follower);
@@ -40,7 +40,7 @@ fn wins(lab: &mut Lab, successor: u64) -> bool {
 /// n2 needs the vote of n3, which its request reaches before the leader's last messages do.
 pub fn a_vote_request_may_overtake_the_leader() -> bool {
     let mut lab = led(3);
-    let late = resign(&mut lab, 1, 2);
+    let late = step_down(&mut lab, 1, 2);
     lab.run();
     assert_eq!((lab.role(id(2)), lab.status(id(3)).counters.sticky), (Role::Candidate, 1));
     deliver(&mut lab, late);
@@ -50,14 +50,14 @@ pub fn a_vote_request_may_overtake_the_leader() -> bool {
 /// Two leaders stop in a row. n4 needs the vote of n3, which has not yet noticed the first stop.
 pub fn a_slow_follower_votes_for_the_second_successor() -> bool {
     let mut lab = led(5);
-    let mut late = resign(&mut lab, 1, 2);
+    let mut late = step_down(&mut lab, 1, 2);
     let mut run = |lab: &mut Lab| {
         while let Some(packet) = lab.next() {
             if (packet.from, packet.to) == (id(2), id(3)) { late.push(packet) } else { lab.deliver(packet) }
         }
     };
     run(&mut lab);
-    let last = resign(&mut lab, 2, 4);
+    let last = step_down(&mut lab, 2, 4);
     run(&mut lab);
     deliver(&mut lab, late);
     deliver(&mut lab, last);
@@ -77,7 +77,7 @@ pub fn a_late_heartbeat_does_not_restore_the_leader() -> bool {
             lab.intercept(|packet| packet.from == id(3));
         }
         assert_eq!(lab.role(id(3)), role);
-        let notices = resign(&mut lab, 1, 2);
+        let notices = step_down(&mut lab, 1, 2);
         deliver(&mut lab, notices);
         deliver(&mut lab, heartbeat);
         wins(&mut lab, 2)
@@ -88,7 +88,7 @@ pub fn a_late_heartbeat_does_not_restore_the_leader() -> bool {
 pub fn a_successor_waits_for_its_disk() -> bool {
     let mut lab = led(3);
     lab.hold_disk(id(2), true);
-    resign(&mut lab, 1, 2);
+    step_down(&mut lab, 1, 2);
     lab.run();
     lab.wait(id(2), HEARTBEAT);
     assert_eq!(lab.role(id(2)), Role::Candidate);

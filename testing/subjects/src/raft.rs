@@ -84,7 +84,7 @@ mod api {
 pub struct Cluster;
 
 /// The limit of all nodes.
-const PARTS_MAX: u32 = 20;
+const CHUNKS_MAX: u32 = 20;
 
 /// A heartbeat or its response, and a query about the membership entries that a node supports, or its
 /// response.
@@ -118,7 +118,7 @@ impl Protocol for Cluster {
             outstanding_max: pick(&[4, 1_000]),
             snapshot_part_bytes_max: 24,
             // Enough memory for any state, but not for as many chunks as some nodes split it into.
-            snapshot_parts_max: PARTS_MAX,
+            snapshot_parts_max: CHUNKS_MAX,
             log_keep_entries: [0, 1, 5][pick(&[0, 1, 2])],
             applied,
             ..Config::new(id, voters(plan))

@@ -13,7 +13,7 @@ use super::{
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![
         Box::new(LogMatching::default()),
-        Box::new(NothingGoesBack::default()),
+        Box::new(Monotonicity::default()),
         Box::new(ReadsAreCurrent::default()),
     ]
 }
@@ -68,9 +68,9 @@ impl Invariant<Cluster> for LogMatching {
 
 /// The term, the commit index and the delivered index never decrease while an instance runs (Raft figure 2).
 #[derive(Default)]
-struct NothingGoesBack(LiteMap<NodeId, (u64, Term, Index, Index)>);
+struct Monotonicity(LiteMap<NodeId, (u64, Term, Index, Index)>);
 
-impl Invariant<Cluster> for NothingGoesBack {
+impl Invariant<Cluster> for Monotonicity {
     fn name(&self) -> &'static str {
         "nothing goes back"
     }

@@ -7,8 +7,8 @@ mod catch_up;
 mod cost;
 mod invariants;
 mod outcomes;
-pub(super) mod patience;
 mod service;
+pub(super) mod timeouts;
 
 use quorate_consistency::spec::Register;
 use quorate_machine::{NodeId, Rng, Tag};
@@ -129,9 +129,9 @@ impl Subject for Cluster {
         let has_disk = Rng::new(plan.seed).fork(2).below(4) == 0;
         // Each node uses a different chunk size for its snapshots. One-byte chunks take several messages or
         // records.
-        let part_bytes = [24, 8, 1][usize::try_from((plan.seed / 3 + id.0) % 3).unwrap_or(0)];
+        let chunk_bytes = [24, 8, 1][usize::try_from((plan.seed / 3 + id.0) % 3).unwrap_or(0)];
         let reacts = self.changes_members() && Rng::new(plan.seed).fork(3).below(2) == 0;
-        Service::new(snapshot_every, part_bytes, has_disk).reacting(if reacts { 3 } else { 0 })
+        Service::new(snapshot_every, chunk_bytes, has_disk).reacting(if reacts { 3 } else { 0 })
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
@@ -179,7 +179,7 @@ impl Subject for Cluster {
             self.rules(),
             invariants::all(),
             outcomes::all(),
-            patience::all(),
+            timeouts::all(),
             self.messages_per_heartbeat().map(|messages| cost::all(*self, messages)).unwrap_or_default(),
             vec![Box::new(Linearizable::new(Register { initial: 0 }))],
         ];

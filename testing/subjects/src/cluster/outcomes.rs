@@ -60,7 +60,7 @@ impl Invariant<Cluster> for SameStates {
 struct OutcomesAreTrue {
     log: LiteMap<Index, (LogId, Option<u64>)>,
     /// The last index that was acknowledged to a client, and the values up to there.
-    told: Index,
+    reported: Index,
     present: Values,
     settled: Settled,
 }
@@ -69,10 +69,10 @@ impl OutcomesAreTrue {
     fn deliver(&mut self, index: Index, entry: &Entry) -> Result<(), String> {
         let value = value_of(entry);
         self.log.insert(index, (id_of(index, entry), value));
-        if index <= self.told {
+        if index <= self.reported {
             return Ok(());
         }
-        self.told = index;
+        self.reported = index;
         match value.filter(|value| !self.present.insert(*value)) {
             Some(value) => Err(format!("{value} was applied twice, the second time at {index:?}")),
             None => Ok(()),

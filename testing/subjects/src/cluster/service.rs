@@ -26,16 +26,16 @@ enum Asked {
 }
 
 /// Larger than the number of writes in a command.
-const PARTS: u64 = 8;
+const CHUNKS: u64 = 8;
 
 /// The client of one write in a command.
 const fn client(tag: Tag, part: u64) -> Tag {
-    Tag(tag.0 * PARTS + part)
+    Tag(tag.0 * CHUNKS + part)
 }
 
 /// The command to which this client belongs.
 pub(super) const fn command_of(client: Tag) -> Tag {
-    Tag(client.0 / PARTS)
+    Tag(client.0 / CHUNKS)
 }
 
 impl Asked {
@@ -71,7 +71,7 @@ pub struct Service {
     pub chain: u64,
     asked: LiteMap<Tag, Asked>,
     snapshot_every: u64,
-    part_bytes: usize,
+    chunk_bytes: usize,
     snapshot_at: Index,
     has_disk: bool,
     /// Whether the node's own disk says who votes.
@@ -95,14 +95,14 @@ pub(super) fn value(mut payload: &[u8]) -> u64 {
 }
 
 impl Service {
-    pub(super) fn new(snapshot_every: u64, part_bytes: usize, has_disk: bool) -> Self {
+    pub(super) fn new(snapshot_every: u64, chunk_bytes: usize, has_disk: bool) -> Self {
         Self {
             value: 0,
             applied: Index::ZERO,
             chain: 0,
             asked: LiteMap::new(),
             snapshot_every,
-            part_bytes,
+            chunk_bytes,
             snapshot_at: Index::ZERO,
             has_disk,
             knows_voters: false,
@@ -163,7 +163,7 @@ impl Service {
         for field in [self.value, self.applied.0, self.chain] {
             state.put_u64(field);
         }
-        let parts = state.chunks(self.part_bytes).map(Bytes::copy_from_slice).collect();
+        let parts = state.chunks(self.chunk_bytes).map(Bytes::copy_from_slice).collect();
         Command::Compact { upto: self.applied, parts }
     }
 }
@@ -226,7 +226,7 @@ impl App<Log> for Service {
         } else {
             let Self { knows_voters, reactions, .. } = *self;
             *self =
-                Self { knows_voters, reactions, ..Self::new(self.snapshot_every, self.part_bytes, false) };
+                Self { knows_voters, reactions, ..Self::new(self.snapshot_every, self.chunk_bytes, false) };
         }
     }
 }

@@ -74,7 +74,7 @@ mod api {
 }
 
 /// The limit of all nodes.
-const PARTS_MAX: u32 = 21;
+const CHUNKS_MAX: u32 = 21;
 
 /// The log with one register service per node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -112,7 +112,7 @@ impl Protocol for Cluster {
             outstanding_max: pick(if self.changes_voters { &[1, 4, 1_000, 1_000] } else { &[4, 1_000] }),
             snapshot_part_bytes_max: 24,
             // Enough memory for any state, but not for as many chunks as some nodes split it into.
-            snapshot_parts_max: PARTS_MAX,
+            snapshot_parts_max: CHUNKS_MAX,
             log_keep_entries: [pick(&[0, 1, 5, 4_096]), pick(&[0, 1, 5])][usize::from(!is_initial)] as u64,
             outcome_timeout: Duration::from_millis(pick(&outcome_millis) as u64),
             proposal_bytes_max: pick(&[8, 64]),

@@ -367,7 +367,7 @@ impl Invariant<Cluster> for Votes {
 pub struct Seen {
     votes: Votes,
     /// The latest version that any client knows, and its value when each open command was submitted.
-    told: u64,
+    reported: u64,
     floors: LiteMap<Tag, u64>,
 }
 
@@ -386,7 +386,7 @@ impl Explored for Cluster {
             .after(step.node, node.image(), view.nodes().len() / 2 + 1, step.effects)
             .map_err(|why| Breach::new("votes", why))?;
         if let StepKind::Submit(tag) = step.kind {
-            seen.floors.insert(tag, seen.told);
+            seen.floors.insert(tag, seen.reported);
         }
         for effect in step.effects {
             let Effect::Emit(event) = effect else { continue };
@@ -396,7 +396,7 @@ impl Explored for Cluster {
                     let why = format!("{event:?}, but version {floor} was known before");
                     return Err(Breach::new("answers are current", why));
                 }
-                seen.told = seen.told.max(*version);
+                seen.reported = seen.reported.max(*version);
             }
         }
         Ok(())

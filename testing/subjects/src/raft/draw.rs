@@ -82,7 +82,7 @@ fn bytes(g: &mut Gen, max: u64) -> Bytes {
 }
 
 /// An incarnation and a sequence number in it. The highest incarnation has a special meaning.
-fn life(g: &mut Gen) -> (u64, u64) {
+fn request_id(g: &mut Gen) -> (u64, u64) {
     let incarnation = if below(g, 8) == 0 { u64::MAX } else { near(g, 1) };
     (incarnation, near(g, 2))
 }
@@ -128,21 +128,21 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
         }
         12 => Body::Received { last: scene.id(g), parts: u32::arbitrary(g) % 4, round },
         13 => {
-            let (incarnation, sequence) = life(g);
+            let (incarnation, sequence) = request_id(g);
             let payloads = (0..below(g, 4)).map(|_| bytes(g, 80)).collect();
             Body::Forward { incarnation, sequence, payloads }
         }
         14 => {
-            let (incarnation, sequence) = life(g);
+            let (incarnation, sequence) = request_id(g);
             let first = bool::arbitrary(g).then(|| scene.index(g));
             Body::Forwarded { incarnation, sequence, first }
         }
         15 => {
-            let (incarnation, sequence) = life(g);
+            let (incarnation, sequence) = request_id(g);
             Body::AskRead { incarnation, sequence }
         }
         16 => {
-            let (incarnation, sequence) = life(g);
+            let (incarnation, sequence) = request_id(g);
             Body::AnsweredRead { incarnation, sequence, index: scene.index(g) }
         }
         _ => Body::Nudge,

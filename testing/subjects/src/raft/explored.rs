@@ -35,7 +35,7 @@ impl Explored for Cluster {
                 }
                 Effect::Emit(Event::Committed { first, entries }) => {
                     for (nth, entry) in entries.iter().enumerate() {
-                        committed_for_ever(view, step.node, first.plus(nth as u64), entry, seen)?;
+                        state_machine_safety(view, step.node, first.plus(nth as u64), entry, seen)?;
                     }
                 }
                 Effect::Emit(event) => reads_are_current(view, step.node, event, seen)?,
@@ -85,7 +85,7 @@ fn one_vote_per_term(node: NodeId, term: Term, candidate: NodeId, seen: &mut See
 
 /// All nodes deliver the same entries, and each one is on the disks of a quorum (Raft §5.4.3, State Machine
 /// Safety).
-fn committed_for_ever(
+fn state_machine_safety(
     view: &View<'_, Cluster>,
     node: NodeId,
     index: Index,

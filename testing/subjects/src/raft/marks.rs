@@ -112,7 +112,7 @@ fn effect_mark(
             Body::Voted { granted: false } => Some(REFUSED_VOTE),
             Body::Nudge => Some(NUDGED),
             Body::Rejected { .. } => Some(REJECTED),
-            Body::Snapshot { parts, .. } if *parts > super::PARTS_MAX => Some(MANY_PARTS),
+            Body::Snapshot { parts, .. } if *parts > super::CHUNKS_MAX => Some(MANY_PARTS),
             Body::Snapshot { .. } => Some(SHIPPED),
             Body::Forward { .. } => Some(FORWARDED),
             Body::Forwarded { first: None, .. } => Some(NO_ROOM),

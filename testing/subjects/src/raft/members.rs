@@ -71,7 +71,7 @@ mod api {
 
 /// The initial members are the first three nodes. In some plans, one of them runs a version without
 /// membership changes.
-const FOUNDING: u64 = 3;
+const INITIAL_MEMBERS: u64 = 3;
 
 /// Raft with one register service per node. Clients also add, remove and replace members, and make leaders
 /// step down.
@@ -97,20 +97,20 @@ pub fn lease_plan(seed: u64) -> Plan {
 
 /// Whether this is a joining node that is started with only one of the initial members.
 const fn has_one_contact(id: NodeId, plan: &Plan) -> bool {
-    id.0 > FOUNDING && plan.seed / 8 % 2 == 0
+    id.0 > INITIAL_MEMBERS && plan.seed / 8 % 2 == 0
 }
 
 /// The nodes that are up and know who the members are, or once were. A joining node knows only its contacts
 /// at first.
 fn informed<'a>(view: &View<'a, Cluster>) -> impl Iterator<Item = &'a Member> {
     let up = view.nodes().iter().filter_map(|node| Some((node.id(), node.machine()?)));
-    up.filter(|(id, member)| id.0 <= FOUNDING || member.members().at() > Index::ZERO)
+    up.filter(|(id, member)| id.0 <= INITIAL_MEMBERS || member.members().at() > Index::ZERO)
         .map(|(_, member)| member)
 }
 
 impl Protocol for Cluster {
     fn configure(&self, id: NodeId, plan: &Plan, applied: Index) -> Config {
-        let founders = FOUNDING.min(u64::from(plan.nodes));
+        let founders = INITIAL_MEMBERS.min(u64::from(plan.nodes));
         let contact = 1 + plan.seed / 16 % founders;
         let voters = if has_one_contact(id, plan) { contact..=contact } else { 1..=founders }.map(NodeId);
         let raft = super::Cluster.configure(id, plan, applied);
@@ -127,7 +127,7 @@ impl Protocol for Cluster {
             },
             ..raft
         };
-        Config { is_old: plan.seed % 8 == 0 && id == NodeId(FOUNDING), raft }
+        Config { is_old: plan.seed % 8 == 0 && id == NodeId(INITIAL_MEMBERS), raft }
     }
 
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
@@ -151,7 +151,7 @@ impl Protocol for Cluster {
 
     fn rules(&self) -> Vec<Box<dyn Invariant<Self>>> {
         let settings = |plan: &Plan| Settings {
-            voters: FOUNDING.min(plan.nodes.into()),
+            voters: INITIAL_MEMBERS.min(plan.nodes.into()),
             leases: leases::are_used(plan).then_some(ELECTION_TIMEOUT),
         };
         let spec = vec![raft_spec::invariant::<Self>(settings, |member| member, |event| Report::of(event))];

@@ -10,19 +10,19 @@ use super::{Cluster, api::uses_leases, cluster::events};
 use crate::plans::ELECTION_TIMEOUT;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
-    vec![Box::new(OldLeadersAreSilent::default()), Box::new(ReadsAreConfirmed::default())]
+    vec![Box::new(DeposedLeadersServeNoReads::default()), Box::new(ReadsAreConfirmed::default())]
 }
 
 /// No leader answers a read if it was replaced before the read was asked (thesis §6.4, step 3). The next
 /// leader has rarely acknowledged a write by then, so that the clients rarely see the difference.
 #[derive(Default)]
-struct OldLeadersAreSilent {
+struct DeposedLeadersServeNoReads {
     latest: Term,
     /// The latest term when each unanswered command was submitted.
     asked: LiteMap<Tag, Term>,
 }
 
-impl Invariant<Cluster> for OldLeadersAreSilent {
+impl Invariant<Cluster> for DeposedLeadersServeNoReads {
     fn name(&self) -> &'static str {
         "old leaders are silent"
     }

@@ -7,11 +7,11 @@ use quorate_sim::{Invariant, Step, StepKind, View};
 
 use super::{
     Cluster, ELECTION_TIMEOUT,
-    cluster::patience::{Clocks, campaigns},
+    cluster::timeouts::{Clocks, campaigns},
 };
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
-    vec![Box::new(LeadersAreHeeded::default()), Box::new(RefusalsCostNothing::default())]
+    vec![Box::new(LeaderStickiness::default()), Box::new(RejectionsKeepTheTimer::default())]
 }
 
 fn sends<'a>(step: &'a Step<'_, Cluster>) -> impl Iterator<Item = (NodeId, &'a Body)> {
@@ -32,14 +32,14 @@ fn votes<'a>(step: &'a Step<'_, Cluster>) -> impl Iterator<Item = NodeId> + 'a {
 /// For an election timeout after it has heard from its leader, a node neither starts an election (Raft §5.2)
 /// nor votes for another node (thesis §4.2.3).
 #[derive(Default)]
-struct LeadersAreHeeded {
+struct LeaderStickiness {
     clocks: Clocks,
-    heard: LiteMap<NodeId, Time>,
+    contact_at: LiteMap<NodeId, Time>,
     /// The leader that each node followed after its last step.
     leader: LiteMap<NodeId, Option<NodeId>>,
 }
 
-impl Invariant<Cluster> for LeadersAreHeeded {
+impl Invariant<Cluster> for LeaderStickiness {
     fn name(&self) -> &'static str {
         "leaders are heeded"
     }
@@ -47,13 +47,13 @@ impl Invariant<Cluster> for LeadersAreHeeded {
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         let now = self.clocks.advance(step);
         match step.kind {
-            StepKind::Started => _ = self.heard.remove(&step.node),
+            StepKind::Started => _ = self.contact_at.remove(&step.node),
             StepKind::Receive(from) => {
                 let answers = |body: &Body| {
                     matches!(body, Body::Appended { .. } | Body::Rejected { .. } | Body::Received { .. })
                 };
                 if sends(step).any(|(to, body)| to == from && answers(body)) {
-                    self.heard.insert(step.node, now);
+                    self.contact_at.insert(step.node, now);
                 }
             }
             StepKind::Submit(_) | StepKind::Persisted(_) | StepKind::Wake => {}
@@ -62,10 +62,10 @@ impl Invariant<Cluster> for LeadersAreHeeded {
             view.node(step.node).and_then(|node| node.machine()).and_then(|raft| raft.status().leader);
         let followed = self.leader.insert(step.node, follows).flatten().filter(|leader| *leader != step.node);
         let deserts = followed.is_some() && votes(step).any(|candidate| Some(candidate) != followed);
-        let Some(heard) = self.heard.get(&step.node).filter(|_| campaigns(step) || deserts) else {
+        let Some(contact_at) = self.contact_at.get(&step.node).filter(|_| campaigns(step) || deserts) else {
             return Ok(());
         };
-        let waited = now.since(*heard);
+        let waited = now.since(*contact_at);
         if waited >= ELECTION_TIMEOUT {
             return Ok(());
         }
@@ -75,9 +75,9 @@ impl Invariant<Cluster> for LeadersAreHeeded {
 
 /// A node that rejects a vote or a pre-vote does not postpone its own election (figure 2).
 #[derive(Default)]
-struct RefusalsCostNothing(LiteMap<NodeId, (u64, Role, Term, Option<Time>)>);
+struct RejectionsKeepTheTimer(LiteMap<NodeId, (u64, Role, Term, Option<Time>)>);
 
-impl Invariant<Cluster> for RefusalsCostNothing {
+impl Invariant<Cluster> for RejectionsKeepTheTimer {
     fn name(&self) -> &'static str {
         "refusals cost nothing"
     }
@@ -87,11 +87,11 @@ impl Invariant<Cluster> for RefusalsCostNothing {
         let Some(raft) = node.machine() else { return Ok(()) };
         let now = (node.incarnation(), raft.role(), raft.status().term, raft.deadline());
         let Some(before) = self.0.insert(step.node, now) else { return Ok(()) };
-        let refuses = |body: &Body| {
+        let rejects = |body: &Body| {
             matches!(body, Body::Voted { granted: false } | Body::PreVoted { granted: false, .. })
         };
         let same = (before.0, before.1, before.2) == (now.0, now.1, now.2);
-        if same && before.3 != now.3 && sends(step).any(|(_, body)| refuses(body)) {
+        if same && before.3 != now.3 && sends(step).any(|(_, body)| rejects(body)) {
             return Err(format!(
                 "{} refuses a vote and waits until {:?}, not {:?}",
                 step.node, now.3, before.3

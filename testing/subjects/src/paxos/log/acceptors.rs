@@ -9,13 +9,13 @@ use super::{
     Cluster, ELECTION_TIMEOUT,
     cluster::{
         events,
-        patience::{Clocks, campaigns},
+        timeouts::{Clocks, campaigns},
     },
     invariants::quorum_of_disks,
 };
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
-    vec![Box::new(LeadersHavePromises), Box::new(AnswersAreOnDisk), Box::new(LeadersAreHeeded::default())]
+    vec![Box::new(LeadersHavePromises), Box::new(AnswersAreOnDisk), Box::new(LeaderStickiness::default())]
 }
 
 /// A leader leads only its own ballot, and a quorum has promised that ballot on disk.
@@ -80,13 +80,13 @@ impl Invariant<Cluster> for AnswersAreOnDisk {
 /// For an election timeout after it has answered its leader, a node neither starts an election nor promises a
 /// ballot to another node.
 #[derive(Default)]
-struct LeadersAreHeeded {
+struct LeaderStickiness {
     clocks: Clocks,
     /// The last leader that each node has answered, and when.
-    heard: LiteMap<NodeId, (NodeId, Time)>,
+    contact_at: LiteMap<NodeId, (NodeId, Time)>,
 }
 
-impl Invariant<Cluster> for LeadersAreHeeded {
+impl Invariant<Cluster> for LeaderStickiness {
     fn name(&self) -> &'static str {
         "leaders are heeded"
     }
@@ -98,10 +98,10 @@ impl Invariant<Cluster> for LeadersAreHeeded {
             .effects
             .iter()
             .any(|effect| matches!(effect, Effect::Persist { record: Record::Promise(_), .. }));
-        let heard = self.heard.get(&step.node).copied();
+        let contact_at = self.contact_at.get(&step.node).copied();
         // A node that already leads a higher ballot has the promises of a quorum.
         let follows = events(step).any(|event| matches!(event, Event::Role { leader: Some(_), .. }));
-        if let Some((leader, at)) = heard {
+        if let Some((leader, at)) = contact_at {
             let deserts = campaigns(step) || (promises && !follows && from != Some(leader));
             let waited = now.since(at);
             if deserts && waited < ELECTION_TIMEOUT {
@@ -110,14 +110,14 @@ impl Invariant<Cluster> for LeadersAreHeeded {
         }
         let begins = step.kind == StepKind::Started;
         if begins || promises || events(step).any(|event| matches!(event, Event::Voters { .. })) {
-            self.heard.remove(&step.node);
+            self.contact_at.remove(&step.node);
         }
         let accepted = step.effects.iter().find_map(|effect| match effect {
             Effect::Send { to, message } => matches!(message.body, Body::Accepted { .. }).then_some(*to),
             Effect::Persist { .. } | Effect::Emit(_) => None,
         });
         if let Some(leader) = accepted.filter(|to| from == Some(*to)) {
-            self.heard.insert(step.node, (leader, now));
+            self.contact_at.insert(step.node, (leader, now));
         }
         Ok(())
     }

@@ -82,7 +82,7 @@ fn bytes(g: &mut Gen, max: u64) -> Bytes {
     (0..length).map(|_| u8::arbitrary(g)).collect()
 }
 
-fn life(g: &mut Gen) -> (u64, u64) {
+fn request_id(g: &mut Gen) -> (u64, u64) {
     (near(g, 1), near(g, 2))
 }
 
@@ -129,20 +129,20 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
             Body::Part { last: scene.id(g), epoch, part, parts, bytes: bytes(g, 30) }
         }
         14 => {
-            let (incarnation, sequence) = life(g);
+            let (incarnation, sequence) = request_id(g);
             Body::Forward { incarnation, sequence, entries: scene.entries(g) }
         }
         15 => {
-            let (incarnation, sequence) = life(g);
+            let (incarnation, sequence) = request_id(g);
             let first = bool::arbitrary(g).then(|| scene.index(g));
             Body::Forwarded { incarnation, sequence, first }
         }
         16 => {
-            let (incarnation, sequence) = life(g);
+            let (incarnation, sequence) = request_id(g);
             Body::AskRead { incarnation, sequence }
         }
         17 => {
-            let (incarnation, sequence) = life(g);
+            let (incarnation, sequence) = request_id(g);
             Body::AnsweredRead { incarnation, sequence, upto: scene.index(g) }
         }
         _ => Body::Nudge,

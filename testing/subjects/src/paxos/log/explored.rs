@@ -37,7 +37,7 @@ impl Explored for Cluster {
                 }
                 Event::Committed { first, entries } => {
                     for (nth, entry) in entries.iter().enumerate() {
-                        committed_for_ever(view, step.node, first.plus(nth as u64), entry, seen)?;
+                        state_machine_safety(view, step.node, first.plus(nth as u64), entry, seen)?;
                     }
                 }
                 _ => self.reads_are_current(view, step.node, event, seen)?,
@@ -52,7 +52,7 @@ fn quorum_of_disks(view: &View<'_, Cluster>, holds: impl Fn(&Image) -> bool) -> 
 }
 
 /// All nodes deliver the same entries, and each delivered entry is on the disks of a quorum.
-fn committed_for_ever(
+fn state_machine_safety(
     view: &View<'_, Cluster>,
     node: NodeId,
     index: Index,

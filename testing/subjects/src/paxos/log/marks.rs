@@ -101,7 +101,7 @@ fn effect_mark(
             Body::Nudge => Some(NUDGED),
             Body::Fetch { .. } if status.role == Role::Candidate => Some(TOOK_OVER),
             Body::Fetch { .. } if status.leader.is_some() => Some(FETCHED_MISSING),
-            Body::Part { parts, .. } if *parts > super::PARTS_MAX => Some(MANY_PARTS),
+            Body::Part { parts, .. } if *parts > super::CHUNKS_MAX => Some(MANY_PARTS),
             Body::Part { .. } => Some(SHIPPED),
             Body::Forward { .. } => Some(FORWARDED),
             Body::Forwarded { first: None, .. } if status.role != Role::Leader => Some(LATE_FORWARD),

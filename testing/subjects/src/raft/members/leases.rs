@@ -44,7 +44,7 @@ pub(super) fn strain(plan: &mut Plan) {
     plan.disk.sync = Duration::from_millis(1)..Duration::from_millis(120);
     let mut at = 2 * ELECTION_TIMEOUT;
     while at < plan.safety {
-        let who = Who::Node(NodeId(1 + rng.below(super::FOUNDING)));
+        let who = Who::Node(NodeId(1 + rng.below(super::INITIAL_MEMBERS)));
         let span = rng.span(ELECTION_TIMEOUT..3 * ELECTION_TIMEOUT);
         plan.faults.push((Trigger::At(Time::ZERO + at), Fault::Pause { who, span }));
         at += span;

@@ -52,7 +52,7 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
                 marks.hit("a learner gets a snapshot");
             }
             Effect::Send { message: Message { body: Body::Voted { granted: true }, .. }, .. }
-                if step.node.0 > super::FOUNDING && votes(step.node) =>
+                if step.node.0 > super::INITIAL_MEMBERS && votes(step.node) =>
             {
                 marks.hit("a new member votes");
                 if has_one_contact(step.node, view.plan()) {

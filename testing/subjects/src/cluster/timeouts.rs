@@ -15,7 +15,7 @@ use super::{
 use crate::plans::{DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
-    vec![Box::new(TimeoutsDiffer::default()), Box::new(LeadersAreFit::default())]
+    vec![Box::new(TimeoutsDiffer::default()), Box::new(CheckQuorum::default())]
 }
 
 /// The time that each node assumes. A node ignores a clock that goes backwards.
@@ -50,12 +50,12 @@ impl Invariant<Cluster> for TimeoutsDiffer {
         let now = self.clocks.advance(step);
         let Some(node) = view.node(step.node).filter(|_| campaigns(step)) else { return Ok(()) };
         let due = node.machine().and_then(Machine::deadline).unwrap_or(Time::ZERO);
-        let patience = due.since(now);
-        if !(ELECTION_TIMEOUT..2 * ELECTION_TIMEOUT).contains(&patience) {
+        let timeout = due.since(now);
+        if !(ELECTION_TIMEOUT..2 * ELECTION_TIMEOUT).contains(&timeout) {
             return Ok(()); // the node has something else to do first
         }
-        if self.last.insert((step.node, node.incarnation()), patience) == Some(patience) {
-            return Err(format!("{} waits for {patience:?} again", step.node));
+        if self.last.insert((step.node, node.incarnation()), timeout) == Some(timeout) {
+            return Err(format!("{} waits for {timeout:?} again", step.node));
         }
         Ok(())
     }
@@ -64,16 +64,16 @@ impl Invariant<Cluster> for TimeoutsDiffer {
 /// A leader steps down if a quorum, or its own disk, stops responding (thesis §6.2). It checks this once per
 /// heartbeat.
 #[derive(Default)]
-struct LeadersAreFit {
+struct CheckQuorum {
     clocks: Clocks,
     /// When each leader was elected, or last heard from each other node.
-    heard: LiteMap<(NodeId, NodeId), Time>,
+    contact_at: LiteMap<(NodeId, NodeId), Time>,
     elected: LiteMap<NodeId, Time>,
     /// The unfinished tickets of each disk, and since when they wait.
-    owed: LiteMap<NodeId, VecDeque<(Ticket, Time)>>,
+    unsynced: LiteMap<NodeId, VecDeque<(Ticket, Time)>>,
 }
 
-impl Invariant<Cluster> for LeadersAreFit {
+impl Invariant<Cluster> for CheckQuorum {
     fn name(&self) -> &'static str {
         "leaders are fit"
     }
@@ -86,15 +86,17 @@ impl Invariant<Cluster> for LeadersAreFit {
         let Some(log) = leader.filter(|_| step.kind == StepKind::Wake) else { return Ok(()) };
         let elected = self.elected.get(&step.node).copied().unwrap_or_default();
         let recent = |peer: NodeId| {
-            let heard = self.heard.get(&(step.node, peer)).copied().unwrap_or_default().max(elected);
-            peer == step.node || now.since(heard) <= ELECTION_TIMEOUT + HEARTBEAT
+            let contact_at =
+                self.contact_at.get(&(step.node, peer)).copied().unwrap_or_default().max(elected);
+            peer == step.node || now.since(contact_at) <= ELECTION_TIMEOUT + HEARTBEAT
         };
         if !has_quorum(log, view, recent) {
             return Err(format!("{} leads, and hears from no quorum", step.node));
         }
         // No other node could take over from the only voter.
         let is_alone = has_quorum(log, view, |peer| peer == step.node);
-        let oldest = self.owed.get(&step.node).and_then(|owed| owed.front()).filter(|_| !is_alone);
+        let oldest =
+            self.unsynced.get(&step.node).and_then(|unsynced| unsynced.front()).filter(|_| !is_alone);
         if oldest.is_some_and(|(_, since)| now.since(elected.max(*since)) >= DISK_TIMEOUT + HEARTBEAT) {
             return Err(format!("{} leads, and its disk does not answer", step.node));
         }
@@ -105,18 +107,18 @@ impl Invariant<Cluster> for LeadersAreFit {
     }
 }
 
-impl LeadersAreFit {
+impl CheckQuorum {
     fn note(&mut self, step: &Step<'_, Cluster>, now: Time) {
-        let owed = self.owed.entry(step.node).or_default();
+        let unsynced = self.unsynced.entry(step.node).or_default();
         match step.kind {
-            StepKind::Started => owed.clear(),
-            StepKind::Persisted(upto) => owed.retain(|(ticket, _)| *ticket > upto),
-            StepKind::Receive(from) => _ = self.heard.insert((step.node, from), now),
+            StepKind::Started => unsynced.clear(),
+            StepKind::Persisted(upto) => unsynced.retain(|(ticket, _)| *ticket > upto),
+            StepKind::Receive(from) => _ = self.contact_at.insert((step.node, from), now),
             StepKind::Submit(_) | StepKind::Wake => {}
         }
         for effect in step.effects {
             match effect {
-                Effect::Persist { ticket: Some(ticket), .. } => owed.push_back((*ticket, now)),
+                Effect::Persist { ticket: Some(ticket), .. } => unsynced.push_back((*ticket, now)),
                 Effect::Emit(Event::Role { role: Role::Leader, .. }) => {
                     self.elected.insert(step.node, now);
                 }
