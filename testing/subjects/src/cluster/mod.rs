@@ -4,6 +4,7 @@
 
 pub(super) mod aim;
 mod catch_up;
+pub(super) mod committed;
 mod cost;
 mod invariants;
 mod outcomes;

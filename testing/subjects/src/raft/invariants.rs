@@ -1,7 +1,5 @@
 //! Raft's rules for votes, acknowledgements and commits.
 
-use std::collections::BTreeMap;
-
 use litemap::LiteMap;
 use quorate_machine::{Effect, NodeId};
 use quorate_raft::{Body, Entry, Event, Image, Index, Message, Role, Term};
@@ -10,7 +8,10 @@ use quorate_sim::{Invariant, Node, Step, View};
 use super::{
     Cluster,
     api::has_quorum,
-    cluster::{Settled, events, holds},
+    cluster::{
+        committed::{self, CommitRule},
+        events, holds,
+    },
 };
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
@@ -18,7 +19,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
         Box::new(OneLeaderPerTerm::default()),
         Box::new(OneVotePerTerm::default()),
         Box::new(AcknowledgedIsKept),
-        Box::new(Committed::default()),
+        committed::invariant(LeadersCommit::default()),
         Box::new(CommitsOwnTerm::default()),
     ]
 }
@@ -132,19 +133,16 @@ fn term_on(image: &Image, index: Index) -> Option<Term> {
     image.entries.get(usize::try_from(nth).ok()?).map(|entry| entry.term)
 }
 
-/// All nodes deliver the same entries. Each one is on the disks of a quorum when it is committed, and in the
-/// log of every later leader (Raft §5.4.3, Leader Completeness and State Machine Safety).
+/// Each delivered entry was committed by a leader, when a quorum had it on disk.
 #[derive(Default)]
-struct Committed {
-    known: BTreeMap<Index, (Entry, Term)>,
+struct LeadersCommit {
     /// The highest commit index of any leader.
     highest: Index,
-    settled: Settled,
 }
 
-impl Committed {
+impl CommitRule for LeadersCommit {
     /// Only the leader that commits an entry knows which voters decide, and they may change soon after.
-    fn commit(&mut self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
+    fn after_step(&mut self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
         let leader = view.node(node).and_then(Node::machine).filter(|raft| raft.role() == Role::Leader);
         let Some((raft, status)) = leader.map(|raft| (raft, raft.status())) else { return Ok(()) };
         let index = status.committed;
@@ -159,74 +157,17 @@ impl Committed {
         Err(format!("{node} commits {index:?}, which no quorum has on disk"))
     }
 
-    fn deliver(
+    fn first_delivery(
         &mut self,
         view: &View<'_, Cluster>,
         node: NodeId,
         index: Index,
         entry: &Entry,
-    ) -> Result<(), String> {
-        if let Some((known, _)) = self.known.get(&index) {
-            if known != entry {
-                return Err(format!("{index:?} is {known:?}, and {entry:?} at {node}"));
-            }
-            return Ok(());
+    ) -> Result<Term, String> {
+        if index > self.highest {
+            return Err(format!("{node} delivers {index:?} {entry:?}, which no leader has committed"));
         }
-        let term =
-            view.node(node).and_then(|node| node.machine()).map_or(Term(u64::MAX), |raft| raft.status().term);
-        self.known.insert(index, (entry.clone(), term));
-        if index <= self.highest {
-            return Ok(());
-        }
-        Err(format!("{node} delivers {index:?} {entry:?}, which no leader has committed"))
-    }
-
-    /// A leader has all entries that were committed in earlier terms. One that was elected after a later term
-    /// began need not have more.
-    fn lead(&self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
-        let Some(raft) = view.node(node).and_then(|node| node.machine()) else { return Ok(()) };
-        let status = raft.status();
-        let earlier = self.known.range(status.first..).filter(|(_, (_, term))| *term < status.term);
-        let mut held = raft.entries().peekable();
-        for (index, (entry, _)) in earlier {
-            while held.next_if(|(at, _)| at < index).is_some() {}
-            if held.peek() != Some(&(*index, entry)) {
-                return Err(format!("{node} leads term {} without {index:?} {entry:?}", status.term));
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Invariant<Cluster> for Committed {
-    fn name(&self) -> &'static str {
-        "committed for ever"
-    }
-
-    fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
-        self.commit(view, step.node)?;
-        for event in events(step) {
-            match event {
-                Event::Committed { first, entries } => {
-                    if entries.is_empty() {
-                        return Err(format!("{} delivers nothing", step.node));
-                    }
-                    for (nth, entry) in entries.iter().enumerate() {
-                        self.deliver(view, step.node, first.plus(nth as u64), entry)?;
-                    }
-                    let last = first.plus(entries.len() as u64).previous();
-                    if view.node(step.node).is_some_and(|node| node.image().last() < last) {
-                        return Err(format!("{} delivers {last:?} before it has it on disk", step.node));
-                    }
-                }
-                Event::Role { role: Role::Leader, .. } => self.lead(view, step.node)?,
-                _ => {}
-            }
-        }
-        if let Some(upto) = self.settled.risen(view) {
-            self.known = self.known.split_off(&upto);
-        }
-        Ok(())
+        Ok(view.node(node).and_then(Node::machine).map_or(Term(u64::MAX), |raft| raft.status().term))
     }
 }
 

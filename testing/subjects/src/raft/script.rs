@@ -1,143 +1,42 @@
-//! Inputs and claims for the property tests.
-#![expect(clippy::wildcard_enum_match_arm, reason = "a claim is about the effects that it names")]
+//! The inputs and claims for the property tests that are specific to Raft.
 
-use core::time::Duration;
+#[path = "../cluster/script.rs"]
+mod common;
 
-use quickcheck::Gen;
-use quorate_machine::{EffectOf, NodeId};
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Command, Config, Event, Message, Raft, Record, Term};
-use quorate_sim::{
-    Plan,
-    laws::{Encoded, Golden, Names, Scripted},
-};
+use quorate_raft::{Body, Config, Event, Message, Record, Term};
+use quorate_sim::laws::Names;
 
-use super::{
-    Cluster,
-    draw::{self, Scene},
-    samples,
-};
+use super::Cluster;
 
-impl Scripted for Cluster {
-    fn message(&self, g: &mut Gen, near: &Raft) -> Message {
-        draw::message(g, Scene::of(near))
-    }
+const GOLDEN: &str = "tests/golden/raft.hex";
+/// How many times `log_bytes_max` a node's log may take.
+const LOG_FACTOR: usize = 2;
+const BAD_SETTINGS: &[fn(&mut Config)] = &[|config| config.inflight_messages_max = 0];
 
-    fn plausible_command(&self, g: &mut Gen, near: &Raft) -> Command {
-        draw::command(g, Scene::of(near))
-    }
-
-    fn effects_max(&self) -> usize {
-        250
-    }
-
-    fn bad_configs(&self, id: NodeId) -> Vec<Config> {
-        let voters = Voters::majority([1, 2, 3].map(NodeId)).expect("distinct ids");
-        let others = Voters::majority([id.0 + 1, id.0 + 2].map(NodeId)).expect("distinct ids");
-        let good = Config::new(id, voters);
-        let with = |change: fn(&mut Config)| {
-            let mut bad = good.clone();
-            change(&mut bad);
-            bad
-        };
-        vec![
-            Config::new(id, others),
-            with(|config| config.heartbeat = Duration::ZERO),
-            with(|config| config.heartbeat = config.election_timeout),
-            with(|config| config.batch_bytes_max = config.proposal_bytes_max),
-            with(|config| config.snapshot_part_bytes_max = config.batch_bytes_max),
-            with(|config| config.outcome_timeout = Duration::ZERO),
-            with(|config| config.proposal_bytes_max = 0),
-            with(|config| config.batch_entries_max = 0),
-            with(|config| config.inflight_messages_max = 0),
-            with(|config| config.inflight_bytes_max = 0),
-            with(|config| config.log_bytes_max = 0),
-            with(|config| config.outstanding_max = 0),
-            with(|config| config.snapshot_part_bytes_max = 0),
-            with(|config| config.snapshot_parts_max = 0),
-        ]
-    }
-
-    fn names(&self) -> Option<Names<Self>> {
-        Some(Names {
-            config: |config, by| {
-                by.rename(&mut config.id);
-                config.voters = Voters::majority(config.voters.ids().iter().map(|id| by.of(*id)))
-                    .expect("other names for the same voters");
-            },
-            record: |record, by| {
-                if let Record::Vote { vote: Some(id), .. } = record {
-                    by.rename(id);
-                }
-            },
-            event: |event, by| {
-                if let Event::Role { leader: Some(id), .. }
-                | Event::Refused { refusal: quorate_raft::Refusal::NotAMember { node: id }, .. } = event
-                {
-                    by.rename(id);
-                }
-            },
-            image: |image, by| image.vote = image.vote.map(|id| by.of(id)),
-            ..Names::default()
-        })
-    }
-
-    fn decides_without_its_seed(&self) -> bool {
-        true
-    }
-
-    /// The log; two snapshots and a third that is being received; and commands that wait or are forwarded.
-    fn state_bytes_max(&self, config: &Config) -> Option<usize> {
-        let parts = usize::try_from(config.snapshot_parts_max).ok()?;
-        let snapshots = 3 * parts * (config.snapshot_part_bytes_max + 16);
-        let commands = config.outstanding_max * (config.proposal_bytes_max + 64);
-        Some(1_000 + 2 * config.log_bytes_max + snapshots + commands)
-    }
-
-    fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<Config> {
-        Some(draw::config(g, id, plan))
-    }
-
-    /// Nodes of different versions exchange messages, and new versions read the journals of old ones.
-    fn golden(&self) -> Option<Golden> {
-        let golden = Golden::in_file("tests/golden/raft.hex");
-        let golden = samples::messages().fold(golden, |golden, (name, message)| {
-            golden.sample(format!("message {name}"), encode(&message))
-        });
-        Some(
-            samples::records().fold(golden, |golden, (name, record)| {
-                golden.sample(format!("record {name}"), encode(&record))
-            }),
-        )
-    }
-
-    fn is_idempotent(&self, message: &Message) -> Option<bool> {
-        // A repeated question is answered again. All other messages have an effect only once.
-        Some(!matches!(message.body, Body::AskRead { .. }))
-    }
-
-    fn depends_on_disk(&self, effect: &EffectOf<Raft>) -> Option<bool> {
-        use quorate_machine::Effect::{Emit, Persist, Send};
-        match effect {
-            Send { message, .. } => Some(promises(message)),
-            Emit(
-                Event::Committed { .. }
-                | Event::Proposed { .. }
-                | Event::Restore { .. }
-                | Event::Compacted { .. },
-            ) => Some(true),
-            Emit(_) | Persist { .. } => None,
-        }
-    }
-
-    fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
-        let (same, shown) = match what {
-            Encoded::Message(message) => (survives::<Message>(message), format!("{message:?}")),
-            Encoded::Record(record) => (survives::<Record>(record), format!("{record:?}")),
-            Encoded::Image(_) => return None,
-        };
-        Some(if same { Ok(()) } else { Err(format!("{shown} comes back as something else")) })
-    }
+#[expect(clippy::unnecessary_wraps, reason = "Paxos has none")]
+fn names() -> Option<Names<Cluster>> {
+    Some(Names {
+        config: |config, by| {
+            by.rename(&mut config.id);
+            config.voters = Voters::majority(config.voters.ids().iter().map(|id| by.of(*id)))
+                .expect("other names for the same voters");
+        },
+        record: |record, by| {
+            if let Record::Vote { vote: Some(id), .. } = record {
+                by.rename(id);
+            }
+        },
+        event: |event, by| {
+            if let Event::Role { leader: Some(id), .. }
+            | Event::Refused { refusal: quorate_raft::Refusal::NotAMember { node: id }, .. } = event
+            {
+                by.rename(id);
+            }
+        },
+        image: |image, by| image.vote = image.vote.map(|id| by.of(id)),
+        ..Names::default()
+    })
 }
 
 /// The parts of a message that must be on disk before a new node sends them: votes, terms on which others
@@ -152,12 +51,4 @@ pub(super) fn promises(message: &Message) -> bool {
         Body::Appended { matched, .. } => matched.0 > 0 || message.term > Term(0),
         _ => false,
     }
-}
-
-fn survives<T: PartialEq + serde::Serialize + serde::de::DeserializeOwned>(value: &T) -> bool {
-    postcard::from_bytes::<T>(&encode(value)).is_ok_and(|back| back == *value)
-}
-
-fn encode(value: &impl serde::Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("an encoding has no limit")
 }

@@ -1,0 +1,117 @@
+//! State Machine Safety and Leader Completeness (Raft §5.4.3), whatever the protocol.
+
+use std::collections::BTreeMap;
+
+use quorate_machine::NodeId;
+use quorate_sim::{Invariant, Node, Step, View};
+
+use super::{
+    Cluster, Settled,
+    api::{Entry, Event, Index, Role, Status, Term, term},
+    events,
+};
+
+/// How a protocol decides that an entry is committed.
+pub(crate) trait CommitRule {
+    /// Called after each step of `node`, before its deliveries are checked.
+    fn after_step(&mut self, _: &View<'_, Cluster>, _: NodeId) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Checks an entry that no node has delivered before. Returns a term that is not below the one that
+    /// committed it.
+    fn first_delivery(
+        &mut self,
+        view: &View<'_, Cluster>,
+        node: NodeId,
+        index: Index,
+        entry: &Entry,
+    ) -> Result<Term, String>;
+
+    /// The last index that the voters of this leader decide.
+    fn decides_upto(&self, _: &Status) -> Index {
+        Index(u64::MAX)
+    }
+}
+
+pub(crate) fn invariant(rule: impl CommitRule + 'static) -> Box<dyn Invariant<Cluster>> {
+    Box::new(Committed { rule, known: BTreeMap::new(), settled: Settled::default() })
+}
+
+/// All nodes deliver the same entries, and each is in the log of every leader of a later term.
+struct Committed<R> {
+    rule: R,
+    known: BTreeMap<Index, (Entry, Term)>,
+    settled: Settled,
+}
+
+impl<R: CommitRule> Committed<R> {
+    fn deliver(
+        &mut self,
+        view: &View<'_, Cluster>,
+        node: NodeId,
+        index: Index,
+        entry: &Entry,
+    ) -> Result<(), String> {
+        match self.known.get(&index) {
+            Some((known, _)) if known != entry => {
+                return Err(format!("{index:?} is {known:?}, and {entry:?} at {node}"));
+            }
+            Some(_) => {}
+            None => {
+                let term = self.rule.first_delivery(view, node, index, entry)?;
+                self.known.insert(index, (entry.clone(), term));
+            }
+        }
+        Ok(())
+    }
+
+    /// A leader has all entries that were committed in earlier terms. One that was elected after a later term
+    /// began need not have more.
+    fn lead(&self, view: &View<'_, Cluster>, node: NodeId) -> Result<(), String> {
+        let Some(log) = view.node(node).and_then(Node::machine) else { return Ok(()) };
+        let status = log.status();
+        let (term, end) = (term(&status), self.rule.decides_upto(&status));
+        let earlier = self.known.range(status.first.min(end)..=end).filter(|(_, (_, at))| *at < term);
+        let mut held = log.entries().peekable();
+        for (index, (entry, _)) in earlier {
+            while held.next_if(|(at, _)| at < index).is_some() {}
+            if held.peek() != Some(&(*index, entry)) {
+                return Err(format!("{node} leads term {term} without {index:?} {entry:?}"));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<R: CommitRule> Invariant<Cluster> for Committed<R> {
+    fn name(&self) -> &'static str {
+        "committed for ever"
+    }
+
+    fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
+        self.rule.after_step(view, step.node)?;
+        for event in events(step) {
+            match event {
+                Event::Committed { first, entries } => {
+                    if entries.is_empty() {
+                        return Err(format!("{} delivers nothing", step.node));
+                    }
+                    for (nth, entry) in entries.iter().enumerate() {
+                        self.deliver(view, step.node, first.plus(nth as u64), entry)?;
+                    }
+                    let last = first.plus(entries.len() as u64).previous();
+                    if view.node(step.node).is_some_and(|node| node.image().last() < last) {
+                        return Err(format!("{} delivers {last:?} before it has it on disk", step.node));
+                    }
+                }
+                Event::Role { role: Role::Leader, .. } => self.lead(view, step.node)?,
+                _ => {}
+            }
+        }
+        if let Some(upto) = self.settled.risen(view) {
+            self.known = self.known.split_off(&upto);
+        }
+        Ok(())
+    }
+}
