@@ -1,5 +1,6 @@
 //! A few nodes with a network, disks and clocks that a test controls by hand: nothing happens that the test
-//! does not ask for.
+//! does not ask for. `quorate_machine::Lab` cannot replay the paper's figures, because its nodes share one
+//! clock and time out by themselves.
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
 #![allow(
     clippy::panic,
@@ -182,17 +183,11 @@ impl Lab {
 
     /// The outcome of a command, if it has one.
     pub fn outcome(&self, tag: Tag) -> Option<&Event> {
-        let mut answers = self.nodes.values().flat_map(|node| &node.events).filter(|event| match event {
-            Event::Proposed { tag: of, .. }
-            | Event::Readable { tag: of, .. }
-            | Event::Compacted { tag: of, .. }
-            | Event::Refused { tag: of, .. }
-            | Event::Unknown { tag: of } => *of == tag,
-            Event::Committed { .. } | Event::Restore { .. } | Event::Role { .. } => false,
-        });
-        let answer = answers.next();
-        assert_eq!(answers.next(), None, "a command has one outcome");
-        answer
+        let mut outcomes =
+            self.nodes.values().flat_map(|node| &node.events).filter(|it| it.tag() == Some(tag));
+        let outcome = outcomes.next();
+        assert_eq!(outcomes.next(), None, "a command has one outcome");
+        outcome
     }
 }
 
