@@ -22,8 +22,8 @@ pub(crate) struct LeadershipTransfer {
     until: Time,
     /// The requested successor, or `None` for any voter.
     to: Option<NodeId>,
-    /// The forwarded batches that have arrived during the transfer, with their senders. They are left
-    /// for the next leader.
+    /// The forwarded batches that have arrived during the transfer, with their senders. They are left for
+    /// the next leader.
     withheld: BTreeSet<(NodeId, BatchId)>,
 }
 

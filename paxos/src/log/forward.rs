@@ -161,12 +161,12 @@ impl Log {
     }
 
     pub(crate) fn has_led(&self, ballot: Ballot) -> bool {
-        self.past_leadership.as_ref().is_some_and(|led| led.ballot == ballot)
+        self.past_leadership.as_ref().is_some_and(|past| past.ballot == ballot)
     }
 
     /// A batch arrives after this node has stepped down. Rejects it, unless it is a duplicate.
     pub(crate) fn on_late_forward(&self, from: NodeId, batch: (u64, u64), out: &mut OutboxOf<Self>) {
-        let mut responses = self.past_leadership.iter().flat_map(|led| &led.responses);
+        let mut responses = self.past_leadership.iter().flat_map(|past| &past.responses);
         let before = responses.find(|response| response.to == Some(from)).copied().unwrap_or_default();
         if batch >= before.batch {
             let ((incarnation, sequence), first) = (batch, before.first.filter(|_| batch == before.batch));

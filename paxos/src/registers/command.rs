@@ -135,8 +135,8 @@ impl Registers {
         }
     }
 
-    /// Schedules [`on_timeout`](Self::on_timeout) for this register after `wait`, and at the latest when its command
-    /// times out.
+    /// Schedules [`on_timeout`](Self::on_timeout) for this register after `wait`, and at the latest when
+    /// its command times out.
     fn schedule(&mut self, now: Time, key: &Bytes, wait: Duration) {
         let Some(run) = self.queues.run(key) else { return };
         let expiry = run.call.since + self.config.outcome_timeout;
