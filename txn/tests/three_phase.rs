@@ -57,6 +57,15 @@ pub(crate) fn a_restarted_node_does_not_count_as_a_survivor() {
     assert_eq!(NODES.map(|id| state(&lab, id)), [State::Aborted; 3]);
 }
 
+/// Only node 3 gets the pre-commit, and node 2 takes over.
+#[test]
+pub(crate) fn survivors_commit_if_one_has_pre_committed() {
+    let mut lab = coordinator_crashes();
+    lab.send(NODES[0], NODES[2], Message::Agreed);
+    lab.run(60 * TIMEOUT);
+    assert_eq!([state(&lab, NODES[1]), state(&lab, NODES[2])], [State::Committed; 2]);
+}
+
 /// They could decide differently, if a pre-committed node crashed after it had responded to only one.
 #[test]
 pub(crate) fn of_two_new_coordinators_the_later_one_yields() {
