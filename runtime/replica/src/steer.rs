@@ -38,6 +38,10 @@ impl Steering {
         earlier(self.transfer.map(|transfer| transfer.until), self.checks.first().map(|check| check.until))
     }
 
+    pub(crate) fn has_compactions(&self) -> bool {
+        !self.compactions.is_empty()
+    }
+
     /// The tags of all callers.
     pub(crate) fn into_tags(self) -> impl Iterator<Item = Tag> {
         let (transfer, checks) = (self.transfer.map(|it| it.tag), self.checks.into_iter().map(|it| it.tag));

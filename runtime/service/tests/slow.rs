@@ -154,3 +154,22 @@ fn a_panic_in_a_read_reaches_its_caller_only() {
     assert_eq!(block_on(node.write(3)), Ok(3));
     assert_eq!(block_on(node.read_stale(|slow| slow.sum)), Ok(3));
 }
+
+/// The state thread answers callers before the event loop has seen its results.
+#[test]
+fn a_request_that_was_answered_counts_as_done() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut config = cluster(folder.path(), 1).remove(0);
+    config.replica.commands_max = 1;
+    let (node, _gate) = start(config);
+    assert_eq!(block_on(node.write(1)), Ok(1));
+    let first = block_on(node.status()).unwrap().applied;
+    for sum in (3..100).step_by(2) {
+        assert_eq!(block_on(node.write(1)), Ok(sum - 1));
+        assert_eq!(block_on(node.read(|slow| slow.sum)), Ok(sum - 1));
+        assert_eq!(block_on(node.write(1)), Ok(sum));
+        let status = block_on(node.status()).unwrap();
+        assert!(status.waiting == 0 && status.applied + 1 >= first + sum.unsigned_abs(), "{status:?}");
+    }
+    block_on(node.stop()).unwrap();
+}

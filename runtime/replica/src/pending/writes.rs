@@ -72,6 +72,12 @@ impl Writes {
         self.slots.iter().filter_map(|&(number, write)| Some((number, write?)))
     }
 
+    /// The writes with a higher number than `last`.
+    pub(crate) fn after(&self, last: Tag) -> impl Iterator<Item = (Tag, Write)> {
+        let first = self.slots.partition_point(|(number, _)| *number <= last);
+        self.slots.range(first..).filter_map(|&(number, write)| Some((number, write?)))
+    }
+
     #[inline]
     fn slot(&mut self, number: Tag) -> Option<&mut Option<Write>> {
         // The guess is right unless a read or a compaction has taken a number since the first slot.

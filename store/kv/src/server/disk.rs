@@ -8,6 +8,7 @@ use std::{
 };
 
 use quorate_machine::Time;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use crate::{
     NodeConfig,
@@ -22,14 +23,17 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 const ROOM_COUNTS: Duration = Duration::from_secs(5);
 
 /// The disk with a node's data directory.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(crate) struct Disk {
     folder: PathBuf,
     /// The maximum disk space of the log, regardless of the size of the store.
     log_bytes_max: u64,
     /// The length of a short file of the journal, which is written again when the node starts.
     file_bytes: u64,
+    /// When the latest measurement began.
     looked: Option<Time>,
+    /// The measurement in progress.
+    measuring: Option<oneshot::Receiver<io::Result<Space>>>,
     /// What the directory has and could still get, and when that was.
     room: Option<(Time, u64)>,
     /// Which writes the space allows.
@@ -55,6 +59,7 @@ impl Disk {
             log_bytes_max,
             file_bytes,
             looked: None,
+            measuring: None,
             room: None,
             left: Room::Enough,
         }
@@ -63,13 +68,11 @@ impl Disk {
     /// Makes the core reject writes that grow the store while it is as large as the disk allows, or too
     /// little is free for the next checkpoint. Call it in each turn.
     pub(crate) fn watch(&mut self, now: Time, core: &mut Core) {
-        if self.looked.is_some_and(|at| now.since(at) < LOOK_EVERY) && self.left == Room::Enough {
-            return;
-        }
         // If the system reports no size, the node stops when the disk is full.
-        let Ok(space) = Space::of(&self.folder) else { return };
+        let Some(space) = self.measure(now) else { return };
+        let is_first = self.room.is_none();
         let room = self.room(now, space);
-        if self.looked.replace(now).is_none() && room < self.log_bytes_max {
+        if is_first && room < self.log_bytes_max {
             let needed = self.log_bytes_max;
             tracing::warn!(
                 room,
@@ -97,6 +100,27 @@ impl Disk {
         }
         self.left = left;
         core.limit(left);
+    }
+
+    /// Returns a new measurement if there is one, and begins the next when it is due. Listing a directory can
+    /// block, so only the first one runs on the event loop: a node that starts on a full disk must know it.
+    fn measure(&mut self, now: Time) -> Option<Space> {
+        let Some(looked) = self.looked else {
+            self.looked = Some(now);
+            return Space::of(&self.folder).ok();
+        };
+        let measured = match self.measuring.as_mut().map(oneshot::Receiver::try_recv) {
+            Some(Err(TryRecvError::Empty)) => return None,
+            Some(Ok(space)) => space.ok(),
+            Some(Err(TryRecvError::Closed)) | None => None,
+        };
+        self.measuring = (now.since(looked) >= LOOK_EVERY).then(|| {
+            self.looked = Some(now);
+            let (folder, (sender, receiver)) = (self.folder.clone(), oneshot::channel());
+            tokio::task::spawn_blocking(move || sender.send(Space::of(&folder)));
+            receiver
+        });
+        measured
     }
 
     fn room(&mut self, now: Time, space: Space) -> u64 {
