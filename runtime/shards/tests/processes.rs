@@ -49,7 +49,21 @@ fn main() -> ExitCode {
         #[cfg(unix)]
         trial("a_broken_minority_stops_no_healthy_shard", minority::a_broken_minority_stops_no_healthy_shard),
     ];
-    libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
+    run(tests)
+}
+
+/// Runs the tests that match any filter on the command line. `libtest-mimic` accepts only one.
+fn run(mut tests: Vec<Trial>) -> ExitCode {
+    const WITH_VALUE: [&str; 6] = ["--skip", "--test-threads", "--format", "--color", "--logfile", "-Z"];
+    let mut is_value = true; // the first is the program
+    let (options, filters): (Vec<_>, Vec<_>) = std::env::args().partition(|word| {
+        std::mem::replace(&mut is_value, WITH_VALUE.contains(&&**word)) || word.starts_with('-')
+    });
+    let arguments = Arguments::from_iter(options);
+    let matches =
+        |name: &str, filter: &str| if arguments.exact { name == filter } else { name.contains(filter) };
+    tests.retain(|test| filters.is_empty() || filters.iter().any(|filter| matches(test.name(), filter)));
+    libtest_mimic::run(&arguments, tests).exit_code()
 }
 
 fn kills_lose_no_transfer_and_split_none() {
