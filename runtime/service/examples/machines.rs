@@ -4,7 +4,7 @@
 use std::{env, error::Error};
 
 use quorate_service::{
-    CertificateFiles, Config, Node, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, block_on,
+    CertificateFiles, Config, Node, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, block_on,
 };
 
 struct Counter(i64);
@@ -20,7 +20,7 @@ impl StateMachine for Counter {
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         to.write(&self.0);
     }
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
         from.read_into(&mut self.0)
     }
 }

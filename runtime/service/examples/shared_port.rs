@@ -8,8 +8,8 @@ use std::{env, error::Error, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use quorate_host::{Identity, NodeId};
 use quorate_service::{
-    Address, CertificateFiles, Config, Connection, Dialer, Node, SnapshotReader, SnapshotWriter,
-    StateMachine, Unreadable,
+    Address, CertificateFiles, Config, Connection, Dialer, Node, SnapshotError, SnapshotReader,
+    SnapshotWriter, StateMachine,
 };
 use quorate_tls::Mutual;
 use tokio::{
@@ -36,7 +36,7 @@ impl StateMachine for Counter {
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         to.write(&self.0);
     }
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
         from.read_into(&mut self.0)
     }
 }

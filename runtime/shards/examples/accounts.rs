@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate_shards::{
-    Config, Part, Shards, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, block_on,
+    Config, Part, Shards, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, block_on,
 };
 
 #[derive(Clone, Default)]
@@ -20,7 +20,7 @@ impl StateMachine for Accounts {
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         to.write(&self.0);
     }
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
         from.read_into(&mut self.0)
     }
 }

@@ -22,7 +22,7 @@ mod state;
 
 // Types of the public interface, so that users depend on this crate alone.
 pub use quorate_host::{Address, CertificateFiles, Limits};
-pub use quorate_replica::{SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
+pub use quorate_replica::{SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
 pub use quorate_service::block_on;
 
 pub use crate::{

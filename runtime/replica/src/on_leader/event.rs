@@ -60,6 +60,17 @@ pub enum Event<C, E> {
     Broken,
 }
 
+impl<C, E> Event<C, E> {
+    /// The tag of the command that this event ends, if any. `None` for [`Event::Machine`]: ask the event
+    /// in it.
+    pub const fn tag(&self) -> Option<Tag> {
+        match self {
+            Self::NotHere { tag, .. } | Self::Unknown { tag } => Some(*tag),
+            Self::Machine(_) | Self::Runs(_) | Self::Broken => None,
+        }
+    }
+}
+
 /// Why a node cannot be recovered.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]

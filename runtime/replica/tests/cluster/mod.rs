@@ -287,14 +287,7 @@ impl<K: Kind> Subject for Cluster<K> {
     }
 
     fn tag_of(&self, event: &Told) -> Option<Tag> {
-        match event {
-            Event::Applied { tag, .. }
-            | Event::Answered { tag, .. }
-            | Event::Snapshot { tag, .. }
-            | Event::Done { tag }
-            | Event::Failed { tag, .. } => Some(*tag),
-            _ => None,
-        }
+        event.tag()
     }
 
     fn disks_lost_max(&self, plan: &Plan) -> usize {

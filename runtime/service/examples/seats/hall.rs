@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_service::{SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
+use quorate_service::{SnapshotError, SnapshotReader, SnapshotWriter, StateMachine};
 use serde::{Deserialize, Serialize};
 
 /// Seats are numbered from 1 to this.
@@ -54,7 +54,7 @@ impl StateMachine for Hall {
         to.write(&self.booked);
     }
 
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
         from.read_into(&mut self.booked)
     }
 }
