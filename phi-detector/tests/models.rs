@@ -78,6 +78,11 @@ fn a_resumed_sender_is_trusted_from_its_second_heartbeat() {
 }
 
 #[test]
+fn horizons_stay_exact_after_any_backlog() {
+    report(chen::horizons_stay_exact_after_any_backlog);
+}
+
+#[test]
 fn horizons_are_the_closed_form_of_the_ring() {
     report(tails::horizons_are_the_closed_form_of_the_ring);
 }

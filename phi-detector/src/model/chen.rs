@@ -164,7 +164,7 @@ impl Chen {
             (stats.backlog, stats.pending_shift) = (0, 0);
             return exceeds_shift;
         }
-        let add = |sum: u64| u64::try_from((i128::from(sum) + error).max(0)).unwrap_or(u64::MAX);
+        let add = |sum: u64| u64::try_from((i128::from(sum) + error).clamp(0, BACKLOG_MAX)).unwrap_or(0);
         stats.backlog = add(stats.backlog);
         let is_shift = exceeds_shift || stats.pending_shift > 0;
         if is_shift {
@@ -289,6 +289,8 @@ impl Model for Chen {
 }
 
 const ERROR_BITS: u32 = 31;
+/// 52 days. Up to here a float resolves nanoseconds, so horizons stay exact.
+const BACKLOG_MAX: i128 = 1 << 52;
 
 /// Why a [`Chen`] cannot be created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]

@@ -224,3 +224,21 @@ pub(crate) fn a_resumed_sender_is_trusted_from_its_second_heartbeat() -> Result<
     }
     Ok("pauses below and above the shift".into())
 }
+
+/// A backlog of centuries cancels against a threshold that is as large, and must not cost the horizon its
+/// precision.
+pub(crate) fn horizons_stay_exact_after_any_backlog() -> Result<String, String> {
+    let model = Chen::new(8, ms(100), ms(10_000_000)).map_err(|error| error.to_string())?;
+    let threshold = Threshold::new(1e6).map_err(|error| error.to_string())?;
+    let mut ring = vec![0; model.slots()];
+    for short in 0..100 {
+        let mut stats = model.start(&mut ring);
+        model.observe(&mut stats, &mut ring, Sample { interval: 10_u64.pow(19) - short * 777, missed: 0 });
+        let horizon = model.horizon(&stats, &threshold);
+        let before = quorate_phi_detector::grain::coarse(horizon.saturating_sub(1));
+        if model.phi(&stats, horizon) < 1e6 || model.phi(&stats, before) >= 1e6 {
+            return Err(format!("the horizon {horizon} is not exact"));
+        }
+    }
+    Ok("a hundred backlogs".into())
+}
