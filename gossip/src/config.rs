@@ -62,8 +62,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// The settings for a local network. Superseded by [`Builder::lan`](crate::Builder::lan), which has more
-    /// options.
+    /// The low-level API, for drivers that start a node from its `Config`: the settings for a local network.
+    /// Applications use [`Builder::lan`](crate::Builder::lan).
     pub fn new(id: NodeId, address: impl Into<Bytes>) -> Self {
         Self {
             id,

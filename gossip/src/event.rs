@@ -170,6 +170,18 @@ pub enum Event {
 }
 
 impl Event {
+    /// The tag of the command that this event completes, if any.
+    ///
+    /// ```
+    /// use quorate_gossip::{Event, Tag};
+    ///
+    /// assert_eq!(Event::Done { tag: Tag(7) }.tag(), Some(Tag(7)));
+    /// assert_eq!(Event::Full.tag(), None);
+    /// ```
+    pub const fn tag(&self) -> Option<Tag> {
+        if let Self::Done { tag } | Self::Refused { tag, .. } = self { Some(*tag) } else { None }
+    }
+
     /// Returns the address for later messages to an id, if this event reports one. If you keep the latest
     /// address of each id in a map, it contains the receiver of every [`Effect::Send`](crate::Effect::Send).
     ///

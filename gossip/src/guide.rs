@@ -2,6 +2,11 @@
 //!
 //! The crate's example `gossip_udp` is a complete member on a UDP socket.
 
+/// [tuning guide]: crate::guide::tuning
+#[doc = include_str!("../docs/coming-from.md")]
+#[doc(alias = "migration")]
+pub mod coming_from {}
+
 #[doc = include_str!("../docs/driver.md")]
 pub mod driver {}
 

@@ -35,19 +35,28 @@ mod task;
 mod twin;
 
 // Types of the public interface, so that users depend on this crate alone.
+#[doc(no_inline)]
 pub use bytes::Bytes;
+#[doc(no_inline)]
 pub use quorate_machine::{
     Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, ParseNodeIdError, Rejected,
     Stepper, Tag, Ticket, Time,
 };
 
+#[doc(no_inline)]
+pub use crate::error::*;
 pub use crate::{
     broadcast::Errand,
     builder::Builder,
     claim::{Claim, Status, Version},
-    config::{Config, ConfigError},
-    event::{Command, Event, Member, Refusal, Why},
+    config::Config,
+    event::{Command, Event, Member, Why},
     message::{Body, Entry, Message},
     node::Gossip,
     status::{Counters, Summary},
 };
+
+/// Why a configuration or a command is rejected.
+pub mod error {
+    pub use crate::{config::ConfigError, event::Refusal};
+}

@@ -125,7 +125,7 @@ impl Durable for Gossip {
         Ok(())
     }
 
-    /// Superseded by [`Builder::start`], which has more options.
+    /// The low-level API, for generic drivers. Applications use [`Builder::start`], which has more options.
     fn recover(config: Config, (): (), seed: u64, now: Time) -> Result<Self, ConfigError> {
         Builder::from(config).start(seed, now)
     }

@@ -105,8 +105,8 @@ impl Gossip {
 
     /// Starts indirect probes after a probe timeout, since only the link to the target may be broken.
     ///
-    /// If another member has its address, indirect probes are pointless. Version 0.1.0 would even acknowledge
-    /// them.
+    /// If another member has its address, indirect probes are pointless. Nodes before 0.1.1 would even
+    /// acknowledge them.
     pub(crate) fn on_probe_timeout(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let indirect = self.next_number();
         let open = |probe: &&mut Probe| probe.number == number && !probe.is_answered && !probe.is_displaced;

@@ -278,7 +278,7 @@ impl Page {
         Self { watermark, after, upto, entries }
     }
 
-    /// The entries of a message. Version 0.1.0 skips the watermark, as a change that it already has.
+    /// The entries of a message. Nodes before 0.1.1 skip the watermark, as a change that they already have.
     pub(crate) fn encode(self) -> Vec<Entry> {
         let watermark = Entry { at: self.watermark, key: Bytes::new(), value: None };
         (self.watermark > 0).then_some(watermark).into_iter().chain(self.entries).collect()

@@ -2,7 +2,7 @@
 
 use quorate_gossip::{Config, Durable, Gossip, Input, Machine, NodeId, Outbox, Tag, Time};
 
-/// The value is that of version 0.1.0 on a little-endian host.
+/// The value is that of the first release on a little-endian host.
 #[test]
 fn the_checksum_of_a_table_does_not_change() {
     let mut gossip = Gossip::recover(Config::new(NodeId(0x0102), "a"), (), 7, Time::ZERO).expect("valid");

@@ -66,7 +66,7 @@ pub(crate) fn an_indirect_probe_of_a_reused_address_is_not_acknowledged() {
     assert_eq!([target, other].map(acknowledges), [true, false]);
 }
 
-/// Members of version 0.1.0 acknowledge an indirect probe no matter which node responds, so they must not be
+/// Members before 0.1.1 acknowledge an indirect probe no matter which node responds, so they must not be
 /// asked.
 #[test]
 pub(crate) fn a_response_from_another_id_fails_the_probe_without_indirect_probes() {

@@ -397,10 +397,10 @@ pub(crate) fn the_largest_value_fits_into_a_message_with_the_watermark() {
     }
 }
 
-/// Version 0.1.0 ignores a page whose `after` is above the version that it has, and each entry up to that
-/// version.
+/// A node before 0.1.1 ignores a page whose `after` is above the version that it has, and each entry up to
+/// that version.
 #[test]
-pub(crate) fn version_0_1_0_cannot_mistake_a_resync_for_a_complete_page() {
+pub(crate) fn an_old_node_cannot_mistake_a_resync_for_a_complete_page() {
     let [mut publisher, mut member, _] = group_with_three_pages();
     publisher.set(&["job"], None);
     publisher.expire();

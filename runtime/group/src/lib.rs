@@ -19,10 +19,13 @@ mod post;
 mod view;
 
 // Types of the public interface, so that users depend on this crate alone.
+#[doc(no_inline)]
 pub use bytes::Bytes;
+#[doc(no_inline)]
 pub use quorate_gossip::{
     Builder as GossipBuilder, Config as GossipConfig, ConfigError as GossipConfigError, Refusal, Summary, Why,
 };
+#[doc(no_inline)]
 pub use quorate_machine::NodeId;
 
 pub use crate::{

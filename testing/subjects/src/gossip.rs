@@ -72,10 +72,7 @@ impl Subject for Group {
     }
 
     fn tag_of(&self, event: &Event) -> Option<Tag> {
-        match event {
-            Event::Done { tag } | Event::Refused { tag, .. } => Some(*tag),
-            _ => None,
-        }
+        event.tag()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
