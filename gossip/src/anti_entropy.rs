@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
-use crate::{claim::Claim, message::Body, node::Gossip, table::BUCKETS};
+use crate::{claim::Claim, member_table::BUCKETS, message::Body, node::Gossip};
 
 /// The maximum number of messages in the response to one comparison.
 const PAGES: usize = 16;

@@ -13,10 +13,10 @@ use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 use crate::{
     claim::varint,
     event::{Event, Refusal},
+    member_table::position,
     message::Body,
     node::Gossip,
-    table::position,
-    task::Task,
+    timer::Task,
 };
 
 /// How many members get a share of their own. In a group of up to this many other members, each acknowledges

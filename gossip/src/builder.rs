@@ -29,7 +29,10 @@ use crate::{
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "serde", serde(from = "crate::file::BuilderFile", into = "crate::file::BuilderFile"))]
+#[cfg_attr(
+    feature = "serde",
+    serde(from = "crate::config_file::BuilderFile", into = "crate::config_file::BuilderFile")
+)]
 #[doc(alias = "ChitchatConfig", alias = "Options")]
 #[must_use]
 pub struct Builder {

@@ -19,7 +19,10 @@ use thiserror::Error;
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "serde", serde(from = "crate::file::ConfigFile", into = "crate::file::ConfigFile"))]
+#[cfg_attr(
+    feature = "serde",
+    serde(from = "crate::config_file::ConfigFile", into = "crate::config_file::ConfigFile")
+)]
 pub struct Config {
     /// This node's id, unique in the group. The highest 64 ids are reserved.
     pub id: NodeId,
@@ -84,7 +87,7 @@ impl Config {
     /// # Errors
     /// The first invalid setting.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        if self.id.0 >= crate::join::FIRST_CONTACT.0 {
+        if self.id.0 >= crate::membership::FIRST_CONTACT.0 {
             return Err(ConfigError::ReservedId { id: self.id });
         }
         let max = ADDRESS_BYTES_MAX;

@@ -8,7 +8,7 @@ use core::hash::{Hash, Hasher};
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
-use crate::{claim::Claim, message::Body, node::Gossip, task::Task};
+use crate::{claim::Claim, message::Body, node::Gossip, timer::Task};
 
 /// The queue of updates to disseminate. It holds only ids, because the latest claim is always the one to
 /// send.

@@ -14,10 +14,10 @@ use quorate_machine::{NodeId, OutboxOf, Time};
 
 use crate::{
     claim::Status,
-    join::{CONTACTS_MAX, FIRST_CONTACT},
+    member_table::Row,
+    membership::{CONTACTS_MAX, FIRST_CONTACT},
     node::Gossip,
-    table::Row,
-    task::Task,
+    timer::Task,
 };
 
 /// Each range of ranks is this many times as long as the one before.

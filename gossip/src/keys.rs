@@ -11,7 +11,7 @@ use crate::{
     message::{Body, Entry},
     node::Gossip,
     published::{Page, Published},
-    task::Task,
+    timer::Task,
 };
 
 impl Gossip {

@@ -7,10 +7,10 @@ use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 use crate::{
     claim::Status,
     event::Event,
-    join::FIRST_CONTACT,
+    membership::FIRST_CONTACT,
     message::Body,
     node::{Gossip, Presence},
-    task::Task,
+    timer::Task,
 };
 
 /// How many members must acknowledge a leave, if the group has that many.

@@ -12,27 +12,28 @@ mod broadcast;
 mod builder;
 mod claim;
 mod config;
+#[cfg(feature = "serde")]
+mod config_file;
 mod dissemination;
 mod event;
-#[cfg(feature = "serde")]
-mod file;
 #[cfg(any(doc, doctest))]
 pub mod guide;
 mod heal;
-mod join;
+mod id_conflict;
 mod keys;
 mod leave;
+mod local_health;
+mod member_table;
+mod membership;
 mod message;
 mod node;
 mod probe;
 mod published;
-mod status;
+mod refutation;
 mod step;
-mod succession;
+mod summary;
 mod suspicion;
-mod table;
-mod task;
-mod twin;
+mod timer;
 
 // Types of the public interface, so that users depend on this crate alone.
 #[doc(no_inline)]
@@ -53,7 +54,7 @@ pub use crate::{
     event::{Command, Event, Member, Why},
     message::{Body, Entry, Message},
     node::Gossip,
-    status::{Counters, Summary},
+    summary::{Counters, Summary},
 };
 
 /// Why a configuration or a command is rejected.

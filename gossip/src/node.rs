@@ -1,5 +1,4 @@
 use alloc::{collections::BTreeMap, vec::Vec};
-use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_machine::{Agenda, Aside, Clock, Durable, NodeId, OutboxOf, Rng, Time};
@@ -12,16 +11,16 @@ use crate::{
     config::{Config, ConfigError},
     dissemination::Updates,
     event::Event,
-    join::Gone,
+    id_conflict::Predecessor,
     leave::Leaving,
+    member_table::Table,
+    membership::Gone,
     message::{Body, Message},
     probe::{IndirectProbe, Probe},
     published::Published,
-    status::Counters,
-    succession::Predecessor,
+    summary::Counters,
     suspicion::Suspicion,
-    table::Table,
-    task::Task,
+    timer::Task,
 };
 
 /// One member of a SWIM cluster, as a sans-IO state machine. It keeps nothing on disk.
@@ -277,10 +276,5 @@ impl Gossip {
         if let Some(row) = row.filter(|row| row.status.is_live() && row.address != address) {
             out.emit(Event::Contact { id: row.id, address: row.address.clone() });
         }
-    }
-
-    /// Scales an interval by the local health multiplier, so that a slow node suspects others less.
-    pub(crate) fn scaled_by_health(&self, span: Duration) -> Duration {
-        span.saturating_mul(1 + self.trouble)
     }
 }

@@ -1,7 +1,4 @@
 //! Failure detection: each node pings one member per period, and probes it indirectly before suspecting it.
-//!
-//! A node whose own network or CPU is slow would suspect every member. It notices that its indirect probes
-//! yield neither acks nor nacks, and extends its timeouts (Lifeguard's local health).
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
@@ -9,11 +6,9 @@ use crate::{
     claim::{Claim, Status, Version},
     message::Body,
     node::Gossip,
-    task::Task,
+    timer::Task,
 };
 
-/// The maximum of the local health multiplier.
-const TROUBLE_MAX: u32 = 7;
 /// The maximum number of pending probes on behalf of other nodes.
 const INDIRECT_PROBES_MAX: usize = 1_024;
 
@@ -97,10 +92,6 @@ impl Gossip {
             let suspicion = Claim { status: Status::Suspect, ..row.claim(self.config.id) };
             self.apply_claim(now, self.config.id, suspicion, true, out);
         }
-    }
-
-    pub(crate) fn worsen_health(&mut self, by: u32) {
-        self.trouble = (self.trouble + by).min(TROUBLE_MAX);
     }
 
     /// Starts indirect probes after a probe timeout, since only the link to the target may be broken.

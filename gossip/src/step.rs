@@ -4,11 +4,11 @@ use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
 
 use crate::{
     event::{Command, Event, Refusal},
+    member_table::Row,
     message::{Body, Message},
     node::{Gossip, Presence},
     published::Page,
-    table::Row,
-    task::Task,
+    timer::Task,
 };
 
 impl Machine for Gossip {

@@ -10,7 +10,7 @@ use crate::{
     claim::{Claim, Status},
     message::Body,
     node::Gossip,
-    task::Task,
+    timer::Task,
 };
 
 /// The number of confirmations at which the timeout reaches its minimum.

@@ -26,7 +26,7 @@ use tokio::{
 use crate::{
     address,
     event::Event,
-    post::{Lookup, Post, Received},
+    transport::{Lookup, Post, Received},
     view::View,
 };
 

@@ -15,7 +15,7 @@ mod event;
 mod event_loop;
 mod member;
 mod platform;
-mod post;
+mod transport;
 mod view;
 
 // Types of the public interface, so that users depend on this crate alone.

@@ -18,7 +18,7 @@ use crate::{
     datagram::{Key, MESSAGE_BYTES_MAX},
     event_loop::{Ask, EventLoop},
     platform,
-    post::Post,
+    transport::Post,
 };
 
 /// The capacity of the event channel.

@@ -1,8 +1,7 @@
-//! Claims about this node's own id: refuting suspicions, and resolving id conflicts between two processes.
+//! Restarts, and id conflicts between two live processes.
 //!
-//! Only a node itself raises its version, so it can always override what others claim about it. A process
-//! that learns of another one with its id and a higher version overtakes that version. A dead predecessor
-//! does not react. A live one overtakes in turn, and this contest ends when one of them yields:
+//! A process that learns of another one with its id and a higher version overtakes that version. A dead
+//! predecessor does not react. A live one overtakes in turn, and this contest ends when one of them yields:
 //!
 //! - A process that is still joining, or was recently frozen or isolated, yields to the first response.
 //! - An established process yields to the second. So it wins against the former even if no member remembers
@@ -14,6 +13,8 @@ use quorate_machine::{OutboxOf, Time};
 use crate::{
     claim::Claim,
     event::Event,
+    membership::FIRST_CONTACT,
+    message::Body,
     node::{Gossip, Presence},
 };
 
@@ -50,19 +51,10 @@ impl Gossip {
         }
     }
 
-    /// Refutes claims that this node is suspect or gone, and takes over from an earlier process with its id.
-    pub(crate) fn on_claim_about_self(&mut self, now: Time, claim: &Claim, out: &mut OutboxOf<Self>) {
-        let own = self.own();
-        if !claim.replaces(own.version, own.status) || !matches!(self.presence, Presence::Here) {
-            return;
-        }
-        let number = claim.version.number;
+    /// Takes over from another process with this node's id and a higher version, or yields to it.
+    pub(crate) fn on_id_conflict(&mut self, now: Time, claim: &Claim, out: &mut OutboxOf<Self>) {
         let contest = self.predecessor.filter(|it| it.life == claim.version.life && now < it.until);
-        if claim.version.life == own.version.life {
-            self.counters.objections += 1;
-            self.worsen_health(1);
-            self.renew(now, number + 1, |_| {});
-        } else if contest.is_some_and(|it| it.yields) {
+        if contest.is_some_and(|it| it.yields) {
             out.emit(Event::Replaced { by: claim.address.clone() });
             self.shut_down(out);
         } else {
@@ -79,5 +71,27 @@ impl Gossip {
         let until = if claim.status.is_live() || has_responded { now + self.longest_wait() } else { now };
         self.predecessor = Some(Predecessor { life, until, yields });
         self.renew(now, claim.version.number + LIVES_APART, |_| {});
+    }
+
+    /// Handles a message from another process with this node's id, which is joining this one or responding to
+    /// its join. The joining process yields. If each was joining the other, the one with the higher process
+    /// id stays.
+    pub(crate) fn on_twin(&mut self, twin: &Claim, body: &Body, out: &mut OutboxOf<Self>) {
+        let (own, other) = (self.own().version.life, twin.version.life);
+        if own == other || !matches!(self.presence, Presence::Here) {
+            return; // this node's own message has come back
+        }
+        if let Body::Ping(number) = body {
+            self.joined_by = Some(other);
+            self.reach(FIRST_CONTACT, twin.address.clone(), out);
+            self.send(FIRST_CONTACT, Body::Pong(*number), out);
+            self.contact = None;
+            return;
+        }
+        let was_first = self.joined_by == Some(other) && own > other;
+        if matches!(body, Body::Pong(_)) && self.table.live() == 0 && !was_first {
+            out.emit(Event::Replaced { by: twin.address.clone() });
+            self.shut_down(out);
+        }
     }
 }

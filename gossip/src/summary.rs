@@ -95,7 +95,7 @@ impl Gossip {
     #[doc(alias = "iter_members", alias = "live_nodes")]
     pub fn members(&self) -> impl Iterator<Item = Member> {
         let others = self.table.rows().iter().filter(|row| row.id != self.config.id && row.status.is_live());
-        others.map(crate::table::Row::member)
+        others.map(crate::member_table::Row::member)
     }
 
     /// The keys and values of a live member or of this node, sorted by key.
