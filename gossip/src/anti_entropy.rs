@@ -33,22 +33,22 @@ impl Gossip {
         let is_quiet = is_quiet && self.updates.is_empty();
         if sum == self.table.sum() {
             self.finish_joining(now);
-        } else if (is_quiet || self.is_new) && now >= self.compare_at {
+        } else if (is_quiet || self.is_joining) && now >= self.compare_at {
             self.comparison = Comparison { live: self.table.live(), idle_rounds: 0 };
-            self.ask_for_rest(now, with, out);
+            self.request_comparison(now, with, out);
         }
     }
 
     /// Finishes joining, now that the table is complete. From here on, this process wins against a joining
     /// one with the same id.
     fn finish_joining(&mut self, now: Time) {
-        if core::mem::replace(&mut self.is_new, false) {
+        if core::mem::replace(&mut self.is_joining, false) {
             let number = self.own().version.number + 1;
-            self.renew(now, number, |_| {});
+            self.update_own_claim(now, number, |_| {});
         }
     }
 
-    fn ask_for_rest(&mut self, now: Time, with: NodeId, out: &mut OutboxOf<Self>) {
+    fn request_comparison(&mut self, now: Time, with: NodeId, out: &mut OutboxOf<Self>) {
         self.compare_at = now + self.config.probe_every;
         self.counters.comparisons += 1;
         self.send(with, Body::Compare(self.table.sums().to_vec()), out);
@@ -98,7 +98,7 @@ impl Gossip {
             self.comparison = Comparison { live: self.table.live(), idle_rounds: 0 };
         }
         if self.comparison.idle_rounds <= 1 + self.table.len() / ROWS_PER_ROUND {
-            self.ask_for_rest(now, from, out);
+            self.request_comparison(now, from, out);
         }
     }
 }

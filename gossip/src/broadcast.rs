@@ -1,9 +1,9 @@
 //! Reliable broadcast over a tree that is built for each message. A node divides its range of members into
-//! *shares*, and delegates each share to one member in it. A share that is not acknowledged in time is
-//! delegated again.
+//! *subranges*, and delegates each subrange to one member in it. A subrange that is not acknowledged in time
+//! is delegated again.
 //!
 //! A node can forward a message only to members that it knows. So the most recently joined members, which
-//! know few others and are known to few, each get a share of their own.
+//! know few others and are known to few, each get a subrange of their own.
 
 use alloc::{vec, vec::Vec};
 
@@ -16,18 +16,18 @@ use crate::{
     member_table::position,
     message::Body,
     node::Gossip,
-    timer::Task,
+    timer::Timer,
 };
 
-/// How many members get a share of their own. In a group of up to this many other members, each acknowledges
-/// directly.
+/// How many members get a subrange of their own. In a group of up to this many other members, each
+/// acknowledges directly.
 const NEWEST_MAX: usize = 64;
 /// The maximum number of broadcasts in flight through this node.
-const PASSED_MAX: usize = 4_096;
-/// How often a node tries to forward a share for another node. After that, the other node delegates it
+const FORWARDED_MAX: usize = 4_096;
+/// How often a node tries to forward a subrange for another node. After that, the other node delegates it
 /// elsewhere.
 const ATTEMPTS_MAX: u32 = 3;
-/// Through how many other members the origin retries a share after `ATTEMPTS_MAX` failed attempts.
+/// Through how many other members the origin retries a subrange after `ATTEMPTS_MAX` failed attempts.
 const DETOURS: usize = 3;
 
 /// Identifies a broadcast, and the range of members to which the receiver must deliver it.
@@ -71,14 +71,14 @@ impl Errand {
     }
 }
 
-/// A broadcast that this node forwards, until all shares are acknowledged.
+/// A broadcast that this node forwards, until all subranges are acknowledged.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Broadcast {
     message: Bytes,
     /// The receiver of the acknowledgement.
     parent: Parent,
-    /// The shares that are not acknowledged yet.
-    open: Vec<Errand>,
+    /// The subranges that are not acknowledged yet.
+    unacked: Vec<Errand>,
     attempts: u32,
 }
 
@@ -185,7 +185,7 @@ impl Gossip {
         let Errand { origin, life, number, .. } = errand;
         let is_known =
             self.table.get(origin).is_some_and(|row| row.status.is_live() && row.version.life == life);
-        if self.broadcasts.len() >= PASSED_MAX || !is_known {
+        if self.broadcasts.len() >= FORWARDED_MAX || !is_known {
             return;
         }
         if origin != self.config.id && self.received.entry(origin).or_default().is_new(life, number) {
@@ -202,33 +202,33 @@ impl Gossip {
         parent: Parent,
         out: &mut OutboxOf<Self>,
     ) {
-        let broadcast = Broadcast { message, parent, open: self.shares(errand), attempts: 0 };
-        self.delegate_shares(now, errand, broadcast, out);
+        let broadcast = Broadcast { message, parent, unacked: self.subranges(errand), attempts: 0 };
+        self.delegate_subranges(now, errand, broadcast, out);
     }
 
-    /// Divides a range into sorted shares. This node gets one of its own, so that no member sends the message
-    /// back to it.
-    fn shares(&self, errand: Errand) -> Vec<Errand> {
-        let mut shares: Vec<Errand> = errand.halves().flat_map(Errand::halves).collect();
+    /// Divides a range into sorted subranges. This node gets one of its own, so that no member sends the
+    /// message back to it.
+    fn subranges(&self, errand: Errand) -> Vec<Errand> {
+        let mut subranges: Vec<Errand> = errand.halves().flat_map(Errand::halves).collect();
         for id in self.newest.iter().chain([&self.config.id]) {
-            shares = shares.into_iter().flat_map(|share| share.cut_out(position(*id))).collect();
+            subranges = subranges.into_iter().flat_map(|subrange| subrange.cut_out(position(*id))).collect();
         }
-        shares
+        subranges
     }
 
-    /// Delegates every open share to one of its members. Shares without members are complete.
-    fn delegate_shares(
+    /// Delegates every unacknowledged subrange to one of its members. Subranges without members are complete.
+    fn delegate_subranges(
         &mut self,
         now: Time,
         errand: Errand,
         mut broadcast: Broadcast,
         out: &mut OutboxOf<Self>,
     ) {
-        let (fullest, delegates) = self.pick_delegates(&broadcast.open);
-        broadcast.open.clear();
+        let (fullest, delegates) = self.pick_delegates(&broadcast.unacked);
+        broadcast.unacked.clear();
         let is_own = matches!(broadcast.parent, Parent::Caller(_));
-        for (share, delegate) in delegates {
-            broadcast.open.push(share);
+        for (subrange, delegate) in delegates {
+            broadcast.unacked.push(subrange);
             // If only the link to a member is broken, another node can reach it. If most links are, finding
             // that node takes more tries.
             let is_detour = is_own && broadcast.attempts % 2 == 1;
@@ -236,15 +236,15 @@ impl Gossip {
             let receivers =
                 if is_detour { self.table.sample(&mut self.rng, count, None) } else { vec![delegate] };
             for to in receivers {
-                self.send(to, Body::Tell { errand: share, message: broadcast.message.clone() }, out);
+                self.send(to, Body::Tell { errand: subrange, message: broadcast.message.clone() }, out);
             }
         }
-        if broadcast.open.is_empty() {
-            // Only a member itself can acknowledge its own share. The sender may know it although this node
-            // does not.
+        if broadcast.unacked.is_empty() {
+            // Only a member itself can acknowledge its own subrange. The sender may know it although this
+            // node does not.
             let is_for_other = errand.first == errand.last && errand.first != position(self.config.id);
             if !is_for_other {
-                self.confirm_broadcast(errand, broadcast.parent, out);
+                self.acknowledge_broadcast(errand, broadcast.parent, out);
             }
             return;
         }
@@ -252,30 +252,32 @@ impl Gossip {
         // The deeper the subtree, the longer the acknowledgement takes.
         let depth = 2 + fullest.max(1).ilog2() / 2;
         let wait = self.config.probe_timeout.saturating_mul(depth * broadcast.attempts.min(4));
-        self.agenda.add(now + wait, Task::Tell(errand));
+        self.timers.add(now + wait, Timer::Tell(errand));
         self.broadcasts.insert(errand, broadcast);
     }
 
-    /// Retries the unacknowledged shares. They are halved, since a smaller share depends on fewer messages.
+    /// Retries the unacknowledged subranges. They are halved, since a smaller subrange depends on fewer
+    /// messages.
     pub(crate) fn on_tell_due(&mut self, now: Time, errand: Errand, out: &mut OutboxOf<Self>) {
         let Some(mut broadcast) = self.broadcasts.remove(&errand) else { return };
         if broadcast.attempts < ATTEMPTS_MAX || matches!(broadcast.parent, Parent::Caller(_)) {
-            broadcast.open = broadcast.open.into_iter().flat_map(Errand::halves).collect();
-            self.delegate_shares(now, errand, broadcast, out);
+            broadcast.unacked = broadcast.unacked.into_iter().flat_map(Errand::halves).collect();
+            self.delegate_subranges(now, errand, broadcast, out);
         }
     }
 
-    /// Returns the number of members in the largest share, and a random delegate for each share that has live
-    /// members.
-    fn pick_delegates(&mut self, shares: &[Errand]) -> (u64, Vec<(Errand, NodeId)>) {
-        let mut found: Vec<_> = shares.iter().map(|share| (0, *share, NodeId(0))).collect();
+    /// Returns the number of members in the largest subrange, and a random delegate for each subrange that
+    /// has live members.
+    fn pick_delegates(&mut self, subranges: &[Errand]) -> (u64, Vec<(Errand, NodeId)>) {
+        let mut found: Vec<_> = subranges.iter().map(|subrange| (0, *subrange, NodeId(0))).collect();
         for row in self.table.rows() {
             if row.id == self.config.id || !row.status.is_live() {
                 continue;
             }
             let at = position(row.id);
-            let nth = found.partition_point(|(_, share, _)| share.last < at);
-            if let Some((count, _, delegate)) = found.get_mut(nth).filter(|(_, share, _)| share.contains(at))
+            let nth = found.partition_point(|(_, subrange, _)| subrange.last < at);
+            if let Some((count, _, delegate)) =
+                found.get_mut(nth).filter(|(_, subrange, _)| subrange.contains(at))
             {
                 *count += 1;
                 if self.rng.below(*count) == 0 {
@@ -285,30 +287,32 @@ impl Gossip {
         }
         let fullest = found.iter().map(|(count, ..)| *count).max().unwrap_or(0);
         let found = found.into_iter().filter(|(count, ..)| *count > 0);
-        (fullest, found.map(|(_, share, delegate)| (share, delegate)).collect())
+        (fullest, found.map(|(_, subrange, delegate)| (subrange, delegate)).collect())
     }
 
-    fn confirm_broadcast(&mut self, errand: Errand, parent: Parent, out: &mut OutboxOf<Self>) {
+    fn acknowledge_broadcast(&mut self, errand: Errand, parent: Parent, out: &mut OutboxOf<Self>) {
         match parent {
             Parent::Caller(tag) => out.emit(Event::Done { tag }),
             Parent::Node(node) => self.send(node, Body::Told(errand), out),
         }
     }
 
-    /// Handles the acknowledgement of a share, which also covers all shares within it.
-    pub(crate) fn on_told(&mut self, share: Errand, out: &mut OutboxOf<Self>) {
+    /// Handles the acknowledgement of a subrange, which also covers all subranges within it.
+    pub(crate) fn on_told(&mut self, subrange: Errand, out: &mut OutboxOf<Self>) {
         let of_message =
-            Errand { first: 0, last: 0, ..share }..=Errand { first: u64::MAX, last: u64::MAX, ..share };
+            Errand { first: 0, last: 0, ..subrange }..=Errand { first: u64::MAX, last: u64::MAX, ..subrange };
         let mut done = Vec::new();
         for (errand, broadcast) in self.broadcasts.range_mut(of_message) {
-            broadcast.open.retain(|open| open.first < share.first || open.last > share.last);
-            if broadcast.open.is_empty() {
+            broadcast
+                .unacked
+                .retain(|unacked| unacked.first < subrange.first || unacked.last > subrange.last);
+            if broadcast.unacked.is_empty() {
                 done.push((*errand, broadcast.parent));
             }
         }
         for (errand, parent) in done {
             self.broadcasts.remove(&errand);
-            self.confirm_broadcast(errand, parent, out);
+            self.acknowledge_broadcast(errand, parent, out);
         }
     }
 

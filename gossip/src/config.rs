@@ -87,7 +87,7 @@ impl Config {
     /// # Errors
     /// The first invalid setting.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        if self.id.0 >= crate::membership::FIRST_CONTACT.0 {
+        if self.id.0 >= crate::membership::FIRST_PLACEHOLDER.0 {
             return Err(ConfigError::ReservedId { id: self.id });
         }
         let max = ADDRESS_BYTES_MAX;
@@ -103,13 +103,13 @@ impl Config {
         if self.probe_timeout.saturating_mul(2) > self.probe_every {
             return Err(ConfigError::ProbeTooShort { timeout: self.probe_timeout, every: self.probe_every });
         }
-        let spans = [
+        let durations = [
             ("probe_timeout", self.probe_timeout),
             ("gossip_every", self.gossip_every),
             ("heal_every", self.heal_every),
             ("forget_after", self.forget_after),
         ];
-        if let Some((field, _)) = spans.into_iter().find(|(_, span)| span.is_zero()) {
+        if let Some((field, _)) = durations.into_iter().find(|(_, duration)| duration.is_zero()) {
             return Err(ConfigError::Zero { field });
         }
         if self.members_max == 0 { Err(ConfigError::Zero { field: "members_max" }) } else { Ok(()) }

@@ -8,7 +8,7 @@ use core::hash::{Hash, Hasher};
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
-use crate::{claim::Claim, message::Body, node::Gossip, timer::Task};
+use crate::{claim::Claim, message::Body, node::Gossip, timer::Timer};
 
 /// The queue of updates to disseminate. It holds only ids, because the latest claim is always the one to
 /// send.
@@ -47,14 +47,14 @@ impl Updates {
 
 impl Gossip {
     /// Spreads the latest claim about a node.
-    pub(crate) fn spread(&mut self, now: Time, id: NodeId) {
+    pub(crate) fn disseminate(&mut self, now: Time, id: NodeId) {
         self.updates.set(id, Some(0));
         self.schedule_gossip(now);
     }
 
     fn schedule_gossip(&mut self, now: Time) {
         if !core::mem::replace(&mut self.is_gossip_scheduled, true) {
-            self.agenda.add(now + self.config.gossip_every, Task::Gossip);
+            self.timers.add(now + self.config.gossip_every, Timer::Gossip);
         }
     }
 
@@ -73,7 +73,7 @@ impl Gossip {
 
     /// The retransmission limit of an update, chosen so that it reaches all members with high probability. It
     /// covers at least one round of gossip.
-    fn sends_max(&self) -> u32 {
+    fn retransmit_limit(&self) -> u32 {
         let round = u32::try_from(self.tuning.fanout).unwrap_or(u32::MAX);
         round.max(4 + 5 * (self.table.live() as u64 + 1).ilog2() / 4)
     }
@@ -93,7 +93,7 @@ impl Gossip {
                 claims.push(claim);
             }
         }
-        let max = self.sends_max();
+        let max = self.retransmit_limit();
         for (sent, id) in taken {
             self.updates.set(id, Some(sent + 1).filter(|sent| *sent < max));
         }

@@ -15,9 +15,9 @@ use quorate_machine::{NodeId, OutboxOf, Time};
 use crate::{
     claim::Status,
     member_table::Row,
-    membership::{CONTACTS_MAX, FIRST_CONTACT},
+    membership::{ADDRESSES_MAX, FIRST_PLACEHOLDER},
     node::Gossip,
-    timer::Task,
+    timer::Timer,
 };
 
 /// Each range of ranks is this many times as long as the one before.
@@ -25,16 +25,16 @@ const GROWTH: usize = 4;
 
 impl Gossip {
     pub(crate) fn on_heal_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        self.agenda.add(now + self.config.heal_every, Task::Heal);
+        self.timers.add(now + self.config.heal_every, Timer::Heal);
         self.forget_old(now);
         self.reconnect(out);
     }
 
     /// Pings one seed address and a sample of the lost addresses.
     pub(crate) fn reconnect(&mut self, out: &mut OutboxOf<Self>) {
-        let pick = self.pick(self.contacts.len());
-        if let Some(address) = self.contacts.get(pick).cloned() {
-            self.reconnect_to(NodeId(FIRST_CONTACT.0 + pick as u64), address, out);
+        let pick = self.pick(self.seed_addresses.len());
+        if let Some(address) = self.seed_addresses.get(pick).cloned() {
+            self.reconnect_to(NodeId(FIRST_PLACEHOLDER.0 + pick as u64), address, out);
         }
         let down = self.down_by_recency();
         let lost = down.len() + self.forgotten.len();
@@ -61,12 +61,13 @@ impl Gossip {
         }
         let nth = rank.saturating_sub(down.len());
         if let Some(address) = self.forgotten.iter().rev().nth(nth).cloned() {
-            self.reconnect_to(NodeId(FIRST_CONTACT.0 + (CONTACTS_MAX + nth) as u64), address, out);
+            self.reconnect_to(NodeId(FIRST_PLACEHOLDER.0 + (ADDRESSES_MAX + nth) as u64), address, out);
         }
     }
 
     /// Writes raise this node's version, which would revive it at a member whose responses it cannot receive.
-    /// So a publisher sends its initial version. If the response arrives, later messages have the current one.
+    /// So a publisher sends its initial version. If the response arrives, later messages have the current
+    /// one.
     fn reconnect_to(&mut self, id: NodeId, address: Bytes, out: &mut OutboxOf<Self>) {
         let mut own = self.own();
         let is_live = |row: &Row| row.address == address && row.status.is_live();

@@ -13,14 +13,14 @@ use quorate_machine::{OutboxOf, Time};
 use crate::{
     claim::Claim,
     event::Event,
-    membership::FIRST_CONTACT,
+    membership::FIRST_PLACEHOLDER,
     message::Body,
     node::{Gossip, Presence},
 };
 
 /// How far a new process raises its version above its predecessor's, so that late claims about the
 /// predecessor stay below it.
-const LIVES_APART: u64 = 1 << 20;
+const RESTART_GAP: u64 = 1 << 20;
 /// How many probes must succeed after an absence. A replacement has that long to notice that this process is
 /// back.
 const PROBATION: u32 = 30;
@@ -46,7 +46,7 @@ impl core::hash::Hash for Predecessor {
 impl Gossip {
     /// Notes that this process was unreachable for so long that it may have been declared dead and replaced.
     pub(crate) const fn note_absence(&mut self) {
-        if !self.is_new {
+        if !self.is_joining {
             self.probation = PROBATION;
         }
     }
@@ -58,7 +58,7 @@ impl Gossip {
             out.emit(Event::Replaced { by: claim.address.clone() });
             self.shut_down(out);
         } else {
-            let is_established = !self.is_new && self.probation == 0;
+            let is_established = !self.is_joining && self.probation == 0;
             self.overtake(now, claim, contest.is_some() || !is_established);
         }
     }
@@ -68,29 +68,30 @@ impl Gossip {
     fn overtake(&mut self, now: Time, claim: &Claim, yields: bool) {
         let life = claim.version.life;
         let has_responded = self.predecessor.is_some_and(|it| it.life == life);
-        let until = if claim.status.is_live() || has_responded { now + self.longest_wait() } else { now };
+        let until =
+            if claim.status.is_live() || has_responded { now + self.suspicion_timeout_max() } else { now };
         self.predecessor = Some(Predecessor { life, until, yields });
-        self.renew(now, claim.version.number + LIVES_APART, |_| {});
+        self.update_own_claim(now, claim.version.number + RESTART_GAP, |_| {});
     }
 
     /// Handles a message from another process with this node's id, which is joining this one or responding to
     /// its join. The joining process yields. If each was joining the other, the one with the higher process
     /// id stays.
-    pub(crate) fn on_twin(&mut self, twin: &Claim, body: &Body, out: &mut OutboxOf<Self>) {
-        let (own, other) = (self.own().version.life, twin.version.life);
-        if own == other || !matches!(self.presence, Presence::Here) {
+    pub(crate) fn on_message_from_own_id(&mut self, sender: &Claim, body: &Body, out: &mut OutboxOf<Self>) {
+        let (own, other) = (self.own().version.life, sender.version.life);
+        if own == other || !matches!(self.presence, Presence::Member) {
             return; // this node's own message has come back
         }
         if let Body::Ping(number) = body {
             self.joined_by = Some(other);
-            self.reach(FIRST_CONTACT, twin.address.clone(), out);
-            self.send(FIRST_CONTACT, Body::Pong(*number), out);
+            self.reach(FIRST_PLACEHOLDER, sender.address.clone(), out);
+            self.send(FIRST_PLACEHOLDER, Body::Pong(*number), out);
             self.contact = None;
             return;
         }
         let was_first = self.joined_by == Some(other) && own > other;
         if matches!(body, Body::Pong(_)) && self.table.live() == 0 && !was_first {
-            out.emit(Event::Replaced { by: twin.address.clone() });
+            out.emit(Event::Replaced { by: sender.address.clone() });
             self.shut_down(out);
         }
     }

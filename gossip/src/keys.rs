@@ -11,7 +11,7 @@ use crate::{
     message::{Body, Entry},
     node::Gossip,
     published::{Page, Published},
-    timer::Task,
+    timer::Timer,
 };
 
 impl Gossip {
@@ -64,7 +64,7 @@ impl Gossip {
     pub(crate) fn announce_keys(&mut self, now: Time) {
         let at = self.known_keys(self.config.id);
         if at > self.own().version.number && !self.is_isolated {
-            self.renew(now, at, |own| own.keys = at);
+            self.update_own_claim(now, at, |own| own.keys = at);
         }
     }
 
@@ -108,14 +108,14 @@ impl Gossip {
         }
         let (after, due) = (self.published.entry(node).or_default().upto(), now + self.config.probe_timeout);
         self.key_requests.insert(node, due);
-        self.agenda.add(due, Task::Want(node));
+        self.timers.add(due, Timer::Want(node));
         self.send(source, Body::Want { node, after }, out);
     }
 
     /// Ends the pending request. If its timer stayed, it would retry the next request and set another timer.
     pub(crate) fn cancel_key_request(&mut self, node: NodeId) {
         if let Some(due) = self.key_requests.remove(&node) {
-            self.agenda.cancel(due, Task::Want(node));
+            self.timers.cancel(due, Timer::Want(node));
         }
     }
 

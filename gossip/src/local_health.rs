@@ -8,15 +8,15 @@ use core::time::Duration;
 use crate::node::Gossip;
 
 /// The maximum of the local health multiplier.
-const TROUBLE_MAX: u32 = 7;
+const LOCAL_HEALTH_MAX: u32 = 7;
 
 impl Gossip {
     pub(crate) fn worsen_health(&mut self, by: u32) {
-        self.trouble = (self.trouble + by).min(TROUBLE_MAX);
+        self.local_health = (self.local_health + by).min(LOCAL_HEALTH_MAX);
     }
 
     /// Scales an interval by the local health multiplier, so that a slow node suspects others less.
-    pub(crate) fn scaled_by_health(&self, span: Duration) -> Duration {
-        span.saturating_mul(1 + self.trouble)
+    pub(crate) fn scaled_by_health(&self, duration: Duration) -> Duration {
+        duration.saturating_mul(1 + self.local_health)
     }
 }

@@ -147,7 +147,7 @@ impl Table {
         self.rows.push(Row::new(claim));
         let rows = &self.rows;
         self.index.insert_unique(position(claim.node), row, |row| position(rows[*row as usize].id));
-        self.settle(row as usize, 0);
+        self.reindex(row as usize, 0);
     }
 
     /// Replaces the state of a node.
@@ -155,14 +155,14 @@ impl Table {
         let Some(row) = self.row_of(claim.node) else { return };
         let (before, place) = (self.rows[row].sum(), self.rows[row].place);
         self.rows[row] = Row { place, ..Row::new(claim) };
-        self.settle(row, before);
+        self.reindex(row, before);
     }
 
     pub(crate) fn remove(&mut self, id: NodeId) {
         let Some(row) = self.row_of(id) else { return };
         let before = self.rows[row].sum();
         self.rows[row].status = Status::Left;
-        self.settle(row, before);
+        self.reindex(row, before);
         if let Ok(found) = self.index.find_entry(position(id), |other| *other as usize == row) {
             found.remove();
         }
@@ -180,7 +180,7 @@ impl Table {
     }
 
     /// Brings the checksum and the list of live nodes up to date with a row.
-    fn settle(&mut self, row: usize, before: u64) {
+    fn reindex(&mut self, row: usize, before: u64) {
         let it = &self.rows[row];
         let sum = &mut self.sums[bucket_at(position(it.id))];
         *sum = sum.wrapping_sub(before).wrapping_add(it.sum());

@@ -14,19 +14,19 @@ use crate::{
 };
 
 /// This id and all higher ones are placeholders for addresses whose node is not known yet.
-pub(crate) const FIRST_CONTACT: NodeId = NodeId(u64::MAX - 63);
+pub(crate) const FIRST_PLACEHOLDER: NodeId = NodeId(u64::MAX - 63);
 /// How many seed addresses, and how many addresses of forgotten nodes, are kept for rejoining the group.
-pub(crate) const CONTACTS_MAX: usize = 32;
+pub(crate) const ADDRESSES_MAX: usize = 32;
 /// Higher version numbers are invalid: no node runs long enough to reach them.
 const NUMBER_MAX: u64 = 1 << 60;
 
 /// Appends an address as the most recent one. If the list is full, a random entry is evicted.
-fn remember(contacts: &mut Vec<Bytes>, address: Bytes, rng: &mut Rng) {
-    contacts.retain(|known| *known != address);
-    if contacts.len() == CONTACTS_MAX {
-        contacts.remove(usize::try_from(rng.below(CONTACTS_MAX as u64)).unwrap_or(0));
+fn remember(addresses: &mut Vec<Bytes>, address: Bytes, rng: &mut Rng) {
+    addresses.retain(|known| *known != address);
+    if addresses.len() == ADDRESSES_MAX {
+        addresses.remove(usize::try_from(rng.below(ADDRESSES_MAX as u64)).unwrap_or(0));
     }
-    contacts.push(address);
+    addresses.push(address);
 }
 
 /// A node that is dead or has left.
@@ -40,13 +40,13 @@ pub(crate) struct Gone {
 impl Gossip {
     pub(crate) fn join(&mut self, addresses: &[Bytes], out: &mut OutboxOf<Self>) -> Result<(), Refusal> {
         let is_long = |address: &Bytes| address.len() > ADDRESS_BYTES_MAX;
-        if addresses.len() > CONTACTS_MAX || addresses.iter().any(is_long) {
+        if addresses.len() > ADDRESSES_MAX || addresses.iter().any(is_long) {
             return Err(Refusal::Addresses);
         }
         for (nth, address) in (0..).zip(addresses) {
             if *address != self.config.address {
-                remember(&mut self.contacts, address.clone(), &mut self.rng);
-                self.ping_at(NodeId(FIRST_CONTACT.0 + nth), address.clone(), self.own(), out);
+                remember(&mut self.seed_addresses, address.clone(), &mut self.rng);
+                self.ping_at(NodeId(FIRST_PLACEHOLDER.0 + nth), address.clone(), self.own(), out);
             }
         }
         Ok(())
@@ -62,7 +62,7 @@ impl Gossip {
         is_update: bool,
         out: &mut OutboxOf<Self>,
     ) {
-        let is_invalid = claim.node >= FIRST_CONTACT
+        let is_invalid = claim.node >= FIRST_PLACEHOLDER
             || claim.version.number >= NUMBER_MAX
             || claim.address.len() > ADDRESS_BYTES_MAX;
         if is_invalid {
@@ -136,7 +136,7 @@ impl Gossip {
         out: &mut OutboxOf<Self>,
     ) {
         if is_update {
-            self.spread(now, claim.node);
+            self.disseminate(now, claim.node);
         }
         self.want_keys(now, source, claim.node, out);
     }

@@ -20,7 +20,7 @@ use crate::{
     published::Published,
     summary::Counters,
     suspicion::Suspicion,
-    timer::Task,
+    timer::Timer,
 };
 
 /// One member of a SWIM cluster, as a sans-IO state machine. It keeps nothing on disk.
@@ -48,11 +48,11 @@ pub struct Gossip {
     pub(crate) tuning: Tuning,
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
-    pub(crate) agenda: Agenda<Task>,
+    pub(crate) timers: Agenda<Timer>,
     /// The member table, including this node.
     pub(crate) table: Table,
     pub(crate) updates: Updates,
-    /// Whether a [`Task::Gossip`] is pending. There is at most one, since each schedules the next.
+    /// Whether a [`Timer::Gossip`] is pending. There is at most one, since each schedules the next.
     pub(crate) is_gossip_scheduled: bool,
     /// The last sequence number used for a request.
     pub(crate) number: u64,
@@ -62,13 +62,13 @@ pub struct Gossip {
     pub(crate) indirect_probes: BTreeMap<u64, IndirectProbe>,
     /// Lifeguard's local health multiplier. It rises when probe failures suggest that this node itself is
     /// slow.
-    pub(crate) trouble: u32,
+    pub(crate) local_health: u32,
     /// Whether no message has arrived since a probe began that then failed.
     pub(crate) is_isolated: bool,
     pub(crate) suspicions: BTreeMap<NodeId, Suspicion>,
 
     /// The seed addresses, kept for rejoining the group.
-    pub(crate) contacts: Vec<Bytes>,
+    pub(crate) seed_addresses: Vec<Bytes>,
     /// The addresses of dead nodes that were forgotten, most recent last. Also kept for rejoining.
     pub(crate) forgotten: Vec<Bytes>,
     /// Nodes that are down or have left.
@@ -77,7 +77,7 @@ pub struct Gossip {
     pub(crate) compare_at: Time,
     pub(crate) comparison: Comparison,
     /// Whether this node is still joining, that is, has not yet seen a matching checksum.
-    pub(crate) is_new: bool,
+    pub(crate) is_joining: bool,
     /// A node that may be sent to in this step even if it is not up, because the driver was given its
     /// address.
     pub(crate) contact: Option<NodeId>,
@@ -92,7 +92,7 @@ pub struct Gossip {
     /// The keys of each live node, including this one. For a node that is gone, only the versions that were
     /// known.
     pub(crate) published: BTreeMap<NodeId, Published>,
-    /// When the pending request for each publisher's keys is retried. Each has exactly one [`Task::Want`].
+    /// When the pending request for each publisher's keys is retried. Each has exactly one [`Timer::Want`].
     pub(crate) key_requests: BTreeMap<NodeId, Time>,
     /// When each of this node's tombstones was written, by version. Empty if they never expire.
     pub(crate) tombstones: BTreeMap<u64, Time>,
@@ -110,7 +110,7 @@ pub struct Gossip {
 /// Whether this node is still a member.
 #[derive(Clone, Debug, Hash)]
 pub(crate) enum Presence {
-    Here,
+    Member,
     Leaving(Leaving),
     Gone,
 }
@@ -164,35 +164,35 @@ impl Gossip {
             keys: 0,
             address: config.address.clone(),
         };
-        let mut agenda = Agenda::default();
-        agenda.add(now, Task::Probe);
-        agenda.add(now + config.heal_every, Task::Heal);
+        let mut timers = Agenda::default();
+        timers.add(now, Timer::Probe);
+        timers.add(now + config.heal_every, Timer::Heal);
         Self {
             config,
             tuning,
             clock: Clock::starting(now),
             rng,
-            agenda,
+            timers,
             table: Table::new(&own),
             updates: Updates::default(),
             is_gossip_scheduled: false,
             number: 0,
             probe: None,
             indirect_probes: BTreeMap::new(),
-            trouble: 0,
+            local_health: 0,
             is_isolated: false,
             suspicions: BTreeMap::new(),
-            contacts: Vec::new(),
+            seed_addresses: Vec::new(),
             forgotten: Vec::new(),
             gone: BTreeMap::new(),
             compare_at: now,
             comparison: Comparison::default(),
-            is_new: true,
+            is_joining: true,
             contact: None,
             predecessor: None,
             probation: 0,
             joined_by: None,
-            presence: Presence::Here,
+            presence: Presence::Member,
             published: BTreeMap::new(),
             key_requests: BTreeMap::new(),
             tombstones: BTreeMap::new(),
@@ -217,12 +217,12 @@ impl Gossip {
     }
 
     /// Changes this node's own claim, sets its version to `number`, and disseminates it.
-    pub(crate) fn renew(&mut self, now: Time, number: u64, change: impl FnOnce(&mut Claim)) {
+    pub(crate) fn update_own_claim(&mut self, now: Time, number: u64, change: impl FnOnce(&mut Claim)) {
         let mut own = self.own();
         own.version.number = number;
         change(&mut own);
         self.table.update(&own);
-        self.spread(now, own.node);
+        self.disseminate(now, own.node);
     }
 
     pub(crate) fn next_number(&mut self) -> u64 {

@@ -6,7 +6,7 @@ use crate::{
     claim::{Claim, Status, Version},
     message::Body,
     node::Gossip,
-    timer::Task,
+    timer::Timer,
 };
 
 /// The maximum number of pending probes on behalf of other nodes.
@@ -22,13 +22,13 @@ pub(crate) struct Probe {
     number: u64,
     /// The number of the requests for indirect probes, once they are sent.
     indirect: Option<u64>,
-    is_answered: bool,
+    is_acked: bool,
     /// Whether any message has arrived since the probe began.
     has_received: bool,
     /// Whether another member has responded at the target's address.
     is_displaced: bool,
     /// The number of indirect probes that have not been nacked.
-    missing: u32,
+    missing_nacks: u32,
 }
 
 /// A probe on behalf of another node.
@@ -42,8 +42,8 @@ pub(crate) struct IndirectProbe {
 
 impl Gossip {
     pub(crate) fn on_probe_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        self.judge_probe(now, out);
-        self.agenda.add(now + self.scaled_by_health(self.config.probe_every), Task::Probe);
+        self.evaluate_probe(now, out);
+        self.timers.add(now + self.scaled_by_health(self.config.probe_every), Timer::Probe);
         let Some(target) = self.next_target() else {
             self.note_absence(); // no live member is left
             return self.reconnect(out);
@@ -55,13 +55,13 @@ impl Gossip {
             version,
             number,
             indirect: None,
-            is_answered: false,
+            is_acked: false,
             has_received: false,
             is_displaced: false,
-            missing: 0,
+            missing_nacks: 0,
         });
-        self.agenda
-            .add(now + self.scaled_by_health(self.config.probe_timeout), Task::ProbeTimeout { number });
+        self.timers
+            .add(now + self.scaled_by_health(self.config.probe_timeout), Timer::ProbeTimeout { number });
         self.send(target, Body::Ping(number), out);
     }
 
@@ -82,11 +82,11 @@ impl Gossip {
         }
     }
 
-    fn judge_probe(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let Some(probe) = self.probe.take().filter(|probe| !probe.is_answered) else { return };
+    fn evaluate_probe(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        let Some(probe) = self.probe.take().filter(|probe| !probe.is_acked) else { return };
         self.is_isolated = !probe.has_received;
         // Missing nacks suggest that the problem is local.
-        self.worsen_health(probe.missing);
+        self.worsen_health(probe.missing_nacks);
         let Some(row) = self.table.get(probe.target) else { return };
         if row.status.is_live() && row.version == probe.version {
             let suspicion = Claim { status: Status::Suspect, ..row.claim(self.config.id) };
@@ -100,11 +100,11 @@ impl Gossip {
     /// acknowledge them.
     pub(crate) fn on_probe_timeout(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let indirect = self.next_number();
-        let open = |probe: &&mut Probe| probe.number == number && !probe.is_answered && !probe.is_displaced;
+        let open = |probe: &&mut Probe| probe.number == number && !probe.is_acked && !probe.is_displaced;
         let Some(probe) = self.probe.as_mut().filter(open) else { return };
         let target = probe.target;
         let relays = self.table.sample(&mut self.rng, self.tuning.indirect_probes, Some(target));
-        probe.missing = u32::try_from(relays.len()).unwrap_or(0);
+        probe.missing_nacks = u32::try_from(relays.len()).unwrap_or(0);
         probe.indirect = Some(indirect);
         for relay in relays {
             self.send(relay, Body::Relay { number: indirect, target }, out);
@@ -128,7 +128,7 @@ impl Gossip {
         let own = self.next_number();
         self.indirect_probes.insert(own, IndirectProbe { requester, target, number });
         // The requester waits for at least another `probe_timeout`.
-        self.agenda.add(now + self.config.probe_timeout / 5 * 4, Task::Silent { number: own });
+        self.timers.add(now + self.config.probe_timeout / 5 * 4, Timer::Silent { number: own });
         self.send(target, Body::Ping(own), out);
     }
 
@@ -143,20 +143,20 @@ impl Gossip {
         if let Some(probe) = is_for_other.then(|| self.indirect_probes.remove(&number)).flatten() {
             return self.send(probe.requester, Body::Pong(probe.number), out);
         }
-        let Some(probe) = self.probe.as_mut().filter(|probe| !probe.is_answered) else { return };
+        let Some(probe) = self.probe.as_mut().filter(|probe| !probe.is_acked) else { return };
         let is_direct = probe.number == number;
         if is_direct && from != probe.target {
             probe.is_displaced = true;
         } else if is_direct || probe.indirect == Some(number) {
-            probe.is_answered = true;
-            self.trouble = self.trouble.saturating_sub(1);
+            probe.is_acked = true;
+            self.local_health = self.local_health.saturating_sub(1);
             self.probation = self.probation.saturating_sub(1);
         }
     }
 
     pub(crate) fn on_silent(&mut self, number: u64) {
         if let Some(probe) = self.probe.as_mut().filter(|probe| probe.indirect == Some(number)) {
-            probe.missing = probe.missing.saturating_sub(1);
+            probe.missing_nacks = probe.missing_nacks.saturating_sub(1);
         }
     }
 }

@@ -79,7 +79,7 @@ impl Published {
         self.bytes
     }
 
-    /// Whether there are changes above `after` to send. After [`clear`](Self::clear), superseded values are
+    /// Whether there are changes above `after` to send. After [`clear`](Self::clear), replaced values are
     /// left out, which the receiver would mistake for deletions.
     pub(crate) fn can_serve(&self, after: u64) -> bool {
         self.upto > after && self.former.is_none()
@@ -186,7 +186,7 @@ impl Published {
 
     /// Whether a value from a stale member is known to be replaced. The key's latest change may be on a page
     /// after those that make the keys visible, so hiding them is not enough.
-    fn is_superseded(&self, entry: &Entry) -> bool {
+    fn is_replaced(&self, entry: &Entry) -> bool {
         let lacks = |it: &Former| entry.at <= it.upto && it.versions.binary_search(&entry.at).is_err();
         entry.value.is_some() && self.former.as_deref().is_some_and(lacks)
     }
@@ -233,7 +233,7 @@ impl Published {
             self.raise_watermark(page.watermark);
         }
         let mut new: Vec<_> = page.entries.into_iter().filter(|entry| entry.at > self.upto).collect();
-        new.retain(|entry| !self.is_superseded(entry));
+        new.retain(|entry| !self.is_replaced(entry));
         let fits =
             |it: &Self| it.bytes + new.iter().map(|entry| it.growth(entry)).sum::<usize>() <= bytes_max;
         if !fits(self) {

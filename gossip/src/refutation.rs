@@ -12,7 +12,7 @@ impl Gossip {
     /// Refutes claims that this node is suspect or gone, unless they are about another process with its id.
     pub(crate) fn on_claim_about_self(&mut self, now: Time, claim: &Claim, out: &mut OutboxOf<Self>) {
         let own = self.own();
-        if !claim.replaces(own.version, own.status) || !matches!(self.presence, Presence::Here) {
+        if !claim.replaces(own.version, own.status) || !matches!(self.presence, Presence::Member) {
             return;
         }
         if claim.version.life != own.version.life {
@@ -21,6 +21,6 @@ impl Gossip {
         let number = claim.version.number;
         self.counters.objections += 1;
         self.worsen_health(1);
-        self.renew(now, number + 1, |_| {});
+        self.update_own_claim(now, number + 1, |_| {});
     }
 }

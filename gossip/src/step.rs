@@ -8,7 +8,7 @@ use crate::{
     message::{Body, Message},
     node::{Gossip, Presence},
     published::Page,
-    timer::Task,
+    timer::Timer,
 };
 
 impl Machine for Gossip {
@@ -21,7 +21,8 @@ impl Machine for Gossip {
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let now = self.clock.advance(now);
         // Queued messages can be delivered before the overdue wake.
-        let is_overdue = self.agenda.deadline().is_some_and(|due| now.since(due) >= self.shortest_wait());
+        let is_overdue =
+            self.timers.deadline().is_some_and(|due| now.since(due) >= self.suspicion_timeout_min());
         if is_overdue && matches!(input, Input::Receive { .. } | Input::Wake) {
             self.note_absence(); // the process was frozen
         }
@@ -31,27 +32,27 @@ impl Machine for Gossip {
             Input::Persisted(_) => {}
             Input::Wake => {
                 if now == Time::MAX {
-                    return; // no task could be rescheduled later, so the loop would not end
+                    return; // no timer could be rescheduled later, so the loop would not end
                 }
-                while let Some(task) = self.agenda.pop_due(now) {
-                    self.on_due(now, task, out);
+                while let Some(timer) = self.timers.pop_due(now) {
+                    self.on_due(now, timer, out);
                 }
             }
         }
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.agenda.deadline()
+        self.timers.deadline()
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         self.table.digest(hasher);
         self.updates.digest(hasher);
-        (&self.probe, &self.indirect_probes, self.trouble, self.number).hash(&mut hasher);
+        (&self.probe, &self.indirect_probes, self.local_health, self.number).hash(&mut hasher);
         (self.is_isolated, self.is_gossip_scheduled, self.comparison).hash(&mut hasher);
-        (&self.contacts, &self.forgotten).hash(&mut hasher);
+        (&self.seed_addresses, &self.forgotten).hash(&mut hasher);
         self.key_requests.keys().for_each(|node| node.hash(&mut hasher));
-        (self.is_new, self.probation, self.predecessor, self.joined_by).hash(&mut hasher);
+        (self.is_joining, self.probation, self.predecessor, self.joined_by).hash(&mut hasher);
         (&self.presence, self.is_full).hash(&mut hasher);
         (&self.published, self.broadcast_number, &self.broadcasts, &self.received, &self.newest)
             .hash(&mut hasher);
@@ -69,7 +70,7 @@ impl Gossip {
             return;
         }
         if from == self.config.id {
-            return self.on_twin(&sender, &body, out);
+            return self.on_message_from_own_id(&sender, &body, out);
         }
         if matches!(self.presence, Presence::Gone) {
             return;
@@ -100,7 +101,7 @@ impl Gossip {
             Body::News => {}
             Body::Ping(number) => self.send(from, Body::Pong(number), out),
             Body::Pong(number) => {
-                self.on_witness(number, out);
+                self.on_leave_ack(number, out);
                 self.on_pong(from, number, out);
             }
             Body::Relay { number, target } => self.on_relay(now, from, (number, target), out),
@@ -112,12 +113,12 @@ impl Gossip {
                 self.on_keys(now, from, (node, life), Page::decode(after, upto, entries), out);
             }
             Body::Tell { errand, message } => self.on_tell(now, from, errand, message, out),
-            Body::Told(share) => self.on_told(share, out),
+            Body::Told(subrange) => self.on_told(subrange, out),
         }
     }
 
     fn on_command(&mut self, now: Time, tag: Tag, command: Command, out: &mut OutboxOf<Self>) {
-        if !matches!(self.presence, Presence::Here) {
+        if !matches!(self.presence, Presence::Member) {
             return out.emit(Event::Refused { tag, command, refusal: Refusal::Gone });
         }
         let result = match &command {
@@ -135,20 +136,20 @@ impl Gossip {
         });
     }
 
-    fn on_due(&mut self, now: Time, task: Task, out: &mut OutboxOf<Self>) {
+    fn on_due(&mut self, now: Time, timer: Timer, out: &mut OutboxOf<Self>) {
         if matches!(self.presence, Presence::Gone) {
             return;
         }
-        match task {
-            Task::Probe => self.on_probe_due(now, out),
-            Task::ProbeTimeout { number } => self.on_probe_timeout(number, out),
-            Task::Silent { number } => self.on_silent_due(number, out),
-            Task::Gossip => self.on_gossip_due(now, out),
-            Task::Heal => self.on_heal_due(now, out),
-            Task::DeclareDead(node) => self.on_suspicion_due(now, node, out),
-            Task::Want(node) => self.on_want_due(now, node, out),
-            Task::Tell(errand) => self.on_tell_due(now, errand, out),
-            Task::Leave => self.end_leaving(true, out),
+        match timer {
+            Timer::Probe => self.on_probe_due(now, out),
+            Timer::ProbeTimeout { number } => self.on_probe_timeout(number, out),
+            Timer::Silent { number } => self.on_silent_due(number, out),
+            Timer::Gossip => self.on_gossip_due(now, out),
+            Timer::Heal => self.on_heal_due(now, out),
+            Timer::DeclareDead(node) => self.on_suspicion_due(now, node, out),
+            Timer::Want(node) => self.on_want_due(now, node, out),
+            Timer::Tell(errand) => self.on_tell_due(now, errand, out),
+            Timer::Leave => self.end_leaving(true, out),
         }
     }
 }

@@ -67,7 +67,7 @@ impl Gossip {
             live: self.table.live(),
             gone: self.gone.len(),
             suspects: self.suspicions.len(),
-            trouble: self.trouble,
+            trouble: self.local_health,
             sum: self.table.sum(),
             counters: *self.counters,
         }

@@ -10,16 +10,16 @@ use crate::{
     claim::{Claim, Status},
     message::Body,
     node::Gossip,
-    timer::Task,
+    timer::Timer,
 };
 
 /// The number of confirmations at which the timeout reaches its minimum.
 const CONFIRMATIONS: usize = 3;
 /// The reduction of the timeout after n confirmations, in thousandths of the difference between maximum and
 /// minimum: ln(n + 1) / ln(4).
-const SHORTER: [u32; CONFIRMATIONS + 1] = [0, 500, 792, 1_000];
+const REDUCTION: [u32; CONFIRMATIONS + 1] = [0, 500, 792, 1_000];
 /// The maximum timeout as a multiple of the minimum.
-const LONGEST: u32 = 6;
+const MAX_TIMEOUT_MULTIPLIER: u32 = 6;
 /// Poor local health extends the timeout to at most this multiple of the maximum.
 const EXTENSION_MAX: u32 = 3;
 
@@ -33,7 +33,7 @@ pub(crate) struct Suspicion {
     /// When the suspect is declared dead.
     due: Time,
     /// How many final pings it was sent.
-    asked: u32,
+    final_pings: u32,
     suspected_by: Vec<NodeId>,
 }
 
@@ -51,14 +51,14 @@ impl Gossip {
     /// Begins to suspect the node that `claim` is about.
     pub(crate) fn suspect(&mut self, now: Time, claim: &Claim) {
         let suspicion =
-            Suspicion { since: now, due: Time::MAX, asked: 0, suspected_by: alloc::vec![claim.by] };
+            Suspicion { since: now, due: Time::MAX, final_pings: 0, suspected_by: alloc::vec![claim.by] };
         self.suspicions.insert(claim.node, suspicion);
         self.schedule_verdict(now, claim.node);
     }
 
     pub(crate) fn end_suspicion(&mut self, node: NodeId) {
         if let Some(suspicion) = self.suspicions.remove(&node) {
-            self.agenda.cancel(suspicion.due, Task::DeclareDead(node));
+            self.timers.cancel(suspicion.due, Timer::DeclareDead(node));
         }
     }
 
@@ -68,7 +68,7 @@ impl Gossip {
         if suspicion.suspected_by.len() <= CONFIRMATIONS && !suspicion.suspected_by.contains(&claim.by) {
             suspicion.suspected_by.push(claim.by);
             self.schedule_verdict(now, claim.node);
-            self.spread(now, claim.node);
+            self.disseminate(now, claim.node);
         }
     }
 
@@ -80,43 +80,43 @@ impl Gossip {
 
     fn set_verdict_timer(&mut self, node: NodeId, due: Time) {
         if let Some(suspicion) = self.suspicions.get_mut(&node) {
-            self.agenda.cancel(suspicion.due, Task::DeclareDead(node));
+            self.timers.cancel(suspicion.due, Timer::DeclareDead(node));
             suspicion.due = due;
-            self.agenda.add(due, Task::DeclareDead(node));
+            self.timers.add(due, Timer::DeclareDead(node));
         }
     }
 
     /// When the suspicion timeout expires.
     fn verdict_at(&self, node: NodeId) -> Option<Time> {
         let suspicion = self.suspicions.get(&node)?;
-        Some(suspicion.since + suspicion.timeout(self.shortest_wait(), self.table.live()))
+        Some(suspicion.since + suspicion.timeout(self.suspicion_timeout_min(), self.table.live()))
     }
 
     /// The minimum suspicion timeout. It grows with the size of the group, as the time to disseminate a
     /// refutation does.
-    pub(crate) fn shortest_wait(&self) -> Duration {
+    pub(crate) fn suspicion_timeout_min(&self) -> Duration {
         let nodes = self.table.live() as u64 + 1;
         let quarters = 4.max(5 * nodes.ilog2() / 4) * self.tuning.suspicion_multiplier;
         self.config.probe_every.saturating_mul(quarters) / 4
     }
 
     /// The maximum suspicion timeout: the longest time that a live node needs to refute.
-    pub(crate) fn longest_wait(&self) -> Duration {
-        self.shortest_wait().saturating_mul(LONGEST)
+    pub(crate) fn suspicion_timeout_max(&self) -> Duration {
+        self.suspicion_timeout_min().saturating_mul(MAX_TIMEOUT_MULTIPLIER)
     }
 
     /// Declares a suspect dead, or waits longer if this node's own health is poor. The suspect is first
     /// pinged directly: its refutation may have been lost, or have arrived while this node was paused.
     pub(crate) fn on_suspicion_due(&mut self, now: Time, node: NodeId, out: &mut OutboxOf<Self>) {
-        let (due, trouble) = (self.verdict_at(node), self.trouble);
-        let limit = self.longest_wait().saturating_mul(EXTENSION_MAX);
+        let (due, local_health) = (self.verdict_at(node), self.local_health);
+        let limit = self.suspicion_timeout_max().saturating_mul(EXTENSION_MAX);
         let Some(suspicion) = self.suspicions.get_mut(&node) else { return };
         let timeout = due.map_or(Duration::ZERO, |due| due.since(suspicion.since));
-        if now.since(suspicion.since) < timeout.saturating_mul(1 + trouble).min(limit) {
+        if now.since(suspicion.since) < timeout.saturating_mul(1 + local_health).min(limit) {
             return self.set_verdict_timer(node, now + self.config.probe_every);
         }
-        if suspicion.asked < FINAL_PINGS {
-            suspicion.asked += 1;
+        if suspicion.final_pings < FINAL_PINGS {
+            suspicion.final_pings += 1;
             self.set_verdict_timer(node, now + self.config.probe_timeout);
             let number = self.next_number();
             return self.send(node, Body::Ping(number), out);
@@ -127,7 +127,7 @@ impl Gossip {
             self.apply_claim(now, by, verdict, true, out);
         }
         // The fault may well be this node's, so the others must reach their own verdicts.
-        if trouble >= EXTENSION_MAX || self.is_isolated {
+        if local_health >= EXTENSION_MAX || self.is_isolated {
             self.updates.drop(node);
         }
     }
@@ -135,12 +135,12 @@ impl Gossip {
 
 impl Suspicion {
     /// The suspicion timeout in a group with `live` other members.
-    fn timeout(&self, shortest: Duration, live: usize) -> Duration {
-        let longest = shortest.saturating_mul(LONGEST);
+    fn timeout(&self, min: Duration, live: usize) -> Duration {
+        let max = min.saturating_mul(MAX_TIMEOUT_MULTIPLIER);
         // If there are too few members to confirm the suspicion, use the minimum timeout.
         let confirmations =
             if live < CONFIRMATIONS + 2 { CONFIRMATIONS } else { self.suspected_by.len() - 1 };
-        let shorter = SHORTER[confirmations.min(CONFIRMATIONS)];
-        longest.saturating_sub(longest.saturating_sub(shortest) / 1_000 * shorter)
+        let reduction = REDUCTION[confirmations.min(CONFIRMATIONS)];
+        max.saturating_sub(max.saturating_sub(min) / 1_000 * reduction)
     }
 }

@@ -4,7 +4,7 @@ use crate::broadcast::Errand;
 
 /// A timer. It does nothing if it has become obsolete by the time it is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Task {
+pub(crate) enum Timer {
     /// Evaluate the last probe, and start the next one.
     Probe,
     /// A probe has timed out: start indirect probes.
@@ -19,7 +19,7 @@ pub(crate) enum Task {
     DeclareDead(NodeId),
     /// Retry the request for this node's keys.
     Want(NodeId),
-    /// Retransmit the unacknowledged shares of a broadcast.
+    /// Retransmit the unacknowledged subranges of a broadcast.
     Tell(Errand),
     /// Stop waiting for acknowledgements of the leave.
     Leave,

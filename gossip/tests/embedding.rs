@@ -105,7 +105,7 @@ pub(crate) fn only_the_wan_preset_tolerates_round_trips_of_seconds() {
 }
 
 #[test]
-pub(crate) fn a_node_that_leaves_before_its_join_is_answered_says_goodbye() {
+pub(crate) fn a_node_that_leaves_while_joining_notifies_its_seeds() {
     let mut lab = lab(2, Builder::lan);
     lab.submit(NodeId(2), Command::Leave);
     assert_eq!(next_gone(&mut lab), Some(Why::Left));

@@ -448,7 +448,8 @@ pub(crate) fn a_resync_keeps_the_values_of_a_later_expiry() {
     assert_eq!(member.take_changes(), [""; 0]);
 }
 
-/// The third member was not behind the watermark, and has only the first of the values that were written again.
+/// The third member was not behind the watermark, and has only the first of the values that were written
+/// again.
 #[test]
 pub(crate) fn the_goal_of_a_resync_travels_with_the_watermark() {
     let [mut publisher, mut member, mut third] = group_with_three_pages();

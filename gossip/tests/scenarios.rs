@@ -12,7 +12,7 @@ use quorate_subjects::gossip::Driven;
 const SECOND: Duration = Duration::from_secs(1);
 
 /// The network between the processes, whose addresses are their numbers, and all their events.
-struct Town {
+struct Network {
     /// Whether a message from one process to another one is lost.
     loses: Box<dyn Fn(usize, usize) -> bool>,
     events: Vec<(usize, Event)>,
@@ -22,7 +22,7 @@ struct Town {
     largest: usize,
 }
 
-impl Around<Driven> for Town {
+impl Around<Driven> for Network {
     fn on_send(&mut self, _: Time, from: usize, to: NodeId, message: &Message) -> Option<(usize, Duration)> {
         self.tells += usize::from(matches!(message.body, quorate_gossip::Body::Tell { .. }));
         self.claims += message.claims.len();
@@ -37,7 +37,7 @@ impl Around<Driven> for Town {
     }
 }
 
-struct Lab(Crowd<Driven, Town>);
+struct Lab(Crowd<Driven, Network>);
 
 impl Lab {
     /// Nodes 0, 1, …, which know each other.
@@ -46,10 +46,10 @@ impl Lab {
     }
 
     fn with(nodes: usize, adjust: impl Fn(&mut Config)) -> Self {
-        let town =
-            Town { loses: Box::new(|_, _| false), events: Vec::new(), tells: 0, claims: 0, largest: 0 };
+        let network =
+            Network { loses: Box::new(|_, _| false), events: Vec::new(), tells: 0, claims: 0, largest: 0 };
         let latency = Duration::from_millis(1)..Duration::from_millis(10);
-        let mut lab = Self(Crowd::new(1, latency, Chance::NEVER, town));
+        let mut lab = Self(Crowd::new(1, latency, Chance::NEVER, network));
         for node in 0..nodes {
             let process = lab.start(node as u64, &adjust);
             lab.submit(process, Command::Join(vec!["0".into()]));
@@ -97,8 +97,8 @@ impl Lab {
             .collect()
     }
 
-    fn heard(&self, event: &Event) -> usize {
-        self.0.around.events.iter().filter(|(_, heard)| heard == event).count()
+    fn count(&self, event: &Event) -> usize {
+        self.0.around.events.iter().filter(|(_, other)| other == event).count()
     }
 }
 
@@ -113,7 +113,7 @@ pub(crate) fn a_broken_link_is_no_broken_node() {
 }
 
 #[test]
-pub(crate) fn a_dead_node_is_found_by_all_and_nobody_else_is() {
+pub(crate) fn all_detect_a_crash_without_false_positives() {
     let mut lab = Lab::of(8);
     lab.0.stop(3);
     lab.0.run_for(10 * SECOND);
@@ -124,7 +124,7 @@ pub(crate) fn a_dead_node_is_found_by_all_and_nobody_else_is() {
 
 /// The others suspect it meanwhile.
 #[test]
-pub(crate) fn a_short_silence_is_forgiven() {
+pub(crate) fn a_short_outage_is_refuted() {
     let mut lab = Lab::of(8);
     lab.lose(|from, to| from == 2 || to == 2);
     lab.0.run_for(3 * SECOND);
@@ -143,7 +143,7 @@ pub(crate) fn a_quiet_group_only_pings() {
 
 /// A suspect may have refuted the suspicion during the pause, and messages sent meanwhile are lost.
 #[test]
-pub(crate) fn a_paused_node_blames_nobody() {
+pub(crate) fn a_paused_node_declares_no_member_dead() {
     for seconds in [2, 5, 60] {
         let mut lab = Lab::of(5);
         lab.lose(|from, to| from == 3 || to == 3);
@@ -160,13 +160,13 @@ pub(crate) fn a_paused_node_blames_nobody() {
 }
 
 #[test]
-pub(crate) fn a_goodbye_is_heard_before_the_process_ends() {
+pub(crate) fn a_leave_is_acknowledged_before_the_process_exits() {
     let mut lab = Lab::of(8);
     lab.lose(|from, _| from == 2);
     let tag = lab.submit(2, Command::Leave);
     lab.0.run_for(SECOND / 2);
     lab.lose(|_, _| false);
-    while lab.heard(&Event::Done { tag }) == 0 {
+    while lab.count(&Event::Done { tag }) == 0 {
         lab.0.run_for(Duration::from_millis(1));
     }
     lab.0.stop(2);
@@ -178,8 +178,8 @@ pub(crate) fn a_goodbye_is_heard_before_the_process_ends() {
     lab.0.run_for(SECOND);
     let command = Command::Tell("late".into());
     let late = lab.submit(0, command.clone());
-    assert_eq!(lab.heard(&Event::Done { tag }), 1);
-    assert_eq!(lab.heard(&Event::Refused { tag: late, command, refusal: Refusal::Gone }), 1);
+    assert_eq!(lab.count(&Event::Done { tag }), 1);
+    assert_eq!(lab.count(&Event::Refused { tag: late, command, refusal: Refusal::Gone }), 1);
 }
 
 #[test]
@@ -198,14 +198,14 @@ pub(crate) fn a_restarted_node_is_up_at_its_new_address() {
 }
 
 #[test]
-pub(crate) fn the_later_of_two_processes_with_one_id_falls_silent() {
+pub(crate) fn the_later_of_two_processes_with_one_id_stops() {
     // Which process yields must not depend on the random process ids.
     for id in 1..10 {
         let mut lab = Lab::of(10);
         let double = lab.start(id, |_| {});
         lab.submit(double, Command::Join(vec!["0".into()]));
         lab.0.run_for(60 * SECOND);
-        assert_eq!(lab.heard(&Event::Replaced { by: id.to_string().into() }), 1);
+        assert_eq!(lab.count(&Event::Replaced { by: id.to_string().into() }), 1);
         assert!(!lab.gossip(double).summary().is_member);
         let before = lab.0.around.events.len();
         lab.0.run_for(60 * SECOND);
@@ -218,7 +218,7 @@ pub(crate) fn the_later_of_two_processes_with_one_id_falls_silent() {
 }
 
 #[test]
-pub(crate) fn whoever_joins_a_lonely_process_with_its_id_falls_silent() {
+pub(crate) fn a_process_that_joins_a_lone_one_with_its_id_stops() {
     for seed in 0..10 {
         let mut lab = Lab::of(1);
         for _ in 0..seed {
@@ -267,7 +267,7 @@ pub(crate) fn a_frozen_process_gives_way_to_its_replacement() {
         lab.lose(|_, _| false);
         lab.0.run_for(SECOND * 60);
         assert!(lab.gossip(new).summary().is_member, "frozen for {before} + {after} s");
-        assert_eq!(lab.heard(&Event::Replaced { by: new.to_string().into() }), 1);
+        assert_eq!(lab.count(&Event::Replaced { by: new.to_string().into() }), 1);
         lab.0.stop(3);
         lab.0.around.events.clear();
         lab.0.run_for(SECOND * 60);
@@ -326,7 +326,7 @@ pub(crate) fn the_addresses_that_a_caller_has_given_outlast_all_others() {
 /// Otherwise joining nodes would learn of all dead ones, and a group with constant churn would never forget
 /// any.
 #[test]
-pub(crate) fn a_newcomer_learns_of_the_living_only() {
+pub(crate) fn a_joining_node_learns_only_of_live_members() {
     let mut lab = Lab::of(40);
     (20..40).for_each(|process| lab.0.stop(process));
     lab.0.run_for(60 * SECOND);
@@ -346,7 +346,7 @@ pub(crate) fn the_last_one_soon_knows_that_it_is_alone() {
 }
 
 #[test]
-pub(crate) fn a_healed_split_alarms_nobody() {
+pub(crate) fn a_healed_partition_causes_no_false_positives() {
     let mut lab = Lab::of(40);
     lab.lose(|from, to| from % 2 != to % 2);
     lab.0.run_for(60 * SECOND);
@@ -358,7 +358,7 @@ pub(crate) fn a_healed_split_alarms_nobody() {
 }
 
 #[test]
-pub(crate) fn a_newcomer_soon_knows_everybody() {
+pub(crate) fn a_joining_node_soon_knows_all_members() {
     let members = if depth::is_full() { 100 } else { 30 };
     let mut lab = Lab::of(members);
     let new = lab.start(100, |_| {});
@@ -405,23 +405,23 @@ pub(crate) fn more_state_than_a_datagram_holds_arrives() {
 }
 
 #[test]
-pub(crate) fn everybody_is_told_once_without_flooding() {
+pub(crate) fn a_broadcast_takes_one_message_per_member() {
     let others = if depth::is_full() { 99 } else { 29 };
     let mut lab = Lab::of(others + 1);
     lab.0.around.tells = 0;
     let tag = lab.submit(7, Command::Tell("hello".into()));
     lab.0.run_for(5 * SECOND);
-    assert_eq!(lab.heard(&Event::Done { tag }), 1);
-    assert_eq!(lab.heard(&Event::Told { from: NodeId(7), message: "hello".into() }), others);
+    assert_eq!(lab.count(&Event::Done { tag }), 1);
+    assert_eq!(lab.count(&Event::Told { from: NodeId(7), message: "hello".into() }), others);
     assert_eq!(lab.0.around.tells, others, "one message for each member");
 }
 
 /// Node 0 broadcasts ten messages. Returns the number of deliveries when all commands have completed.
-fn tell_ten(lab: &mut Lab) -> usize {
+fn broadcast_ten(lab: &mut Lab) -> usize {
     for number in 0..10 {
         lab.0.submit(0, Tag(1_000_000 + number), Command::Tell(number.to_string().into()));
     }
-    while (0..10).any(|number| lab.heard(&Event::Done { tag: Tag(1_000_000 + number) }) == 0) {
+    while (0..10).any(|number| lab.count(&Event::Done { tag: Tag(1_000_000 + number) }) == 0) {
         lab.0.run_for(Duration::from_millis(1));
     }
     lab.0.around.events.iter().filter(|(_, event)| matches!(event, Event::Told { .. })).count()
@@ -448,7 +448,7 @@ pub(crate) fn the_largest_message_to_all_fits_into_a_datagram() {
 
 /// The joining nodes do not know the others yet.
 #[test]
-pub(crate) fn old_members_are_told_while_others_join() {
+pub(crate) fn a_broadcast_reaches_old_members_while_others_join() {
     for (old, new) in [(3, 1), (3, 3), if depth::is_full() { (100, 20) } else { (20, 4) }] {
         let mut lab = Lab::of(old);
         for id in 0..new {
@@ -459,12 +459,12 @@ pub(crate) fn old_members_are_told_while_others_join() {
         while lab.up(0).len() < others {
             lab.0.run_for(Duration::from_millis(1));
         }
-        assert_eq!(tell_ten(&mut lab), 10 * others, "{old} old members, {new} new ones");
+        assert_eq!(broadcast_ten(&mut lab), 10 * others, "{old} old members, {new} new ones");
     }
 }
 
 #[test]
-pub(crate) fn a_newcomer_is_told_whom_another_member_does_not_know() {
+pub(crate) fn a_broadcast_reaches_a_node_that_another_member_does_not_know() {
     for id in 10..20 {
         let mut lab = Lab::of(3);
         let new = lab.start(id, |_| {});
@@ -473,19 +473,19 @@ pub(crate) fn a_newcomer_is_told_whom_another_member_does_not_know() {
         lab.0.run_for(SECOND);
         lab.lose(|_, _| false);
         assert!(!lab.up(1).contains(&NodeId(id)));
-        assert_eq!(tell_ten(&mut lab), 30, "node {id} joins");
+        assert_eq!(broadcast_ten(&mut lab), 30, "node {id} joins");
     }
 }
 
 #[test]
-pub(crate) fn a_member_that_only_one_other_can_reach_is_told() {
+pub(crate) fn a_broadcast_reaches_a_member_with_one_working_link() {
     let mut lab = Lab::of(6);
     lab.lose(|from, to| to == 1 && from != 2);
     for round in 0..depth::scaled(30) {
         let tag = Tag(1_000_000 + round);
         lab.0.submit(0, tag, Command::Tell(round.to_string().into()));
         lab.0.run_for(40 * SECOND);
-        assert_eq!(lab.heard(&Event::Done { tag }), 1, "round {round}");
+        assert_eq!(lab.count(&Event::Done { tag }), 1, "round {round}");
     }
 }
 
@@ -496,5 +496,5 @@ pub(crate) fn a_full_table_is_reported_once() {
     lab.submit(small, Command::Join(vec!["0".into()]));
     lab.0.run_for(30 * SECOND);
     assert_eq!(lab.up(small).len(), 2);
-    assert_eq!(lab.heard(&Event::Full), 1);
+    assert_eq!(lab.count(&Event::Full), 1);
 }

@@ -15,7 +15,7 @@ pub(crate) fn parse(text: &[u8]) -> Option<SocketAddr> {
 }
 
 /// Checks that this is a host and a port. The host is not resolved, since the result can change.
-pub(crate) fn require(address: &str) -> Result<(), Error> {
+pub(crate) fn validate(address: &str) -> Result<(), Error> {
     let is_named = |(host, port): (&str, &str)| {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
         !host.is_empty() && host.bytes().all(is_plain) && port.parse::<u16>().is_ok()
@@ -28,8 +28,8 @@ pub(crate) fn require(address: &str) -> Result<(), Error> {
 }
 
 /// Resolves the advertised address of this member, whose socket is bound to `listen`.
-pub(crate) async fn find(address: &str, listen: SocketAddr) -> Result<SocketAddr, Error> {
-    require(address)?;
+pub(crate) async fn resolve(address: &str, listen: SocketAddr) -> Result<SocketAddr, Error> {
+    validate(address)?;
     let unknown = |source| Error::Unknown { address: address.to_owned(), source };
     let found: Vec<_> = lookup_host(address).await.map_err(unknown)?.collect();
     if found.is_empty() {
@@ -51,7 +51,7 @@ pub(crate) const fn canonical(address: SocketAddr) -> SocketAddr {
 
 #[cfg(test)]
 mod tests {
-    use super::{can_receive, require};
+    use super::{can_receive, validate};
 
     #[test]
     fn only_a_dual_stack_socket_receives_both_ip_versions() {
@@ -66,12 +66,12 @@ mod tests {
     #[test]
     fn an_address_is_a_host_and_a_port() {
         for address in ["192.0.2.7:9301", "[2001:db8::7]:9301", "node7.example:9301", "node_7:0"] {
-            assert!(require(address).is_ok(), "{address}");
+            assert!(validate(address).is_ok(), "{address}");
         }
         let wrong =
             ["", "9301", ":9301", "192.0.2.7", "node7:http", "2001:db8::7:9301", "a b:1", "node7:65536"];
         for address in wrong {
-            assert!(require(address).is_err(), "{address}");
+            assert!(validate(address).is_err(), "{address}");
         }
     }
 }

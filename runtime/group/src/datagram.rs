@@ -32,7 +32,7 @@ pub(crate) struct Key(SipHasher24);
 
 /// Why a datagram is ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Flaw {
+pub(crate) enum DropReason {
     #[error("it is too short or too long")]
     Length,
     #[error("it has an unknown version or protocol")]
@@ -67,26 +67,28 @@ impl Key {
     }
 
     /// Verifies and decodes a datagram. Allocates nothing before the tag is verified.
-    pub(crate) fn open(&self, datagram: &[u8]) -> Result<Message, Flaw> {
+    pub(crate) fn open(&self, datagram: &[u8]) -> Result<Message, DropReason> {
         if datagram == OTHER_SECRET {
-            return Err(Flaw::OtherSecret);
+            return Err(DropReason::OtherSecret);
         }
-        let Some((tag, rest)) = datagram.split_first_chunk::<TAG_BYTES>() else { return Err(Flaw::Length) };
-        let Some((version, message)) = rest.split_first() else { return Err(Flaw::Length) };
+        let Some((tag, rest)) = datagram.split_first_chunk::<TAG_BYTES>() else {
+            return Err(DropReason::Length);
+        };
+        let Some((version, message)) = rest.split_first() else { return Err(DropReason::Length) };
         if datagram.len() > DATAGRAM_BYTES_MAX {
-            return Err(Flaw::Length);
+            return Err(DropReason::Length);
         }
         if *version != VERSION {
-            return Err(Flaw::Version);
+            return Err(DropReason::Version);
         }
         if self.tag(rest) != u128::from_le_bytes(*tag) {
-            return Err(Flaw::Tag);
+            return Err(DropReason::Tag);
         }
         let message: Message =
-            Postcard::decode(&Bytes::copy_from_slice(message)).map_err(|_| Flaw::Message)?;
+            Postcard::decode(&Bytes::copy_from_slice(message)).map_err(|_| DropReason::Message)?;
         let is_reachable = |claim: &Claim| address::parse(&claim.address).is_some();
         let is_valid = is_reachable(&message.sender) && message.claims.iter().all(is_reachable);
-        if is_valid { Ok(message) } else { Err(Flaw::Message) }
+        if is_valid { Ok(message) } else { Err(DropReason::Message) }
     }
 
     /// Returns the tag as an integer, because integers are compared in constant time.

@@ -26,7 +26,7 @@ use tokio::{
 use crate::{
     address,
     event::Event,
-    transport::{Lookup, Post, Received},
+    transport::{Lookup, Received, Transport},
     view::View,
 };
 
@@ -36,7 +36,7 @@ const BATCH: usize = 64;
 const LOOKUPS_MAX: usize = 32;
 
 /// A command, and the channel for its outcome.
-pub(crate) struct Ask {
+pub(crate) struct Request {
     pub(crate) command: Command,
     pub(crate) outcome: oneshot::Sender<Result<(), Refusal>>,
 }
@@ -45,11 +45,11 @@ pub(crate) struct EventLoop {
     gossip: Gossip,
     out: OutboxOf<Gossip>,
     epoch: Instant,
-    post: Post,
+    transport: Transport,
     lookups: JoinSet<Lookup>,
     /// The addresses of the live members.
     addresses: BTreeMap<NodeId, SocketAddr>,
-    asks: mpsc::Receiver<Ask>,
+    requests: mpsc::Receiver<Request>,
     /// The callers that wait for a pending command.
     callers: BTreeMap<Tag, oneshot::Sender<Result<(), Refusal>>>,
     commands: u64,
@@ -62,8 +62,8 @@ pub(crate) struct EventLoop {
 impl EventLoop {
     pub(crate) fn new(
         gossip: Gossip,
-        post: Post,
-        asks: mpsc::Receiver<Ask>,
+        transport: Transport,
+        requests: mpsc::Receiver<Request>,
         events: mpsc::Sender<Event>,
         view: watch::Sender<View>,
     ) -> Self {
@@ -71,10 +71,10 @@ impl EventLoop {
             gossip,
             out: Outbox::new(),
             epoch: Instant::now(),
-            post,
+            transport,
             lookups: JoinSet::new(),
             addresses: BTreeMap::new(),
-            asks,
+            requests,
             callers: BTreeMap::new(),
             commands: 0,
             events,
@@ -85,30 +85,30 @@ impl EventLoop {
 
     /// Runs until this member has left or was replaced, or all its handles are dropped.
     pub(crate) async fn run(mut self) {
-        let mut alarm = pin!(sleep(Duration::ZERO));
+        let mut timer = pin!(sleep(Duration::ZERO));
         while self.gossip.summary().is_member {
             let due = self.gossip.deadline().map(|at| self.epoch + at.since(Time::ZERO));
-            if let Some(due) = due.filter(|due| alarm.deadline() != *due) {
-                alarm.as_mut().reset(due);
+            if let Some(due) = due.filter(|due| timer.deadline() != *due) {
+                timer.as_mut().reset(due);
             }
             let is_read = self.unread.is_empty();
             tokio::select! {
                 // Backpressure: unread events must not fill the memory.
-                _ = self.post.socket.readable(), if is_read => self.receive(),
-                () = wait_for_room(&self.events), if !is_read => {}
-                Some(Ok(found)) = self.lookups.join_next() => self.post.send_found(found),
-                ask = self.asks.recv() => match ask {
-                    Some(ask) => self.submit(ask),
+                _ = self.transport.socket.readable(), if is_read => self.receive(),
+                () = wait_for_capacity(&self.events), if !is_read => {}
+                Some(Ok(found)) = self.lookups.join_next() => self.transport.send_found(found),
+                request = self.requests.recv() => match request {
+                    Some(request) => self.submit(request),
                     None => break,
                 },
-                () = alarm.as_mut(), if due.is_some() => {}
+                () = timer.as_mut(), if due.is_some() => {}
             }
             // Check the deadline after every batch, so that a flood of datagrams cannot delay timers.
             if self.gossip.deadline().is_some_and(|due| due <= self.now()) {
                 self.step(Input::Wake);
             }
             self.deliver();
-            self.show();
+            self.publish_view();
         }
         let (events, unread) = self.end();
         for event in unread {
@@ -123,7 +123,7 @@ impl EventLoop {
 
     fn receive(&mut self) {
         for _ in 0..BATCH {
-            match self.post.receive() {
+            match self.transport.receive() {
                 Received::Message(message) => {
                     self.step(Input::Receive { from: message.sender.node, message });
                 }
@@ -133,7 +133,7 @@ impl EventLoop {
         }
     }
 
-    fn submit(&mut self, Ask { command, outcome }: Ask) {
+    fn submit(&mut self, Request { command, outcome }: Request) {
         self.commands += 1;
         let tag = Tag(self.commands);
         self.callers.insert(tag, outcome);
@@ -160,12 +160,12 @@ impl EventLoop {
     fn send(&mut self, to: NodeId, message: Message, contact: Option<&(NodeId, Bytes)>) {
         let Some((_, contact)) = contact.filter(|(id, _)| *id == to) else {
             if let Some(address) = self.addresses.get(&to) {
-                self.post.send(&message, *address);
+                self.transport.send(&message, *address);
             }
             return;
         };
         if let Some(address) = address::parse(contact) {
-            self.post.send(&message, address);
+            self.transport.send(&message, address);
         } else if self.lookups.len() < LOOKUPS_MAX {
             // Resolve the name every time, since the host may have moved.
             let host = String::from_utf8_lossy(contact).into_owned();
@@ -192,14 +192,14 @@ impl EventLoop {
                 Event::Replaced { by }
             }
             From::Full => Event::Full,
-            From::Done { tag } => return self.answer(tag, Ok(())),
-            From::Refused { tag, refusal, .. } => return self.answer(tag, Err(refusal)),
+            From::Done { tag } => return self.reply(tag, Ok(())),
+            From::Refused { tag, refusal, .. } => return self.reply(tag, Err(refusal)),
             From::Contact { .. } => return, // `step` keeps it
         };
         self.unread.push_back(event);
     }
 
-    fn answer(&mut self, tag: Tag, outcome: Result<(), Refusal>) {
+    fn reply(&mut self, tag: Tag, outcome: Result<(), Refusal>) {
         if let Some(caller) = self.callers.remove(&tag) {
             let _ = caller.send(outcome); // fails if the caller has dropped its future
         }
@@ -216,8 +216,8 @@ impl EventLoop {
         }
     }
 
-    fn show(&self) {
-        let new = View { group: self.gossip.summary(), datagrams: self.post.datagrams };
+    fn publish_view(&self) {
+        let new = View { group: self.gossip.summary(), datagrams: self.transport.datagrams };
         self.view.send_if_modified(|view| std::mem::replace(view, new) != new);
     }
 
@@ -226,6 +226,6 @@ impl EventLoop {
     }
 }
 
-async fn wait_for_room(events: &mpsc::Sender<Event>) {
+async fn wait_for_capacity(events: &mpsc::Sender<Event>) {
     let _ = events.reserve().await; // fails if the receiver was dropped, which `deliver` handles
 }

@@ -16,17 +16,17 @@ use tokio::{
 use crate::{
     Config, Datagrams, Error, Event, View, address,
     datagram::{Key, MESSAGE_BYTES_MAX},
-    event_loop::{Ask, EventLoop},
+    event_loop::{EventLoop, Request},
     platform,
-    transport::Post,
+    transport::Transport,
 };
 
 /// The capacity of the event channel.
 const EVENTS_MAX: usize = 16_384;
 /// The capacity of the command channel.
-const ASKS_MAX: usize = 64;
+const REQUESTS_MAX: usize = 64;
 /// How many wrong-secret hints are buffered for a join. If it misses one, it only waits longer.
-const STRANGERS_MAX: usize = 64;
+const HINTS_MAX: usize = 64;
 
 /// A handle to this process's membership in a SWIM cluster. It is cheap to clone; all clones are the same
 /// member.
@@ -36,10 +36,10 @@ const STRANGERS_MAX: usize = 64;
 #[doc(alias("Memberlist", "Cluster", "ChitchatHandle"))]
 #[derive(Clone, Debug)]
 pub struct Member {
-    asks: mpsc::Sender<Ask>,
+    requests: mpsc::Sender<Request>,
     view: watch::Receiver<View>,
     address: SocketAddr,
-    strangers: broadcast::Sender<SocketAddr>,
+    hint_senders: broadcast::Sender<SocketAddr>,
 }
 
 impl Member {
@@ -58,13 +58,13 @@ impl Member {
         if gossip.message_bytes_max > MESSAGE_BYTES_MAX {
             return Err(Error::Datagram { bytes: gossip.message_bytes_max, max: MESSAGE_BYTES_MAX });
         }
-        address::require(&listen)?;
+        address::validate(&listen)?;
         let failed = |source| Error::Listen { address: listen.clone(), source };
         let socket = platform::bind(&listen).await.map_err(failed)?;
         let local = socket.local_addr().map_err(failed)?;
         let address = match std::str::from_utf8(&gossip.address) {
             Ok("") => local,
-            address => address::find(address.unwrap_or_default(), local).await?,
+            address => address::resolve(address.unwrap_or_default(), local).await?,
         };
         if address.ip().is_unspecified() || address.port() == 0 {
             return Err(Error::Unspecified { address: address.to_string() });
@@ -77,15 +77,15 @@ impl Member {
         // predecessor.
         let seed = RandomState::new().build_hasher().finish();
         let gossip = builder.configure(|config| *config = gossip).start(seed, Time::ZERO)?;
-        let (asks_in, asks) = mpsc::channel(ASKS_MAX);
+        let (requests_in, requests) = mpsc::channel(REQUESTS_MAX);
         let (events, events_out) = mpsc::channel(EVENTS_MAX);
         let first = View { group: gossip.summary(), datagrams: Datagrams::default() };
         let (view, view_out) = watch::channel(first);
-        let strangers = broadcast::Sender::new(STRANGERS_MAX);
+        let hint_senders = broadcast::Sender::new(HINTS_MAX);
         let accepted = accepted.iter().map(|secret| Key::new(secret)).collect();
-        let post = Post::new(socket, local, Key::new(&secret), accepted, strangers.clone());
-        tokio::spawn(EventLoop::new(gossip, post, asks, events, view).run());
-        Ok((Self { asks: asks_in, view: view_out, address, strangers }, events_out))
+        let transport = Transport::new(socket, local, Key::new(&secret), accepted, hint_senders.clone());
+        tokio::spawn(EventLoop::new(gossip, transport, requests, events, view).run());
+        Ok((Self { requests: requests_in, view: view_out, address, hint_senders }, events_out))
     }
 
     /// The advertised address, at which others reach this member.
@@ -104,10 +104,10 @@ impl Member {
     pub async fn join<A: AsRef<str>>(&self, addresses: impl IntoIterator<Item = A>) -> Result<(), Error> {
         let mut list = Vec::new();
         for address in addresses {
-            address::require(address.as_ref())?;
+            address::validate(address.as_ref())?;
             list.push(Bytes::copy_from_slice(address.as_ref().as_bytes()));
         }
-        self.ask(Command::Join(list)).await
+        self.request(Command::Join(list)).await
     }
 
     /// Like [`join`](Self::join), but waits at most `patience` for a member to respond. Returns the number of
@@ -127,14 +127,14 @@ impl Member {
     ) -> Result<usize, Error> {
         let addresses: Vec<String> =
             addresses.into_iter().map(|address| address.as_ref().to_owned()).collect();
-        let (mut view, strangers) = (self.watch(), self.strangers.subscribe());
+        let (mut view, hint_senders) = (self.watch(), self.hint_senders.subscribe());
         let hints = view.borrow().datagrams.other_secret;
         self.join(&addresses).await?;
         let is_over = |view: &View| view.group.live > 0 || !view.group.is_member;
         let wait = async {
             tokio::select! {
                 has_ended = async { view.wait_for(is_over).await.is_err() } => has_ended.then_some(Error::IdInUse),
-                () = self.all_are_strangers(&addresses, strangers) => Some(Error::OtherSecret),
+                () = self.all_have_another_secret(&addresses, hint_senders) => Some(Error::OtherSecret),
             }
         };
         let error = timeout(patience, wait).await.ok().flatten();
@@ -154,14 +154,18 @@ impl Member {
 
     /// Returns once each address has reported a wrong secret. That never happens for a host name, because it
     /// can resolve to further addresses.
-    async fn all_are_strangers(&self, addresses: &[String], mut strangers: broadcast::Receiver<SocketAddr>) {
+    async fn all_have_another_secret(
+        &self,
+        addresses: &[String],
+        mut hint_senders: broadcast::Receiver<SocketAddr>,
+    ) {
         let parsed = addresses.iter().map(|address| address.parse().ok().map(address::canonical));
         let mut open: Vec<_> =
             parsed.filter(|address| *address != Some(address::canonical(self.address))).collect();
         loop {
             // The channel stays open as long as `self`, so an error only says that responses were missed.
-            let Ok(stranger) = strangers.recv().await else { continue };
-            open.retain(|address| *address != Some(address::canonical(stranger)));
+            let Ok(sender) = hint_senders.recv().await else { continue };
+            open.retain(|address| *address != Some(address::canonical(sender)));
             if open.is_empty() {
                 return;
             }
@@ -174,7 +178,7 @@ impl Member {
     /// If key and value do not fit into a datagram, or if this member's keys would exceed `state_bytes_max`.
     #[doc(alias("metadata", "tags"))]
     pub async fn set(&self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> Result<(), Error> {
-        self.ask(Command::Set { key: key.into(), value: Some(value.into()) }).await
+        self.request(Command::Set { key: key.into(), value: Some(value.into()) }).await
     }
 
     /// Deletes a key that this member has published.
@@ -183,7 +187,7 @@ impl Member {
     /// If this member has left, or was replaced.
     #[doc(alias("delete", "remove"))]
     pub async fn unset(&self, key: impl Into<Bytes>) -> Result<(), Error> {
-        self.ask(Command::Set { key: key.into(), value: None }).await
+        self.request(Command::Set { key: key.into(), value: None }).await
     }
 
     /// Broadcasts a message reliably, so that every live member receives it once. Returns when all of them
@@ -194,7 +198,7 @@ impl Member {
     /// If the message does not fit into a datagram, or if too many broadcasts are in flight.
     #[doc(alias = "broadcast")]
     pub async fn tell(&self, message: impl Into<Bytes>) -> Result<(), Error> {
-        self.ask(Command::Tell(message.into())).await
+        self.request(Command::Tell(message.into())).await
     }
 
     /// Leaves the group gracefully. Returns when other members have acknowledged that, or after one
@@ -203,7 +207,7 @@ impl Member {
     /// # Errors
     /// If this member has already left.
     pub async fn leave(&self) -> Result<(), Error> {
-        self.ask(Command::Leave).await
+        self.request(Command::Leave).await
     }
 
     /// Subscribes to this member's summary of the group and its datagram counters.
@@ -212,9 +216,9 @@ impl Member {
         self.view.clone()
     }
 
-    async fn ask(&self, command: Command) -> Result<(), Error> {
-        let (outcome, told) = oneshot::channel();
-        self.asks.send(Ask { command, outcome }).await.map_err(|_| Refusal::Gone)?;
-        Ok(told.await.unwrap_or(Err(Refusal::Gone))?)
+    async fn request(&self, command: Command) -> Result<(), Error> {
+        let (outcome, reply) = oneshot::channel();
+        self.requests.send(Request { command, outcome }).await.map_err(|_| Refusal::Gone)?;
+        Ok(reply.await.unwrap_or(Err(Refusal::Gone))?)
     }
 }

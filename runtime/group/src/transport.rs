@@ -16,7 +16,7 @@ use tokio::{
 };
 
 use crate::{
-    datagram::{DATAGRAM_BYTES_MAX, Flaw, Key, OTHER_SECRET},
+    datagram::{DATAGRAM_BYTES_MAX, DropReason, Key, OTHER_SECRET},
     platform,
     view::Datagrams,
 };
@@ -24,21 +24,21 @@ use crate::{
 /// The minimum time between two wrong-secret hints.
 const HINT_EVERY: Duration = Duration::from_millis(10);
 
-pub(crate) struct Post {
+pub(crate) struct Transport {
     pub(crate) socket: UdpSocket,
     local: SocketAddr,
     key: Key,
     /// Further keys, for receiving only.
     accepted: Vec<Key>,
     /// Reports each address that has sent a wrong-secret hint.
-    strangers: broadcast::Sender<SocketAddr>,
+    hint_senders: broadcast::Sender<SocketAddr>,
     datagram: Vec<u8>,
     pub(crate) datagrams: Datagrams,
     /// When the last wrong-secret hint was sent.
     hinted: Option<Instant>,
 }
 
-/// The result of [`Post::receive`].
+/// The result of [`Transport::receive`].
 pub(crate) enum Received {
     Message(Message),
     /// A datagram without a message for this member, or an error.
@@ -47,20 +47,20 @@ pub(crate) enum Received {
     Empty,
 }
 
-impl Post {
+impl Transport {
     pub(crate) fn new(
         socket: UdpSocket,
         local: SocketAddr,
         key: Key,
         accepted: Vec<Key>,
-        strangers: broadcast::Sender<SocketAddr>,
+        hint_senders: broadcast::Sender<SocketAddr>,
     ) -> Self {
         Self {
             socket,
             local,
             key,
             accepted,
-            strangers,
+            hint_senders,
             datagram: Vec::new(),
             datagrams: Datagrams::default(),
             hinted: None,
@@ -93,28 +93,28 @@ impl Post {
                 self.datagrams.received += 1;
                 Received::Message(message)
             }
-            Err(flaw) => {
-                let counter = match flaw {
-                    Flaw::Length => &mut self.datagrams.wrong_length,
-                    Flaw::Version => &mut self.datagrams.wrong_version,
-                    Flaw::Tag => &mut self.datagrams.wrong_tag,
-                    Flaw::Message => &mut self.datagrams.not_decoded,
-                    Flaw::OtherSecret => &mut self.datagrams.other_secret,
+            Err(reason) => {
+                let counter = match reason {
+                    DropReason::Length => &mut self.datagrams.wrong_length,
+                    DropReason::Version => &mut self.datagrams.wrong_version,
+                    DropReason::Tag => &mut self.datagrams.wrong_tag,
+                    DropReason::Message => &mut self.datagrams.not_decoded,
+                    DropReason::OtherSecret => &mut self.datagrams.other_secret,
                 };
-                count(counter, || tracing::warn!(%from, "ignored a datagram: {flaw}"));
-                if flaw == Flaw::Tag {
+                count(counter, || tracing::warn!(%from, "ignored a datagram: {reason}"));
+                if reason == DropReason::Tag {
                     self.hint(from);
-                } else if flaw == Flaw::OtherSecret {
-                    let _ = self.strangers.send(from); // fails if no join is waiting
+                } else if reason == DropReason::OtherSecret {
+                    let _ = self.hint_senders.send(from); // fails if no join is waiting
                 }
                 Received::Nothing
             }
         }
     }
 
-    fn open(&self, datagram: &[u8]) -> Result<Message, Flaw> {
+    fn open(&self, datagram: &[u8]) -> Result<Message, DropReason> {
         let mut results = [&self.key].into_iter().chain(&self.accepted).map(|key| key.open(datagram));
-        results.find(|result| !matches!(result, Err(Flaw::Tag))).unwrap_or(Err(Flaw::Tag))
+        results.find(|result| !matches!(result, Err(DropReason::Tag))).unwrap_or(Err(DropReason::Tag))
     }
 
     /// Notifies a process that its secret is wrong. Rate-limited, so that a flood is not reflected.

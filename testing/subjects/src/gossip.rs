@@ -22,7 +22,7 @@ use quorate_sim::{
 
 pub use self::driver::Driven;
 use self::{
-    invariants::{Agreement, Calm, Events, Fits, Told},
+    invariants::{Agreement, Broadcasts, Events, MessageSize, NoFalsePositives},
     keys::Keys,
     steady::{Detected, Steady, Traffic},
 };
@@ -55,9 +55,9 @@ impl Subject for Group {
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Member {
-        let contacts = contacts(plan).map(|id| address(id, plan)).collect();
+        let seed_nodes = seed_nodes(plan).map(|id| address(id, plan)).collect();
         let steady = Steady::of(plan.seed).map(|steady| (steady, plan.safety));
-        Member { contacts, told: LiteMap::new(), has_jobs: has_jobs(plan), steady }
+        Member { seed_nodes, broadcasts: LiteMap::new(), has_jobs: has_jobs(plan), steady }
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
@@ -78,10 +78,10 @@ impl Subject for Group {
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         vec![
             Box::new(Events::default()),
-            Box::new(Told::default()),
+            Box::new(Broadcasts::default()),
             Box::new(Keys::default()),
-            Box::new(Fits),
-            Box::new(Calm),
+            Box::new(MessageSize),
+            Box::new(NoFalsePositives),
             Box::new(Traffic::default()),
             Box::new(Detected),
             Box::new(Agreement),
@@ -114,7 +114,7 @@ impl Subject for Group {
 }
 
 /// The nodes that all others join. Every majority includes one of them.
-fn contacts(plan: &Plan) -> impl Iterator<Item = NodeId> {
+fn seed_nodes(plan: &Plan) -> impl Iterator<Item = NodeId> {
     (1..=u64::from(plan.nodes).div_ceil(2)).map(NodeId)
 }
 
@@ -164,9 +164,9 @@ fn address(id: NodeId, plan: &Plan) -> Bytes {
 /// The process of a member. It joins the group when it starts.
 #[derive(Clone, Debug)]
 pub struct Member {
-    contacts: Vec<Bytes>,
+    seed_nodes: Vec<Bytes>,
     /// The messages that this process has broadcast.
-    told: LiteMap<Tag, Bytes>,
+    broadcasts: LiteMap<Tag, Bytes>,
     /// Whether each write of a client starts some jobs, which publish a key for a short time.
     has_jobs: bool,
     /// The steady writes of the first process, and how long they last.
@@ -177,7 +177,7 @@ impl App<Driven> for Member {
     type Op = ();
 
     fn on_start(&mut self, answers: &mut Answers<'_, Command, ()>) {
-        answers.submit(Command::Join(self.contacts.clone()));
+        answers.submit(Command::Join(self.seed_nodes.clone()));
         if let Some((steady, span)) = self.steady.take() {
             steady.write(span, answers);
         }
@@ -185,7 +185,7 @@ impl App<Driven> for Member {
 
     fn on_client(&mut self, k: u64, tag: Tag, command: &Command, answers: &mut Answers<'_, Command, ()>) {
         if let Command::Tell(message) = command {
-            self.told.insert(tag, message.clone());
+            self.broadcasts.insert(tag, message.clone());
         } else if self.has_jobs && matches!(command, Command::Set { .. }) {
             for nth in 0..6 {
                 let (key, start) = (keys::job(k, nth), Duration::from_millis(120 * nth));
@@ -199,7 +199,7 @@ impl App<Driven> for Member {
     fn on_event(&mut self, _: &Event, _: &mut Answers<'_, Command, ()>) {}
 
     fn on_crash(&mut self) {
-        self.told.clear();
+        self.broadcasts.clear();
     }
 }
 

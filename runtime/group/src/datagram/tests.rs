@@ -2,7 +2,7 @@ use quickcheck::quickcheck;
 use quorate_gossip::{Body, Claim, Message, Status, Version};
 use quorate_machine::NodeId;
 
-use super::{DATAGRAM_BYTES_MAX, Flaw, Key, MESSAGE_BYTES_MAX, TAG_BYTES, VERSION};
+use super::{DATAGRAM_BYTES_MAX, DropReason, Key, MESSAGE_BYTES_MAX, TAG_BYTES, VERSION};
 
 fn claim(node: u64, address: &'static str) -> Claim {
     Claim {
@@ -56,20 +56,24 @@ fn the_format_does_not_change() {
 fn a_datagram_is_read_with_the_same_secret_only() {
     let datagram = sealed(&message());
     assert_eq!(Key::new("secret").open(&datagram), Ok(message()));
-    assert_eq!(Key::new("Secret").open(&datagram), Err(Flaw::Tag));
+    assert_eq!(Key::new("Secret").open(&datagram), Err(DropReason::Tag));
 }
 
 #[test]
 fn each_flaw_is_told_apart() {
     let key = Key::new("secret");
     let datagram = sealed(&message());
-    assert_eq!(key.open(&datagram[..TAG_BYTES]), Err(Flaw::Length));
-    assert_eq!(key.open(&signed(VERSION, &[0; MESSAGE_BYTES_MAX + 1])), Err(Flaw::Length));
-    assert_eq!(key.open(&signed(VERSION + 1, &datagram[TAG_BYTES + 1..])), Err(Flaw::Version));
-    assert_eq!(key.open(&datagram[..datagram.len() - 1]), Err(Flaw::Tag));
-    assert_eq!(key.open(&signed(VERSION, b"nonsense")), Err(Flaw::Message));
+    assert_eq!(key.open(&datagram[..TAG_BYTES]), Err(DropReason::Length));
+    assert_eq!(key.open(&signed(VERSION, &[0; MESSAGE_BYTES_MAX + 1])), Err(DropReason::Length));
+    assert_eq!(key.open(&signed(VERSION + 1, &datagram[TAG_BYTES + 1..])), Err(DropReason::Version));
+    assert_eq!(key.open(&datagram[..datagram.len() - 1]), Err(DropReason::Tag));
+    assert_eq!(key.open(&signed(VERSION, b"nonsense")), Err(DropReason::Message));
     let by_name = Message { claims: vec![claim(2, "node2.example:9302")], ..message() };
-    assert_eq!(key.open(&sealed(&by_name)), Err(Flaw::Message), "a datagram must not cause a DNS lookup");
+    assert_eq!(
+        key.open(&sealed(&by_name)),
+        Err(DropReason::Message),
+        "a datagram must not cause a DNS lookup"
+    );
 }
 
 #[test]
@@ -95,6 +99,6 @@ quickcheck! {
         let mut body = sealed(&message()).split_off(TAG_BYTES + 1);
         let position = position % body.len();
         body.splice(position.., content);
-        !matches!(Key::new("secret").open(&signed(VERSION, &body)), Err(Flaw::Tag | Flaw::Version))
+        !matches!(Key::new("secret").open(&signed(VERSION, &body)), Err(DropReason::Tag | DropReason::Version))
     }
 }

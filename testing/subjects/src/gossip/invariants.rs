@@ -7,13 +7,13 @@ use quorate_gossip::{Body, Event, Gossip, Refusal, Why};
 use quorate_machine::{Effect, NodeId, Tag};
 use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, View};
 
-use super::{Driven, Group, address, contacts, forgets_soon, message_bytes_max};
+use super::{Driven, Group, address, forgets_soon, message_bytes_max, seed_nodes};
 
 /// What one process has learned about the others.
 #[derive(Clone, Debug, Default)]
 struct Seen {
     up: BTreeSet<NodeId>,
-    told: BTreeSet<(NodeId, Bytes)>,
+    broadcasts: BTreeSet<(NodeId, Bytes)>,
 }
 
 /// The events about a node have a sensible order.
@@ -23,7 +23,7 @@ pub(super) struct Events(LiteMap<NodeId, Seen>);
 impl Events {
     fn check(seen: &mut Seen, event: &Event, forgets_soon: bool) -> bool {
         if let (Event::Gone { id, .. }, true) = (event, forgets_soon) {
-            seen.told.retain(|(from, _)| from != id);
+            seen.broadcasts.retain(|(from, _)| from != id);
         }
         match event {
             Event::Up(member) => seen.up.insert(member.id),
@@ -31,7 +31,7 @@ impl Events {
             Event::Set { node, .. } => seen.up.contains(node),
             // Every message in the plan is different.
             Event::Told { from, message } => {
-                seen.up.contains(from) && seen.told.insert((*from, message.clone()))
+                seen.up.contains(from) && seen.broadcasts.insert((*from, message.clone()))
             }
             _ => true,
         }
@@ -63,13 +63,13 @@ pub(super) const fn event<M, R>(effect: &Effect<M, R, Event>) -> Option<&Event> 
 /// A confirmed broadcast has reached every member that its sender knew, except those that it has since
 /// declared gone.
 #[derive(Debug, Default)]
-pub(super) struct Told {
-    heard: LiteMap<Bytes, BTreeSet<NodeId>>,
+pub(super) struct Broadcasts {
+    received: LiteMap<Bytes, BTreeSet<NodeId>>,
     /// The recipients of each command.
     due: LiteMap<(NodeId, Tag), BTreeSet<NodeId>>,
 }
 
-impl Invariant<Group> for Told {
+impl Invariant<Group> for Broadcasts {
     fn name(&self) -> &'static str {
         "what is told reaches all"
     }
@@ -83,16 +83,16 @@ impl Invariant<Group> for Told {
         for event in step.effects.iter().filter_map(event) {
             match event {
                 Event::Gone { id, .. } => {
-                    let own = self.due.iter_mut().filter(|((teller, _), _)| *teller == step.node);
+                    let own = self.due.iter_mut().filter(|((origin, _), _)| *origin == step.node);
                     own.for_each(|(_, due)| _ = due.remove(id));
                 }
                 Event::Told { message, .. } => {
-                    self.heard.entry(message.clone()).or_default().insert(step.node);
+                    self.received.entry(message.clone()).or_default().insert(step.node);
                 }
                 // A node that leaves stops broadcasting.
                 Event::Done { tag } if gossip.summary().is_member => {
                     let due = self.due.remove(&(step.node, *tag)).unwrap_or_default();
-                    let message = node.app().told.get(tag);
+                    let message = node.app().broadcasts.get(tag);
                     message.map_or(Ok(()), |message| self.reached_all(step.node, message, &due))?;
                 }
                 _ => {}
@@ -102,11 +102,11 @@ impl Invariant<Group> for Told {
     }
 }
 
-impl Told {
-    fn reached_all(&self, teller: NodeId, message: &Bytes, due: &BTreeSet<NodeId>) -> Result<(), String> {
-        let heard = |id| self.heard.get(message).is_some_and(|heard| heard.contains(id));
-        due.iter().find(|id| !heard(id)).map_or(Ok(()), |deaf| {
-            Err(format!("{teller} has told {message:?} to all, but {deaf} has not heard it"))
+impl Broadcasts {
+    fn reached_all(&self, origin: NodeId, message: &Bytes, due: &BTreeSet<NodeId>) -> Result<(), String> {
+        let received = |id| self.received.get(message).is_some_and(|received| received.contains(id));
+        due.iter().find(|id| !received(id)).map_or(Ok(()), |deaf| {
+            Err(format!("{origin} has told {message:?} to all, but {deaf} has not heard it"))
         })
     }
 }
@@ -119,9 +119,9 @@ fn members<'a>(view: &View<'a, Group>) -> impl Iterator<Item = (NodeId, &'a Goss
 
 /// No encoded message exceeds the limit.
 #[derive(Debug)]
-pub(super) struct Fits;
+pub(super) struct MessageSize;
 
-impl Invariant<Group> for Fits {
+impl Invariant<Group> for MessageSize {
     fn name(&self) -> &'static str {
         "messages fit"
     }
@@ -143,9 +143,9 @@ impl Invariant<Group> for Fits {
 
 /// In a healthy group, no node is considered down.
 #[derive(Debug)]
-pub(super) struct Calm;
+pub(super) struct NoFalsePositives;
 
-impl Invariant<Group> for Calm {
+impl Invariant<Group> for NoFalsePositives {
     fn name(&self) -> &'static str {
         "no false alarm"
     }
@@ -181,8 +181,8 @@ impl Invariant<Group> for Agreement {
     fn at_rest(&mut self, view: &View<'_, Group>) -> Result<(), String> {
         let running: LiteMap<_, _> = members(view).collect();
         let core = || running.iter().filter(|(id, _)| view.core().contains(**id));
-        // If all contacts have left or failed, a node that starts cannot find the others.
-        let can_join = contacts(view.plan()).any(|contact| core().any(|(id, _)| *id == contact));
+        // If all seed nodes have left or failed, a node that starts cannot find the others.
+        let can_join = seed_nodes(view.plan()).any(|contact| core().any(|(id, _)| *id == contact));
         for (id, gossip) in core() {
             if let Some(ghost) = gossip.members().find(|member| !running.contains_key(&member.id)) {
                 return Err(format!("{id} takes {} for up", ghost.id));
@@ -208,17 +208,29 @@ impl Invariant<Group> for Agreement {
 const DOWN: &str = "a node was taken for down";
 const RESTARTED: &str = "a node has restarted";
 const LEFT: &str = "a node has left";
-const TOLD: &str = "a message was told";
-const TOLD_NEW: &str = "a node that did not know all others was told a message";
+const BROADCAST: &str = "a message was told";
+const BROADCAST_WHILE_JOINING: &str = "a node that did not know all others was told a message";
 const SET: &str = "somebody saw a published value";
 const DELETED: &str = "somebody saw a value taken back";
-const OBJECTED: &str = "a node objected to being suspected";
+const REFUTED: &str = "a node objected to being suspected";
 const COMPARED: &str = "tables were compared";
 const FULL: &str = "a node published as much as it may";
 const EXPIRED: &str = "a node sent its keys after tombstones had expired";
 const RESYNC: &str = "a third member helped one that was behind the watermark";
-pub(super) const MARKS: &[&str] =
-    &[DOWN, RESTARTED, LEFT, TOLD, TOLD_NEW, SET, DELETED, OBJECTED, COMPARED, FULL, EXPIRED, RESYNC];
+pub(super) const MARKS: &[&str] = &[
+    DOWN,
+    RESTARTED,
+    LEFT,
+    BROADCAST,
+    BROADCAST_WHILE_JOINING,
+    SET,
+    DELETED,
+    REFUTED,
+    COMPARED,
+    FULL,
+    EXPIRED,
+    RESYNC,
+];
 
 pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut Marks) {
     for event in step.effects.iter().filter_map(event) {
@@ -226,7 +238,7 @@ pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut M
             Event::Gone { why: Why::Silent { .. }, .. } => marks.hit(DOWN),
             Event::Gone { why: Why::Left, .. } => marks.hit(LEFT),
             Event::Gone { why: Why::Restarted, .. } => marks.hit(RESTARTED),
-            Event::Told { .. } => marks.hit(TOLD),
+            Event::Told { .. } => marks.hit(BROADCAST),
             Event::Set { value: Some(_), .. } => marks.hit(SET),
             Event::Set { value: None, .. } => marks.hit(DELETED),
             Event::Refused { refusal: Refusal::Full, .. } => marks.hit(FULL),
@@ -244,12 +256,12 @@ pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut M
     }
     let Some(member) = view.node(step.node).and_then(|node| node.machine()) else { return };
     let summary = member.gossip().summary();
-    let is_told = step.effects.iter().filter_map(event).any(|event| matches!(event, Event::Told { .. }));
-    if is_told && summary.live + 1 < members(view).count() {
-        marks.hit(TOLD_NEW);
+    let has_received = step.effects.iter().filter_map(event).any(|event| matches!(event, Event::Told { .. }));
+    if has_received && summary.live + 1 < members(view).count() {
+        marks.hit(BROADCAST_WHILE_JOINING);
     }
     if summary.counters.objections > 0 {
-        marks.hit(OBJECTED);
+        marks.hit(REFUTED);
     }
     if summary.counters.comparisons > 0 {
         marks.hit(COMPARED);
