@@ -16,6 +16,7 @@ use std::{
 };
 
 use libtest_mimic::{Arguments, Failed, Trial};
+use quorate_sim::ports::free_udp_addresses;
 
 /// If this variable is set, the program is the example.
 const AS_EXAMPLE: &str = "QUORATE_RUN_EXAMPLE";
@@ -84,7 +85,9 @@ fn members_join_fail_and_restart() -> Result<(), Failed> {
         stray.send_to(datagram, &first.address)?;
     }
     let second = Member::start(&["2", "127.0.0.1:0", &first.address])?;
-    let third = Member::start(&["3", "127.0.0.1:0", &second.address])?;
+    // The others keep sending to the ports of killed members, so no other test may get those.
+    let addresses = free_udp_addresses::<3>();
+    let third = Member::start(&["3", &addresses[0], &second.address])?;
     first.expect(&[up_2, up_3])?;
     second.expect(&[up_1, up_3])?;
     third.expect(&[up_1, up_2])?;
@@ -93,13 +96,13 @@ fn members_join_fail_and_restart() -> Result<(), Failed> {
     for member in [&first, &second] {
         member.expect(&["Gone { id: n3, why: Silent"])?;
     }
-    let third = Member::start(&["3", "127.0.0.1:0", &first.address])?;
+    let third = Member::start(&["3", &addresses[1], &first.address])?;
     third.expect(&[up_1, up_2])?;
     second.expect(&[up_3])?;
 
     // This restart is faster than failure detection.
     drop(third);
-    let third = Member::start(&["3", "127.0.0.1:0", &first.address])?;
+    let third = Member::start(&["3", &addresses[2], &first.address])?;
     third.expect(&[up_1, up_2])?;
     second.expect(&["Gone { id: n3,", up_3])
 }

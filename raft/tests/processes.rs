@@ -17,6 +17,7 @@ use std::{
 
 use libtest_mimic::{Arguments, Trial};
 use quorate_raft::{Body, LogId, Message, NodeId, Term};
+use quorate_sim::ports::free_udp_addresses;
 
 const AS_EXAMPLE: &str = "QUORATE_RUN_EXAMPLE";
 /// Only so that a failure does not hang.
@@ -59,10 +60,6 @@ fn example(directory: &Path, args: &[&str]) -> Command {
     let mut command = Command::new(env::current_exe().unwrap());
     command.env(AS_EXAMPLE, "1").args(args).current_dir(directory);
     command
-}
-
-fn free_addresses<const N: usize>() -> [String; N] {
-    [(); N].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap()).map(|it| it.local_addr().unwrap().to_string())
 }
 
 /// Killed when it is dropped.
@@ -123,7 +120,7 @@ impl Drop for Node {
 }
 
 fn the_sum_survives() {
-    let (directory, addresses) = (tempfile::tempdir().unwrap(), free_addresses::<4>());
+    let (directory, addresses) = (tempfile::tempdir().unwrap(), free_udp_addresses::<4>());
     let initial = addresses[..3].join(",");
     let start = |id: usize| Node::start(directory.path(), &[&id.to_string(), &addresses[id - 1], &initial]);
     let (mut one, two, three) = (start(1), start(2), start(3));
@@ -151,7 +148,7 @@ fn the_sum_survives() {
 
 /// Node 3 has the address of node 2. The test plays node 1.
 fn reused_address() {
-    let (directory, [address]) = (tempfile::tempdir().unwrap(), free_addresses());
+    let (directory, [address]) = (tempfile::tempdir().unwrap(), free_udp_addresses());
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let mut node = Node::start(directory.path(), &["3", &address, &socket.local_addr().unwrap().to_string()]);
     assert!(node.ask("are you up?").starts_with("rejected"));
@@ -167,7 +164,7 @@ fn reused_address() {
 }
 
 fn corrupt_wals() {
-    let (directory, [address]) = (tempfile::tempdir().unwrap(), free_addresses());
+    let (directory, [address]) = (tempfile::tempdir().unwrap(), free_udp_addresses());
     let (args, path) = (["1", &address, &address], directory.path().join("raft-1.wal"));
     let mut node = Node::start(directory.path(), &args);
     assert_eq!([node.ask("40"), node.ask("2")], ["sum 40", "sum 42"]);

@@ -113,7 +113,8 @@ async fn who_joins_learns_how_many_there_are_or_why_nobody_answers() {
     assert_eq!(two.join_within(Duration::from_secs(60), &at).await.unwrap(), 1);
     let error = stranger.join_within(Duration::from_secs(60), &at).await;
     assert!(matches!(error, Err(Error::OtherSecret)), "{error:?}");
-    let nobody = UdpSocket::bind(LOOPBACK).unwrap().local_addr().unwrap().to_string();
+    let unresponsive = UdpSocket::bind(LOOPBACK).unwrap();
+    let nobody = unresponsive.local_addr().unwrap().to_string();
     let (lonely, _) = start(4, "secret").await;
     let error = lonely.join_within(Duration::from_millis(10), [nobody]).await;
     assert!(matches!(error, Err(Error::NobodyAnswered)), "{error:?}");

@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    net::{TcpListener, TcpStream},
+    net::{TcpListener, TcpStream, UdpSocket},
 };
 
 /// Distinct TCP addresses on loopback, on which nothing listens.
@@ -22,4 +22,21 @@ pub fn free_addresses<const N: usize>() -> [String; N] {
         Ok((listener, address))
     };
     [(); N].map(|()| reserve().expect("a free port on loopback")).map(|(_, address)| address.to_string())
+}
+
+/// Distinct UDP addresses on loopback, which are reserved until this process exits.
+///
+/// The ports are below those that the system assigns. A TCP listener on the same port keeps other callers
+/// away, also while the node is down.
+///
+/// # Panics
+/// If too few ports are free.
+pub fn free_udp_addresses<const N: usize>() -> [String; N] {
+    let mut free = (10_000..12_000).filter_map(|port| {
+        let reservation = TcpListener::bind(("127.0.0.1", port)).ok()?;
+        let address = UdpSocket::bind(("127.0.0.1", port)).ok()?.local_addr().ok()?;
+        core::mem::forget(reservation);
+        Some(address)
+    });
+    [(); N].map(|()| free.next().expect("a free port on loopback").to_string())
 }

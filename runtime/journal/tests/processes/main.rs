@@ -15,10 +15,11 @@ mod node;
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod udp;
 
-use std::{net::UdpSocket, process::ExitCode};
+use std::process::ExitCode;
 
 use libtest_mimic::{Arguments, Trial};
 use node::Node;
+use quorate_sim::ports::free_udp_addresses;
 
 fn main() -> ExitCode {
     if node::run_if_asked() {
@@ -47,9 +48,7 @@ fn run(mut tests: Vec<Trial>) -> ExitCode {
 
 fn no_printed_line_is_lost() {
     let folder = tempfile::tempdir().unwrap();
-    let free = [(); 3].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
-    let addresses = free.each_ref().map(|socket| socket.local_addr().unwrap().to_string());
-    drop(free);
+    let addresses = free_udp_addresses::<3>();
     let mut nodes = [1, 2, 3].map(|id| Node::start(id, folder.path(), &addresses));
     let mut lines = (1..).map(|number| format!("line {number}"));
     for victim in [0, 1, 2, 0, 1, 2] {
