@@ -172,6 +172,16 @@ def join(nodes: list[Node], address: str, megabytes: int) -> None:
     print(f"Meanwhile {len(took)} MB were written. The slowest MB took {max(took):.2f} s, and {int(failed) - failed_before} attempts failed.")
 
 
+def file_system(directory: str) -> str:
+    """Its type, and for ext4 whether it has a journal, on which the cost of a sync depends."""
+    command = ["findmnt", "--noheadings", "--raw", "--output", "FSTYPE,SOURCE", "--target", directory]
+    kind, device = subprocess.check_output(command, text=True).splitlines()[-1].split(" ", 1)
+    task = Path("/sys/fs/ext4", Path(device).resolve().name, "journal_task")
+    if task.exists():
+        kind += " without a journal" if task.read_text().strip() == "<none>" else " with a journal"
+    return f"{kind} on {device}"
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path, help="the built example")
@@ -188,6 +198,7 @@ def main() -> None:
 
         for number in (1, 2, 3):
             start(number)
+        print(f"File system: {file_system(directory)}\n")
         print("| data, MB | file, MB | started, s | first read, s | CPU until then, s | peak RSS so far, MiB |\n|---|---|---|---|---|---|")
         loaded = 0
         for megabytes in sorted(arguments.megabytes):

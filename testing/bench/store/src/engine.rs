@@ -70,7 +70,7 @@ impl Engine {
         match self {
             Self::Quorate => "build it with `cargo build --release -p quorate`",
             Self::Before => "check the path after --before",
-            Self::Etcd => "install it with `apt-get install etcd-server`",
+            Self::Etcd => "install version 3.5 or later, such as `etcd-server` of Debian 13",
             Self::Redis => "install it with `apt-get install redis-server`",
         }
     }

@@ -16,7 +16,7 @@ mod resp;
 use std::{fs, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::Parser;
-use quorate_bench_store::{Problem, new_folder, until_stopped};
+use quorate_bench_store::{Problem, file_system, new_folder, until_stopped};
 
 use crate::{
     engine::{Cluster, Engine},
@@ -89,7 +89,7 @@ async fn measure(options: Options) -> Result<(), Problem> {
     if clusters.is_empty() {
         return Err("there is nothing to measure".into());
     }
-    let mut report = Report::new(&clusters);
+    let mut report = Report::new(&clusters, file_system(folder.path())?);
     for turn in 0..options.turns {
         tell(format_args!("turn {} of {}", turn + 1, options.turns));
         for load in loads(&options.clients, Duration::from_secs(options.seconds.into())) {

@@ -14,6 +14,7 @@ use crate::{
 pub(crate) struct Report {
     /// The versions of the programs.
     versions: Vec<(Engine, String)>,
+    file_system: String,
     rows: Vec<Row>,
 }
 
@@ -27,9 +28,9 @@ struct Row {
 }
 
 impl Report {
-    pub(crate) fn new(clusters: &[Cluster]) -> Self {
+    pub(crate) fn new(clusters: &[Cluster], file_system: String) -> Self {
         let versions = clusters.iter().map(|cluster| (cluster.engine, cluster.version.clone())).collect();
-        Self { versions, rows: Vec::new() }
+        Self { versions, file_system, rows: Vec::new() }
     }
 
     pub(crate) fn add(&mut self, engine: Engine, load: Load, outcome: Outcome) {
@@ -43,7 +44,8 @@ impl Report {
 
     /// A table in Markdown.
     pub(crate) fn table(&self) -> Result<String, Problem> {
-        let mut table = String::from(
+        let mut table = format!("File system: {}\n\n", self.file_system);
+        table.push_str(
             "| work | clients | engine | commands per second | median | 99 % | CPU per command | of it in the kernel |\n\
              |---|---:|---|---:|---:|---:|---:|---:|\n",
         );
@@ -101,7 +103,7 @@ mod tests {
 
     #[test]
     fn the_table_has_the_median_of_all_turns() {
-        let mut report = Report::new(&[]);
+        let mut report = Report::new(&[], String::new());
         let load = Load { work: Work::Puts, clients: 1, length: Duration::from_secs(1) };
         let cpu = CpuTime { user: Duration::from_millis(30), kernel: Duration::from_millis(10) };
         for millis in [5, 1, 3] {

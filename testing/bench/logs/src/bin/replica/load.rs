@@ -7,6 +7,7 @@ use core::{
     time::Duration,
 };
 
+use bytes::Bytes;
 use clap::{Args, ValueEnum, value_parser};
 use rustix::time::{ClockId, clock_gettime};
 use tokio::time::{sleep, timeout};
@@ -26,10 +27,10 @@ pub(crate) static APPLIED: [AtomicU64; 3] = [const { AtomicU64::new(0) }; 3];
 /// How many snapshots all nodes have taken.
 pub(crate) static SNAPSHOTS: AtomicU64 = AtomicU64::new(0);
 
-/// The leader of three nodes, whose state machine counts empty commands.
+/// The leader of three nodes, whose state machine counts commands.
 pub(crate) trait Leader: Copy + Send + Sync + 'static {
     /// Commits and applies a command, and returns the count that includes it.
-    fn write(self) -> impl Future<Output = Result<u64, Problem>> + Send;
+    fn write(self, command: Bytes) -> impl Future<Output = Result<u64, Problem>> + Send;
     /// Returns the count by a linearizable read (ReadIndex).
     fn read(self) -> impl Future<Output = Result<u64, Problem>> + Send;
 }
@@ -49,6 +50,9 @@ pub(crate) struct Load {
     /// The number of operations of all clients together, a multiple of CLIENTS
     #[arg(value_parser = value_parser!(u32).range(1..))]
     pub(crate) operations: u32,
+    /// The size of each command
+    #[arg(default_value_t = 0, value_parser = value_parser!(u32).range(..=1_024))]
+    pub(crate) bytes: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -63,7 +67,7 @@ impl Load {
         if !self.operations.is_multiple_of(self.clients) {
             return Err("the number of operations must be a multiple of the number of clients".into());
         }
-        leader.write().await?;
+        leader.write(Bytes::new()).await?;
         let begun = cpu_time()?;
         let clients: Vec<_> = (0..self.clients).map(|_| tokio::spawn(self.client(leader))).collect();
         let mut sum = 0;
@@ -81,7 +85,7 @@ impl Load {
             return Err(format!("the sum of the replies is {sum} instead of {expected}").into());
         }
         // One more write carries the last commit index to the followers.
-        leader.write().await?;
+        leader.write(Bytes::new()).await?;
         timeout(ELECTION_TIMEOUT, all_have_applied(count)).await.map_err(|_| "a follower is behind")??;
         let snapshots = SNAPSHOTS.load(Relaxed).try_into()?;
         Ok(Outcome { cpu_time: cpu_time()?.saturating_sub(begun), snapshots })
@@ -92,7 +96,7 @@ impl Load {
         let (mut sum, mut last) = (0, 1);
         for _ in 0..self.operations / self.clients {
             let (count, minimum) = match self.operation {
-                Operation::Write => (leader.write().await?, last + 1),
+                Operation::Write => (leader.write(vec![b'v'; self.bytes as usize].into()).await?, last + 1),
                 Operation::Read => (leader.read().await?, last),
             };
             if count < minimum {

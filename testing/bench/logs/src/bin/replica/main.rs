@@ -66,7 +66,7 @@ fn main() -> ExitCode {
 fn run_once(engine: Engine, load: Load) -> Result<Outcome, Problem> {
     tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
         match engine {
-            Engine::Replica => load.run(quorate::start().await?).await,
+            Engine::Replica => load.run(quorate::start(load.bytes).await?).await,
             Engine::Openraft => load.run(openraft::start(false).await?).await,
             Engine::OpenraftPipelined => load.run(openraft::start(true).await?).await,
         }

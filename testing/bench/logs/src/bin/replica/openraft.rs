@@ -10,6 +10,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use bytes::Bytes;
 use openraft::{Config, Raft, ReadPolicy, SnapshotPolicy, impls::leader_id_std::LeaderId};
 
 use self::{log::Log, network::Network, state::Counter};
@@ -19,11 +20,11 @@ use crate::{
 };
 
 #[derive(Clone, Debug)]
-struct Increment;
+struct Increment(Bytes);
 
 impl fmt::Display for Increment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("increment")
+        write!(f, "increment with {} bytes", self.0.len())
     }
 }
 
@@ -62,8 +63,8 @@ pub(crate) async fn start(is_pipelined: bool) -> Result<impl Leader, Problem> {
 }
 
 impl Leader for &'static Node {
-    async fn write(self) -> Result<u64, Problem> {
-        Ok(self.client_write(Increment).await?.data)
+    async fn write(self, command: Bytes) -> Result<u64, Problem> {
+        Ok(self.client_write(Increment(command)).await?.data)
     }
 
     async fn read(self) -> Result<u64, Problem> {

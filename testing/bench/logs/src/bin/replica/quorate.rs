@@ -4,6 +4,7 @@
 use core::{sync::atomic::Ordering::Relaxed, time::Duration};
 use std::{collections::VecDeque, process};
 
+use bytes::Bytes;
 use quorate_raft::Image;
 use quorate_replica::{
     Command, Config, Durable as _, Effect, Event, Input, InputOf, Machine, NodeId, Outbox, OutboxOf,
@@ -17,23 +18,20 @@ use tokio::{
 
 use crate::{
     Problem,
-    load::{
-        APPLIED, ELECTION_TIMEOUT, HEARTBEAT, Leader, Operation, SNAPSHOTS, TRAILING_ENTRIES,
-        WRITES_PER_SNAPSHOT,
-    },
+    load::{APPLIED, ELECTION_TIMEOUT, HEARTBEAT, Leader, SNAPSHOTS, TRAILING_ENTRIES, WRITES_PER_SNAPSHOT},
 };
 
 const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
-/// An entry counts as about 45 bytes, and each node lowers its snapshot threshold by a quarter on average.
-const SNAPSHOT_LOG_BYTES: u64 = WRITES_PER_SNAPSHOT * 60;
+/// About what an entry counts as, without its command.
+const ENTRY_BYTES: u64 = 46;
 
 struct Counter(u64);
 
 impl StateMachine for Counter {
-    type Command = ();
+    type Command = Bytes;
     type Reply = u64;
 
-    fn apply(&mut self, (): ()) -> u64 {
+    fn apply(&mut self, _: Bytes) -> u64 {
         self.0 += 1;
         self.0
     }
@@ -53,7 +51,7 @@ type Node = Replica<Counter, Query>;
 
 enum Request {
     Message(NodeId, <Node as Machine>::Message),
-    Client(Operation, oneshot::Sender<u64>),
+    Client(Command<Bytes, Query>, oneshot::Sender<u64>),
     /// Sets the clock of the node forward, and asks for its role.
     Advance(Duration, oneshot::Sender<Role>),
 }
@@ -61,11 +59,11 @@ enum Request {
 #[derive(Clone, Copy)]
 struct Network(&'static [mpsc::UnboundedSender<Request>]);
 
-pub(crate) async fn start() -> Result<impl Leader, Problem> {
+pub(crate) async fn start(command_bytes: u32) -> Result<impl Leader, Problem> {
     let (senders, inboxes): (Vec<_>, Vec<_>) = IDS.iter().map(|_| mpsc::unbounded_channel()).unzip();
     let network = Network(senders.leak());
     for (id, inbox) in IDS.into_iter().zip(inboxes) {
-        let driver = Driver::new(id, network)?;
+        let driver = Driver::new(id, network, command_bytes)?;
         tokio::spawn(async move {
             if let Err(problem) = driver.run(inbox).await {
                 eprintln!("error: node {}: {problem}", id.0);
@@ -89,9 +87,9 @@ impl Network {
         Ok(self.0[to.0 as usize].send(request).map_err(|_| "a node has stopped")?)
     }
 
-    async fn call(self, operation: Operation) -> Result<u64, Problem> {
+    async fn call(self, command: Command<Bytes, Query>) -> Result<u64, Problem> {
         let (client, reply) = oneshot::channel();
-        self.send(IDS[0], Request::Client(operation, client))?;
+        self.send(IDS[0], Request::Client(command, client))?;
         Ok(reply.await?)
     }
 
@@ -106,12 +104,12 @@ impl Network {
 }
 
 impl Leader for Network {
-    fn write(self) -> impl Future<Output = Result<u64, Problem>> {
-        self.call(Operation::Write)
+    fn write(self, command: Bytes) -> impl Future<Output = Result<u64, Problem>> {
+        self.call(Command::Write(command))
     }
 
     fn read(self) -> impl Future<Output = Result<u64, Problem>> {
-        self.call(Operation::Read)
+        self.call(Command::Read(|counter| counter.0))
     }
 }
 
@@ -127,7 +125,7 @@ struct Driver {
 }
 
 impl Driver {
-    fn new(id: NodeId, network: Network) -> Result<Self, Problem> {
+    fn new(id: NodeId, network: Network, command_bytes: u32) -> Result<Self, Problem> {
         let raft = RaftConfig {
             heartbeat: HEARTBEAT,
             election_timeout: ELECTION_TIMEOUT,
@@ -136,7 +134,9 @@ impl Driver {
             log_keep_entries: TRAILING_ENTRIES,
             ..RaftConfig::new(id, Voters::majority(IDS)?)
         };
-        let config = Config { snapshot_log_bytes_min: SNAPSHOT_LOG_BYTES, ..Config::new(raft) };
+        // Each node lowers its snapshot threshold by a quarter on average.
+        let snapshot_log_bytes_min = WRITES_PER_SNAPSHOT * (ENTRY_BYTES + u64::from(command_bytes)) * 4 / 3;
+        let config = Config { snapshot_log_bytes_min, ..Config::new(raft) };
         let node = Node::recover((config, Counter(0)), Image::default(), id.0 + 1, Time::ZERO)?;
         let (out, clients) = (Outbox::new(), VecDeque::new());
         Ok(Self { id, node, out, network, clients, next_tag: 0, unsynced: None })
@@ -151,7 +151,7 @@ impl Driver {
             for request in requests.drain(..) {
                 match request {
                     Request::Message(from, message) => self.step(now, Input::Receive { from, message })?,
-                    Request::Client(operation, client) => self.submit(now, operation, client)?,
+                    Request::Client(command, client) => self.submit(now, command, client)?,
                     Request::Advance(duration, role) => {
                         (now, advanced) = (now + duration, advanced + duration);
                         let _ = role.send(self.node.role()); // not every sender waits for it
@@ -176,16 +176,12 @@ impl Driver {
     fn submit(
         &mut self,
         now: Time,
-        operation: Operation,
+        command: Command<Bytes, Query>,
         client: oneshot::Sender<u64>,
     ) -> Result<(), Problem> {
         let tag = Tag(self.next_tag);
         self.next_tag += 1;
         self.clients.push_back((tag, client));
-        let command: Command<(), Query> = match operation {
-            Operation::Write => Command::Write(()),
-            Operation::Read => Command::Read(|counter| counter.0),
-        };
         self.step(now, Input::Submit { tag, command })
     }
 

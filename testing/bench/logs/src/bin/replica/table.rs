@@ -22,16 +22,21 @@ pub(crate) fn print(rounds: u16, counts_instructions: bool) -> Result<(), Proble
         let version = Command::new("valgrind").arg("--version").output();
         version.map_err(|error| format!("--instructions needs valgrind: {error}"))?;
     }
-    let mut columns = vec!["clients", "CPU time, µs: `Replica`", "openraft"];
+    let mut columns = vec!["bytes", "clients", "CPU time, µs: `Replica`", "openraft"];
     if counts_instructions {
         columns.extend(["instructions: `Replica`", "openraft"]);
     }
     println!("| operation | {} |\n|---|{}", columns.join(" | "), "---:|".repeat(columns.len()));
-    for operation in [Operation::Write, Operation::Read] {
+    for (operation, bytes) in [(Operation::Write, 0), (Operation::Write, 100), (Operation::Read, 0)] {
         for clients in CLIENTS {
             let operations = if clients == 1 { 10_240 } else { 204_800 };
-            let load = Load { operation, clients, operations };
-            let mut cells = vec![name(&operation), clients.to_string(), cpu_micros(load, rounds)?.cells(2)];
+            let load = Load { operation, clients, operations, bytes };
+            let mut cells = vec![
+                name(&operation),
+                bytes.to_string(),
+                clients.to_string(),
+                cpu_micros(load, rounds)?.cells(2),
+            ];
             if counts_instructions {
                 cells.push(instructions(load)?.cells(0));
             }
@@ -83,8 +88,13 @@ fn callgrind(engine: Engine, load: Load, profile: &Path) -> Result<f64, Problem>
 }
 
 fn run(mut program: Command, engine: Engine, load: Load) -> Result<Outcome, Problem> {
-    let arguments =
-        [name(&engine), name(&load.operation), load.clients.to_string(), load.operations.to_string()];
+    let arguments = [
+        name(&engine),
+        name(&load.operation),
+        load.clients.to_string(),
+        load.operations.to_string(),
+        load.bytes.to_string(),
+    ];
     let output = program.arg("once").args(&arguments).output()?;
     if !output.status.success() {
         let (arguments, errors) = (arguments.join(" "), String::from_utf8_lossy(&output.stderr));

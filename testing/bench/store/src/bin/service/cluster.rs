@@ -24,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const AFTER_ELECTION: Duration = Duration::from_secs(4);
 
 pub(crate) struct Cluster {
-    engine: Engine,
+    pub(crate) engine: Engine,
     /// They are dropped before their directory.
     nodes: Vec<Process>,
     folder: TempDir,
@@ -56,14 +56,17 @@ impl Cluster {
     fn start(engine: Engine, parent: &Path, wrapper: &[&str]) -> Result<Self, Problem> {
         let mut cluster =
             Self { engine, nodes: Vec::new(), folder: new_folder(parent)?, leader: 0, writes: 0 };
-        let (program, ports) = (env::current_exe()?, free_ports(3)?);
+        let (program, mode, ports): (_, &[&str], _) = match engine {
+            Engine::Memory | Engine::Redb => (env::current_exe()?, &["node", engine.name()], free_ports(3)?),
+            Engine::Hiqlite => (env::current_exe()?.with_file_name("hiqlite-node"), &[], free_ports(6)?),
+        };
         for (id, folder) in (1..).zip(cluster.folders()) {
             fs::create_dir(&folder)?;
             let mut command = Command::new(wrapper.first().map_or(&*program, Path::new));
             if let [_, arguments @ ..] = wrapper {
                 command.args(arguments).arg(&program);
             }
-            command.args(["node", engine.name(), &id.to_string()]).args(ports.iter().map(u16::to_string));
+            command.args(mode).arg(id.to_string()).args(ports.iter().map(u16::to_string));
             cluster.nodes.push(Process::start(command.current_dir(folder))?);
         }
         // Once the nodes respond, their ports are bound, so the next cluster gets other ones.

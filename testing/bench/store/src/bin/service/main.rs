@@ -1,4 +1,4 @@
-//! Compares a running `quorate-service` with its I/O floor. `testing/bench/service.sh --help` lists the options.
+//! Compares a running `quorate-service` with hiqlite. `testing/bench/service.sh --help` lists the options.
 #![forbid(unsafe_code)]
 #![allow(
     clippy::disallowed_types,
@@ -10,7 +10,6 @@
 mod cluster;
 mod counts;
 mod database;
-mod floor;
 mod map;
 mod process;
 mod protocol;
@@ -23,10 +22,13 @@ use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
 use quorate_bench_store::Problem;
 
 /// Starts three processes of quorate-service on loopback, and prints their writes per second, latencies and
-/// CPU time, compared with three processes that only send and sync the same data.
+/// CPU time, optionally compared with three processes of hiqlite.
 #[derive(Debug, Parser)]
 #[command(name = "service.sh", bin_name = "service.sh", args_conflicts_with_subcommands = true)]
 struct Options {
+    /// What to measure; hiqlite takes minutes to build, and needs Rust 1.95
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = [Engine::Memory, Engine::Redb])]
+    engines: Vec<Engine>,
     /// The number of interleaved rounds; the table has the medians
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u16).range(1..))]
     rounds: u16,
@@ -65,19 +67,20 @@ struct NodeOptions {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Engine {
-    Floor,
+    /// quorate-service with the state in memory
     Memory,
+    /// quorate-service with the state in redb
     Redb,
+    /// hiqlite with the state in memory
+    Hiqlite,
 }
 
 impl Engine {
-    const ALL: [Self; 3] = [Self::Floor, Self::Memory, Self::Redb];
-
     const fn name(self) -> &'static str {
         match self {
-            Self::Floor => "floor",
             Self::Memory => "memory",
             Self::Redb => "redb",
+            Self::Hiqlite => "hiqlite",
         }
     }
 }
@@ -87,9 +90,9 @@ fn main() -> ExitCode {
     let result = match &options.mode {
         None => table::print(&options),
         Some(Mode::Node(node)) => match node.engine {
-            Engine::Floor => floor::run(node),
             Engine::Memory => map::run(node),
             Engine::Redb => database::run(node),
+            Engine::Hiqlite => Err("hiqlite is a program of its own".into()),
         },
     };
     result

@@ -6,6 +6,7 @@ use std::{hint::black_box, io, time::Instant};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use serde_json::to_string;
+use tokio::runtime::Runtime;
 
 use crate::Problem;
 
@@ -59,6 +60,39 @@ pub(crate) fn serve(mut server: impl Server) -> Result<(), Problem> {
         println!("{}", response?);
     }
     Ok(())
+}
+
+/// Runs each caller as a task that calls `write` with a key and a value. Returns the latencies.
+pub(crate) fn run_callers<
+    N: Clone + Send + 'static,
+    W: Future<Output = Result<(), Problem>> + Send + 'static,
+>(
+    runtime: &Runtime,
+    load: Load,
+    node: &N,
+    write: impl Fn(N, u64, String) -> W + Copy + Send + 'static,
+) -> Result<Vec<Duration>, Problem> {
+    let caller = |first, node: N| async move {
+        let value = "v".repeat(load.value_bytes as usize);
+        let mut latencies = Vec::with_capacity((load.writes / load.callers) as usize);
+        let mut last = Instant::now();
+        for number in (first..load.writes).step_by(load.callers as usize) {
+            // The prime scatters consecutive writes over the keys.
+            write(node.clone(), u64::from(number) * 7_919 % u64::from(load.keys), value.clone()).await?;
+            let now = Instant::now();
+            latencies.push(now - last);
+            last = now;
+        }
+        Ok::<_, Problem>(latencies)
+    };
+    let callers: Vec<_> = (0..load.callers).map(|first| runtime.spawn(caller(first, node.clone()))).collect();
+    runtime.block_on(async {
+        let mut latencies = Vec::new();
+        for caller in callers {
+            latencies.extend(caller.await??);
+        }
+        Ok(latencies)
+    })
 }
 
 fn time(server: &mut impl Server, load: Load) -> Result<Timing, Problem> {

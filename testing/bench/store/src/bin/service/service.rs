@@ -1,14 +1,14 @@
 //! A node of `quorate-service` with its callers, which are tasks on the main thread.
 
 use core::time::Duration;
-use std::time::Instant;
+use std::sync::Arc;
 
 use quorate_service::{Config, Node, Replicated, Role};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
     NodeOptions, Problem,
-    protocol::{Load, Server, serve},
+    protocol::{Load, Server, run_callers, serve},
 };
 
 /// A state whose commands store a value under a key, and return the key.
@@ -43,14 +43,11 @@ impl<S: Store> Server for Service<S> {
     }
 
     fn write(&mut self, load: Load) -> Result<Vec<Duration>, Problem> {
-        let spawn = |first| self.runtime.spawn(caller(self.node.clone(), load, first));
-        let callers: Vec<_> = (0..load.callers).map(spawn).collect();
-        self.runtime.block_on(async {
-            let mut latencies = Vec::new();
-            for caller in callers {
-                latencies.extend(caller.await??);
+        run_callers(&self.runtime, load, &Arc::new(self.node.clone()), |node, key, value| async move {
+            match node.write((key, value)).await? {
+                reply if reply == key => Ok(()),
+                reply => Err(format!("the write of key {key} returned {reply}").into()),
             }
-            Ok(latencies)
         })
     }
 
@@ -58,23 +55,4 @@ impl<S: Store> Server for Service<S> {
         // After a linearizable read on a follower, the leader would notify it of each commit immediately.
         self.runtime.block_on(self.node.read_stale(S::writes))?
     }
-}
-
-/// Makes one caller's share of the writes, from number `first` on, and returns their latencies.
-async fn caller<S: Store>(node: Node<S>, load: Load, first: u32) -> Result<Vec<Duration>, Problem> {
-    let value = "v".repeat(load.value_bytes as usize);
-    let mut latencies = Vec::with_capacity((load.writes / load.callers) as usize);
-    let mut last = Instant::now();
-    for number in (first..load.writes).step_by(load.callers as usize) {
-        // The prime scatters consecutive writes over the keys.
-        let key = u64::from(number) * 7_919 % u64::from(load.keys);
-        let reply = node.write((key, value.clone())).await?;
-        if reply != key {
-            return Err(format!("the write of key {key} returned {reply}").into());
-        }
-        let now = Instant::now();
-        latencies.push(now - last);
-        last = now;
-    }
-    Ok(latencies)
 }

@@ -2,6 +2,8 @@
 
 use core::time::Duration;
 
+use quorate_bench_store::file_system;
+
 use crate::{
     Engine, Options, Problem,
     cluster::{self, Cluster},
@@ -40,12 +42,14 @@ pub(crate) fn print(options: &Options) -> Result<(), Problem> {
         counts::check_perf()?;
         columns.push("system calls");
     }
+    println!("File system: {}\n", file_system(&options.folder)?);
     println!("| value, bytes | callers | engine | {} |", columns.join(" | "));
     println!("|---:|---:|---|{}", "---:|".repeat(columns.len()));
     for loads in GROUPS {
         let loads = loads.iter().map(|load| Load { keys: options.keys.unwrap_or(load.keys), ..*load });
-        let mut rows: Vec<Row> =
-            loads.flat_map(|load| Engine::ALL.map(|engine| Row::new(load, engine))).collect();
+        let mut rows: Vec<Row> = loads
+            .flat_map(|load| options.engines.iter().map(move |engine| Row::new(load, *engine)))
+            .collect();
         measure(&mut rows, options)?;
         for row in rows {
             println!("| {} |", row.cells(options).join(" | "));
@@ -55,30 +59,34 @@ pub(crate) fn print(options: &Options) -> Result<(), Problem> {
 }
 
 fn measure(rows: &mut [Row], options: &Options) -> Result<(), Problem> {
-    let mut clusters = cluster::start_all(&Engine::ALL, &options.folder, &[], rows[0].load)?;
+    let mut clusters = cluster::start_all(&options.engines, &options.folder, &[], rows[0].load)?;
     for _ in 0..options.rounds {
         for row in &mut *rows {
-            row.rounds.push(round(&mut clusters[row.engine as usize], row.load)?);
+            row.rounds.push(round(find(&mut clusters, row.engine)?, row.load)?);
         }
     }
     if options.syscalls {
         for row in &mut *rows {
-            row.syscalls = Some(counts::syscalls(&mut clusters[row.engine as usize], row.load)?);
+            row.syscalls = Some(counts::syscalls(find(&mut clusters, row.engine)?, row.load)?);
         }
     }
     drop(clusters);
     if options.instructions {
-        // Not redb: it is synced by a timer, so the slowdown of callgrind would multiply its syncs per write.
-        let engines = [Engine::Floor, Engine::Memory];
+        // Under callgrind, the timer that syncs redb would fire more often per write, and hiqlite would time out.
+        let engines: Vec<_> = options.engines.iter().copied().filter(|it| *it == Engine::Memory).collect();
         let mut clusters = cluster::start_all(&engines, &options.folder, &counts::CALLGRIND, rows[0].load)?;
         for row in rows.iter_mut().filter(|row| engines.contains(&row.engine)) {
             // callgrind is slow. Large values keep their number, which is enough for a log compaction.
             let divisor = if row.load.value_bytes == SMALL.value_bytes { 4 } else { 1 };
             let load = Load { writes: row.load.writes / divisor, ..row.load };
-            row.instructions = Some(counts::instructions(&mut clusters[row.engine as usize], load)?);
+            row.instructions = Some(counts::instructions(find(&mut clusters, row.engine)?, load)?);
         }
     }
     Ok(())
+}
+
+fn find(clusters: &mut [Cluster], engine: Engine) -> Result<&mut Cluster, Problem> {
+    Ok(clusters.iter_mut().find(|cluster| cluster.engine == engine).ok_or("an engine has no cluster")?)
 }
 
 fn round(cluster: &mut Cluster, load: Load) -> Result<(Timing, Duration), Problem> {

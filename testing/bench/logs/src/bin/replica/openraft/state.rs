@@ -10,7 +10,7 @@ use openraft::{
     type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf},
 };
 
-use super::{Increment, Types};
+use super::Types;
 use crate::load::SNAPSHOTS;
 
 pub(super) struct Counter {
@@ -45,7 +45,7 @@ impl RaftStateMachine<Types> for Counter {
             let (entry, responder) = next?;
             self.applied = Some(entry.log_id);
             match entry.payload {
-                EntryPayload::Normal(Increment) => self.count.store(self.count.load(Relaxed) + 1, Relaxed),
+                EntryPayload::Normal(_) => self.count.store(self.count.load(Relaxed) + 1, Relaxed),
                 EntryPayload::Membership(new) => self.membership = StoredMembership::new(self.applied, new),
                 EntryPayload::Blank => {}
             }
