@@ -96,7 +96,11 @@ fn round(cluster: &mut Cluster, load: Load) -> Result<(Timing, Duration), Proble
 }
 
 impl Row {
-    const fn new(load: Load, engine: Engine) -> Self {
+    fn new(mut load: Load, engine: Engine) -> Self {
+        // More callers do not make hiqlite faster, so the whole load would take it minutes.
+        if engine == Engine::Hiqlite {
+            load.writes = load.writes.min(2_048);
+        }
         Self { load, engine, rounds: Vec::new(), instructions: None, syscalls: None }
     }
 
