@@ -40,11 +40,13 @@ use crate::{
 /// - **Choose it** for caches and stores whose nodes come and go: if weights differ, if the replicas of a key
 ///   should be on the following nodes, or if you need a [`Plan`](crate::Plan) of the arcs that move.
 /// - **A lookup** reads one number of an index and about one token, whatever the number of nodes. Adding,
-///   removing or reweighting a node copies all tokens.
+///   removing or reweighting a node takes amortized time proportional to its tokens. If any node has explicit
+///   tokens, it copies all tokens.
 /// - **Balance**: with `v` tokens per node, shares have a standard deviation of `1/√v`: 8 % with 160.
 /// - **Disruption** is the minimum: keys move only to or from the changed node. A new node takes `1/(n + 1)`
 ///   of all keys on average.
-/// - **Memory** is about 10 bytes per token. With [`Ring::TOKENS`], a node of weight 1 has 160 tokens.
+/// - **Memory** is about 10 bytes per token, and up to 13 if nodes are added one by one. With
+///   [`Ring::TOKENS`], a node of weight 1 has 160 tokens.
 ///
 /// If several nodes have the same token, the first by name owns the hashes before it. So a ring depends only
 /// on its hash function, its nodes and the number of tokens per unit of weight, not on the order in which
@@ -259,7 +261,8 @@ impl Place for Ring {
 
     /// Eight bytes per token and one per bucket. The number of buckets is the number of tokens rounded up to
     /// a power of two, so this is 9 or 10 bytes per token, and up to 15 if tokens are clustered. If there are
-    /// more node indexes than tokens, there are as many buckets as indexes.
+    /// more node indexes than tokens, there are as many buckets as indexes. Changes of single nodes leave
+    /// free slots, which count too: up to half as many as tokens.
     fn table_bytes(&self) -> usize {
         self.tokens.bytes()
     }
@@ -274,12 +277,12 @@ impl Place for Ring {
             0 => self.tokens.position(hash.get()),
             _ => usize::try_from(walk.cursor & u64::from(u32::MAX)).ok()?,
         };
-        while steps < self.tokens.len() as u64 {
+        while steps < self.tokens.slots() as u64 {
             let owner = self.tokens.owner(position)?;
-            position = if position >= self.tokens.len() { 1 } else { position + 1 };
+            position = if position >= self.tokens.slots() { 1 } else { position + 1 };
             steps += 1;
             if walk.admit(owner) {
-                // There are fewer than 2³² tokens, so both numbers fit.
+                // There are fewer than 2³² slots, so both numbers fit.
                 walk.cursor = steps << 32 | position as u64;
                 return Some(owner);
             }

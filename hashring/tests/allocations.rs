@@ -31,6 +31,7 @@ fn main() -> ExitCode {
     let tests = vec![
         trial("lookups_reserve_nothing", lookups_reserve_nothing),
         trial("rings_are_as_large_as_they_say", rings_are_as_large_as_they_say),
+        trial("adding_nodes_does_not_copy_the_ring", adding_nodes_does_not_copy_the_ring),
         #[cfg(target_os = "linux")]
         trial("tokens_beyond_the_memory_are_rejected", run_with_little_memory),
     ];
@@ -156,6 +157,16 @@ fn rings_are_as_large_as_they_say() {
         assert_eq!(bytes(|| ring.clone()) - of_nodes, says, "{count} tokens");
         println!("{count} tokens: {says} bytes");
     }
+}
+
+/// A copy per node would allocate a hundred times the size of the ring.
+fn adding_nodes_does_not_copy_the_ring() {
+    let mut ring = ring(160, 0);
+    let all = bytes(|| (0..200).for_each(|number| _ = ring.add_node(format!("node-{number}"))));
+    assert!(all < 20 * ring.table_bytes(), "{all} bytes");
+    assert!(ring.table_bytes() <= 13 * ring.token_count(), "{} bytes", ring.table_bytes());
+    let one = bytes(|| ring.remove_node("node-7").map(|node| ring.add_node(node)));
+    assert!(one < ring.table_bytes() / 20, "{one} bytes");
 }
 
 /// The number of bytes that the result of `make` uses.

@@ -28,8 +28,8 @@ pub(super) const fn check_limit(tokens: u64) -> Result<(), TooLarge> {
 pub(super) fn check(tokens: u64, changed: u64) -> Result<(), TooLarge> {
     check_limit(tokens)?;
     let buckets = tokens.next_power_of_two();
-    // The new table and its index, the changed tokens, and either their positions or two counters per bucket.
-    let bytes = 8 * tokens + buckets + 8 * changed + (16 * changed).max(8 * buckets);
+    // The new table with its free slots, its index, the changed tokens, and two counters per bucket.
+    let bytes = 11 * tokens + buckets + 8 * changed + 8 * buckets;
     let can_allocate = |bytes| {
         let mut probe = Vec::<u8>::new();
         let is_granted = probe.try_reserve_exact(bytes).is_ok();

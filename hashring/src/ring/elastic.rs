@@ -57,16 +57,20 @@ impl Ring {
                 return Err(PlaceTokensError { node, tokens, reason: PlaceTokensReason::Node(reason) });
             }
         };
-        self.tokens = self.tokens.replaced(index, &sorted, &self.nodes);
+        self.tokens = self.tokens.merged(index, 0, &sorted, &self.nodes);
         self.given.insert(index, sorted);
         Ok(index)
     }
 
     /// Replaces the tokens of a node, or recomputes the tokens of all nodes if they depend on each other.
-    fn change(&mut self, node: NodeIx, tokens: Option<&[u64]>) {
-        match tokens {
-            Some(tokens) => self.tokens = self.tokens.replaced(node, tokens, &self.nodes),
-            None => self.rebuild(),
+    fn change(&mut self, node: NodeIx, old: Option<Vec<u64>>, new: Option<Vec<u64>>) {
+        let (Some(old), Some(mut new)) = (old, new) else { return self.rebuild() };
+        if !self.given.is_empty() {
+            // Explicit tokens may be clustered, which an edit in place does not allow.
+            new.sort_unstable();
+            self.tokens = self.tokens.merged(node, old.len(), &new, &self.nodes);
+        } else if self.tokens.edit(node, &old, &mut new, &self.nodes).is_none() {
+            self.rebuild();
         }
     }
 
@@ -93,15 +97,17 @@ impl Elastic for Ring {
         }
         let tokens = self.points.of(&self.hashing, &node);
         let index = self.nodes.add_avoiding(node, is_reserved)?;
-        self.change(index, tokens.as_deref());
+        self.change(index, Some(Vec::new()), tokens);
         Ok(index)
     }
 
     fn remove(&mut self, name: &str) -> Result<Node, UnknownNode> {
         let (index, node) = self.nodes.remove(name)?;
-        self.given.remove(&index);
-        let depends_on_others = self.points.count(node.weight()).is_none();
-        self.change(index, (!depends_on_others).then_some(&[]));
+        if let Some(given) = self.given.remove(&index) {
+            self.tokens = self.tokens.merged(index, given.len(), &[], &self.nodes);
+        } else {
+            self.change(index, self.points.of(&self.hashing, &node), Some(Vec::new()));
+        }
         Ok(node)
     }
 
@@ -119,9 +125,10 @@ impl Elastic for Ring {
         if let (Some(new), Some(old)) = (self.points.count(weight), self.points.count(node.weight())) {
             self.check_capacity(new, old).map_err(|reason| error(reason.into()))?;
         }
-        let tokens = self.points.of(&self.hashing, &node.clone().weighing(weight));
+        let old = self.points.of(&self.hashing, node);
+        let new = self.points.of(&self.hashing, &node.clone().weighing(weight));
         let before = self.nodes.set_weight(index, weight).ok_or(error(WeightReason::Unknown))?;
-        self.change(index, tokens.as_deref());
+        self.change(index, old, new);
         Ok(before)
     }
 }

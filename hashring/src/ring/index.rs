@@ -3,57 +3,59 @@
 use alloc::vec::Vec;
 use core::ops::Range;
 
-/// The number of tokens in each bucket, and the number of tokens before it. A bucket contains the tokens with
+/// The number of tokens in each bucket, and the position of the first. A bucket contains the tokens with
 /// the same top bits.
 ///
-/// Eight buckets are packed into one number: the number of tokens before them (28 bits), and the count of
-/// each (4 bits).
-#[derive(Clone, PartialEq, Eq)]
+/// Eight buckets are packed into one number: the position of their first token (31 bits), and the count of
+/// each (4 bits). The tokens of such a group are adjacent. There may be free slots between groups, unless a
+/// bucket overflows.
+#[derive(Clone)]
 pub(crate) struct Index {
     groups: Vec<u64>,
     /// The start of each bucket in groups that have a bucket with more tokens than 4 bits can count, in
     /// order.
-    crowded: Vec<(u32, u32)>,
+    overflow: Vec<(u32, u32)>,
 }
 
-const BUCKETS: usize = 8;
-/// Marks a group whose buckets are in the list `crowded`.
-const CROWDED: u64 = 1 << 63;
+/// The number of buckets in a group.
+pub(super) const GROUP: usize = 8;
+/// Marks a group whose buckets are in the list `overflow`.
+const OVERFLOW: u64 = 1 << 63;
 const COUNT_MAX: u32 = 15;
 
 impl Index {
     /// Builds the index from the number of tokens in each of at least eight buckets.
     pub(crate) fn of(counts: &[u32]) -> Self {
-        let mut groups = Vec::with_capacity(counts.len().div_ceil(BUCKETS));
-        let mut crowded = Vec::new();
+        let mut groups = Vec::with_capacity(counts.len().div_ceil(GROUP));
+        let mut overflow = Vec::new();
         let mut start = 0;
-        for (number, counts) in (0..).step_by(BUCKETS).zip(counts.chunks(BUCKETS)) {
+        for (number, counts) in (0..).step_by(GROUP).zip(counts.chunks(GROUP)) {
             let mut group = u64::from(start) << 32;
             if counts.iter().all(|&count| count <= COUNT_MAX) {
                 let places = counts.iter().zip((0..).step_by(4));
                 group |= places.fold(0, |group, (&count, place)| group | u64::from(count) << place);
                 start += counts.iter().sum::<u32>();
             } else {
-                group |= CROWDED;
+                group |= OVERFLOW;
                 for (bucket, count) in (number..).zip(counts) {
-                    crowded.push((bucket, start));
+                    overflow.push((bucket, start));
                     start += count;
                 }
             }
             groups.push(group);
         }
-        crowded.shrink_to_fit();
-        Self { groups, crowded }
+        overflow.shrink_to_fit();
+        Self { groups, overflow }
     }
 
-    /// The positions of the tokens of a bucket. `all` is the number of all tokens.
+    /// The positions of the tokens of a bucket. `all` is the number of slots.
     #[inline]
     pub(crate) fn range(&self, bucket: usize, all: usize) -> Range<usize> {
-        let Some(&group) = self.groups.get(bucket / BUCKETS) else { return all..all };
-        if group >= CROWDED {
-            return self.crowded_range(bucket, all);
+        let Some(&group) = self.groups.get(bucket / GROUP) else { return all..all };
+        if group >= OVERFLOW {
+            return self.overflow_range(bucket, all);
         }
-        let place = bucket % BUCKETS * 4;
+        let place = bucket % GROUP * 4;
         #[expect(clippy::cast_possible_truncation, reason = "the lower half has the counts")]
         let counts = group as u32;
         let start = (group >> 32) as usize + sum(counts & ((1 << place) - 1)) as usize;
@@ -61,89 +63,130 @@ impl Index {
     }
 
     #[cold]
-    fn crowded_range(&self, bucket: usize, all: usize) -> Range<usize> {
-        let at = self.crowded.partition_point(|&(other, _)| (other as usize) < bucket);
-        let start = self.crowded.get(at).map_or(all, |&(_, start)| start as usize);
-        let end = match self.crowded.get(at + 1) {
-            Some(&(_, end)) if (bucket + 1) % BUCKETS != 0 => end as usize,
-            _ => self.groups.get(bucket / BUCKETS + 1).map_or(all, |&next| start_of(next)),
+    fn overflow_range(&self, bucket: usize, all: usize) -> Range<usize> {
+        let at = self.overflow.partition_point(|&(other, _)| (other as usize) < bucket);
+        let start = self.overflow.get(at).map_or(all, |&(_, start)| start as usize);
+        let end = match self.overflow.get(at + 1) {
+            Some(&(_, end)) if (bucket + 1) % GROUP != 0 => end as usize,
+            _ => self.groups.get(bucket / GROUP + 1).map_or(all, |&next| start_of(next)),
         };
         start..end
     }
 
-    /// The bucket of the token at `position`. The position must be that of the first token not below a hash
-    /// of bucket `own`, which makes the common case fast.
+    /// The bucket of the first token from `position` on, wrapping around. The position must be that of a
+    /// hash of bucket `own`, which makes the common case fast.
     #[inline]
-    pub(crate) fn bucket_at(&self, position: usize, own: usize, all: usize) -> usize {
+    pub(crate) fn bucket_at(&self, position: usize, own: usize, all: usize) -> Option<usize> {
         if self.range(own, all).contains(&position) {
-            return own;
+            return Some(own);
         }
         // Usually it is the next non-empty bucket of the same group.
-        let counts = self.groups.get(own / BUCKETS).copied().filter(|&group| group < CROWDED).unwrap_or(0);
-        let later = (counts & u64::from(u32::MAX)) >> (own % BUCKETS * 4 + 4);
+        let counts = self.groups.get(own / GROUP).copied().filter(|&group| group < OVERFLOW).unwrap_or(0);
+        let later = (counts & u64::from(u32::MAX)) >> (own % GROUP * 4 + 4);
         if later != 0 {
-            return own + 1 + later.trailing_zeros() as usize / 4;
+            return Some(own + 1 + later.trailing_zeros() as usize / 4);
         }
-        self.bucket_of(position, all)
+        self.bucket_from(position, all).or_else(|| self.bucket_from(0, all))
     }
 
-    /// The bucket of the token at a position.
-    pub(crate) fn bucket_of(&self, position: usize, all: usize) -> usize {
+    /// The bucket of the first token from a position on.
+    fn bucket_from(&self, position: usize, all: usize) -> Option<usize> {
         let group = self.groups.partition_point(|&group| start_of(group) <= position).saturating_sub(1);
-        let first = group * BUCKETS;
-        (first..first + BUCKETS).find(|&bucket| position < self.range(bucket, all).end).unwrap_or(first)
+        (group * GROUP..self.len()).find(|&bucket| {
+            let tokens = self.range(bucket, all);
+            position < tokens.end && !tokens.is_empty()
+        })
     }
 
-    /// The same index with one token fewer in each bucket of `less`, and one more in each bucket of `more`.
-    /// `None` if a group is or becomes crowded.
-    pub(crate) fn edited(
-        &self,
-        less: impl Iterator<Item = usize>,
-        more: impl Iterator<Item = usize>,
-    ) -> Option<Self> {
-        if !self.crowded.is_empty() {
+    /// Whether a bucket has more tokens than its group can count. The methods below require that none has.
+    pub(crate) fn has_overflow(&self) -> bool {
+        !self.overflow.is_empty()
+    }
+
+    /// The positions of the tokens of a group.
+    #[inline]
+    pub(crate) fn group_range(&self, group: usize) -> Option<Range<usize>> {
+        self.groups.get(group).map(|&group| range_of(group))
+    }
+
+    /// Counts one token fewer in a bucket.
+    pub(crate) fn decrement(&mut self, bucket: usize) -> Option<()> {
+        *self.groups.get_mut(bucket / GROUP)? -= one(bucket);
+        Some(())
+    }
+
+    /// Counts one more token in a bucket, and moves the groups up to the next free slot by one. Returns that
+    /// slot. `None` if there is none, or if the bucket is full; nothing has changed then.
+    pub(crate) fn increment(&mut self, bucket: usize, all: usize) -> Option<usize> {
+        let (own, later) = self.groups.get_mut(bucket / GROUP..)?.split_first_mut()?;
+        let mut free = range_of(*own).end;
+        let mut moved = 0;
+        for &group in later.iter() {
+            if start_of(group) > free {
+                break;
+            }
+            (free, moved) = (range_of(group).end, moved + 1);
+        }
+        let full = one(bucket) * u64::from(COUNT_MAX);
+        if free == all || *own & full == full {
             return None;
         }
-        let mut groups = self.groups.clone();
-        let one = |bucket: usize| 1 << (bucket % BUCKETS * 4);
-        for bucket in less {
-            *groups.get_mut(bucket / BUCKETS)? -= one(bucket);
-        }
-        for bucket in more {
-            let group = groups.get_mut(bucket / BUCKETS)?;
-            if *group / one(bucket) % 16 == u64::from(COUNT_MAX) {
-                return None;
+        *own += one(bucket);
+        later.iter_mut().take(moved).for_each(|group| *group += 1 << 32);
+        Some(free)
+    }
+
+    /// An index with each bucket split in two. `upper` counts the tokens at these positions that belong to the
+    /// second half of their bucket.
+    pub(crate) fn doubled(&self, upper: impl Fn(Range<usize>) -> u64) -> Self {
+        let mut groups = Vec::with_capacity(2 * self.groups.len());
+        for &group in &self.groups {
+            let mut start = start_of(group);
+            for half in [group, group >> 16] {
+                let mut new = (start as u64) << 32;
+                for bucket in 0..GROUP / 2 {
+                    let count = half >> (4 * bucket) & u64::from(COUNT_MAX);
+                    let end = start + usize::try_from(count).unwrap_or(0);
+                    let upper = upper(start..end);
+                    new |= (upper << 4 | (count - upper)) << (8 * bucket);
+                    start = end;
+                }
+                groups.push(new);
             }
-            *group += one(bucket);
         }
-        let mut start = 0;
-        for group in &mut groups {
-            let counts = *group & u64::from(u32::MAX);
-            *group = start << 32 | counts;
-            start += u64::from(sum_of(counts));
+        Self { groups, overflow: Vec::new() }
+    }
+
+    /// Calls `start` with the positions of each group in order, and moves the group to the result.
+    pub(crate) fn move_groups(&mut self, mut start: impl FnMut(Range<usize>) -> usize) {
+        for group in &mut self.groups {
+            *group = (start(range_of(*group)) as u64) << 32 | *group & u64::from(u32::MAX);
         }
-        Some(Self { groups, crowded: Vec::new() })
     }
 
     /// The number of buckets.
     pub(crate) fn len(&self) -> usize {
-        self.groups.len() * BUCKETS
+        self.groups.len() * GROUP
     }
 
     /// The allocated memory in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.groups.capacity() * size_of::<u64>() + self.crowded.capacity() * size_of::<(u32, u32)>()
+        self.groups.capacity() * size_of::<u64>() + self.overflow.capacity() * size_of::<(u32, u32)>()
     }
 }
 
 const fn start_of(group: u64) -> usize {
-    ((group & !CROWDED) >> 32) as usize
+    ((group & !OVERFLOW) >> 32) as usize
 }
 
-/// The sum of the counts of a group.
 #[expect(clippy::cast_possible_truncation, reason = "the lower half has the counts")]
-const fn sum_of(group: u64) -> u32 {
-    sum(group as u32)
+const fn range_of(group: u64) -> Range<usize> {
+    start_of(group)..start_of(group) + sum(group as u32) as usize
+}
+
+/// A count of one in this bucket of its group.
+const fn one(bucket: usize) -> u64 {
+    1 << (bucket % GROUP * 4)
 }
 
 /// The sum of eight numbers of four bits.

@@ -42,12 +42,10 @@ impl Points {
         }
     }
 
-    /// The tokens of a node in order, if they do not depend on other nodes.
+    /// The tokens of a node, if they do not depend on other nodes.
     pub(crate) fn of(self, hashing: &Hashing, node: &Node) -> Option<Vec<u64>> {
         let count = u32::try_from(self.count(node.weight())?).unwrap_or(u32::MAX);
-        let mut tokens: Vec<_> = (0..count).map(|number| hashing.token(node.name(), number)).collect();
-        tokens.sort_unstable();
-        Some(tokens)
+        Some((0..count).map(|number| hashing.token(node.name(), number)).collect())
     }
 
     /// The maximum number of tokens of this number of nodes, if they depend on each other.

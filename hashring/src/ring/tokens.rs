@@ -1,5 +1,7 @@
 //! The sorted tokens of a ring with their owners, and the index into them.
 
+mod edit;
+
 use alloc::{vec, vec::Vec};
 use core::{cmp::Ordering, fmt, ops::Range};
 
@@ -10,20 +12,32 @@ use crate::nodes::{NodeIx, Nodes};
 ///
 /// The index has a bucket for each value of the top bits. So a token needs only its lower bits, and the space
 /// of the top bits holds its owner. A lookup reads one number of the index and a few adjacent tokens.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone)]
 pub(crate) struct Tokens {
-    /// Each token shifted left by `bits`, with its owner in the low bits. The first token is repeated after
-    /// the last, so that a lookup can read beyond the end.
+    /// Each token shifted left by `bits`, with its owner in the low bits. After an edit, there may be free
+    /// slots between the groups of the index. These, and the padding after the last slot, hold a copy of the
+    /// next token on the ring, so that a lookup need not tell them from tokens.
     packed: Vec<u64>,
     /// By the top bits of a hash.
     index: Index,
     /// The number of top bits.
     bits: u32,
+    /// The number of tokens.
+    len: usize,
 }
 
-/// Number of tokens that a lookup compares without an unpredictable branch. If tokens are evenly spread, at
-/// most one bucket in twenty has more.
-const COUNTED: usize = 3;
+/// The layout depends on the order of changes, and does not count.
+impl PartialEq for Tokens {
+    fn eq(&self, other: &Self) -> bool {
+        self.len == other.len && self.iter().eq(other.iter())
+    }
+}
+
+impl Eq for Tokens {}
+
+/// The number of slots after the last one, which is the number of tokens that a lookup compares without an
+/// unpredictable branch. If tokens are evenly spread, at most one bucket in twenty has more.
+const PADDING: usize = 3;
 
 impl Tokens {
     /// The maximum number of tokens.
@@ -65,45 +79,9 @@ impl Tokens {
         builder.finish()
     }
 
-    /// The same tokens, with those of one node replaced by `with`, which must be in order.
-    pub(crate) fn replaced(&self, node: NodeIx, with: &[u64], nodes: &Nodes) -> Self {
-        self.spliced(node, with, nodes).unwrap_or_else(|| self.merged(node, with, nodes))
-    }
-
-    /// Copies the unchanged parts between added and removed tokens. `None` if the number of buckets changes
-    /// or a bucket is crowded.
-    fn spliced(&self, node: NodeIx, with: &[u64], nodes: &Nodes) -> Option<Self> {
-        let gone = (0..).zip(self.owners()).filter(|&(_, owner)| owner == node);
-        let gone: Vec<usize> = gone.map(|(position, _)| position).collect();
-        let come: Vec<_> = with.iter().map(|&token| (self.place(token, node, nodes), token)).collect();
-        let count = self.len() - gone.len() + come.len();
-        if bits(count, nodes.span()) != self.bits {
-            return None;
-        }
-        let gone_from = gone.iter().map(|&position| self.index.bucket_of(position, self.len()));
-        let index = self.index.edited(gone_from, with.iter().map(|&token| bucket_of(token, self.bits)))?;
-        let mut packed_tokens = Vec::with_capacity(count + COUNTED);
-        let (mut gone, mut come) = (gone.into_iter().peekable(), come.into_iter().peekable());
-        let mut copied = 0;
-        while let Some(next) =
-            [gone.peek().copied(), come.peek().map(|&(at, _)| at)].into_iter().flatten().min()
-        {
-            packed_tokens.extend_from_slice(self.packed.get(copied..next)?);
-            copied = next;
-            while let Some((_, token)) = come.next_if(|&(at, _)| at == next) {
-                packed_tokens.push(packed(token, node, self.bits));
-            }
-            if gone.next_if_eq(&next).is_some() {
-                copied += 1;
-            }
-        }
-        packed_tokens.extend_from_slice(self.packed.get(copied..self.len())?);
-        Some(Self { packed: padded(packed_tokens), index, bits: self.bits })
-    }
-
     /// The position at which to insert a token of a node: before equal tokens of nodes that are later by
     /// name.
-    fn place(&self, token: u64, node: NodeIx, nodes: &Nodes) -> usize {
+    fn insertion_point(&self, token: u64, node: NodeIx, nodes: &Nodes) -> usize {
         let mut position = self.position(token);
         let bucket = self.range(token);
         let low = (token << self.bits) >> self.bits;
@@ -119,39 +97,42 @@ impl Tokens {
         position
     }
 
-    fn merged(&self, node: NodeIx, with: &[u64], nodes: &Nodes) -> Self {
-        let others = self.owners().filter(|&owner| owner != node).count();
+    /// A copy without free slots, in which the `gone` tokens of one node are replaced by `with`, which must
+    /// be in order.
+    pub(crate) fn merged(&self, node: NodeIx, gone: usize, with: &[u64], nodes: &Nodes) -> Self {
+        let others = self.len - gone;
         let mut builder = Builder::new(others + with.len(), nodes.span());
         let mut with = with.iter().copied().peekable();
-        for (token, owner) in self.iter().filter(|&(_, owner)| owner != node) {
+        self.iter().filter(|&(_, owner)| owner != node).for_each(|(token, owner)| {
             let comes_first =
                 |new: &u64| new.cmp(&token).then_with(|| nodes.cmp_names(node, owner)) == Ordering::Less;
             while let Some(new) = with.next_if(comes_first) {
                 builder.push(new, node);
             }
             builder.push(token, owner);
-        }
+        });
         with.for_each(|new| builder.push(new, node));
         builder.finish()
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.packed.len().saturating_sub(COUNTED)
+    pub(crate) const fn len(&self) -> usize {
+        self.len
     }
 
-    fn owners(&self) -> impl Iterator<Item = NodeIx> {
-        self.packed.iter().take(self.len()).map(|&packed| owner_of(packed, self.bits))
+    /// The number of tokens and free slots.
+    pub(crate) fn slots(&self) -> usize {
+        self.packed.len().saturating_sub(PADDING)
     }
 
     /// The tokens and their owners, in order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, NodeIx)> {
         (0..self.index.len()).flat_map(move |bucket| {
-            let tokens = self.packed.get(self.index.range(bucket, self.len())).unwrap_or(&[]);
+            let tokens = self.packed.get(self.index.range(bucket, self.slots())).unwrap_or(&[]);
             tokens.iter().map(move |&packed| (self.unpacked(bucket, packed), owner_of(packed, self.bits)))
         })
     }
 
-    /// The position of the first token that is not below a hash, or the number of tokens if all are below it.
+    /// The position of the first token that is not below a hash, wrapping around, or of a copy of it.
     #[inline]
     pub(crate) fn position(&self, hash: u64) -> usize {
         self.position_in(self.range(hash), hash)
@@ -160,7 +141,7 @@ impl Tokens {
     /// The positions of the tokens in the bucket of a hash.
     #[inline]
     pub(crate) fn range(&self, hash: u64) -> Range<usize> {
-        self.index.range(bucket_of(hash, self.bits), self.len())
+        self.index.range(bucket_of(hash, self.bits), self.slots())
     }
 
     /// Like [`Tokens::position`], given the positions of the tokens in the bucket of the hash.
@@ -170,9 +151,9 @@ impl Tokens {
         // Packed like a token whose owner is 0, so that a hash that equals a token belongs to that token's
         // owner (Karger et al. 1997, section 4; ketama).
         let target = hash << self.bits;
-        let next = self.packed.get(start..).and_then(<[u64]>::first_chunk::<COUNTED>);
+        let next = self.packed.get(start..).and_then(<[u64]>::first_chunk::<PADDING>);
         match next {
-            Some(&[first, second, third]) if count <= COUNTED => {
+            Some(&[first, second, third]) if count <= PADDING => {
                 let is_below = |packed| u32::from(packed < target);
                 let below = is_below(first) | is_below(second) << 1 | is_below(third) << 2;
                 start + (below & !(u32::MAX << count)).trailing_ones() as usize
@@ -196,10 +177,8 @@ impl Tokens {
 
     /// The distance from a hash to the token at its position.
     pub(crate) fn distance(&self, hash: u64, position: usize) -> Option<u64> {
-        let at_start = position == self.len();
-        let (position, own) = if at_start { (0, 0) } else { (position, bucket_of(hash, self.bits)) };
         let packed = *self.packed.get(position)?;
-        let bucket = self.index.bucket_at(position, own, self.len());
+        let bucket = self.index.bucket_at(position, bucket_of(hash, self.bits), self.slots())?;
         Some(self.unpacked(bucket, packed).wrapping_sub(hash))
     }
 
@@ -226,7 +205,7 @@ impl Builder {
     /// rounded up to a power of two.
     fn new(count: usize, span: usize) -> Self {
         let bits = bits(count, span);
-        Self { packed: Vec::with_capacity(count + COUNTED), counts: vec![0; 1 << bits], bits }
+        Self { packed: Vec::with_capacity(count + PADDING), counts: vec![0; 1 << bits], bits }
     }
 
     fn count(&mut self, token: u64) {
@@ -242,7 +221,12 @@ impl Builder {
     }
 
     fn finish(self) -> Tokens {
-        Tokens { index: Index::of(&self.counts), packed: padded(self.packed), bits: self.bits }
+        Tokens {
+            index: Index::of(&self.counts),
+            len: self.packed.len(),
+            packed: padded(self.packed),
+            bits: self.bits,
+        }
     }
 }
 
@@ -255,7 +239,7 @@ fn bits(count: usize, span: usize) -> u32 {
 /// Repeats the first token after the last, as often as a lookup may read beyond the end.
 fn padded(mut packed: Vec<u64>) -> Vec<u64> {
     if let Some(&first) = packed.first() {
-        packed.extend([first; COUNTED]);
+        packed.extend([first; PADDING]);
     }
     packed
 }
