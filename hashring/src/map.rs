@@ -1,9 +1,12 @@
 //! A table with a value of the caller for each node.
 
+mod collection;
+
 use alloc::vec::Vec;
-use core::{error::Error, fmt, iter::FusedIterator};
+use core::{error::Error, fmt, iter::FusedIterator, num::NonZeroU32};
 
 use crate::{
+    hash::{Hashing, KeyHash},
     node::{Node, Weight},
     nodes::NodeIx,
     place::{AddError, Elastic, Place, PlaceExt as _, WeightError},
@@ -35,18 +38,41 @@ use crate::{
 /// assert_eq!(backends.get("user:17"), Some(&"10.0.0.1:6379".parse()?));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone)]
 #[doc(alias = "HashRing")]
 pub struct NodeMap<T, P = Ring> {
     table: P,
     /// By node index, as long as the span of the table's nodes. `Some` exactly where the table has a node.
     values: Vec<Option<T>>,
+    /// What `extend` could not insert.
+    rejected: Vec<InsertError<T>>,
 }
+
+impl<T: PartialEq, P: PartialEq> PartialEq for NodeMap<T, P> {
+    fn eq(&self, other: &Self) -> bool {
+        self.table == other.table && self.values == other.values
+    }
+}
+
+impl<T: Eq, P: Eq> Eq for NodeMap<T, P> {}
 
 impl<T> NodeMap<T> {
     /// An empty map on [`Ring::default`].
     pub fn new() -> Self {
-        Self { table: Ring::default(), values: Vec::new() }
+        Self::with_virtual_nodes(Ring::TOKENS)
+    }
+
+    /// An empty map on a ring with this number of virtual nodes per unit of weight, instead of 160.
+    ///
+    /// ```
+    /// let mut ports = quorate_hashring::NodeMap::with_virtual_nodes(500.try_into()?);
+    /// ports.insert("a", 8080)?;
+    /// assert_eq!(ports.table().token_count(), 500);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[doc(alias("vnodes", "with_tokens"))]
+    pub fn with_virtual_nodes(count: NonZeroU32) -> Self {
+        Self { table: Ring::new(Hashing::default(), count), values: Vec::new(), rejected: Vec::new() }
     }
 }
 
@@ -73,7 +99,7 @@ impl<T, P: Place> NodeMap<T, P> {
         let nodes = table.nodes();
         let values =
             (0..).take(nodes.span()).map(|index| nodes.get(NodeIx::new(index)).map(&mut value)).collect();
-        Self { table, values }
+        Self { table, values, rejected: Vec::new() }
     }
 
     /// The value of the node that owns a key. `None` exactly if there are no nodes.
@@ -88,6 +114,20 @@ impl<T, P: Place> NodeMap<T, P> {
     /// ```
     pub fn get(&self, key: impl AsRef<[u8]>) -> Option<&T> {
         self.at(self.locate(key.as_ref())?)
+    }
+
+    /// Like [`NodeMap::get`], for a key that you have hashed yourself. If you trust the keys, a fast hash
+    /// function such as XXH3 makes lookups faster. All processes must use the same function.
+    ///
+    /// ```
+    /// use quorate_hashring::{KeyHash, NodeMap};
+    ///
+    /// let ports = NodeMap::from_iter([("a", 8080)]);
+    /// assert_eq!(ports.get_by_hash(KeyHash::mixed(17)), Some(&8080)); // or `KeyHash::new(xxh3_64(key))`
+    /// ```
+    #[inline]
+    pub fn get_by_hash(&self, hash: KeyHash) -> Option<&T> {
+        self.at(self.table.locate(hash)?)
     }
 
     /// Like [`NodeMap::get`], for changing the value.
@@ -111,6 +151,11 @@ impl<T, P: Place> NodeMap<T, P> {
     #[doc(alias = "replicas", alias = "get_with_replicas")]
     pub fn preference_list(&self, key: impl AsRef<[u8]>) -> PreferenceList<'_, T, P> {
         PreferenceList { nodes: self.table.preferences(key.as_ref()), map: self }
+    }
+
+    /// Like [`NodeMap::preference_list`], for a key that you have hashed yourself.
+    pub fn preference_list_by_hash(&self, hash: KeyHash) -> PreferenceList<'_, T, P> {
+        PreferenceList { nodes: self.table.preferences_of(hash), map: self }
     }
 
     /// The value of the node with this name.
@@ -174,7 +219,7 @@ impl<T, P: Elastic> NodeMap<T, P> {
     /// such a table.
     pub fn with_table(table: P) -> Result<Self, TableNotEmpty<P>> {
         if table.nodes().is_empty() {
-            Ok(Self { table, values: Vec::new() })
+            Ok(Self { table, values: Vec::new(), rejected: Vec::new() })
         } else {
             Err(TableNotEmpty { table })
         }
@@ -233,10 +278,14 @@ impl<T, P: Elastic> NodeMap<T, P> {
     }
 }
 
-/// The names of the nodes with their values.
+/// The names of the nodes with their values, and what [`NodeMap::take_rejected`] would return.
 impl<T: fmt::Debug, P: Place> fmt::Debug for NodeMap<T, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_map().entries(self.iter().map(|(node, value)| (node.name(), value))).finish()
+        let rejected = (!self.rejected.is_empty()).then_some(("(rejected)", &self.rejected));
+        f.debug_map()
+            .entries(self.iter().map(|(node, value)| (node.name(), value)))
+            .entries(rejected)
+            .finish()
     }
 }
 
@@ -245,6 +294,19 @@ impl<T: fmt::Debug, P: Place> fmt::Debug for NodeMap<T, P> {
 pub struct PreferenceList<'a, T, P = Ring> {
     nodes: Preferences<'a, P>,
     map: &'a NodeMap<T, P>,
+}
+
+impl<'a, T, P: Place> PreferenceList<'a, T, P> {
+    /// Yields the name of each node with its value.
+    ///
+    /// ```
+    /// let ports = quorate_hashring::NodeMap::from_iter([("cache-1", 7001), ("cache-2", 7002)]);
+    /// assert_eq!(ports.preference_list("user:17").with_names().next(), Some(("cache-2", &7002)));
+    /// ```
+    pub fn with_names(self) -> impl Iterator<Item = (&'a str, &'a T)> {
+        let Self { nodes, map } = self;
+        nodes.filter_map(|index| Some((map.table.nodes().get(index)?.name(), map.at(index)?)))
+    }
 }
 
 impl<'a, T, P: Place> Iterator for PreferenceList<'a, T, P> {

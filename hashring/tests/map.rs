@@ -43,6 +43,10 @@ fn compare<P: Elastic + Clone + PartialEq + Debug>(mut table: P) -> usize {
                 .map(|(node, value)| (node.name(), value))
                 .eq(values.iter().map(|(name, value)| (&**name, value)))
         );
+        assert!(map.names().eq(values.keys()) && map.values().eq(values.values()));
+        assert!(map.values_mut().eq(values.values_mut()));
+        assert!(map.clone().into_iter().eq((&map).into_iter().map(|(node, value)| (node.clone(), *value))));
+        assert_eq!(map.contains_name(&name), values.contains_key(&name));
         assert_eq!(map.by_name(&name), values.get(&name));
         assert_eq!(map.by_name_mut(&name), values.get_mut(&name));
         assert_eq!(map, NodeMap::from_fn(table.clone(), |node| values[node.name()]));
@@ -52,6 +56,10 @@ fn compare<P: Elastic + Clone + PartialEq + Debug>(mut table: P) -> usize {
         let expected: Vec<_> = names.map(|name| values[name]).collect();
         assert_eq!(map.preference_list(key).copied().collect::<Vec<_>>(), expected);
         assert_eq!(map.get(key), expected.first());
+        let hash = table.hash(&key);
+        assert_eq!(map.get_by_hash(hash), expected.first());
+        assert!(map.preference_list_by_hash(hash).eq(&expected));
+        assert!(map.preference_list(key).with_names().map(|(name, _)| &values[name]).eq(&expected));
         assert_eq!(map.get_mut(key).copied(), expected.first().copied());
     }
     rejected
@@ -85,6 +93,21 @@ fn random_changes_keep_values_and_table_together() {
 #[test]
 fn no_node_is_without_a_value() {
     every_node_of_a_given_table_has_a_value().unwrap();
+}
+
+#[test]
+fn a_map_is_a_collection_that_loses_no_value() {
+    let mut map: NodeMap<_> = [("b", 1), ("a", 2), ("b", 3), ("c", 4)].into_iter().collect();
+    map.extend([(Node::new("heavy").weighing(Weight::new(u32::MAX).unwrap()), 5)]);
+    for (_, value) in &mut map {
+        *value *= 10;
+    }
+    map.retain(|_, value| *value < 40);
+    assert!(format!("{map:?}").contains("heavy"));
+    assert!(map.take_rejected().iter().map(|error| error.value).eq([5]));
+    assert_eq!(format!("{map:?}"), r#"{"a": 20, "b": 30}"#);
+    map.clear();
+    assert_eq!(map, NodeMap::new());
 }
 
 #[test]

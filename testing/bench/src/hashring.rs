@@ -13,10 +13,11 @@ mod scored;
 use crate::contest::{Contest, Made, Table};
 
 /// All tables.
-pub const TABLES: [Table<Made>; 12] = [
+pub const TABLES: [Table<Made>; 13] = [
     ("from bytes to owner", floor::contests),
     ("ring", rings::lookups),
     ("ring of many nodes", rings::many),
+    ("fast hash", rings::fast_hash),
     ("ketama", rings::ketama),
     ("three copies", rings::copies),
     ("21 probes", rings::probes),

@@ -3,7 +3,7 @@
 use core::hint::black_box;
 
 use conhash::ConsistentHash;
-use quorate_hashring::{Elastic as _, Node, Ring};
+use quorate_hashring::{Elastic as _, Node, NodeMap, Ring};
 
 use super::{
     Made,
@@ -39,6 +39,11 @@ fn build(count: u32) -> Contest {
     let all = nodes(count);
     let mut entrants = vec![
         builder("quorate", move || Ring::new(hashing(), Ring::TOKENS).with_nodes(all.clone()).expect("few")),
+        builder("quorate, one by one", move || {
+            let mut map = NodeMap::new();
+            names(count).for_each(|name| map.insert(name, ()).expect("new"));
+            map
+        }),
         builder("hashring", move || hashring_of(count)),
         builder("hash-rings", move || {
             let mut ring = hash_rings::consistent::Ring::with_hasher(Sip13);

@@ -6,7 +6,7 @@ use core::{
 };
 use std::sync::OnceLock;
 
-use quorate_hashring::{Hashing, Node, Nodes};
+use quorate_hashring::{Hashing, KeyHash, Node, Nodes};
 use siphasher::sip::SipHasher13;
 
 use crate::contest::Entrant;
@@ -48,6 +48,11 @@ pub(super) fn keys() -> &'static [Key] {
 /// Hidden from the compiler, so that it cannot treat the key as a constant.
 pub(super) fn hashing() -> Hashing {
     black_box(Hashing::default())
+}
+
+/// A fast hash without a secret key, for keys that are trusted.
+pub(super) fn xxh3(key: Key) -> KeyHash {
+    KeyHash::new(xxhash_rust::xxh3::xxh3_64(key.0))
 }
 
 pub(super) fn nodes(count: u32) -> Nodes {

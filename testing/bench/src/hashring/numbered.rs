@@ -4,7 +4,7 @@ use quorate_hashring::{Anchor, Elastic as _, KeyHash, Node, Place as _, jump_bac
 
 use super::{
     Made,
-    keys::{KEYS, Key, Sip13, entrant, finder, hashing, nodes, seen},
+    keys::{KEYS, Key, Sip13, entrant, finder, hashing, nodes, seen, xxh3},
     made,
 };
 use crate::contest::Contest;
@@ -47,6 +47,7 @@ pub(super) fn numbers() -> Vec<Made> {
                     finder("fliphash", move |key| {
                         seen(Some(fliphash::fliphash_64(theirs.key(key.0).get(), ..=last)))
                     }),
+                    finder("quorate's JumpBack, XXH3", move |key| seen(jump_back(xxh3(key), count))),
                     finder("fliphash, XXH3", move |key| {
                         seen(Some(fliphash::fliphash_xxh3_64(key.0, ..=last)))
                     }),

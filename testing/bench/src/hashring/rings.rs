@@ -1,13 +1,13 @@
 //! Rings.
 
-use core::{hint::black_box, num::NonZeroU32};
+use core::{hint::black_box, net::SocketAddr, num::NonZeroU32};
 
 use conhash::ConsistentHash;
-use quorate_hashring::{Hashing, KeyHash, Place as _, PlaceExt as _, Ring, RingDialect};
+use quorate_hashring::{Hashing, KeyHash, NodeMap, Place as _, PlaceExt as _, Ring, RingDialect};
 
 use super::{
     Made,
-    keys::{KEYS, Sip13, entrant, finder, hashing, keys, names, nodes, seen},
+    keys::{KEYS, Sip13, entrant, finder, hashing, keys, names, nodes, seen, xxh3},
     made,
 };
 use crate::contest::{Contest, Entrant};
@@ -127,6 +127,25 @@ fn sorted(count: u32, tokens: u32) -> Contest {
         }),
     ];
     Contest { what: format!("{count} nodes of {tokens} tokens"), things: KEYS, entrants }
+}
+
+/// From a key to an address. pingora-ketama always hashes with CRC-32, which has no secret key either.
+pub(super) fn fast_hash() -> Vec<Made> {
+    [10, 1_000].map(|count| made(move || addresses(count))).into()
+}
+
+fn addresses(count: u32) -> Contest {
+    let all = || (0..count).map(|number| SocketAddr::from(((0x0a00_0000 + number).to_be_bytes(), 6379)));
+    let ours: NodeMap<_> = all().map(|address| (address, address)).collect();
+    let keyed = ours.clone();
+    let buckets: Vec<_> = all().map(|address| pingora_ketama::Bucket::new(address, 1)).collect();
+    let theirs = pingora_ketama::Continuum::new(&buckets);
+    let entrants = vec![
+        finder("quorate, XXH3", move |key| seen(ours.get_by_hash(xxh3(key)).copied())),
+        finder("quorate, SipHash", move |key| seen(keyed.get(key.0).copied())),
+        finder("pingora-ketama", move |key| seen(theirs.node(key.0))),
+    ];
+    Contest { what: format!("{count} nodes of 160 tokens"), things: KEYS, entrants }
 }
 
 /// Both have the same points, hash and owners.

@@ -1,0 +1,125 @@
+//! The methods and traits that a `NodeMap` shares with other collections.
+
+use alloc::vec::{self, Vec};
+use core::mem;
+
+use super::{InsertError, NodeMap};
+use crate::{
+    node::Node,
+    place::{Elastic, Place},
+};
+
+impl<T, P: Place> NodeMap<T, P> {
+    /// Whether there is a node with this name.
+    #[doc(alias = "contains_key")]
+    pub fn contains_name(&self, name: &str) -> bool {
+        self.table.nodes().find(name).is_some()
+    }
+
+    /// The names of all nodes, in order.
+    #[doc(alias = "keys")]
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.iter().map(|(node, _)| node.name())
+    }
+
+    /// All values, ordered by the names of their nodes.
+    pub fn values(&self) -> impl Iterator<Item = &T> {
+        self.iter().map(|(_, value)| value)
+    }
+
+    /// Like [`NodeMap::values`], for changing them.
+    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.into_iter().map(|(_, value)| value)
+    }
+
+    /// Like [`NodeMap::iter`], for changing the values.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&Node, &mut T)> {
+        self.into_iter()
+    }
+}
+
+impl<T, P: Elastic> NodeMap<T, P> {
+    /// Removes the nodes for which `keep` returns `false`, visiting them in the order of their names.
+    ///
+    /// ```
+    /// let mut ports = quorate_hashring::NodeMap::from_iter([("a", 7001), ("b", 7002), ("c", 7003)]);
+    /// ports.retain(|node, port| node.name() != "a" && *port != 7003);
+    /// assert!(ports.names().eq(["b"]));
+    /// ```
+    pub fn retain(&mut self, mut keep: impl FnMut(&Node, &mut T) -> bool) {
+        let gone =
+            self.iter_mut().filter_map(|(node, value)| (!keep(node, value)).then(|| node.shared_name()));
+        for name in gone.collect::<Vec<_>>() {
+            self.remove(&name);
+        }
+    }
+
+    /// Removes all nodes. The table keeps its settings.
+    pub fn clear(&mut self) {
+        self.retain(|_, _| false);
+    }
+
+    /// Returns the nodes and values that `collect` and `extend` could not insert since the last call, because
+    /// those cannot return errors. A ring only rejects nodes whose tokens exceed its limit or the memory.
+    pub fn take_rejected(&mut self) -> Vec<InsertError<T>> {
+        mem::take(&mut self.rejected)
+    }
+}
+
+/// A map on the default ring, as with [`Extend`].
+impl<N: Into<Node>, T> FromIterator<(N, T)> for NodeMap<T> {
+    fn from_iter<I: IntoIterator<Item = (N, T)>>(entries: I) -> Self {
+        let mut map = Self::new();
+        map.extend(entries);
+        map
+    }
+}
+
+/// Inserts each node with its value. As in a `HashMap`, a name that is taken gets the new value; that node
+/// keeps its weight and failure domains. [`NodeMap::take_rejected`] returns what the table rejects.
+impl<N: Into<Node>, T, P: Elastic> Extend<(N, T)> for NodeMap<T, P> {
+    fn extend<I: IntoIterator<Item = (N, T)>>(&mut self, entries: I) {
+        for (node, value) in entries {
+            let node: Node = node.into();
+            if let Some(old) = self.by_name_mut(node.name()) {
+                *old = value;
+            } else if let Err(error) = self.insert(node, value) {
+                self.rejected.push(error);
+            }
+        }
+    }
+}
+
+/// All nodes with their values, ordered by name.
+impl<T, P: Place> IntoIterator for NodeMap<T, P> {
+    type IntoIter = vec::IntoIter<(Node, T)>;
+    type Item = (Node, T);
+
+    fn into_iter(mut self) -> Self::IntoIter {
+        let nodes = self.table.nodes().by_name();
+        let all = nodes
+            .filter_map(|(index, node)| Some((node.clone(), self.values.get_mut(index.index())?.take()?)));
+        all.collect::<Vec<_>>().into_iter()
+    }
+}
+
+impl<'a, T, P: Place> IntoIterator for &'a NodeMap<T, P> {
+    type IntoIter = vec::IntoIter<(&'a Node, &'a T)>;
+    type Item = (&'a Node, &'a T);
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.iter().collect::<Vec<_>>().into_iter()
+    }
+}
+
+impl<'a, T, P: Place> IntoIterator for &'a mut NodeMap<T, P> {
+    type IntoIter = vec::IntoIter<(&'a Node, &'a mut T)>;
+    type Item = (&'a Node, &'a mut T);
+
+    fn into_iter(self) -> Self::IntoIter {
+        let mut values: Vec<_> = self.values.iter_mut().map(Option::as_mut).collect();
+        let nodes = self.table.nodes().by_name();
+        let all = nodes.filter_map(|(index, node)| Some((node, values.get_mut(index.index())?.take()?)));
+        all.collect::<Vec<_>>().into_iter()
+    }
+}
