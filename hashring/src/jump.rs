@@ -4,9 +4,12 @@ use crate::{counted::counted_table, hash::KeyHash};
 
 /// Jump consistent hash: the bucket of a hash, a number below `buckets`; `None` if `buckets` is 0.
 ///
-/// This is the function in figure 1 of the paper (Lamping and Veach 2014), bit for bit. Guava rounds once
-/// where the paper rounds twice, so with very many buckets it differs by one for rare keys. The hash need not
-/// be mixed, because the function has its own random generator.
+/// This is the function in figure 1 of the paper (Lamping and Veach 2014), bit for bit. The hash need not be
+/// mixed, because the function has its own random generator.
+///
+/// Guava's `consistentHash` rounds once where the paper rounds twice, and stops early if the generator
+/// returns its largest value. So for very rare keys it returns another bucket, which may be far from this
+/// one, even with few buckets.
 ///
 /// It takes `ln buckets` steps on average, each with a floating-point division.
 /// [`jump_back`](crate::jump_back) is faster but gives other values. The generator has 31 bits, so buckets

@@ -8,13 +8,15 @@
 extern crate alloc;
 
 mod anchor;
-mod bounded;
+pub mod bounded;
 #[cfg(feature = "compat")]
 mod compat;
 mod counted;
+pub mod error;
 pub mod guide;
 mod hash;
 mod hrw;
+pub mod iter;
 mod jump;
 mod jumpback;
 mod maglev;
@@ -23,44 +25,29 @@ mod mod_n;
 mod named;
 mod node;
 mod nodes;
+pub mod numbered;
 mod parse;
 mod place;
 pub mod plan;
-mod range;
+pub mod range;
 mod ring;
 #[cfg(feature = "serde")]
 mod serial;
-mod slots;
-mod spread;
+pub mod slots;
+pub mod spread;
 mod walk;
 
 #[cfg(feature = "compat")]
 pub use crate::ring::RingDialect;
+#[doc(no_inline)]
+pub use crate::{bounded::*, error::*, iter::*, numbered::*, plan::Plan, range::*, slots::*, spread::*};
 pub use crate::{
-    anchor::Anchor,
-    bounded::{Bounded, LoadFactor, LowLoadFactor, NoLoad},
     hash::{Hashing, KeyHash},
     hrw::Hrw,
-    jump::{Jump, jump},
-    jumpback::{JumpBack, jump_back},
-    maglev::{Maglev, MaglevSize, MaglevSizeError},
-    map::{InsertError, NodeMap, PreferenceList, TableNotEmpty},
-    mod_n::ModN,
-    node::{Node, Weight, ZeroWeight},
+    maglev::{Maglev, MaglevSize},
+    map::NodeMap,
+    node::{Node, Weight},
     nodes::{NodeIx, Nodes},
-    parse::ParseError,
-    place::{AddError, AddReason, Elastic, Place, PlaceExt, UnknownNode, WeightError, WeightReason},
-    plan::Plan,
-    range::{
-        Decision, Estimate, FanOut, HotKeys, HotKeysError, LoadLimits, LoadLimitsError, LoadSplit,
-        MergeError, RangeEpoch, RangeId, RangeMap, RangeRef, ReassignError, ReassignReason, SplitError,
-        SplitReason, Touched,
-    },
-    ring::{PlaceTokensError, PlaceTokensReason, Ring, RingArc},
-    slots::{
-        AssignError, AssignReason, DrainError, DrainReason, Epoch, HasSlots, PinError, RemoveError,
-        RetargetError, SlotSpec, Slots, SlotsError, StaleEpoch, hash_tag,
-    },
-    spread::{Limit, Replicas, Rule, RuleError, Spread},
-    walk::{Preferences, Walk},
+    place::{Elastic, Place, PlaceExt},
+    ring::Ring,
 };

@@ -17,6 +17,10 @@ use crate::{
 /// adding, removing or reweighting a node also moves keys between other nodes, and each change recomputes all
 /// tokens.
 ///
+/// Preference lists do not reproduce the failover of these systems. Envoy builds its ring from the healthy
+/// hosts only, so remove the others to get the same placement. It sends a retry to the next token, which may
+/// belong to the same host.
+///
 /// If two nodes have the same token, the first by name owns it. In some of these systems it is the first in
 /// the configuration instead, and others do not define it.
 #[doc(alias = "Ketama")]
