@@ -7,7 +7,7 @@ mod history;
 use alloc::vec::Vec;
 use core::fmt;
 
-use self::chains::{Chains, Held, Holder};
+use self::chains::{Chains, Holder, RemovedHolder};
 use crate::{
     hash::{Hashing, KeyHash, mix},
     jumpback::jump_back,
@@ -75,7 +75,7 @@ pub struct Anchor {
     removed: Vec<u32>,
     chains: Chains,
     /// The bucket of each node.
-    of_node: Vec<u32>,
+    bucket_of_node: Vec<u32>,
 }
 
 /// Omits the lookup table.
@@ -94,14 +94,14 @@ impl fmt::Debug for Anchor {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Bucket {
     /// Number of buckets that remained after the removal of this one; 0 if it is in use.
-    left: u32,
+    remaining: u32,
     /// If removed, the bucket that took over its position; otherwise its node.
     link: u32,
 }
 
 impl Bucket {
     const fn of(node: NodeIx) -> Self {
-        Self { left: 0, link: node.get() }
+        Self { remaining: 0, link: node.get() }
     }
 }
 
@@ -121,7 +121,7 @@ impl Anchor {
             positions: Vec::new(),
             removed: Vec::new(),
             chains: Chains::default(),
-            of_node: Vec::new(),
+            bucket_of_node: Vec::new(),
         }
     }
 
@@ -141,14 +141,14 @@ impl Anchor {
     pub fn with_nodes(self, nodes: Nodes) -> Result<Self, AddError> {
         check_unweighted(&nodes)?;
         let mut table = Self::of_capacity(self.hashing, self.capacity);
-        let max = table.most();
+        let max = table.nodes_max();
         if let Some((_, last)) = nodes.iter().next_back().filter(|_| nodes.len() > max as usize) {
             return Err(AddError { node: last.clone(), reason: AddReason::TooManyNodes { max } });
         }
-        table.of_node.resize(nodes.span(), u32::MAX);
+        table.bucket_of_node.resize(nodes.span(), u32::MAX);
         for (index, _) in nodes.iter() {
             let bucket = table.append(index);
-            table.settle(index, bucket);
+            table.set_bucket(index, bucket);
         }
         table.nodes = nodes;
         Ok(table)
@@ -173,33 +173,38 @@ impl Anchor {
     /// list. Use it to check whether removals have made lookups slow.
     pub fn steps(&self, hash: KeyHash) -> usize {
         let mut steps = 0;
-        self.walk(hash, || steps += 1);
+        self.lookup(hash, || steps += 1);
         steps
     }
 
     /// The lookup (algorithm 1 of the paper). Calls `read` for each entry that it reads.
     #[inline]
-    fn walk(&self, hash: KeyHash, mut read: impl FnMut()) -> Option<NodeIx> {
-        // An empty table may still have buckets. The last removed one has `left == 0`, which looks like a
-        // bucket in use.
+    fn lookup(&self, hash: KeyHash, mut read: impl FnMut()) -> Option<NodeIx> {
+        // An empty table may still have buckets. The last removed one has `remaining == 0`, which looks like
+        // a bucket in use.
         if self.removed.len() == self.buckets.len() {
             return None;
         }
         let bucket = self.entry(self.first(hash, &mut read)?)?;
         read();
-        if bucket.entry.left == 0 {
+        if bucket.entry.remaining == 0 {
             return Some(NodeIx::new(bucket.entry.link));
         }
-        self.walk_on(hash, bucket, read)
+        self.lookup_from_removed(hash, bucket, read)
     }
 
     /// Continues the lookup from a removed bucket. Kept out of line so that the common case stays short.
     #[inline(never)]
-    fn walk_on(&self, hash: KeyHash, mut bucket: Numbered, mut read: impl FnMut()) -> Option<NodeIx> {
-        while bucket.entry.left != 0 {
-            let position = rehash(hash, bucket.number).scaled(bucket.entry.left);
-            // The holder of the position at that time was removed later, so it has a smaller `left`.
-            bucket = self.holder(position, bucket.entry.left, &mut read)?;
+    fn lookup_from_removed(
+        &self,
+        hash: KeyHash,
+        mut bucket: NumberedBucket,
+        mut read: impl FnMut(),
+    ) -> Option<NodeIx> {
+        while bucket.entry.remaining != 0 {
+            let position = rehash(hash, bucket.number).scaled(bucket.entry.remaining);
+            // The holder of the position at that time was removed later, so it has a smaller `remaining`.
+            bucket = self.holder(position, bucket.entry.remaining, &mut read)?;
         }
         Some(NodeIx::new(bucket.entry.link))
     }
@@ -219,61 +224,63 @@ impl Anchor {
         Some(bucket)
     }
 
-    /// The bucket that held `position` when `left` buckets remained.
+    /// The bucket that held `position` when `remaining` buckets remained.
     #[inline]
-    fn holder(&self, position: u32, left: u32, mut read: impl FnMut()) -> Option<Numbered> {
+    fn holder(&self, position: u32, remaining: u32, mut read: impl FnMut()) -> Option<NumberedBucket> {
         let mut holder = self.entry(position)?;
         for _ in 0..Chains::FOLLOWED {
             read();
-            if holder.entry.left < left {
+            if holder.entry.remaining < remaining {
                 return Some(holder);
             }
             holder = self.entry(holder.entry.link)?;
         }
-        if holder.entry.left < left {
+        if holder.entry.remaining < remaining {
             read();
             return Some(holder);
         }
-        match self.chains.holder(position, left, &mut read)? {
+        match self.chains.holder(position, remaining, &mut read)? {
             Holder::Itself(number) => self.entry(number),
             Holder::SuccessorOf(number) => self.entry(self.entry(number)?.entry.link),
         }
     }
 
     #[inline]
-    fn entry(&self, number: u32) -> Option<Numbered> {
-        self.buckets.get(number as usize).map(|&entry| Numbered { number, entry })
+    fn entry(&self, number: u32) -> Option<NumberedBucket> {
+        self.buckets.get(number as usize).map(|&entry| NumberedBucket { number, entry })
     }
 
     /// All removed buckets that held a position, in the order of removal.
-    fn lost(&self, position: u32) -> impl Iterator<Item = Held> {
-        let is_lost = |number: &u32| self.entry(*number).is_some_and(|bucket| bucket.entry.left != 0);
-        let held = move |number: u32| Some(Held { bucket: number, left: self.entry(number)?.entry.left });
+    fn removed_holders(&self, position: u32) -> impl Iterator<Item = RemovedHolder> {
+        let is_removed = |number: &u32| self.entry(*number).is_some_and(|bucket| bucket.entry.remaining != 0);
+        let held = move |number: u32| {
+            Some(RemovedHolder { bucket: number, remaining: self.entry(number)?.entry.remaining })
+        };
         let next = move |number: &u32| {
             let link = self.entry(*number)?.entry.link;
             // A bucket removed from the last position is linked to itself.
-            (link != *number && is_lost(&link)).then_some(link)
+            (link != *number && is_removed(&link)).then_some(link)
         };
-        core::iter::successors(Some(position).filter(is_lost), next).filter_map(held)
+        core::iter::successors(Some(position).filter(is_removed), next).filter_map(held)
     }
 
     /// Removes a bucket that is in use (algorithm 3 of the paper).
-    fn take_out(&mut self, bucket: u32) -> Option<()> {
-        let left = u32::try_from(self.buckets.len() - self.removed.len()).ok()?.checked_sub(1)?;
+    fn remove_bucket(&mut self, bucket: u32) -> Option<()> {
+        let remaining = u32::try_from(self.buckets.len() - self.removed.len()).ok()?.checked_sub(1)?;
         let position = *self.positions.get(bucket as usize)?;
-        let successor = *self.order.get(left as usize)?;
+        let successor = *self.order.get(remaining as usize)?;
         *self.order.get_mut(position as usize)? = successor;
         *self.positions.get_mut(successor as usize)? = position;
-        *self.buckets.get_mut(bucket as usize)? = Bucket { left, link: successor };
+        *self.buckets.get_mut(bucket as usize)? = Bucket { remaining, link: successor };
         self.removed.push(bucket);
         let mut chains = core::mem::take(&mut self.chains);
-        chains.lose(position, Held { bucket, left }, self.lost(position));
+        chains.push(position, RemovedHolder { bucket, remaining }, self.removed_holders(position));
         self.chains = chains;
         Some(())
     }
 
     /// Restores the bucket that was removed last (algorithm 2 of the paper) for a node, and returns it.
-    fn take_in(&mut self, node: NodeIx) -> Option<u32> {
+    fn restore_bucket(&mut self, node: NodeIx) -> Option<u32> {
         let bucket = self.removed.pop()?;
         let used = self.buckets.len() - self.removed.len() - 1;
         let position = *self.positions.get(bucket as usize)?;
@@ -282,7 +289,7 @@ impl Anchor {
         *self.order.get_mut(position as usize)? = bucket;
         *self.positions.get_mut(bucket as usize)? = position;
         *self.buckets.get_mut(bucket as usize)? = Bucket::of(node);
-        self.chains.regain(position);
+        self.chains.pop(position);
         Some(bucket)
     }
 
@@ -296,25 +303,25 @@ impl Anchor {
     }
 
     /// Records the bucket of a node.
-    fn settle(&mut self, node: NodeIx, bucket: u32) {
-        if let Some(of_node) = self.of_node.get_mut(node.index()) {
-            *of_node = bucket;
+    fn set_bucket(&mut self, node: NodeIx, bucket: u32) {
+        if let Some(bucket_of_node) = self.bucket_of_node.get_mut(node.index()) {
+            *bucket_of_node = bucket;
         }
     }
 
     fn is_full(&self) -> bool {
-        self.removed.is_empty() && self.buckets.len() >= self.most() as usize
+        self.removed.is_empty() && self.buckets.len() >= self.nodes_max() as usize
     }
 
     /// The maximum number of nodes.
-    fn most(&self) -> u32 {
+    fn nodes_max(&self) -> u32 {
         self.capacity.unwrap_or(u32::MAX)
     }
 }
 
 /// A bucket with its number.
 #[derive(Clone, Copy, Debug)]
-struct Numbered {
+struct NumberedBucket {
     number: u32,
     entry: Bucket,
 }
@@ -346,7 +353,7 @@ impl Place for Anchor {
 
     #[inline]
     fn locate(&self, hash: KeyHash) -> Option<NodeIx> {
-        self.walk(hash, || ())
+        self.lookup(hash, || ())
     }
 
     fn table_bytes(&self) -> usize {
@@ -366,28 +373,28 @@ impl Elastic for Anchor {
             return Err(AddError { node, reason });
         }
         if self.is_full() && self.nodes.find(node.name()).is_none() {
-            return Err(AddError { node, reason: AddReason::TooManyNodes { max: self.most() } });
+            return Err(AddError { node, reason: AddReason::TooManyNodes { max: self.nodes_max() } });
         }
         let index = self.nodes.add_avoiding(node, is_reserved)?;
-        let bucket = self.take_in(index).unwrap_or_else(|| self.append(index));
-        self.of_node.resize(self.nodes.span(), u32::MAX);
-        self.settle(index, bucket);
+        let bucket = self.restore_bucket(index).unwrap_or_else(|| self.append(index));
+        self.bucket_of_node.resize(self.nodes.span(), u32::MAX);
+        self.set_bucket(index, bucket);
         Ok(index)
     }
 
     /// The node's bucket stays free for the next node. Takes constant time.
     fn remove(&mut self, name: &str) -> Result<Node, UnknownNode> {
         let (index, node) = self.nodes.remove(name)?;
-        let bucket = self.of_node.get(index.index()).copied().ok_or(UnknownNode)?;
+        let bucket = self.bucket_of_node.get(index.index()).copied().ok_or(UnknownNode)?;
         if self.removed.is_empty() && bucket as usize + 1 == self.buckets.len() {
             self.buckets.pop();
             self.order.pop();
             self.positions.pop();
         } else {
-            self.take_out(bucket);
+            self.remove_bucket(bucket);
         }
-        self.settle(index, u32::MAX);
-        self.of_node.truncate(self.nodes.span());
+        self.set_bucket(index, u32::MAX);
+        self.bucket_of_node.truncate(self.nodes.span());
         Ok(node)
     }
 

@@ -15,7 +15,6 @@ mod counted;
 pub mod error;
 pub mod guide;
 mod hash;
-mod hrw;
 pub mod iter;
 mod jump;
 mod jumpback;
@@ -30,6 +29,7 @@ mod parse;
 mod place;
 pub mod plan;
 pub mod range;
+mod rendezvous;
 mod ring;
 #[cfg(feature = "serde")]
 mod serial;
@@ -43,11 +43,11 @@ pub use crate::ring::RingDialect;
 pub use crate::{bounded::*, error::*, iter::*, numbered::*, plan::Plan, range::*, slots::*, spread::*};
 pub use crate::{
     hash::{Hashing, KeyHash},
-    hrw::Hrw,
     maglev::{Maglev, MaglevSize},
     map::NodeMap,
     node::{Node, Weight},
     nodes::{NodeIx, Nodes},
     place::{Elastic, Place, PlaceExt},
+    rendezvous::Hrw,
     ring::Ring,
 };

@@ -9,11 +9,11 @@ use core::net::SocketAddr;
 
 use crate::{
     anchor::Anchor,
-    hrw::Hrw,
     maglev::Maglev,
     node::Node,
     nodes::NodeIx,
     place::{AddError, Elastic as _, Place as _, PlaceExt as _, UnknownNode},
+    rendezvous::Hrw,
     ring::Ring,
 };
 

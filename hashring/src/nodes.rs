@@ -197,12 +197,12 @@ impl Nodes {
 
     /// Restores a list from the entry of each index.
     #[cfg(feature = "serde")]
-    pub(crate) fn from_slots(slots: Vec<Option<Node>>) -> Result<Self, NotNodes> {
+    pub(crate) fn from_slots(slots: Vec<Option<Node>>) -> Result<Self, InvalidNodes> {
         if slots.len() > Self::COUNT_MAX {
-            return Err(NotNodes::TooMany);
+            return Err(InvalidNodes::TooMany);
         }
         if let Some(None) = slots.last() {
-            return Err(NotNodes::VacantEnd);
+            return Err(InvalidNodes::VacantEnd);
         }
         let mut nodes = Self { slots, ..Self::default() };
         for (slot, index) in nodes.slots.iter().zip(0..) {
@@ -211,7 +211,7 @@ impl Nodes {
                 continue;
             };
             if nodes.by_name.insert(node.shared_name(), NodeIx(index)).is_some() {
-                return Err(NotNodes::Duplicate(node.shared_name()));
+                return Err(InvalidNodes::Duplicate(node.shared_name()));
             }
         }
         Ok(nodes)
@@ -221,7 +221,7 @@ impl Nodes {
 /// Why a serialized list of nodes is invalid.
 #[cfg(feature = "serde")]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NotNodes {
+pub(crate) enum InvalidNodes {
     /// Two nodes have the same name.
     #[error("two nodes are named {0:?}")]
     Duplicate(Arc<str>),

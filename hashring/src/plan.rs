@@ -73,7 +73,7 @@ pub struct Plan<R> {
     /// Number of moves in all changes.
     moves: u32,
     /// Identifies the plan, including all of the above.
-    print: Fingerprint,
+    fingerprint: Fingerprint,
 }
 
 impl<R: Region> Plan<R> {
@@ -82,7 +82,7 @@ impl<R: Region> Plan<R> {
 
     /// Identifies the plan: the two tables and the moves.
     pub const fn fingerprint(&self) -> Fingerprint {
-        self.print
+        self.fingerprint
     }
 
     /// The fingerprint of the old table.

@@ -1,10 +1,10 @@
 //! Range partitioning: a map that covers all keys, and load-based splitting.
 
 mod edit;
-mod finder;
-mod hot;
+mod hot_keys;
 mod limits;
 mod load;
+mod split_finder;
 
 use alloc::collections::BTreeMap;
 use core::{
@@ -14,7 +14,7 @@ use core::{
 
 pub use self::{
     edit::{MergeError, ReassignError, ReassignReason, SplitError, SplitReason},
-    hot::{Estimate, FanOut, HotKeys, HotKeysError},
+    hot_keys::{Estimate, FanOut, HotKeys, HotKeysError},
     limits::{LoadLimits, LoadLimitsError},
     load::{Decision, LoadSplit, Touched},
 };

@@ -9,8 +9,8 @@ mod dialect;
 mod elastic;
 mod error;
 mod index;
+mod multi_probe;
 mod points;
-mod probe;
 mod tokens;
 
 use alloc::vec::Vec;
@@ -19,7 +19,7 @@ use core::{fmt, num::NonZeroU32};
 #[cfg(feature = "compat")]
 pub use self::dialect::RingDialect;
 #[cfg(feature = "serde")]
-use self::error::NotARing;
+use self::error::InvalidRing;
 pub(crate) use self::points::Points;
 pub use self::{
     arcs::RingArc,
@@ -175,14 +175,14 @@ impl Ring {
     /// enough memory.
     #[doc(alias = "batch_add")]
     pub fn with_nodes(self, nodes: Nodes) -> Result<Self, AddError> {
-        Self::made(self.hashing, self.points, nodes, Given::new())
+        Self::build(self.hashing, self.points, nodes, Given::new())
     }
 
     fn rebuild(&mut self) {
         self.tokens = self.points.of_all(&self.hashing, &self.nodes, &self.given);
     }
 
-    fn made(hashing: Hashing, points: Points, nodes: Nodes, given: Given) -> Result<Self, AddError> {
+    fn build(hashing: Hashing, points: Points, nodes: Nodes, given: Given) -> Result<Self, AddError> {
         points.check_capacity(&nodes, &given)?;
         let tokens = points.of_all(&hashing, &nodes, &given);
         Ok(Self { hashing, points, nodes, given, tokens, rejected: Vec::new() })
@@ -226,21 +226,21 @@ impl Ring {
         points: Points,
         nodes: Nodes,
         given: Vec<(NodeIx, Vec<u64>)>,
-    ) -> Result<Self, NotARing> {
+    ) -> Result<Self, InvalidRing> {
         #[cfg(feature = "compat")]
         if matches!(points, Points::Like(_)) && !given.is_empty() {
-            return Err(NotARing::Dialect);
+            return Err(InvalidRing::Dialect);
         }
         for (index, tokens) in &given {
-            let name = nodes.get(*index).ok_or(NotARing::Unknown { index: *index })?.name();
+            let name = nodes.get(*index).ok_or(InvalidRing::Unknown { index: *index })?.name();
             if tokens.is_empty() || !tokens.is_sorted_by(|a, b| a < b) {
-                return Err(NotARing::Unsorted { name: name.into() });
+                return Err(InvalidRing::Unsorted { name: name.into() });
             }
         }
         if !given.is_sorted_by(|a, b| a.0 < b.0) {
-            return Err(NotARing::UnsortedNodes);
+            return Err(InvalidRing::UnsortedNodes);
         }
-        Ok(Self::made(hashing, points, nodes, given.into_iter().collect())?)
+        Ok(Self::build(hashing, points, nodes, given.into_iter().collect())?)
     }
 }
 

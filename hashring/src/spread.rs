@@ -8,7 +8,7 @@ mod rule;
 use alloc::vec::Vec;
 
 use self::{
-    choose::{Preset, Trail, choose},
+    choose::{CachedPreferences, Preset, choose},
     domains::Domains,
 };
 pub use self::{
@@ -57,7 +57,7 @@ pub struct Spread<P> {
     place: P,
     rule: Rule,
     /// The domains if all nodes are up.
-    whole: Domains,
+    all_domains: Domains,
     /// The nodes that are down, by index, and the domains without them.
     down: Option<(Vec<bool>, Domains)>,
 }
@@ -69,8 +69,8 @@ impl<P: Place> Spread<P> {
     ///
     /// The rule asks for 0 replicas, names a level twice, or names a level that a node does not have.
     pub fn new(place: P, rule: Rule) -> Result<Self, RuleError> {
-        let whole = Domains::new(place.nodes(), &rule, |_| true)?;
-        Ok(Self { place, rule, whole, down: None })
+        let all_domains = Domains::new(place.nodes(), &rule, |_| true)?;
+        Ok(Self { place, rule, all_domains, down: None })
     }
 
     /// The table.
@@ -118,19 +118,20 @@ impl<P: Place> Spread<P> {
 
     /// The replicas of a hash.
     pub fn replicas_of(&self, hash: KeyHash) -> Replicas {
-        let mut trail = Trail::new(&self.place, hash);
+        let mut preferences = CachedPreferences::new(&self.place, hash);
         let Some((is_down, live)) = &self.down else {
-            let nodes = choose(&self.whole, &mut trail, |_| true, &Preset::new(), self.rule.copies);
+            let nodes =
+                choose(&self.all_domains, &mut preferences, |_| true, &Preset::new(), self.rule.copies);
             return Replicas::new(nodes.into_iter().map(Some).collect(), self.rule.copies);
         };
         let is_up = |node| !is_set(is_down, node);
         if !self.rule.positional {
-            let nodes = choose(live, &mut trail, is_up, &Preset::new(), self.rule.copies);
+            let nodes = choose(live, &mut preferences, is_up, &Preset::new(), self.rule.copies);
             return Replicas::new(nodes.into_iter().map(Some).collect(), self.rule.copies);
         }
-        let ideal = choose(&self.whole, &mut trail, |_| true, &Preset::new(), self.rule.copies);
+        let ideal = choose(&self.all_domains, &mut preferences, |_| true, &Preset::new(), self.rule.copies);
         let survivors: Preset = ideal.iter().copied().filter(|&node| is_up(node)).collect();
-        let mut others = choose(live, &mut trail, is_up, &survivors, self.rule.copies).into_iter();
+        let mut others = choose(live, &mut preferences, is_up, &survivors, self.rule.copies).into_iter();
         let mut places: replicas::Places =
             ideal.into_iter().map(|node| is_up(node).then_some(node)).collect();
         places.resize(usize::from(self.rule.copies), None);

@@ -4,10 +4,10 @@ use alloc::{vec, vec::Vec};
 
 use crate::{
     hash::{Hashing, KeyHash, mix},
-    hrw::Score,
     node::Node,
     nodes::{NodeIx, Nodes},
     place::Place,
+    rendezvous::Score,
 };
 
 /// A cursor in the preference list of a key. Use it for one hash of one table only.
@@ -19,12 +19,12 @@ pub struct Walk {
     /// The remaining nodes in reverse order, for tables that have to compare all of them.
     pub(crate) ranked: Vec<NodeIx>,
     /// The next few nodes, which come before `ranked`.
-    few: Few,
+    batch: Batch,
 }
 
 impl Walk {
     /// The number of upcoming nodes that are buffered on the stack.
-    pub(crate) const FEW: usize = 4;
+    pub(crate) const BATCH: usize = 4;
 
     /// Starts a walk.
     pub fn new() -> Self {
@@ -68,11 +68,11 @@ impl Walk {
         /// all but a hundredth are known, it is one half.
         const MISSES_MAX: u64 = 64;
         /// The value of the cursor after switching to scores.
-        const GIVEN_UP: u64 = u64::MAX;
+        const BY_SCORE: u64 = u64::MAX;
         if self.len() >= nodes.len() {
             return None;
         }
-        if self.cursor != GIVEN_UP {
+        if self.cursor != BY_SCORE {
             for _ in 0..MISSES_MAX {
                 let node = locate(hash.salted(self.cursor))?;
                 self.cursor += 1;
@@ -80,7 +80,7 @@ impl Walk {
                     return Some(node);
                 }
             }
-            self.cursor = GIVEN_UP;
+            self.cursor = BY_SCORE;
         }
         self.next_scored(nodes, hash)
     }
@@ -92,14 +92,14 @@ impl Walk {
     fn next_scored(&mut self, nodes: &Nodes, hash: KeyHash) -> Option<NodeIx> {
         let score =
             |node: &Node| Score::new(mix(hash.get() ^ Hashing::default().seed(node)), node.weight().get());
-        if let Some(node) = self.next_of_few() {
+        if let Some(node) = self.next_in_batch() {
             return Some(node);
         }
         if self.ranked.is_empty() && self.len() < Seen::LISTED {
-            let mut few = [None; Self::FEW];
+            let mut batch = [None; Self::BATCH];
             for (index, node) in nodes.iter().filter(|&(index, _)| !self.seen.contains(index)) {
                 let mut falling = Some((score(node), index));
-                for slot in &mut few {
+                for slot in &mut batch {
                     let is_before = |(this, of): (Score, NodeIx), (held, by)| {
                         this > held || this == held && nodes.cmp_names(of, by).is_lt()
                     };
@@ -108,8 +108,8 @@ impl Walk {
                     }
                 }
             }
-            self.await_few(few.into_iter().map_while(|slot| slot.map(|(_, index)| index)));
-            if let Some(node) = self.next_of_few() {
+            self.set_batch(batch.into_iter().map_while(|slot| slot.map(|(_, index)| index)));
+            if let Some(node) = self.next_in_batch() {
                 return Some(node);
             }
         }
@@ -131,19 +131,19 @@ impl Walk {
         self.ranked = rest.into_iter().map(|(_, index)| index).collect();
     }
 
-    /// Stores the next nodes, at most [`Walk::FEW`].
-    pub(crate) fn await_few(&mut self, nodes: impl Iterator<Item = NodeIx>) {
-        self.few = Few::default();
-        for (place, node) in self.few.nodes.iter_mut().zip(nodes) {
+    /// Stores the next nodes, at most [`Walk::BATCH`].
+    pub(crate) fn set_batch(&mut self, nodes: impl Iterator<Item = NodeIx>) {
+        self.batch = Batch::default();
+        for (place, node) in self.batch.nodes.iter_mut().zip(nodes) {
             *place = node;
-            self.few.end += 1;
+            self.batch.end += 1;
         }
     }
 
-    pub(crate) fn next_of_few(&mut self) -> Option<NodeIx> {
-        while self.few.next < self.few.end {
-            let node = self.few.nodes.get(self.few.next).copied()?;
-            self.few.next += 1;
+    pub(crate) fn next_in_batch(&mut self) -> Option<NodeIx> {
+        while self.batch.next < self.batch.end {
+            let node = self.batch.nodes.get(self.batch.next).copied()?;
+            self.batch.next += 1;
             if self.admit(node) {
                 return Some(node);
             }
@@ -163,8 +163,8 @@ impl Walk {
 
 /// The next nodes, on the stack.
 #[derive(Clone, Copy, Debug, Default)]
-struct Few {
-    nodes: [NodeIx; Walk::FEW],
+struct Batch {
+    nodes: [NodeIx; Walk::BATCH],
     next: usize,
     end: usize,
 }

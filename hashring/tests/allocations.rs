@@ -29,7 +29,7 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let tests = vec![
-        trial("lookups_reserve_nothing", lookups_reserve_nothing),
+        trial("lookups_do_not_allocate", lookups_do_not_allocate),
         trial("rings_are_as_large_as_they_say", rings_are_as_large_as_they_say),
         trial("adding_nodes_does_not_copy_the_ring", adding_nodes_does_not_copy_the_ring),
         #[cfg(target_os = "linux")]
@@ -91,7 +91,7 @@ fn ring(tokens: u32, count: u32) -> Ring {
 }
 
 /// A list of replicas must not clone the ring.
-fn lookups_reserve_nothing() {
+fn lookups_do_not_allocate() {
     let hashing = Hashing::default();
     let size = MaglevSize::new(65_537).expect("a prime");
     let (mut jump, mut back) = (Jump::new(hashing), JumpBack::new(hashing));

@@ -16,13 +16,13 @@ macro_rules! tests {
 }
 
 tests! {
-    hashes::every_hashing_is_as_it_was_written_down,
+    hashes::every_hashing_matches_its_golden_file,
     hashes::hashes_are_those_of_others,
     hashes::tokens_are_those_of_envoy,
     hashes::tags_are_what_stands_in_braces,
     hashes::names_and_numbers_of_tokens_do_not_run_together,
-    placements::every_table_places_keys_as_it_was_written_down,
-    serial::hashings_come_back,
-    serial::nodes_come_back_at_their_indexes,
-    serial::what_no_table_has_is_not_read,
+    placements::every_placement_matches_its_golden_file,
+    serial::hashings_round_trip,
+    serial::nodes_round_trip_with_their_indexes,
+    serial::invalid_tables_are_rejected,
 }

@@ -57,8 +57,8 @@ fn adding_undoes_the_last_removal() {
 }
 
 #[test]
-fn an_anchor_refuses_what_it_cannot_have() {
-    reached(anchor::an_anchor_refuses_what_it_cannot_have());
+fn anchor_rejects_invalid_nodes() {
+    reached(anchor::anchor_rejects_invalid_nodes());
 }
 
 #[test]
@@ -87,8 +87,8 @@ fn few_slots_move_without_need() {
 }
 
 #[test]
-fn a_maglev_table_refuses_what_it_cannot_have() {
-    reached(maglev::a_maglev_table_refuses_what_it_cannot_have());
+fn maglev_rejects_invalid_nodes() {
+    reached(maglev::maglev_rejects_invalid_nodes());
 }
 
 #[test]
@@ -97,23 +97,23 @@ fn preferences_are_all_nodes_once() {
 }
 
 #[test]
-fn only_keys_of_who_comes_or_goes_move() {
-    reached(laws::only_keys_of_who_comes_or_goes_move());
+fn only_keys_of_added_or_removed_nodes_move() {
+    reached(laws::only_keys_of_added_or_removed_nodes_move());
 }
 
 #[test]
-fn a_table_is_what_its_nodes_are() {
-    reached(laws::a_table_is_what_its_nodes_are());
+fn placement_depends_only_on_the_nodes() {
+    reached(laws::placement_depends_only_on_the_nodes());
 }
 
 #[test]
-fn there_and_back_is_nowhere() {
-    reached(laws::there_and_back_is_nowhere());
+fn a_reverted_change_moves_nothing() {
+    reached(laws::a_reverted_change_moves_nothing());
 }
 
 #[test]
-fn what_is_refused_changes_nothing() {
-    reached(laws::what_is_refused_changes_nothing());
+fn rejected_changes_have_no_effect() {
+    reached(laws::rejected_changes_have_no_effect());
 }
 
 #[test]
@@ -122,13 +122,13 @@ fn a_new_node_takes_its_place_among_preferences() {
 }
 
 #[test]
-fn twins_are_told_apart_by_name() {
-    reached(ties::twins_are_told_apart_by_name());
+fn ties_are_broken_by_name() {
+    reached(ties::ties_are_broken_by_name());
 }
 
 #[test]
-fn at_once_or_one_by_one() {
-    reached(laws::at_once_or_one_by_one());
+fn batch_equals_one_by_one() {
+    reached(laws::batch_equals_one_by_one());
 }
 
 #[test]
@@ -137,8 +137,8 @@ fn methods_without_traits_do_the_same() {
 }
 
 #[test]
-fn tables_come_back_with_their_history() {
-    reached(stored::tables_come_back_with_their_history());
+fn tables_round_trip_with_their_history() {
+    reached(stored::tables_round_trip_with_their_history());
 }
 
 #[test]
@@ -147,6 +147,6 @@ fn what_is_written_stays() {
 }
 
 #[test]
-fn nonsense_is_not_read() {
-    reached(stored::nonsense_is_not_read());
+fn malformed_input_is_rejected() {
+    reached(stored::malformed_input_is_rejected());
 }

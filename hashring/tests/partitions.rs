@@ -21,8 +21,8 @@ fn no_table_with_fair_shares_is_nearer() {
 }
 
 #[test]
-fn no_table_with_as_many_copies_is_nearer() {
-    report(rebalancing::no_table_with_as_many_copies_is_nearer);
+fn no_table_with_as_many_replicas_is_nearer() {
+    report(rebalancing::no_table_with_as_many_replicas_is_nearer);
 }
 
 #[test]
@@ -46,8 +46,8 @@ fn a_balanced_table_stays_as_it_is() {
 }
 
 #[test]
-fn who_saw_an_older_table_is_refused() {
-    report(slots::who_saw_an_older_table_is_refused);
+fn a_stale_table_epoch_is_rejected() {
+    report(slots::a_stale_table_epoch_is_rejected);
 }
 
 #[test]
@@ -56,8 +56,8 @@ fn nodes_come_and_go_without_their_slots() {
 }
 
 #[test]
-fn senseless_assignments_change_nothing() {
-    report(slots::senseless_assignments_change_nothing);
+fn invalid_assignments_change_nothing() {
+    report(slots::invalid_assignments_change_nothing);
 }
 
 #[test]
@@ -81,8 +81,8 @@ fn ranges_are_a_map_from_each_key() {
 }
 
 #[test]
-fn who_saw_an_older_range_is_refused() {
-    report(ranges::who_saw_an_older_range_is_refused);
+fn a_stale_range_epoch_is_rejected() {
+    report(ranges::a_stale_range_epoch_is_rejected);
 }
 
 #[test]
@@ -156,13 +156,13 @@ fn keys_are_counted_where_there_are_no_regions() {
 }
 
 #[test]
-fn waves_keep_every_copy_until_the_next_is_there() {
-    report(waves::waves_keep_every_copy_until_the_next_is_there);
+fn waves_keep_each_replica_until_it_is_replaced() {
+    report(waves::waves_keep_each_replica_until_it_is_replaced);
 }
 
 #[test]
-fn progress_outlives_whoever_makes_it() {
-    report(waves::progress_outlives_whoever_makes_it);
+fn progress_survives_restarts() {
+    report(waves::progress_survives_restarts);
 }
 
 #[test]
@@ -171,13 +171,13 @@ fn steps_out_of_turn_change_nothing() {
 }
 
 #[test]
-fn slots_and_plans_come_back() {
-    report(stored::slots_and_plans_come_back);
+fn slots_and_plans_round_trip() {
+    report(stored::slots_and_plans_round_trip);
 }
 
 #[test]
-fn ranges_and_counts_come_back() {
-    report(stored::ranges_and_counts_come_back);
+fn ranges_and_counts_round_trip() {
+    report(stored::ranges_and_counts_round_trip);
 }
 
 #[test]
@@ -186,13 +186,13 @@ fn what_is_stored_is_the_same_in_every_release() {
 }
 
 #[test]
-fn what_could_not_be_is_not_read() {
-    report(stored::what_could_not_be_is_not_read);
+fn impossible_tables_and_plans_are_rejected() {
+    report(stored::impossible_tables_and_plans_are_rejected);
 }
 
 #[test]
-fn a_table_that_comes_back_places_alike() {
-    report(stored::a_table_that_comes_back_places_alike);
+fn a_deserialized_table_places_alike() {
+    report(stored::a_deserialized_table_places_alike);
 }
 
 #[test]
@@ -206,13 +206,13 @@ fn regions_out_of_order_are_not_read() {
 }
 
 #[test]
-fn removing_a_stranger_takes_no_copies() {
-    report(slots::removing_a_stranger_takes_no_copies);
+fn removing_an_unknown_node_changes_nothing() {
+    report(slots::removing_an_unknown_node_changes_nothing);
 }
 
 #[test]
-fn more_copies_than_zones_are_a_shortfall() {
-    report(slots::more_copies_than_zones_are_a_shortfall);
+fn more_replicas_than_zones_are_a_shortfall() {
+    report(slots::more_replicas_than_zones_are_a_shortfall);
 }
 
 #[test]

@@ -10,8 +10,8 @@ fn report(check: fn() -> Result<String, String>) {
 }
 
 #[test]
-fn copies_are_as_many_and_as_even_as_can_be() {
-    report(spreading::copies_are_as_many_and_as_even_as_can_be);
+fn replicas_are_as_many_and_as_even_as_possible() {
+    report(spreading::replicas_are_as_many_and_as_even_as_possible);
 }
 
 #[test]
@@ -20,8 +20,8 @@ fn positions_are_kept() {
 }
 
 #[test]
-fn more_copies_than_zones() {
-    report(spreading::more_copies_than_zones);
+fn more_replicas_than_zones() {
+    report(spreading::more_replicas_than_zones);
 }
 
 #[test]
@@ -30,13 +30,13 @@ fn a_small_zone_takes_what_it_can() {
 }
 
 #[test]
-fn senseless_rules_are_refused() {
-    report(spreading::senseless_rules_are_refused);
+fn invalid_rules_are_rejected() {
+    report(spreading::invalid_rules_are_rejected);
 }
 
 #[test]
-fn rules_come_back() {
-    report(spreading::rules_come_back);
+fn rules_round_trip() {
+    report(spreading::rules_round_trip);
 }
 
 #[test]
@@ -45,8 +45,8 @@ fn loads_are_bounded() {
 }
 
 #[test]
-fn the_load_of_the_dead_does_not_count() {
-    report(bounds::the_load_of_the_dead_does_not_count);
+fn the_load_of_removed_nodes_does_not_count() {
+    report(bounds::the_load_of_removed_nodes_does_not_count);
 }
 
 #[test]

@@ -46,8 +46,8 @@ fn a_weight_that_changes_moves_as_many_keys_as_have_to() {
 }
 
 #[test]
-fn copies_move_hardly_more_than_they_have_to() {
-    reached(moved::copies_move_hardly_more_than_they_have_to());
+fn replicas_move_hardly_more_than_the_minimum() {
+    reached(moved::replicas_move_hardly_more_than_the_minimum());
 }
 
 #[test]
@@ -56,6 +56,6 @@ fn every_rank_of_preferences_is_even() {
 }
 
 #[test]
-fn what_one_node_had_spreads_over_all_others() {
-    reached(preferred::what_one_node_had_spreads_over_all_others());
+fn a_removed_nodes_keys_spread_over_all_others() {
+    reached(preferred::a_removed_nodes_keys_spread_over_all_others());
 }

@@ -9,18 +9,18 @@ use alloc::{collections::BTreeMap, vec::Vec};
 ///
 /// The holders of a position form a chain, each linked to its successor. An attacker who chooses the removals
 /// (bucket 0 first, then always the last) can make one chain as long as the table, and a lookup would follow
-/// all of it. `left` decreases along the chain, so a sorted list allows a binary search instead.
+/// all of it. `remaining` decreases along the chain, so a sorted list allows a binary search instead.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Chains {
-    by_position: BTreeMap<u32, Vec<Held>>,
+    by_position: BTreeMap<u32, Vec<RemovedHolder>>,
 }
 
 /// A bucket that held a position until it was removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Held {
+pub(crate) struct RemovedHolder {
     pub(crate) bucket: u32,
     /// Number of buckets that remained after its removal.
-    pub(crate) left: u32,
+    pub(crate) remaining: u32,
 }
 
 impl Chains {
@@ -29,7 +29,12 @@ impl Chains {
 
     /// Records that the holder of a position was removed. `chain` iterates over all removed holders including
     /// this one; it is used only if the position has no list yet.
-    pub(crate) fn lose(&mut self, position: u32, held: Held, chain: impl Iterator<Item = Held>) {
+    pub(crate) fn push(
+        &mut self,
+        position: u32,
+        held: RemovedHolder,
+        chain: impl Iterator<Item = RemovedHolder>,
+    ) {
         if let Some(list) = self.by_position.get_mut(&position) {
             return list.push(held);
         }
@@ -40,7 +45,7 @@ impl Chains {
     }
 
     /// Records that a position's last holder was restored.
-    pub(crate) fn regain(&mut self, position: u32) {
+    pub(crate) fn pop(&mut self, position: u32) {
         let Some(list) = self.by_position.get_mut(&position) else { return };
         list.pop();
         if list.len() <= Self::FOLLOWED {
@@ -53,16 +58,16 @@ impl Chains {
         self.by_position.values().map(|list| size_of_val(list.as_slice())).sum()
     }
 
-    /// The bucket that held the position when `left` buckets remained: the first in the list that was removed
-    /// later, or else the successor of the last. Calls `read` for each entry that it looks at.
-    pub(crate) fn holder(&self, position: u32, left: u32, mut read: impl FnMut()) -> Option<Holder> {
+    /// The bucket that held the position when `remaining` buckets remained: the first in the list that was
+    /// removed later, or else the successor of the last. Calls `read` for each entry that it looks at.
+    pub(crate) fn holder(&self, position: u32, remaining: u32, mut read: impl FnMut()) -> Option<Holder> {
         let list = self.by_position.get(&position)?;
-        // All values below `left` are different, so at most `left` entries of the list have one.
-        let skipped = list.len().saturating_sub(left as usize);
+        // All values below `remaining` are different, so at most `remaining` entries of the list have one.
+        let skipped = list.len().saturating_sub(remaining as usize);
         let tail = list.get(skipped..)?;
         let later = tail.partition_point(|held| {
             read();
-            held.left >= left
+            held.remaining >= remaining
         });
         match tail.get(later) {
             Some(held) => Some(Holder::Itself(held.bucket)),

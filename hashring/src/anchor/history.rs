@@ -13,7 +13,8 @@ impl Anchor {
     pub(crate) fn in_use(&self) -> impl Iterator<Item = Option<NodeIx>> {
         let mut nodes = alloc::vec![None; self.buckets.len()];
         for (index, _) in self.nodes.iter() {
-            let bucket = self.of_node.get(index.index()).and_then(|&bucket| nodes.get_mut(bucket as usize));
+            let bucket =
+                self.bucket_of_node.get(index.index()).and_then(|&bucket| nodes.get_mut(bucket as usize));
             if let Some(bucket) = bucket {
                 *bucket = Some(index);
             }
@@ -32,38 +33,39 @@ impl Anchor {
         nodes: Nodes,
         buckets: &[Option<NodeIx>],
         removed: &[u32],
-    ) -> Result<Self, NotAnchor> {
+    ) -> Result<Self, InvalidAnchor> {
         check_unweighted(&nodes)?;
-        if buckets.len() > self.most() as usize {
-            return Err(NotAnchor::TooManyBuckets { max: self.most() });
+        if buckets.len() > self.nodes_max() as usize {
+            return Err(InvalidAnchor::TooManyBuckets { max: self.nodes_max() });
         }
-        self.of_node.resize(nodes.span(), u32::MAX);
+        self.bucket_of_node.resize(nodes.span(), u32::MAX);
         for (bucket, &node) in (0..).zip(buckets) {
             // A removed bucket gets its entry when it is removed below.
             self.append(node.unwrap_or(NodeIx::new(u32::MAX)));
             let Some(node) = node else { continue };
-            match self.of_node.get_mut(node.index()) {
-                Some(of_node @ &mut u32::MAX) if nodes.get(node).is_some() => *of_node = bucket,
-                _ => return Err(NotAnchor::NotItsNode { bucket }),
+            match self.bucket_of_node.get_mut(node.index()) {
+                Some(bucket_of_node @ &mut u32::MAX) if nodes.get(node).is_some() => *bucket_of_node = bucket,
+                _ => return Err(InvalidAnchor::NotItsNode { bucket }),
             }
         }
-        let lost = nodes.iter().find(|(index, _)| self.of_node.get(index.index()) == Some(&u32::MAX));
-        if let Some((_, node)) = lost {
-            return Err(NotAnchor::Nowhere { node: node.clone() });
+        let removed_holders =
+            nodes.iter().find(|(index, _)| self.bucket_of_node.get(index.index()) == Some(&u32::MAX));
+        if let Some((_, node)) = removed_holders {
+            return Err(InvalidAnchor::Nowhere { node: node.clone() });
         }
         // If the last bucket had been removed first, it would no longer exist.
         if let Some(&last) = removed.first().filter(|&&first| first as usize + 1 == buckets.len()) {
-            return Err(NotAnchor::NotRemoved { bucket: last });
+            return Err(InvalidAnchor::NotRemoved { bucket: last });
         }
         for &bucket in removed {
             let is_vacant = buckets.get(bucket as usize).is_some_and(Option::is_none);
-            let is_there = self.buckets.get(bucket as usize).is_some_and(|bucket| bucket.left == 0);
-            if !is_vacant || !is_there || self.take_out(bucket).is_none() {
-                return Err(NotAnchor::NotRemoved { bucket });
+            let is_there = self.buckets.get(bucket as usize).is_some_and(|bucket| bucket.remaining == 0);
+            if !is_vacant || !is_there || self.remove_bucket(bucket).is_none() {
+                return Err(InvalidAnchor::NotRemoved { bucket });
             }
         }
         if self.buckets.len() - self.removed.len() != nodes.len() {
-            return Err(NotAnchor::Unaccounted);
+            return Err(InvalidAnchor::Unaccounted);
         }
         self.nodes = nodes;
         Ok(self)
@@ -72,7 +74,7 @@ impl Anchor {
 
 /// Why a serialized history is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NotAnchor {
+pub(crate) enum InvalidAnchor {
     #[error(transparent)]
     Weighted(#[from] AddError),
     #[error("there can be at most {max} buckets")]

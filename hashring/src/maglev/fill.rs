@@ -26,7 +26,7 @@ pub(super) fn fill(size: MaglevSize, mut permutations: Vec<Permutation>) -> Vec<
     if permutations.iter().all(|permutation| permutation.weight == heaviest) {
         while free > 0 && !permutations.is_empty() {
             for permutation in permutations.iter_mut().take(free) {
-                slots.take_next(permutation);
+                slots.claim_next(permutation);
             }
             free = free.saturating_sub(permutations.len());
         }
@@ -40,7 +40,7 @@ pub(super) fn fill(size: MaglevSize, mut permutations: Vec<Permutation>) -> Vec<
     while free > 0 {
         let Some(Reverse((round, index, had))) = turns.pop() else { break };
         let Some(permutation) = permutations.get_mut(index) else { break };
-        slots.take_next(permutation);
+        slots.claim_next(permutation);
         free -= 1;
         let due = ((had + 1) * u64::from(heaviest)).div_ceil(u64::from(permutation.weight));
         turns.push(Reverse((due.max(round + 1), index, had + 1)));
@@ -66,7 +66,7 @@ pub(super) fn fill_as_envoy(size: MaglevSize, mut permutations: Vec<Permutation>
             }
             if f64::from(round) * (f64::from(permutation.weight) / total) >= *due {
                 *due += heaviest;
-                slots.take_next(permutation);
+                slots.claim_next(permutation);
                 free -= 1;
             }
         }
@@ -82,7 +82,7 @@ struct Slots {
 impl Slots {
     /// Claims the first free slot in the node's permutation. Over all calls it visits each slot at most once,
     /// because the slots that it has passed are taken.
-    fn take_next(&mut self, permutation: &mut Permutation) {
+    fn claim_next(&mut self, permutation: &mut Permutation) {
         for _ in 0..self.size {
             let slot = permutation.offset as usize;
             permutation.offset += permutation.skip;

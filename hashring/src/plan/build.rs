@@ -35,7 +35,7 @@ pub enum PlanError {
 }
 
 /// Lists the nodes that have a replica of a hash.
-type Copies<'a> = &'a dyn Fn(KeyHash, &mut Vec<NodeIx>);
+type ListReplicas<'a> = &'a dyn Fn(KeyHash, &mut Vec<NodeIx>);
 
 impl<R: Region> Plan<R> {
     /// Computes the plan between two tables, with a replication factor of `copies` (at most 65,535): each
@@ -48,11 +48,11 @@ impl<R: Region> Plan<R> {
         let copies = copies.min(COPIES_MAX);
         let of =
             |table: &P, hash, list: &mut Vec<NodeIx>| list.extend(table.preferences_of(hash).take(copies));
-        let prints = (Fingerprint::of(old, copies)?, Fingerprint::of(new, copies)?);
+        let fingerprints = (Fingerprint::of(old, copies)?, Fingerprint::of(new, copies)?);
         Self::build(
             (old, &|hash, list| of(old, hash, list)),
             (new, &|hash, list| of(new, hash, list)),
-            prints,
+            fingerprints,
         )
     }
 
@@ -67,36 +67,35 @@ impl<R: Region> Plan<R> {
     ) -> Result<Self, PlanError> {
         let of =
             |table: &Spread<P>, hash, list: &mut Vec<NodeIx>| list.extend(table.replicas_of(hash).nodes());
-        let prints = (Fingerprint::of_spread(old)?, Fingerprint::of_spread(new)?);
+        let fingerprints = (Fingerprint::of_spread(old)?, Fingerprint::of_spread(new)?);
         Self::build(
             (old.place(), &|hash, list| of(old, hash, list)),
             (new.place(), &|hash, list| of(new, hash, list)),
-            prints,
+            fingerprints,
         )
     }
 
     fn build<P: Regions<Region = R>>(
-        (old, old_copies): (&P, Copies<'_>),
-        (new, new_copies): (&P, Copies<'_>),
+        (old, old_replicas): (&P, ListReplicas<'_>),
+        (new, new_replicas): (&P, ListReplicas<'_>),
         (before, after): (Fingerprint, Fingerprint),
     ) -> Result<Self, PlanError> {
-        let mut sides = Sides::new();
-        let numbers = [old.nodes(), new.nodes()].map(|nodes| sides.number(nodes));
+        let mut diff = Diff::new();
+        let numbers = [old.nodes(), new.nodes()].map(|nodes| diff.number(nodes));
         let mut lists = (vec![], vec![]);
         old.beside(new, &mut |region| {
             lists.0.clear();
             lists.1.clear();
-            old_copies(old.sample(&region), &mut lists.0);
-            new_copies(new.sample(&region), &mut lists.1);
+            old_replicas(old.sample(&region), &mut lists.0);
+            new_replicas(new.sample(&region), &mut lists.1);
             let [old, new] = &numbers;
             let named = |list: &[NodeIx], numbers: &[u32]| -> Vec<u32> {
                 list.iter().filter_map(|node| numbers.get(node.index()).copied()).collect()
             };
-            sides.visit(region, &named(&lists.0, old), &named(&lists.1, new));
+            diff.visit(region, &named(&lists.0, old), &named(&lists.1, new));
         })?;
-        let minimum =
-            if P::ASSIGNED { sides.minimum(new.nodes()) } else { minimum(old.nodes(), new.nodes()) };
-        sides.finish(before, after, minimum)
+        let minimum = if P::ASSIGNED { diff.minimum(new.nodes()) } else { minimum(old.nodes(), new.nodes()) };
+        diff.finish(before, after, minimum)
     }
 }
 
@@ -112,7 +111,7 @@ impl<K: Ord + Clone + Debug> Plan<KeySpan<K>> {
         old: &RangeMap<K, V>,
         new: &RangeMap<K, V>,
     ) -> Result<Self, PlanError> {
-        let mut sides = Sides::new();
+        let mut diff = Diff::new();
         let mut starts: Vec<Option<&K>> = old.iter().chain(new.iter()).map(|range| range.start).collect();
         starts.sort_unstable();
         starts.dedup();
@@ -122,15 +121,15 @@ impl<K: Ord + Clone + Debug> Plan<KeySpan<K>> {
                 let range = start.map_or_else(|| map.iter().next(), |start| Some(map.locate(start)));
                 range.map(|range| range.value.as_ref().to_vec()).unwrap_or_default()
             };
-            let [before, after] = [owners(old), owners(new)].map(|names| sides.named(&names));
-            sides.visit(KeySpan { start: start.cloned(), end: end.cloned() }, &before, &after);
+            let [before, after] = [owners(old), owners(new)].map(|names| diff.named(&names));
+            diff.visit(KeySpan { start: start.cloned(), end: end.cloned() }, &before, &after);
         }
-        sides.finish(print_of(old), print_of(new), Fraction::ZERO)
+        diff.finish(fingerprint_of(old), fingerprint_of(new), Fraction::ZERO)
     }
 }
 
 /// Identifies a map by the ids and epochs of its ranges, which are unique to its history.
-fn print_of<K: Ord + Clone, V: AsRef<[Arc<str>]>>(map: &RangeMap<K, V>) -> Fingerprint {
+fn fingerprint_of<K: Ord + Clone, V: AsRef<[Arc<str>]>>(map: &RangeMap<K, V>) -> Fingerprint {
     let mut hasher = Fingerprinter::new(b"ranges/1");
     for range in map.iter() {
         for number in [range.id.get(), range.epoch.version, range.epoch.conf] {
@@ -146,7 +145,7 @@ fn print_of<K: Ord + Clone, V: AsRef<[Arc<str>]>>(map: &RangeMap<K, V>) -> Finge
 
 /// Collects the differences while the regions are visited. Nodes have numbers that are the same for both
 /// tables.
-struct Sides<R> {
+struct Diff<R> {
     names: Vec<Arc<str>>,
     numbers: BTreeMap<Arc<str>, u32>,
     /// The load of each node before and after.
@@ -155,7 +154,7 @@ struct Sides<R> {
     changes: Vec<Change<R>>,
 }
 
-impl<R: Region> Sides<R> {
+impl<R: Region> Diff<R> {
     const fn new() -> Self {
         Self { names: Vec::new(), numbers: BTreeMap::new(), loads: Vec::new(), all: 0, changes: Vec::new() }
     }
@@ -225,7 +224,7 @@ impl<R: Region> Sides<R> {
         let before = known().map(|(name, &(before, _))| (name, before)).collect();
         let weight = |name: &str| nodes.get(nodes.find(name)?).map(|node| u128::from(node.weight().get()));
         let after = known().filter(|(_, (_, after))| *after > 0);
-        apart(&before, &after.filter_map(|(name, _)| Some((name, weight(name)?))).collect())
+        total_variation(&before, &after.filter_map(|(name, _)| Some((name, weight(name)?))).collect())
     }
 
     fn finish(mut self, old: Fingerprint, new: Fingerprint, minimum: Fraction) -> Result<Plan<R>, PlanError> {
@@ -243,8 +242,8 @@ impl<R: Region> Sides<R> {
         let moves = u32::try_from(moves).ok().filter(|&moves| moves <= max);
         let moves = moves.ok_or(PlanError::TooManyMoves { max })?;
         let unavoidable = self.loads.iter().map(|&(before, after)| after.saturating_sub(before)).sum();
-        let print = Fingerprint::of_plan(old, new, &self.changes);
-        Ok(Plan { old, new, all: self.all, unavoidable, minimum, changes: self.changes, moves, print })
+        let fingerprint = Fingerprint::of_plan(old, new, &self.changes);
+        Ok(Plan { old, new, all: self.all, unavoidable, minimum, changes: self.changes, moves, fingerprint })
     }
 }
 
@@ -265,11 +264,11 @@ pub(super) fn minimum(old: &Nodes, new: &Nodes) -> Fraction {
         let weight = |node: &Node| u128::from(node.weight().get() >> too_many);
         nodes.iter().map(|(_, node)| (node.name(), weight(node))).collect()
     });
-    apart(&before, &after)
+    total_variation(&before, &after)
 }
 
 /// Half of the sum of all differences between shares: the sum of all increases.
-fn apart(before: &BTreeMap<&str, u128>, after: &BTreeMap<&str, u128>) -> Fraction {
+fn total_variation(before: &BTreeMap<&str, u128>, after: &BTreeMap<&str, u128>) -> Fraction {
     let (old_sum, new_sum): (u128, u128) = (before.values().sum(), after.values().sum());
     if old_sum == 0 {
         return Fraction::new(new_sum, new_sum);

@@ -32,7 +32,7 @@ pub struct Move<R> {
 impl<R: Region> Change<R> {
     /// Whether the change is possible: old and new differ, and no node occurs twice.
     #[cfg(feature = "serde")]
-    pub(super) fn is_sound(&self) -> bool {
+    pub(super) fn is_valid(&self) -> bool {
         let is_once = |names: &[Arc<str>]| {
             let mut sorted: Vec<_> = names.iter().collect();
             sorted.sort_unstable();

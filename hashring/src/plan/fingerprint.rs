@@ -27,7 +27,7 @@ pub struct Fingerprint(u64);
 pub(super) const COPIES_MAX: usize = u16::MAX as usize;
 
 /// Lists the nodes that have a replica of a hash.
-type Copies<'a> = &'a dyn Fn(KeyHash, &mut dyn FnMut(NodeIx));
+type ListReplicas<'a> = &'a dyn Fn(KeyHash, &mut dyn FnMut(NodeIx));
 
 impl Fingerprint {
     /// The fingerprint with this number.
@@ -76,7 +76,7 @@ impl Fingerprint {
         hasher.finish()
     }
 
-    fn by<P: Regions>(table: &P, copies: Copies<'_>) -> Result<Self, Incomparable> {
+    fn by<P: Regions>(table: &P, copies: ListReplicas<'_>) -> Result<Self, Incomparable> {
         let mut hasher = Fingerprinter::new(b"table/1");
         hasher.place(table);
         table.beside(table, &mut |region| {

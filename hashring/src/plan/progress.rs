@@ -215,13 +215,13 @@ impl Progress {
     }
 
     pub(super) fn check<R: Region>(&self, plan: &Plan<R>) -> Result<(), OtherPlan> {
-        if self.plan == plan.print && self.stages.len() == plan.moves as usize {
+        if self.plan == plan.fingerprint && self.stages.len() == plan.moves as usize {
             return Ok(());
         }
         Err(self.mismatch(plan))
     }
 
     pub(super) const fn mismatch<R>(&self, plan: &Plan<R>) -> OtherPlan {
-        OtherPlan { plan: plan.print, progress: self.plan }
+        OtherPlan { plan: plan.fingerprint, progress: self.plan }
     }
 }

@@ -61,7 +61,7 @@ impl<P: Regions + ?Sized> Regions for &P {
 pub struct Incomparable;
 
 /// Checks that two tables hash keys equally.
-pub(super) fn hash_alike(old: &dyn Place, new: &dyn Place) -> Result<(), Incomparable> {
+pub(super) fn check_same_hashing(old: &dyn Place, new: &dyn Place) -> Result<(), Incomparable> {
     if probes(old).eq(probes(new)) { Ok(()) } else { Err(Incomparable) }
 }
 
@@ -110,7 +110,7 @@ impl Regions for Ring {
     type Region = HashSpan;
 
     fn beside(&self, new: &Self, visit: &mut dyn FnMut(HashSpan)) -> Result<(), Incomparable> {
-        hash_alike(self, new)?;
+        check_same_hashing(self, new)?;
         let (mut old, mut new) = (self.tokens().peekable(), new.tokens().peekable());
         // The tokens of both rings in ascending order, without duplicates.
         let mut borders = core::iter::from_fn(|| {
@@ -153,7 +153,7 @@ impl Regions for Slots {
         if self.count() != new.count() {
             return Err(Incomparable);
         }
-        hash_alike(self, new)?;
+        check_same_hashing(self, new)?;
         if !self.nodes().is_empty() || !new.nodes().is_empty() {
             (0..self.count()).for_each(visit);
         }

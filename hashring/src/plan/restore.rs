@@ -26,15 +26,15 @@ impl<R: Region> Plan<R> {
         let Parts { old, new, all, unavoidable, minimum } = parts;
         let count = changes.iter().map(|change| change.moves().count() as u64).sum::<u64>();
         let moves = u32::try_from(count).ok().filter(|&moves| moves <= Self::MOVES_MAX)?;
-        let print = Fingerprint::of_plan(old, new, &changes);
-        let plan = Self { old, new, all, unavoidable, minimum, changes, moves, print };
+        let fingerprint = Fingerprint::of_plan(old, new, &changes);
+        let plan = Self { old, new, all, unavoidable, minimum, changes, moves, fingerprint };
         let made = plan.created();
-        let is_sound = plan.changes.iter().all(Change::is_sound)
+        let is_valid = plan.changes.iter().all(Change::is_valid)
             && R::are_in_order(&plan.changes.iter().map(Change::region).collect::<Vec<_>>())
             && plan.all >= made
             && made >= plan.unavoidable
             && plan.minimum <= Fraction::new(1, 1);
-        is_sound.then_some(plan)
+        is_valid.then_some(plan)
     }
 }
 
@@ -46,7 +46,7 @@ impl Progress {
     /// Restores progress; `None` if the parts do not fit together.
     pub(crate) fn restored(plan: Fingerprint, stages: Vec<Stage>, failures: Vec<(u32, u32)>) -> Option<Self> {
         let is_rising = failures.windows(2).all(|two| matches!(two, [(a, _), (b, _)] if a < b));
-        let is_sound = failures.iter().all(|&(number, times)| (number as usize) < stages.len() && times > 0);
-        (is_rising && is_sound).then(|| Self { plan, stages, failures: failures.into_iter().collect() })
+        let is_valid = failures.iter().all(|&(number, times)| (number as usize) < stages.len() && times > 0);
+        (is_rising && is_valid).then(|| Self { plan, stages, failures: failures.into_iter().collect() })
     }
 }

@@ -93,7 +93,7 @@ struct Task {
 }
 
 impl Task {
-    fn can_be(&self, stage: Stage) -> bool {
+    fn allows(&self, stage: Stage) -> bool {
         match stage {
             Stage::Waiting | Stage::Done => true,
             Stage::Adding => self.to.is_some(),
@@ -151,17 +151,17 @@ impl<'a, R: Region> Schedule<'a, R> {
                 schedule.tasks.push(task);
             }
         }
-        schedule.put_in_order();
+        schedule.prioritize();
         Ok(schedule)
     }
 
     /// Sorts the moves: first those of the busiest nodes, which are the bottleneck, then the largest.
-    fn put_in_order(&mut self) {
+    fn prioritize(&mut self) {
         let degrees = self.degrees();
-        let waits = |node: Option<u32>| {
-            self.waits(node.and_then(|node| degrees.get(node as usize).copied()).unwrap_or_default())
+        let waves_needed = |node: Option<u32>| {
+            self.waves_needed(node.and_then(|node| degrees.get(node as usize).copied()).unwrap_or_default())
         };
-        let urgency = |task: &Task| (waits(task.source).max(waits(task.to)), task.size);
+        let urgency = |task: &Task| (waves_needed(task.source).max(waves_needed(task.to)), task.size);
         let mut order: Vec<_> =
             self.tasks.iter().zip(0..).map(|(task, i)| (Reverse(urgency(task)), i)).collect();
         order.sort_unstable();
@@ -180,20 +180,20 @@ impl<'a, R: Region> Schedule<'a, R> {
     /// The progress belongs to another plan, or is impossible.
     pub fn ready(&self, progress: &Progress) -> Result<Vec<Step<R>>, OtherPlan> {
         progress.check(self.plan)?;
-        if !self.can_be(&progress.stages) {
+        if !self.allows(&progress.stages) {
             return Err(progress.mismatch(self.plan));
         }
         Ok(self.choose(&progress.stages, &self.order))
     }
 
     /// Whether these stages are possible: the moves of each region are made one after the other.
-    fn can_be(&self, stages: &[Stage]) -> bool {
+    fn allows(&self, stages: &[Stage]) -> bool {
         let mut before = None;
         self.tasks.iter().zip(stages).all(|(task, &stage)| {
             let is_blocked =
                 before.is_some_and(|(change, stage)| change == task.change && stage != Stage::Done);
             before = Some((task.change, stage));
-            task.can_be(stage) && (!is_blocked || stage == Stage::Waiting)
+            task.allows(stage) && (!is_blocked || stage == Stage::Waiting)
         })
     }
 
@@ -214,7 +214,7 @@ impl<'a, R: Region> Schedule<'a, R> {
         let of_regions = steps.into_iter().max().unwrap_or(0);
         let adds = || self.tasks.iter().filter(|task| task.to.is_some());
         let of_all = u32::try_from(adds().count()).unwrap_or(u32::MAX).div_ceil(self.limits.in_all);
-        let of_nodes = self.degrees().into_iter().map(|degree| self.waits(degree)).max().unwrap_or(0);
+        let of_nodes = self.degrees().into_iter().map(|degree| self.waves_needed(degree)).max().unwrap_or(0);
         // After the last replica is created, the one that it replaces still has to be dropped.
         let has_last = of_all > 0 && adds().all(|task| task.from.is_some());
         of_regions.max(of_nodes.max(of_all) as usize + usize::from(has_last))
@@ -231,12 +231,12 @@ impl<'a, R: Region> Schedule<'a, R> {
     }
 
     /// The number of waves that such a node needs.
-    fn waits(&self, (sources, targets): (u32, u32)) -> u32 {
+    fn waves_needed(&self, (sources, targets): (u32, u32)) -> u32 {
         sources.div_ceil(self.limits.per_source).max(targets.div_ceil(self.limits.per_target))
     }
 
     fn choose(&self, stages: &[Stage], order: &[u32]) -> Vec<Step<R>> {
-        let mut busy = Busy::new(self);
+        let mut busy = InFlight::new(self);
         let mut current = vec![None; self.plan.changes().len()];
         for (i, (task, &stage)) in (0_u32..).zip(self.tasks.iter().zip(stages)) {
             if stage == Stage::Adding {
@@ -285,14 +285,14 @@ impl<'a, R: Region> Schedule<'a, R> {
 }
 
 /// The steps that are running.
-struct Busy {
+struct InFlight {
     sources: Vec<u32>,
     targets: Vec<u32>,
     count: u32,
     size: u64,
 }
 
-impl Busy {
+impl InFlight {
     fn new<R>(schedule: &Schedule<'_, R>) -> Self {
         let none = vec![0; schedule.names.len()];
         Self { sources: none.clone(), targets: none, count: 0, size: 0 }

@@ -115,7 +115,7 @@ impl<K: Ord + Clone + Debug, V: Clone + PartialEq + Debug> RangeMap<K, V> {
         seen: RangeEpoch,
     ) -> Result<(RangeId, RangeId), SplitError<K>> {
         let new = self.next;
-        let right = self.may_split(id, &at, seen).and_then(|(epoch, next)| {
+        let right = self.check_split(id, &at, seen).and_then(|(epoch, next)| {
             let left = self.entry_mut(id).ok_or(SplitReason::Unknown { id })?;
             left.epoch = epoch;
             let value = left.value.clone();
@@ -191,7 +191,12 @@ impl<K: Ord + Clone + Debug, V: Clone + PartialEq + Debug> RangeMap<K, V> {
         Ok((entry.epoch, core::mem::replace(&mut entry.value, value)))
     }
 
-    fn may_split(&self, id: RangeId, at: &K, seen: RangeEpoch) -> Result<(RangeEpoch, RangeId), SplitReason> {
+    fn check_split(
+        &self,
+        id: RangeId,
+        at: &K,
+        seen: RangeEpoch,
+    ) -> Result<(RangeEpoch, RangeId), SplitReason> {
         let range = self.get(id).ok_or(SplitReason::Unknown { id })?;
         if range.epoch != seen {
             return Err(SplitReason::StaleEpoch { current: range.epoch });

@@ -3,9 +3,9 @@
 use core::time::Duration;
 
 use super::{
-    finder::Finder,
-    hot::HotKeys,
+    hot_keys::HotKeys,
     limits::{LoadLimits, LoadLimitsError},
+    split_finder::SplitFinder,
 };
 
 /// The keys that a request reads or writes.
@@ -89,7 +89,7 @@ pub struct LoadSplit<K> {
     /// When the range became hot and sampling started.
     hot_since: Option<Duration>,
     cold_since: Option<Duration>,
-    finder: Finder<K>,
+    finder: SplitFinder<K>,
     keys: HotKeys<K>,
 }
 
@@ -112,7 +112,7 @@ impl<K: Ord + Clone> LoadSplit<K> {
             window: None,
             hot_since: None,
             cold_since: None,
-            finder: Finder::new(seed),
+            finder: SplitFinder::new(seed),
             keys,
         })
     }
@@ -140,7 +140,7 @@ impl<K: Ord + Clone> LoadSplit<K> {
     pub fn decide(&mut self, now: Duration) -> Decision<K> {
         self.advance(now);
         if let Some(since) = self.hot_since {
-            return self.when_hot(since);
+            return self.decide_split(since);
         }
         match self.cold_since {
             Some(since) if self.now.saturating_sub(since) >= self.limits.calm => Decision::Merge,
@@ -148,7 +148,7 @@ impl<K: Ord + Clone> LoadSplit<K> {
         }
     }
 
-    fn when_hot(&mut self, since: Duration) -> Decision<K> {
+    fn decide_split(&mut self, since: Duration) -> Decision<K> {
         if self.now.saturating_sub(since) < self.limits.sustained || self.finder.total() == 0 {
             return Decision::Keep;
         }
@@ -156,23 +156,23 @@ impl<K: Ord + Clone> LoadSplit<K> {
         let hottest = self.keys.top().next().map(|(key, had)| (key.clone(), had));
         match hottest {
             Some((key, had)) if half(had.at_least) => return Decision::HotKey(key),
-            Some((_, had)) if half(had.at_most) => return self.sample_again(),
+            Some((_, had)) if half(had.at_most) => return self.resample(),
             _ => {}
         }
         match self.finder.best(&self.limits) {
             Some(key) => Decision::Split(key.clone()),
-            None => self.sample_again(),
+            None => self.resample(),
         }
     }
 
     /// Discards the sample if it allows no decision.
-    fn sample_again(&mut self) -> Decision<K> {
+    fn resample(&mut self) -> Decision<K> {
         self.hot_since = Some(self.now);
-        self.forget();
+        self.reset_sample();
         Decision::Keep
     }
 
-    fn forget(&mut self) {
+    fn reset_sample(&mut self) {
         self.finder.clear();
         self.keys.clear();
     }
@@ -189,22 +189,22 @@ impl<K: Ord + Clone> LoadSplit<K> {
             return;
         }
         let ended = began.saturating_add(self.limits.window);
-        self.judge(began, ended, had);
+        self.record_window(began, ended, had);
         if windows > 1 {
-            self.judge(ended, self.now, 0);
+            self.record_window(ended, self.now, 0);
         }
         let into = self.now.saturating_sub(began).as_nanos() % self.limits.window.as_nanos().max(1);
         self.window = Some((self.now.saturating_sub(nanoseconds(into)), 0));
     }
 
     /// Updates the hot and cold periods with the load of a window.
-    fn judge(&mut self, began: Duration, ended: Duration, had: u64) {
+    fn record_window(&mut self, began: Duration, ended: Duration, had: u64) {
         const SECOND: u128 = 1_000_000_000;
         let window = self.limits.window.as_nanos();
         let reaches = |rate: u64| u128::from(had) * SECOND >= u128::from(rate).saturating_mul(window);
         if !reaches(self.limits.split_rate) {
             self.hot_since = None;
-            self.forget();
+            self.reset_sample();
         } else if self.hot_since.is_none() {
             self.hot_since = Some(ended);
         }

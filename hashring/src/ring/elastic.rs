@@ -34,13 +34,13 @@ impl Ring {
     pub fn add_at(&mut self, node: Node, tokens: Vec<u64>) -> Result<NodeIx, PlaceTokensError> {
         let mut sorted = tokens.clone();
         sorted.sort_unstable();
-        let twice = sorted.windows(2).find_map(|pair| match pair {
+        let duplicate = sorted.windows(2).find_map(|pair| match pair {
             [a, b] if a == b => Some(*a),
             _ => None,
         });
-        let is_alike = self.points.count(node.weight()).is_none();
-        let reason = match twice {
-            _ if is_alike => Some(PlaceTokensReason::Dialect),
+        let is_dialect = self.points.count(node.weight()).is_none();
+        let reason = match duplicate {
+            _ if is_dialect => Some(PlaceTokensReason::Dialect),
             Some(token) => Some(PlaceTokensReason::Twice { token }),
             None if sorted.is_empty() => Some(PlaceTokensReason::None),
             None => self

@@ -40,7 +40,7 @@ pub enum PlaceTokensReason {
 /// The stored parts do not form a ring.
 #[cfg(feature = "serde")]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NotARing {
+pub(crate) enum InvalidRing {
     /// A ring with a dialect has explicit tokens.
     #[cfg(feature = "compat")]
     #[error("a ring with the tokens of another system cannot have given ones")]

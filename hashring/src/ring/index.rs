@@ -136,8 +136,8 @@ impl Index {
         Some(free)
     }
 
-    /// An index with each bucket split in two. `upper` counts the tokens at these positions that belong to the
-    /// second half of their bucket.
+    /// An index with each bucket split in two. `upper` counts the tokens at these positions that belong to
+    /// the second half of their bucket.
     pub(crate) fn doubled(&self, upper: impl Fn(Range<usize>) -> u64) -> Self {
         let mut groups = Vec::with_capacity(2 * self.groups.len());
         for &group in &self.groups {

@@ -36,7 +36,7 @@ impl<'de> Deserialize<'de> for NodeIx {
 /// A node for writing.
 #[derive(Serialize)]
 #[serde(rename = "Node")]
-struct Written<'a> {
+struct NodeRef<'a> {
     name: &'a str,
     weight: Weight,
     path: &'a [Arc<str>],
@@ -59,7 +59,7 @@ impl Complete {
 
 impl Serialize for Node {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Written { name: self.name(), weight: self.weight(), path: self.path() }.serialize(serializer)
+        NodeRef { name: self.name(), weight: self.weight(), path: self.path() }.serialize(serializer)
     }
 }
 

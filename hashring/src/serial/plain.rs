@@ -4,7 +4,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use super::{Version, Versioned};
 use crate::{
-    hash::Hashing, hrw::Hrw, jump::Jump, jumpback::JumpBack, mod_n::ModN, nodes::Nodes, place::Place as _,
+    hash::Hashing, jump::Jump, jumpback::JumpBack, mod_n::ModN, nodes::Nodes, place::Place as _,
+    rendezvous::Hrw,
 };
 
 #[derive(Serialize, Deserialize)]

@@ -109,7 +109,7 @@ impl Versioned for Progress {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Progress", deny_unknown_fields)]
-struct Reached<S> {
+struct StoredProgress<S> {
     version: Version<Progress>,
     plan: Fingerprint,
     /// One per move.
@@ -121,13 +121,14 @@ struct Reached<S> {
 impl Serialize for Progress {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let (plan, stages, failures) = (self.plan(), self.stages(), self.failures().collect());
-        Reached { version: Version::THIS, plan, stages, failures }.serialize(serializer)
+        StoredProgress { version: Version::THIS, plan, stages, failures }.serialize(serializer)
     }
 }
 
 impl<'de> Deserialize<'de> for Progress {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Reached { plan, stages, failures, .. } = Reached::<Vec<Stage>>::deserialize(deserializer)?;
+        let StoredProgress { plan, stages, failures, .. } =
+            StoredProgress::<Vec<Stage>>::deserialize(deserializer)?;
         Self::restored(plan, stages, failures)
             .ok_or(D::Error::custom("this progress is impossible for any plan"))
     }

@@ -29,13 +29,13 @@ impl<T: Versioned> Serialize for Version<T> {
 
 impl<'de, T: Versioned> Deserialize<'de> for Version<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(Exactly(PhantomData))
+        deserializer.deserialize_str(VersionVisitor(PhantomData))
     }
 }
 
-struct Exactly<T>(PhantomData<T>);
+struct VersionVisitor<T>(PhantomData<T>);
 
-impl<T: Versioned> Visitor<'_> for Exactly<T> {
+impl<T: Versioned> Visitor<'_> for VersionVisitor<T> {
     type Value = Version<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -45,7 +45,7 @@ impl Serialize for Fraction {
 impl<'de> Deserialize<'de> for Fraction {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let [part, whole] = if deserializer.is_human_readable() {
-            deserializer.deserialize_any(Both)?
+            deserializer.deserialize_any(WideVisitor)?
         } else {
             Deserialize::deserialize(deserializer)?
         };
@@ -57,9 +57,9 @@ impl<'de> Deserialize<'de> for Fraction {
     }
 }
 
-struct Both;
+struct WideVisitor;
 
-impl<'de> Visitor<'de> for Both {
+impl<'de> Visitor<'de> for WideVisitor {
     type Value = [u128; 2];
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -177,7 +177,7 @@ impl Slots {
     ///
     /// See [`AssignReason`]; nothing has changed.
     pub fn assign(&mut self, seen: Epoch, slot: u32, replicas: &[NodeIx]) -> Result<Epoch, AssignError> {
-        self.may_assign(seen, slot, replicas).map_err(|reason| AssignError { slot, reason })?;
+        self.check_assign(seen, slot, replicas).map_err(|reason| AssignError { slot, reason })?;
         if self.replicas(slot) != replicas {
             self.write(slot, replicas.iter().copied());
             self.epoch = self.epoch.next();
@@ -191,7 +191,7 @@ impl Slots {
     ///
     /// See [`PinError`]; nothing has changed.
     pub fn pin(&mut self, seen: Epoch, slot: u32) -> Result<Epoch, PinError> {
-        self.may_pin(seen, slot)?;
+        self.check_pin(seen, slot)?;
         if self.pinned.insert(slot) {
             self.epoch = self.epoch.next();
         }
@@ -204,7 +204,7 @@ impl Slots {
     ///
     /// See [`PinError`]; nothing has changed.
     pub fn unpin(&mut self, seen: Epoch, slot: u32) -> Result<Epoch, PinError> {
-        self.may_pin(seen, slot)?;
+        self.check_pin(seen, slot)?;
         if self.pinned.remove(&slot) {
             self.epoch = self.epoch.next();
         }
@@ -216,7 +216,7 @@ impl Slots {
         self.pinned.iter().copied()
     }
 
-    fn may_pin(&self, seen: Epoch, slot: u32) -> Result<(), PinError> {
+    fn check_pin(&self, seen: Epoch, slot: u32) -> Result<(), PinError> {
         self.check(seen)?;
         if slot >= self.count() {
             return Err(PinError::NoSuchSlot { count: self.count() });
@@ -224,7 +224,7 @@ impl Slots {
         if self.replicas(slot).is_empty() { Err(PinError::Nobody) } else { Ok(()) }
     }
 
-    fn may_assign(&self, seen: Epoch, slot: u32, replicas: &[NodeIx]) -> Result<(), AssignReason> {
+    fn check_assign(&self, seen: Epoch, slot: u32, replicas: &[NodeIx]) -> Result<(), AssignReason> {
         self.check(seen)?;
         if slot >= self.count() {
             return Err(AssignReason::NoSuchSlot { count: self.count() });
@@ -232,11 +232,11 @@ impl Slots {
         if self.pinned.contains(&slot) && self.replicas(slot) != replicas {
             return Err(AssignReason::Pinned);
         }
-        self.may_have(replicas)
+        self.check_replicas(replicas)
     }
 
     /// Checks that these nodes may have a slot together.
-    pub(super) fn may_have(&self, replicas: &[NodeIx]) -> Result<(), AssignReason> {
+    pub(super) fn check_replicas(&self, replicas: &[NodeIx]) -> Result<(), AssignReason> {
         let copies = self.spec.copies;
         if replicas.is_empty() {
             return Err(AssignReason::Nobody);
@@ -252,7 +252,7 @@ impl Slots {
                 if first == second {
                     return Err(AssignReason::Twice { node: second });
                 }
-                if are_together(&self.nodes, self.spec.apart, first, second) {
+                if share_domain(&self.nodes, self.spec.apart, first, second) {
                     return Err(AssignReason::Together { first, second });
                 }
             }
@@ -276,7 +276,7 @@ impl Slots {
 
 /// Whether two different nodes are in the same failure domain at that level. The name of a domain is unique
 /// only within its parent.
-fn are_together(nodes: &Nodes, apart: Option<u32>, a: NodeIx, b: NodeIx) -> bool {
+fn share_domain(nodes: &Nodes, apart: Option<u32>, a: NodeIx, b: NodeIx) -> bool {
     let domain = |node| domain(nodes.get(node)?, apart);
     domain(a).is_some_and(|first| domain(b) == Some(first))
 }

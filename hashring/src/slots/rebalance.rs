@@ -7,8 +7,8 @@
 //! along shortest paths keeps the cost minimal (Ahuja, Magnanti and Orlin 1993, section 9.7), so the result
 //! gives each node its share with the fewest moves.
 
-mod chains;
-mod held;
+mod assignment;
+mod augment;
 mod owners;
 
 use alloc::{
@@ -18,7 +18,7 @@ use alloc::{
     vec::Vec,
 };
 
-use self::held::Held;
+use self::assignment::Assignment;
 use super::{
     Slots,
     apportion::{Claim, apportion},
@@ -102,7 +102,7 @@ impl Slots {
     #[must_use]
     pub fn rebalanced(&self) -> Self {
         let mut new = self.clone();
-        new.rewrite(Balance::new(self, &BTreeSet::new()).run());
+        new.rewrite(Rebalancer::new(self, &BTreeSet::new()).run());
         new
     }
 
@@ -127,7 +127,7 @@ impl Slots {
             }
         }
         let mut new = self.clone();
-        new.rewrite(Balance::new(self, &leaving).run());
+        new.rewrite(Rebalancer::new(self, &leaving).run());
         Ok(new)
     }
 
@@ -166,7 +166,7 @@ impl Slots {
     /// Gives each node its share of a new table.
     pub(super) fn settle(&mut self) {
         let epoch = self.epoch;
-        let replicas = Balance::new(self, &BTreeSet::new()).run();
+        let replicas = Rebalancer::new(self, &BTreeSet::new()).run();
         self.rewrite(replicas);
         self.epoch = epoch;
     }
@@ -175,7 +175,7 @@ impl Slots {
 /// The rank of a node by name. Comparing ranks breaks ties by name.
 type Rank = u32;
 
-struct Balance {
+struct Rebalancer {
     /// The index of each node.
     indexes: Vec<NodeIx>,
     seeds: Vec<u64>,
@@ -188,13 +188,13 @@ struct Balance {
     /// The number of replicas of each slot that is not pinned.
     copies: usize,
     /// The nodes of each slot, now and before.
-    slots: Held,
-    before: Held,
+    slots: Assignment,
+    before: Assignment,
     pinned: BTreeSet<u32>,
-    needy: Needy,
+    deficits: Deficits,
 }
 
-impl Balance {
+impl Rebalancer {
     fn new(table: &Slots, leaving: &BTreeSet<NodeIx>) -> Self {
         let nodes: Vec<(NodeIx, &Node)> = table.nodes.by_name().collect();
         let group = groups(&nodes, table.spec.apart);
@@ -209,7 +209,7 @@ impl Balance {
                 table.replicas(slot).iter().filter_map(|node| ranks.get(node).copied()).collect();
             shortened(has, copies, table.pinned.contains(&slot), |rank| staying(rank as usize))
         };
-        let mut slots = Held::new(table.count() as usize, table.spec.copies as usize);
+        let mut slots = Assignment::new(table.count() as usize, table.spec.copies as usize);
         for slot in 0..table.count() {
             for rank in list(slot) {
                 slots.put(slot as usize, None, rank);
@@ -237,7 +237,7 @@ impl Balance {
         let mut balance = Self {
             seeds: nodes.iter().map(|(_, node)| table.spec.hashing.seed(node)).collect(),
             indexes: nodes.iter().map(|&(index, _)| index).collect(),
-            needy: Needy::default(),
+            deficits: Deficits::default(),
             before: slots.clone(),
             pinned: table.pinned.clone(),
             weights,
@@ -247,7 +247,7 @@ impl Balance {
             copies,
             slots,
         };
-        balance.needy = Needy::new(&balance);
+        balance.deficits = Deficits::new(&balance);
         balance
     }
 
@@ -273,15 +273,15 @@ impl Balance {
             }
             for place in 0..self.copies {
                 let from = self.at(slot, place);
-                if from.is_some_and(|rank| !self.has_too_much(rank)) {
+                if from.is_some_and(|rank| !self.has_excess(rank)) {
                     continue;
                 }
-                if let Some(to) = self.needy.pick(|group| self.has_group(slot, group, from)) {
+                if let Some(to) = self.deficits.pick(|group| self.has_group(slot, group, from)) {
                     self.slots.put(slot, from, to);
                     if let Some(from) = from {
-                        self.settle(from, -1);
+                        self.adjust(from, -1);
                     }
-                    self.settle(to, 1);
+                    self.adjust(to, 1);
                 }
             }
         }
@@ -295,7 +295,7 @@ impl Balance {
         u32::try_from(slot).is_ok_and(|slot| self.pinned.contains(&slot))
     }
 
-    fn has_too_much(&self, rank: Rank) -> bool {
+    fn has_excess(&self, rank: Rank) -> bool {
         get(&self.have, rank) > get(&self.want, rank)
     }
 
@@ -309,14 +309,14 @@ impl Balance {
     }
 
     /// Updates the balance of a node after it has gained or lost replicas.
-    fn settle(&mut self, rank: Rank, by: i64) {
-        let lacked = self.lacks(rank);
+    fn adjust(&mut self, rank: Rank, by: i64) {
+        let old_deficit = self.deficit_of(rank);
         add_signed(&mut self.have, rank, by);
-        let lacks = self.lacks(rank);
-        self.needy.update(rank, self.group_of(rank), get(&self.seeds, rank), lacked, lacks);
+        let new_deficit = self.deficit_of(rank);
+        self.deficits.update(rank, self.group_of(rank), get(&self.seeds, rank), old_deficit, new_deficit);
     }
 
-    fn lacks(&self, rank: Rank) -> u64 {
+    fn deficit_of(&self, rank: Rank) -> u64 {
         get(&self.want, rank).saturating_sub(get(&self.have, rank))
     }
 }
@@ -326,39 +326,39 @@ impl Balance {
 /// Ryser 1957). Ties are broken by a number that changes with the deficit, so that each node shares slots
 /// with all others equally.
 #[derive(Default)]
-struct Needy {
+struct Deficits {
     groups: BTreeSet<(u64, u64, u32)>,
     members: Vec<Members>,
 }
 
 #[derive(Clone, Default)]
 struct Members {
-    lack: u64,
+    deficit: u64,
     nodes: BTreeSet<(u64, u64, Rank)>,
 }
 
-impl Needy {
-    fn new(balance: &Balance) -> Self {
+impl Deficits {
+    fn new(balance: &Rebalancer) -> Self {
         let groups = balance.group.iter().max().map_or(0, |&last| last as usize + 1);
-        let mut needy = Self { groups: BTreeSet::new(), members: vec![Members::default(); groups] };
+        let mut deficits = Self { groups: BTreeSet::new(), members: vec![Members::default(); groups] };
         for (rank, &seed) in (0..).zip(&balance.seeds) {
-            needy.update(rank, balance.group_of(rank), seed, 0, balance.lacks(rank));
+            deficits.update(rank, balance.group_of(rank), seed, 0, balance.deficit_of(rank));
         }
-        needy
+        deficits
     }
 
-    fn update(&mut self, rank: Rank, group: u32, seed: u64, lacked: u64, lacks: u64) {
+    fn update(&mut self, rank: Rank, group: u32, seed: u64, old_deficit: u64, new_deficit: u64) {
         let Some(members) = self.members.get_mut(group as usize) else { return };
-        let key = |lack: u64, seed: u64| mix(seed ^ mix(lack));
+        let key = |deficit: u64, seed: u64| mix(seed ^ mix(deficit));
         let group_seed = u64::from(group);
-        self.groups.remove(&(members.lack, key(members.lack, group_seed), group));
-        members.nodes.remove(&(lacked, key(lacked, seed), rank));
-        members.lack = members.lack - lacked + lacks;
-        if lacks > 0 {
-            members.nodes.insert((lacks, key(lacks, seed), rank));
+        self.groups.remove(&(members.deficit, key(members.deficit, group_seed), group));
+        members.nodes.remove(&(old_deficit, key(old_deficit, seed), rank));
+        members.deficit = members.deficit - old_deficit + new_deficit;
+        if new_deficit > 0 {
+            members.nodes.insert((new_deficit, key(new_deficit, seed), rank));
         }
-        if members.lack > 0 {
-            self.groups.insert((members.lack, key(members.lack, group_seed), group));
+        if members.deficit > 0 {
+            self.groups.insert((members.deficit, key(members.deficit, group_seed), group));
         }
     }
 

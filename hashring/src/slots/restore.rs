@@ -7,7 +7,7 @@ use crate::nodes::{NodeIx, Nodes};
 
 /// The stored parts do not form a slot table.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Unrestorable {
+pub(crate) enum InvalidSlots {
     #[error("epoch {epoch} is the last one")]
     Epoch { epoch: Epoch },
     #[error("the runs cover {slots} of {count} slots")]
@@ -30,21 +30,21 @@ impl Slots {
         nodes: Nodes,
         runs: &[(u32, Vec<NodeIx>)],
         pinned: Vec<u32>,
-    ) -> Result<Self, Unrestorable> {
+    ) -> Result<Self, InvalidSlots> {
         const EPOCH_MAX: u64 = 1 << 63;
         let count = self.count();
         if epoch.get() > EPOCH_MAX {
-            return Err(Unrestorable::Epoch { epoch });
+            return Err(InvalidSlots::Epoch { epoch });
         }
         let slots = runs.iter().map(|&(length, _)| u64::from(length)).sum();
         if slots != u64::from(count) {
-            return Err(Unrestorable::Slots { slots, count });
+            return Err(InvalidSlots::Slots { slots, count });
         }
         (self.epoch, self.nodes) = (epoch, nodes);
         let (mut slot, mut before) = (0, None);
         for (length, replicas) in runs {
             if *length == 0 || before == Some(replicas) {
-                return Err(Unrestorable::Run { slot });
+                return Err(InvalidSlots::Run { slot });
             }
             self.check_restored(slot, replicas)?;
             let end = slot.saturating_add(*length);
@@ -54,17 +54,17 @@ impl Slots {
         for slot in pinned {
             let is_next = self.pinned.last().is_none_or(|&last| last < slot);
             if !is_next || self.replicas(slot).is_empty() {
-                return Err(Unrestorable::Pin { slot });
+                return Err(InvalidSlots::Pin { slot });
             }
             self.pinned.insert(slot);
         }
         Ok(self)
     }
 
-    fn check_restored(&self, slot: u32, replicas: &[NodeIx]) -> Result<(), Unrestorable> {
+    fn check_restored(&self, slot: u32, replicas: &[NodeIx]) -> Result<(), InvalidSlots> {
         if self.nodes.is_empty() {
-            return if replicas.is_empty() { Ok(()) } else { Err(Unrestorable::NoNodes { slot }) };
+            return if replicas.is_empty() { Ok(()) } else { Err(InvalidSlots::NoNodes { slot }) };
         }
-        self.may_have(replicas).map_err(|reason| Unrestorable::Replicas(AssignError { slot, reason }))
+        self.check_replicas(replicas).map_err(|reason| InvalidSlots::Replicas(AssignError { slot, reason }))
     }
 }

@@ -11,14 +11,14 @@ use crate::{hash::KeyHash, nodes::NodeIx, place::Place, walk::Walk};
 pub(super) type Preset = SmallVec<[NodeIx; 8]>;
 
 /// The preferences of a key, computed on demand.
-pub(super) struct Trail<'a, P> {
+pub(super) struct CachedPreferences<'a, P> {
     place: &'a P,
     hash: KeyHash,
     walk: Walk,
     walked: SmallVec<[NodeIx; 16]>,
 }
 
-impl<'a, P: Place> Trail<'a, P> {
+impl<'a, P: Place> CachedPreferences<'a, P> {
     pub(super) fn new(place: &'a P, hash: KeyHash) -> Self {
         Self { place, hash, walk: Walk::new(), walked: SmallVec::new() }
     }
@@ -36,7 +36,7 @@ impl<'a, P: Place> Trail<'a, P> {
 /// domain got at this one.
 pub(super) fn choose<P: Place>(
     domains: &Domains,
-    trail: &mut Trail<'_, P>,
+    preferences: &mut CachedPreferences<'_, P>,
     is_up: impl Fn(NodeIx) -> bool,
     preset: &Preset,
     copies: u16,
@@ -48,7 +48,7 @@ pub(super) fn choose<P: Place>(
         chosen.clear();
         let mut rank = 0;
         while chosen.len() + preset.len() < usize::from(copies) {
-            let Some(node) = trail.get(rank) else { break };
+            let Some(node) = preferences.get(rank) else { break };
             rank += 1;
             if is_up(node) && !preset.contains(&node) && round.take(node) {
                 chosen.push(node);
@@ -73,7 +73,7 @@ impl Counts {
         self.0.iter().find(|(other, _)| *other == domain).map_or(0, |(_, count)| *count)
     }
 
-    fn raise(&mut self, domain: u32) {
+    fn increment(&mut self, domain: u32) {
         match self.0.iter_mut().find(|(other, _)| *other == domain) {
             Some((_, count)) => *count += 1,
             None => self.0.push((domain, 1)),
@@ -96,7 +96,7 @@ impl<'a> Round<'a> {
         for &node in preset {
             let domain = level.domain(node);
             round.spend(domain);
-            round.taken.raise(domain);
+            round.taken.increment(domain);
         }
         round
     }
@@ -106,7 +106,7 @@ impl<'a> Round<'a> {
         let domain = self.level.domain(node);
         let fits = self.taken.get(domain) < self.level.capacity(domain) && self.spend(domain);
         if fits {
-            self.taken.raise(domain);
+            self.taken.increment(domain);
         }
         fits
     }

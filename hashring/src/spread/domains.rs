@@ -23,7 +23,7 @@ pub(super) struct Level {
     capacity: Vec<u32>,
     /// For each parent domain: the number of its domains that can take at least 1 replica, 2 replicas, and so
     /// on.
-    takers: Vec<Vec<u32>>,
+    domains_with_capacity: Vec<Vec<u32>>,
 }
 
 /// The shares of domains with the same parent: each takes up to `base` replicas, and `extras` of them take
@@ -66,7 +66,12 @@ impl Domains {
 impl Level {
     /// A single domain that contains all nodes.
     fn of_all(nodes: &Nodes) -> Self {
-        Self { domain: vec![0; nodes.span()], parent: vec![0], capacity: vec![], takers: vec![] }
+        Self {
+            domain: vec![0; nodes.span()],
+            parent: vec![0],
+            capacity: vec![],
+            domains_with_capacity: vec![],
+        }
     }
 
     /// The domains at `depth`, each with its parent at the level above.
@@ -86,7 +91,7 @@ impl Level {
                 *domain = id;
             }
         }
-        Ok(Self { domain, parent, capacity: vec![], takers: vec![] })
+        Ok(Self { domain, parent, capacity: vec![], domains_with_capacity: vec![] })
     }
 
     /// Computes the capacity of each domain from its contents, and returns it with the parent of each domain
@@ -100,11 +105,13 @@ impl Level {
             }
         }
         let parents = self.parent.iter().max().map_or(1, |&parent| parent as usize + 1);
-        self.takers = vec![vec![]; parents];
+        self.domains_with_capacity = vec![vec![]; parents];
         for (&parent, &capacity) in self.parent.iter().zip(&self.capacity) {
-            let Some(takers) = self.takers.get_mut(parent as usize) else { continue };
-            takers.resize(takers.len().max(capacity as usize), 0);
-            takers.iter_mut().take(capacity as usize).for_each(|count| *count += 1);
+            let Some(domains_with_capacity) = self.domains_with_capacity.get_mut(parent as usize) else {
+                continue;
+            };
+            domains_with_capacity.resize(domains_with_capacity.len().max(capacity as usize), 0);
+            domains_with_capacity.iter_mut().take(capacity as usize).for_each(|count| *count += 1);
         }
         self.parent.iter().copied().zip(self.capacity.iter().copied()).collect()
     }
@@ -124,9 +131,10 @@ impl Level {
     /// Divides `copies` among the domains within `parent`. If their capacity is lower, each takes what it
     /// can.
     pub(super) fn share(&self, parent: u32, copies: u32) -> Share {
-        let takers = self.takers.get(parent as usize).map_or(&[][..], Vec::as_slice);
+        let domains_with_capacity =
+            self.domains_with_capacity.get(parent as usize).map_or(&[][..], Vec::as_slice);
         let mut share = Share { base: 0, extras: copies };
-        for &count in takers {
+        for &count in domains_with_capacity {
             if count >= share.extras {
                 break;
             }

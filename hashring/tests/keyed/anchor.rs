@@ -204,7 +204,7 @@ pub(crate) fn adding_undoes_the_last_removal() -> Result<String, String> {
 }
 
 /// Invalid nodes are rejected with the reason, and change nothing.
-pub(crate) fn an_anchor_refuses_what_it_cannot_have() -> Result<String, String> {
+pub(crate) fn anchor_rejects_invalid_nodes() -> Result<String, String> {
     let mut anchor = grown(Anchor::reserving(Hashing::default(), 3), 3)?;
     let before = anchor.clone();
     let weight = Weight::new(2).map_err(|error| error.to_string())?;

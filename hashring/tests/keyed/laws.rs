@@ -88,7 +88,7 @@ fn history(kind: &Kind, seed: u64, steps: u64, most: usize) -> Vec<Change> {
 }
 
 /// Only keys of the node that is added, removed or changed move. There are no exceptions.
-pub(crate) fn only_keys_of_who_comes_or_goes_move() -> Result<String, String> {
+pub(crate) fn only_keys_of_added_or_removed_nodes_move() -> Result<String, String> {
     let hashes = hashes(7, depth::scaled(300));
     let mut moves = 0;
     for kind in KINDS.iter().filter(|kind| kind.moves_least) {
@@ -118,7 +118,7 @@ pub(crate) fn only_keys_of_who_comes_or_goes_move() -> Result<String, String> {
 
 /// Tables that are independent of their history equal a table to which the same nodes were added in the order
 /// of their names. This applies to all preferences, so node indexes decide nothing.
-pub(crate) fn a_table_is_what_its_nodes_are() -> Result<String, String> {
+pub(crate) fn placement_depends_only_on_the_nodes() -> Result<String, String> {
     let hashes = hashes(8, 60);
     let mut compared = 0;
     for kind in KINDS.iter().filter(|kind| kind.forgets) {
@@ -142,7 +142,7 @@ pub(crate) fn a_table_is_what_its_nodes_are() -> Result<String, String> {
 }
 
 /// Building a table from all nodes at once gives the same as adding them one by one.
-pub(crate) fn at_once_or_one_by_one() -> Result<String, String> {
+pub(crate) fn batch_equals_one_by_one() -> Result<String, String> {
     let nodes = (0..50_u32).map(|number| Node::new((number * 7 % 50).to_string()));
     let weighed =
         nodes.clone().zip(1..).map(|(node, weight)| node.weighing(Weight::new(weight).expect("not zero")));
@@ -165,7 +165,7 @@ pub(crate) fn at_once_or_one_by_one() -> Result<String, String> {
 }
 
 /// Adding a node and removing it again moves no key. Neither does removing a node and adding it again.
-pub(crate) fn there_and_back_is_nowhere() -> Result<String, String> {
+pub(crate) fn a_reverted_change_moves_nothing() -> Result<String, String> {
     let hashes = hashes(9, 200);
     for kind in KINDS {
         let mut table = (kind.make)();
@@ -183,7 +183,7 @@ pub(crate) fn there_and_back_is_nowhere() -> Result<String, String> {
 }
 
 /// A rejected change returns its argument and the reason, and changes nothing.
-pub(crate) fn what_is_refused_changes_nothing() -> Result<String, String> {
+pub(crate) fn rejected_changes_have_no_effect() -> Result<String, String> {
     let hashes = hashes(10, 100);
     let two = Weight::new(2).map_err(|error| error.to_string())?;
     for kind in KINDS {

@@ -151,7 +151,7 @@ pub(crate) fn few_slots_move_without_need() -> Result<String, String> {
 }
 
 /// Invalid changes are rejected with the reason, and change nothing. An empty table has no owner.
-pub(crate) fn a_maglev_table_refuses_what_it_cannot_have() -> Result<String, String> {
+pub(crate) fn maglev_rejects_invalid_nodes() -> Result<String, String> {
     let mut table = Maglev::new(Hashing::default(), size(2)?);
     equal(|| "no nodes".to_owned(), table.owner(b"key"), None)?;
     for name in ["a", "b"] {

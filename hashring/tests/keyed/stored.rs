@@ -22,7 +22,7 @@ fn comes_back<T: Serialize + DeserializeOwned + PartialEq + Debug>(table: &T) ->
 }
 
 /// After any history, a deserialized table equals the original, and behaves the same in later changes.
-pub(crate) fn tables_come_back_with_their_history() -> Result<String, String> {
+pub(crate) fn tables_round_trip_with_their_history() -> Result<String, String> {
     fn live<T: Elastic + Serialize + DeserializeOwned + PartialEq + Debug>(
         mut table: T,
         weights: u64,
@@ -98,7 +98,7 @@ pub(crate) fn what_is_written_stays() -> Result<String, String> {
 }
 
 /// Input that no table could have produced is rejected.
-pub(crate) fn nonsense_is_not_read() -> Result<String, String> {
+pub(crate) fn malformed_input_is_rejected() -> Result<String, String> {
     fn refuses<T: DeserializeOwned + Debug>(json: &str) -> Result<(), String> {
         match serde_json::from_str::<T>(json) {
             Err(_) => Ok(()),

@@ -30,7 +30,7 @@ fn table(others: u32, differ: bool, order: impl Fn(&mut Vec<Node>)) -> Result<Hr
 /// Of two nodes with equal hashes, the first by name gets all keys, and the other is the next preference.
 /// This holds for any order of insertion, with and without weights, and for early and late preferences.
 /// Removing one of them removes the right one, and the other then gets its keys.
-pub(crate) fn twins_are_told_apart_by_name() -> Result<String, String> {
+pub(crate) fn ties_are_broken_by_name() -> Result<String, String> {
     for [first, second] in TWINS {
         let token = |name| Hashing::OneAtATime.token(name, 0);
         equal(|| format!("{first} and {second} are twins"), token(first), token(second))?;

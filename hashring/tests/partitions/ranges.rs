@@ -45,7 +45,7 @@ pub(crate) fn ranges_are_a_map_from_each_key() -> Result<String, String> {
 }
 
 /// Requests that were sent before the range changed are rejected.
-pub(crate) fn who_saw_an_older_range_is_refused() -> Result<String, String> {
+pub(crate) fn a_stale_range_epoch_is_rejected() -> Result<String, String> {
     let mut map: RangeMap<u8, char> = RangeMap::new('a');
     let all = map.locate(&0);
     let (id, seen) = (all.id, all.epoch);

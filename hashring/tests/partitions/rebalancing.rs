@@ -74,7 +74,7 @@ fn sets(of: u32, copies: usize, together: &[(u32, u32)]) -> Vec<Vec<u32>> {
 
 /// With two and three replicas, with and without failure domains: every small table, compared with all tables
 /// that have the same loads.
-pub(crate) fn no_table_with_as_many_copies_is_nearer() -> Result<String, String> {
+pub(crate) fn no_table_with_as_many_replicas_is_nearer() -> Result<String, String> {
     let zones = ["n", "n", "s", "w", "w"];
     let together = [(0, 1), (3, 4)];
     let scopes = [

@@ -16,7 +16,7 @@ fn abc(copies: u32) -> Result<Slots, String> {
 }
 
 /// Each change creates a new epoch. A change with another epoch is rejected.
-pub(crate) fn who_saw_an_older_table_is_refused() -> Result<String, String> {
+pub(crate) fn a_stale_table_epoch_is_rejected() -> Result<String, String> {
     let mut slots = abc(1)?;
     let seen = slots.epoch();
     let a = slots.nodes().find("a").ok_or("no a")?;
@@ -87,7 +87,7 @@ pub(crate) fn nodes_come_and_go_without_their_slots() -> Result<String, String> 
     Ok("nodes come without slots and leave without slots".into())
 }
 
-pub(crate) fn senseless_assignments_change_nothing() -> Result<String, String> {
+pub(crate) fn invalid_assignments_change_nothing() -> Result<String, String> {
     for (bad, expected) in [
         (spec(0, 1), SlotsError::Count { count: 0 }),
         (spec(Slots::COUNT_MAX + 1, 1), SlotsError::Count { count: Slots::COUNT_MAX + 1 }),
@@ -206,7 +206,7 @@ pub(crate) fn keys_are_in_the_slots_of_redis() -> Result<String, String> {
 }
 
 /// Removing an unknown node must not reduce the number of nodes or replicas.
-pub(crate) fn removing_a_stranger_takes_no_copies() -> Result<String, String> {
+pub(crate) fn removing_an_unknown_node_changes_nothing() -> Result<String, String> {
     let mut slots = table(spec(32, 2), nodes(&[1, 1], &[]))?;
     let before = slots.clone();
     for stranger in ["c", "", "A", "a "] {
@@ -221,7 +221,7 @@ pub(crate) fn removing_a_stranger_takes_no_copies() -> Result<String, String> {
 }
 
 /// With more replicas than zones, the table reports the shortfall, and never panics or uses a node twice.
-pub(crate) fn more_copies_than_zones_are_a_shortfall() -> Result<String, String> {
+pub(crate) fn more_replicas_than_zones_are_a_shortfall() -> Result<String, String> {
     let zones = ["n", "n", "n", "s", "s"];
     let apart = SlotSpec { apart: Some(0), ..spec(60, 3) };
     let slots = table(apart, nodes(&[1, 1, 1, 1, 1], &zones))?;

@@ -23,7 +23,7 @@ fn returns<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) -> Re
     Ok(json)
 }
 
-pub(crate) fn slots_and_plans_come_back() -> Result<String, String> {
+pub(crate) fn slots_and_plans_round_trip() -> Result<String, String> {
     let mut rng = Rng::new(12);
     let mut stored = 0;
     for round in 0..60 {
@@ -66,7 +66,7 @@ pub(crate) fn slots_and_plans_come_back() -> Result<String, String> {
     Ok(format!("{stored} tables, plans and their progress come back"))
 }
 
-pub(crate) fn ranges_and_counts_come_back() -> Result<String, String> {
+pub(crate) fn ranges_and_counts_round_trip() -> Result<String, String> {
     let mut rng = Rng::new(13);
     for _ in 0..60 {
         let mut map: RangeMap<u8, Vec<Arc<str>>> = RangeMap::new(vec!["a".into()]);
@@ -142,7 +142,7 @@ fn spoilt<T: DeserializeOwned + Debug>(json: &str, changes: &[(&str, &str)]) -> 
     Ok(changes.len())
 }
 
-pub(crate) fn what_could_not_be_is_not_read() -> Result<String, String> {
+pub(crate) fn impossible_tables_and_plans_are_rejected() -> Result<String, String> {
     let mut tried = spoilt::<Slots>(
         SLOTS,
         &[
@@ -257,7 +257,7 @@ fn in_order<R: quorate_hashring::plan::Region>(regions: &[R]) -> bool {
 }
 
 /// A deserialized table places all keys like the original, whatever its indexes were.
-pub(crate) fn a_table_that_comes_back_places_alike() -> Result<String, String> {
+pub(crate) fn a_deserialized_table_places_alike() -> Result<String, String> {
     let all = sound(Nodes::of(["x", "a", "b", "c"].map(Node::new)))?;
     let mut slots = sound(Slots::new(SlotSpec { count: 64, ..SlotSpec::default() }))?.with_nodes(all);
     slots = sound(slots.drained(&["x"]))?;

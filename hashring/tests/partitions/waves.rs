@@ -113,7 +113,7 @@ fn check_waves<R: Region>(plan: &Plan<R>, rng: &mut Rng) -> Result<(usize, usize
     Ok((waves, schedule.waves_min()))
 }
 
-pub(crate) fn waves_keep_every_copy_until_the_next_is_there() -> Result<String, String> {
+pub(crate) fn waves_keep_each_replica_until_it_is_replaced() -> Result<String, String> {
     let mut rng = Rng::new(10);
     let (mut waves, mut least, mut plans) = (0, 0, 0);
     let mut add = |(made, could): (usize, usize)| {
@@ -147,7 +147,7 @@ pub(crate) fn waves_keep_every_copy_until_the_next_is_there() -> Result<String, 
 }
 
 /// The executor fails or is killed, and another one continues with nothing but the stored progress.
-pub(crate) fn progress_outlives_whoever_makes_it() -> Result<String, String> {
+pub(crate) fn progress_survives_restarts() -> Result<String, String> {
     let mut rng = Rng::new(11);
     let (mut crashes, mut failures, mut done) = (0, 0, 0);
     for _ in 0..depth::scaled(60) {

@@ -108,7 +108,7 @@ pub(crate) fn a_weight_that_changes_moves_as_many_keys_as_have_to() -> Result<St
 /// Of three replicas per key on `n` nodes, `3 / (n + 1)` must move to a new node. If preferences rank all
 /// nodes, exactly that many move. If they come from rehashes, up to `(3 − 1) / 2n` more do, because a key
 /// uses more than three hashes. Within 5 standard deviations (6 · 10⁻⁷, as for independent replicas).
-pub(crate) fn copies_move_hardly_more_than_they_have_to() -> Result<String, String> {
+pub(crate) fn replicas_move_hardly_more_than_the_minimum() -> Result<String, String> {
     const COPIES: u32 = 3;
     const COUNT: u32 = 20;
     let mut hashes = hashes(9, 2, depth::scaled(KEYS));

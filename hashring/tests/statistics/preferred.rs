@@ -36,7 +36,7 @@ pub(crate) fn every_rank_of_preferences_is_even() -> Result<String, String> {
 /// If a node failed, its keys would spread evenly over all others. The test fails if more than 6 of 100
 /// chi-squares of second preferences exceed the 99th percentile: a false alarm rate of 10⁻⁴ for each of nine
 /// tables.
-pub(crate) fn what_one_node_had_spreads_over_all_others() -> Result<String, String> {
+pub(crate) fn a_removed_nodes_keys_spread_over_all_others() -> Result<String, String> {
     let mut rejected: Vec<(&str, u32)> = tables(0, 1, 2).into_iter().map(|(name, _)| (name, 0)).collect();
     for seed in 0..depth::scaled(SEEDS) {
         let hashes = hashes(seed, seed % FAMILIES, 20_000);

@@ -17,8 +17,8 @@ enum Judge {
     Solver(Isolation),
 }
 
-/// What read uncommitted forbids: contradictory orders of writes, given that a transaction's write follows the
-/// version that it read, and values that were never written.
+/// What read uncommitted forbids: contradictory orders of writes, given that a transaction's write follows
+/// the version that it read, and values that were never written.
 const READ_UNCOMMITTED: [Anomaly; 3] = [Anomaly::G0, Anomaly::CyclicVersions, Anomaly::GarbageRead];
 
 /// The levels of registers and how to check them. All but the first respect sessions, whatever their names

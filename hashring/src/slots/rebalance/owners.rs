@@ -3,7 +3,7 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::{Balance, Rank, add, get};
+use super::{Rank, Rebalancer, add, get};
 use crate::slots::apportion::{Claim, apportion};
 
 /// How the search reached a node.
@@ -19,7 +19,7 @@ enum Reached {
     },
 }
 
-impl Balance {
+impl Rebalancer {
     /// Gives each node its share of owned slots, as closely as its replicas permit: first by direct changes
     /// between two replicas, then along chains of slots. A slot keeps its owner unless that owns too many.
     pub(super) fn owners(&mut self) {
@@ -31,13 +31,13 @@ impl Balance {
                 continue;
             };
             let replicas = self.slots.of(slot).iter().copied();
-            let most = replicas.max_by_key(|&rank| (owners.lacks(rank), core::cmp::Reverse(rank)));
-            if let Some(to) = most.filter(|&rank| owners.lacks(rank) > 0) {
+            let most = replicas.max_by_key(|&rank| (owners.deficit_of(rank), core::cmp::Reverse(rank)));
+            if let Some(to) = most.filter(|&rank| owners.deficit_of(rank) > 0) {
                 self.slots.promote(slot, to);
                 owners.transfer(from, to);
             }
         }
-        let lacking: u64 = (0..).take(owners.want.len()).map(|rank| owners.lacks(rank)).sum();
+        let lacking: u64 = (0..).take(owners.want.len()).map(|rank| owners.deficit_of(rank)).sum();
         let mut owned = self.lists();
         for _ in 0..lacking {
             let Some((by, end)) = self.nearest(&owners, &owned) else { return };
@@ -98,7 +98,7 @@ impl Balance {
                 for &to in self.slots.of(slot) {
                     let Some(place @ Reached::Not) = by.get_mut(to as usize) else { continue };
                     *place = Reached::By { from, slot };
-                    if owners.lacks(to) > 0 {
+                    if owners.deficit_of(to) > 0 {
                         return Some((by, to));
                     }
                     queue.push(to);
@@ -129,7 +129,7 @@ impl Owners {
         get(&self.have, rank) > get(&self.want, rank)
     }
 
-    fn lacks(&self, rank: Rank) -> u64 {
+    fn deficit_of(&self, rank: Rank) -> u64 {
         get(&self.want, rank).saturating_sub(get(&self.have, rank))
     }
 

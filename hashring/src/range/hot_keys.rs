@@ -109,12 +109,12 @@ impl<K: Ord + Clone> HotKeys<K> {
         }
         self.total = self.total.saturating_add(cost);
         if let Some(&counter) = self.counter.get(key) {
-            self.raise(counter, cost);
+            self.increment(counter, cost);
         } else if self.counters.len() < self.capacity {
             let counter = self.counters.len();
             self.counters.push(Counter { key: key.clone(), count: 0, error: 0 });
             self.counter.insert(key.clone(), counter);
-            self.raise(counter, cost);
+            self.increment(counter, cost);
         } else if let Some(&(least, counter)) = self.by_count.first() {
             // Reuse the lowest counter. The new key may have had up to that many uncounted requests.
             if let Some(old) = self.counters.get_mut(counter) {
@@ -123,7 +123,7 @@ impl<K: Ord + Clone> HotKeys<K> {
                 old.error = least;
             }
             self.counter.insert(key.clone(), counter);
-            self.raise(counter, cost);
+            self.increment(counter, cost);
         }
     }
 
@@ -217,7 +217,7 @@ impl<K: Ord + Clone> HotKeys<K> {
         (sum == total && (is_full || !has_errors)).then_some(self)
     }
 
-    fn raise(&mut self, index: usize, cost: u64) {
+    fn increment(&mut self, index: usize, cost: u64) {
         let Some(counter) = self.counters.get_mut(index) else { return };
         self.by_count.remove(&(counter.count, index));
         counter.count = counter.count.saturating_add(cost);

@@ -4,7 +4,7 @@
 use alloc::{vec, vec::Vec};
 use core::cmp::Reverse;
 
-use super::{Balance, Rank};
+use super::{Rank, Rebalancer};
 
 /// The cheapest way to reach a node: how many more replicas end up on nodes that did not have them before,
 /// the number of moves, and the previous node.
@@ -22,17 +22,17 @@ impl Reached {
     }
 }
 
-impl Balance {
+impl Rebalancer {
     /// Sends replicas along shortest paths from nodes with an excess to nodes with a deficit until there is
     /// no such path. Among paths of equal cost it takes the one with the fewest moves, which never moves two
     /// replicas of a slot where one move is enough.
     pub(super) fn chains(&mut self) {
         // Each round places one replica.
         let lacking: u64 =
-            (0..self.want.len()).filter_map(|rank| Some(self.lacks(Rank::try_from(rank).ok()?))).sum();
+            (0..self.want.len()).filter_map(|rank| Some(self.deficit_of(Rank::try_from(rank).ok()?))).sum();
         for _ in 0..lacking {
             let reached = self.reach();
-            let ends = (0..).zip(&reached).filter(|&(rank, _)| self.lacks(rank) > 0);
+            let ends = (0..).zip(&reached).filter(|&(rank, _)| self.deficit_of(rank) > 0);
             let best =
                 ends.filter_map(|(rank, reached)| reached.map(|reached| (reached.cost, reached.moves, rank)));
             let Some((_, _, end)) = best.min() else { return };
@@ -45,7 +45,7 @@ impl Balance {
     fn reach(&self) -> Vec<Option<Reached>> {
         let mut reached: Vec<Option<Reached>> = vec![None; self.want.len()];
         for (rank, place) in (0..).zip(&mut reached) {
-            if self.has_too_much(rank) {
+            if self.has_excess(rank) {
                 *place = Some(Reached { cost: 0, moves: 0, by: None });
             }
         }
@@ -92,7 +92,7 @@ impl Balance {
                 .iter()
                 .take_while(|&&to| before.get(to as usize).is_some_and(|&path| most.is_better_than(path)));
             for &to in self.before.of(slot).iter().chain(worse) {
-                if self.has_group(slot, self.group_of(to), from) || Some(to) == from || self.never_takes(to) {
+                if self.has_group(slot, self.group_of(to), from) || Some(to) == from || self.is_draining(to) {
                     continue;
                 }
                 if let Some(place) =
@@ -107,7 +107,7 @@ impl Balance {
     }
 
     /// A node whose target is 0 is not used as an intermediate step either.
-    fn never_takes(&self, rank: Rank) -> bool {
+    fn is_draining(&self, rank: Rank) -> bool {
         super::get(&self.want, rank) == 0
     }
 
@@ -116,7 +116,7 @@ impl Balance {
     }
 
     fn walk_back(&mut self, reached: &[Option<Reached>], end: Rank) {
-        self.settle(end, 1);
+        self.adjust(end, 1);
         let mut to = end;
         for _ in 0..=reached.len() {
             match reached.get(to as usize).copied().flatten().and_then(|reached| reached.by) {
@@ -125,7 +125,7 @@ impl Balance {
                     to = from;
                 }
                 Some((None, slot)) => return self.slots.put(slot, None, to),
-                None => return self.settle(to, -1),
+                None => return self.adjust(to, -1),
             }
         }
     }

@@ -8,7 +8,7 @@ use crate::hash::{GOLDEN, mix};
 /// A sample of the requested keys, weighted by cost (Vitter 1985, algorithm R, with weights). Counts start
 /// when a key enters the sample.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Finder<K> {
+pub(super) struct SplitFinder<K> {
     seed: u64,
     draws: u64,
     total: u64,
@@ -23,7 +23,7 @@ struct Candidate<K> {
     spanning: u64,
 }
 
-impl<K: Ord + Clone> Finder<K> {
+impl<K: Ord + Clone> SplitFinder<K> {
     pub(super) const fn new(seed: u64) -> Self {
         Self { seed, draws: 0, total: 0, candidates: Vec::new() }
     }

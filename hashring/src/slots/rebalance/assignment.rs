@@ -6,7 +6,7 @@ use super::Rank;
 
 /// Lists of nodes, one per slot, all of the same width and stored end to end.
 #[derive(Clone)]
-pub(super) struct Held {
+pub(super) struct Assignment {
     width: usize,
     /// Unused entries are [`NO_NODE`].
     ranks: Vec<Rank>,
@@ -15,7 +15,7 @@ pub(super) struct Held {
 /// Marks an unused entry. No node has this rank.
 const NO_NODE: Rank = Rank::MAX;
 
-impl Held {
+impl Assignment {
     pub(super) fn new(slots: usize, width: usize) -> Self {
         Self { width, ranks: vec![NO_NODE; slots * width] }
     }

@@ -41,9 +41,9 @@ impl Ring {
     /// [`Place::locate`]: crate::Place::locate
     pub fn locate_many(&self, hashes: &[KeyHash], nodes: &mut [Option<NodeIx>]) {
         /// Larger batches are not faster.
-        const AT_ONCE: usize = 16;
-        for (hashes, nodes) in hashes.chunks(AT_ONCE).zip(nodes.chunks_mut(AT_ONCE)) {
-            let mut ranges = [const { 0..0 }; AT_ONCE];
+        const BATCH: usize = 16;
+        for (hashes, nodes) in hashes.chunks(BATCH).zip(nodes.chunks_mut(BATCH)) {
+            let mut ranges = [const { 0..0 }; BATCH];
             for (range, hash) in ranges.iter_mut().zip(hashes) {
                 *range = self.tokens.range(hash.get());
             }

@@ -127,14 +127,14 @@ impl Hrw {
     }
 
     /// Inserts a node at its position.
-    fn put_in(&mut self, index: NodeIx, node: &Node) {
+    fn insert_node(&mut self, index: NodeIx, node: &Node) {
         let (Ok(place) | Err(place)) = self.search(node.name(), node.weight());
         self.seeds.insert(place, self.hashing.seed(node));
         self.order.insert(place, index);
     }
 
     /// Removes a node from its position.
-    fn take_out(&mut self, index: NodeIx) {
+    fn remove_node_at(&mut self, index: NodeIx) {
         if let Some(place) = self.order.iter().position(|&other| other == index) {
             self.seeds.remove(place);
             self.order.remove(place);
@@ -181,16 +181,17 @@ impl Hrw {
         Some(best)
     }
 
-    /// The positions of the `FEW` best nodes among those that `may` accepts, in order, padded with
+    /// The positions of the `BATCH` best nodes among those that `is_eligible` accepts, in order, padded with
     /// [`NO_NODE`].
-    fn few_best(&self, hash: KeyHash, may: impl Fn(usize) -> bool) -> [usize; FEW] {
-        let mut of_weights = self.raw_scores(hash).map(|(weight, nodes)| (weight, few_of(nodes, &may)));
-        let Some((weight, first)) = of_weights.next() else { return [NO_NODE; FEW] };
+    fn best_batch(&self, hash: KeyHash, is_eligible: impl Fn(usize) -> bool) -> [usize; BATCH] {
+        let mut of_weights =
+            self.raw_scores(hash).map(|(weight, nodes)| (weight, top_scores(nodes, &is_eligible)));
+        let Some((weight, first)) = of_weights.next() else { return [NO_NODE; BATCH] };
         let Some(second) = of_weights.next() else { return first.map(|(_, place)| place) };
-        let mut best = [(Score::NONE, NO_NODE); FEW];
+        let mut best = [(Score::NONE, NO_NODE); BATCH];
         for (weight, few) in [(weight, first), second].into_iter().chain(of_weights) {
             for (mixed, place) in few {
-                if place == NO_NODE || best[FEW - 1].0.surely_beats(mixed, weight) {
+                if place == NO_NODE || best[BATCH - 1].0.surely_beats(mixed, weight) {
                     break;
                 }
                 insert(&mut best, (Score::new(mixed, weight), place));
@@ -206,17 +207,20 @@ impl Hrw {
 }
 
 /// The number of preferences to find in one pass.
-const FEW: usize = Walk::FEW;
+const BATCH: usize = Walk::BATCH;
 
 /// Marks an unused entry.
 const NO_NODE: usize = usize::MAX;
 
-/// The `FEW` greatest scores with their positions, in descending order, among those that `may` accepts. (A
-/// score of 0 is never included; that node is found when the rest is sorted.)
-fn few_of(nodes: impl Iterator<Item = (u64, usize)>, may: impl Fn(usize) -> bool) -> [(u64, usize); FEW] {
-    let mut few = [(0, NO_NODE); FEW];
+/// The `BATCH` greatest scores with their positions, in descending order, among those that `is_eligible`
+/// accepts. (A score of 0 is never included; that node is found when the rest is sorted.)
+fn top_scores(
+    nodes: impl Iterator<Item = (u64, usize)>,
+    is_eligible: impl Fn(usize) -> bool,
+) -> [(u64, usize); BATCH] {
+    let mut few = [(0, NO_NODE); BATCH];
     for (mixed, place) in nodes {
-        if mixed > few[FEW - 1].0 && may(place) {
+        if mixed > few[BATCH - 1].0 && is_eligible(place) {
             insert(&mut few, (mixed, place));
         }
     }
@@ -224,7 +228,7 @@ fn few_of(nodes: impl Iterator<Item = (u64, usize)>, may: impl Fn(usize) -> bool
 }
 
 /// Inserts an entry behind all entries that are at least as good, and drops the last.
-fn insert<S: Ord + Copy>(few: &mut [(S, usize); FEW], mut falling: (S, usize)) {
+fn insert<S: Ord + Copy>(few: &mut [(S, usize); BATCH], mut falling: (S, usize)) {
     let mut is_placed = false;
     for slot in few {
         is_placed |= falling.0 > slot.0;
@@ -266,18 +270,18 @@ impl Place for Hrw {
     fn follow(&self, hash: KeyHash, walk: &mut Walk) -> Option<NodeIx> {
         /// The number of preferences that are found in batches. Beyond that it is cheaper to sort the rest,
         /// which allocates.
-        const SEARCHED: usize = 2 * FEW;
+        const BATCHED_MAX: usize = 2 * BATCH;
         if walk.len() >= self.nodes.len() {
             return None;
         }
-        if let Some(node) = walk.next_of_few() {
+        if let Some(node) = walk.next_in_batch() {
             return Some(node);
         }
-        if walk.len() < SEARCHED && walk.ranked.is_empty() {
+        if walk.len() < BATCHED_MAX && walk.ranked.is_empty() {
             let node = |place: usize| self.order.get(place).copied();
-            let few = self.few_best(hash, |place| node(place).is_some_and(|node| !walk.has_seen(node)));
-            walk.await_few(few.into_iter().map_while(node));
-            if let Some(node) = walk.next_of_few() {
+            let few = self.best_batch(hash, |place| node(place).is_some_and(|node| !walk.has_seen(node)));
+            walk.set_batch(few.into_iter().map_while(node));
+            if let Some(node) = walk.next_in_batch() {
                 return Some(node);
             }
         }
@@ -302,7 +306,7 @@ impl Elastic for Hrw {
 
     fn add_avoiding(&mut self, node: Node, is_reserved: &dyn Fn(NodeIx) -> bool) -> Result<NodeIx, AddError> {
         let index = self.nodes.add_avoiding(node.clone(), is_reserved)?;
-        self.put_in(index, &node);
+        self.insert_node(index, &node);
         self.regroup();
         Ok(index)
     }
@@ -310,7 +314,7 @@ impl Elastic for Hrw {
     /// Takes time linear in the number of nodes.
     fn remove(&mut self, name: &str) -> Result<Node, UnknownNode> {
         let (index, node) = self.nodes.remove(name)?;
-        self.take_out(index);
+        self.remove_node_at(index);
         self.regroup();
         Ok(node)
     }
@@ -323,9 +327,9 @@ impl Elastic for Hrw {
         if before == weight {
             return Ok(before);
         }
-        self.take_out(index);
+        self.remove_node_at(index);
         if let Some(node) = self.nodes.get(index).cloned() {
-            self.put_in(index, &node);
+            self.insert_node(index, &node);
         }
         self.regroup();
         Ok(before)
