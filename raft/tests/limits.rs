@@ -94,7 +94,7 @@ fn a_log_that_is_compacted_when_the_node_says_so_never_rejects() {
 }
 
 #[test]
-fn what_a_snapshot_includes_makes_capacity_if_there_is_none() {
+fn what_a_snapshot_includes_frees_capacity_if_there_is_none() {
     assert!(a_full_log_has_capacity_after_its_snapshot());
 }
 
