@@ -69,21 +69,52 @@ pub(crate) fn every_node_confirms_the_deletion_of_a_deleted_key() {
     }
 }
 
-/// Node 3 is down, so node 2 collects the tombstones of node 1.
+/// Node 3 is down, so the tombstones of both other nodes stay.
 #[test]
 pub(crate) fn tombstones_are_not_siblings() {
     let mut lab = Lab::with(3, |config| config.siblings_max = 2);
-    for _ in 0..3 {
-        let seen = stored(lab.run(1, put("key", Some("value"), Copies::Majority, &nobody()), &[1, 2]));
-        stored(lab.run(1, put("key", None, Copies::Majority, &seen), &[1, 2]));
+    for id in [2, 1] {
+        let seen = stored(lab.run(id, put("key", Some("value"), Copies::Majority, &nobody()), &[1, 2]));
+        stored(lab.run(id, put("key", None, Copies::Majority, &seen), &[1, 2]));
     }
-    assert_eq!(lab.status(2).deleted, 3);
+    assert_eq!(lab.status(2).deleted, 2);
     let seen = lab.put(2, "key", "first", &nobody());
     lab.delay_disk(2, Duration::MAX);
     lab.submit(2, put("key", None, Copies::One, &seen));
     lab.submit(2, put("key", Some("second"), Copies::One, &nobody()));
     lab.delay_disk(2, Duration::ZERO);
     assert_eq!(lab.values(2, "key"), ["second"]);
+}
+
+/// Node 3 is down, so no tombstone is purged. Each round has two concurrent deletions.
+#[test]
+pub(crate) fn a_key_has_one_tombstone_per_deleting_node() {
+    let mut lab = Lab::new(3);
+    for _ in 0..5 {
+        let seen = stored(lab.run(1, put("key", Some("value"), Copies::Majority, &nobody()), &[1, 2]));
+        lab.delay_disk(1, Duration::MAX);
+        lab.submit(1, put("key", None, Copies::One, &seen));
+        lab.submit(1, put("key", None, Copies::One, &seen));
+        lab.delay_disk(1, Duration::ZERO);
+        lab.deliver_among(&[1, 2]);
+    }
+    assert_eq!([lab.status(1).deleted, lab.status(2).deleted], [1, 1]);
+}
+
+/// Another client keeps rewriting a sibling, so node 1 is always one write ahead of the acknowledgements.
+#[test]
+pub(crate) fn steady_writes_of_a_key_do_not_starve_its_deletion() {
+    let mut lab = Lab::new(3);
+    let seen = stored(lab.run(1, put("key", Some("old"), Copies::All, &nobody()), &[1, 2, 3]));
+    let (tag, mut writer) = (lab.submit(1, put("key", None, Copies::Majority, &seen)), nobody());
+    for _ in 0..10 {
+        let sent = core::mem::take(&mut lab.flight);
+        writer = lab.put(1, "key", "new", &writer);
+        for envelope in sent {
+            lab.receive(envelope.from, envelope.to, envelope.message);
+        }
+    }
+    stored(lab.outcome(tag).expect("an outcome after two round trips"));
 }
 
 /// Only node 1 has the first deletion when its client retries with more replicas.

@@ -93,10 +93,10 @@ impl Keys {
     /// Adds a version and removes those that it replaces.
     pub(crate) fn write(&mut self, key: &Bytes, version: Version, replaces: &[Dot]) {
         let entry = self.find(key);
-        let stays = |held: &&Version| !replaces.contains(&held.dot);
+        let stays = |held: &&Version| !replaces.contains(&held.dot) && !covers(&version, held);
         let held = self.versions_at(entry);
         let new = if held.iter().any(|held| stays(&held)) {
-            sorted(held.iter().filter(stays).cloned(), [version])
+            sorted(held.iter().filter(stays).cloned(), [version.clone()])
         } else {
             Few::one(version) // the usual case
         };
@@ -104,15 +104,15 @@ impl Keys {
     }
 
     /// Merges another node's versions of a key. A version that only one side has is new to the other side,
-    /// unless that side's clock has seen it, in which case it was replaced there. A tombstone always stays
-    /// until all nodes have seen it: the other node may merely have purged it, and a third one with an old
-    /// disk may still need it.
+    /// unless that side's clock has seen it, in which case it was replaced there. A tombstone stays until
+    /// it is covered or all nodes have seen it: the other node may merely have purged it, and a third one with
+    /// an old disk may still need it.
     pub(crate) fn join(&mut self, key: &Bytes, theirs: &Versions, our_clock: &Clock, their_clock: &Clock) {
         let entry = self.find(key);
         let ours = self.versions_at(entry);
         let is_listed = |held: &Version| theirs.iter().any(|version| version.dot == held.dot);
-        let stays =
-            |held: &&Version| held.value.is_none() || !their_clock.contains(held.dot) || is_listed(held);
+        let is_needed = |held: &Version| held.value.is_none() && !theirs.iter().any(|new| covers(new, held));
+        let stays = |held: &&Version| is_needed(held) || !their_clock.contains(held.dot) || is_listed(held);
         let is_new = |version: &&Version| !our_clock.contains(version.dot);
         let new = if ours.iter().any(|held| stays(&held)) || !theirs.iter().all(|version| is_new(&version)) {
             sorted(ours.iter().filter(stays).cloned(), theirs.iter().filter(is_new).cloned())
@@ -254,6 +254,12 @@ impl Hash for Keys {
 
 fn hash(secret: u64, key: &[u8]) -> u64 {
     SipHasher13::new_with_keys(secret, 0).hash(key)
+}
+
+/// Whether both are tombstones of one origin, and `new` is the later one. A node that lacks the earlier one
+/// lacks that too, so a key needs only one tombstone per origin.
+fn covers(new: &Version, old: &Version) -> bool {
+    new.value.is_none() && old.value.is_none() && new.dot.actor == old.dot.actor && new.dot > old.dot
 }
 
 /// Merges both lists, sorted by dot.

@@ -27,17 +27,26 @@ impl Store {
         if copies > 1 {
             // This node includes the state of each peer that has responded. So if such a peer has seen all
             // these versions, it has no others.
-            let has_all = |peer: &&Peer| versions.iter().all(|version| peer.included.contains(version.dot));
-            let answers = || self.peers.iter().filter(|peer| peer.answered >= round);
-            let own = usize::from(self.vouches());
-            if own + answers().filter(has_all).count() < copies {
-                if own + answers().count() >= copies && !mem::replace(is_repairing, true) {
+            let has_all = |peer: &Peer| versions.iter().all(|version| peer.included.contains(version.dot));
+            if self.responses(round, has_all) < copies {
+                if self.has_read_quorum(round, copies) && !mem::replace(is_repairing, true) {
                     self.to_repair.extend(versions.iter().map(|version| version.dot));
                 }
                 return None;
             }
         }
         Some(versions)
+    }
+
+    /// Whether this node includes the states that enough replicas had in this round or later.
+    pub(super) fn has_read_quorum(&self, round: u64, copies: usize) -> bool {
+        copies == 1 || self.responses(round, |_| true) >= copies
+    }
+
+    /// Counts this node, and the matching peers that have responded to this round.
+    fn responses(&self, round: u64, matches: impl Fn(&Peer) -> bool) -> usize {
+        let peers = self.peers.iter().filter(|peer| peer.answered >= round && matches(peer));
+        usize::from(self.vouches()) + peers.count()
     }
 
     /// Read repair: sends a delta to each node that lacks some of these writes. A node that also lacks a

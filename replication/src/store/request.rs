@@ -12,7 +12,6 @@ use super::{
     event::{Command, Event, Refusal},
     image::next,
     keys::size,
-    message::Version,
     pop_front_if,
     record::Record,
     state::Store,
@@ -115,7 +114,13 @@ impl Store {
                 let copies = asked.of(self.config.members.len());
                 let refusal = self.refusal(key, value.as_ref(), seen);
                 // These outcomes depend on the key's values, and this node may lag. So read the key first.
-                if value.is_none() || matches!(refusal, Some(Refusal::Siblings { .. })) {
+                if value.is_none() && refusal.is_none() {
+                    // No completed write has replaced the client's value if it outlasts a quorum's responses.
+                    // The replicas need not agree, which steady writes of the key could prevent.
+                    if !self.has_read_quorum(*round, copies) {
+                        return false;
+                    }
+                } else if matches!(refusal, Some(Refusal::Unread | Refusal::Siblings { .. })) {
                     let Some(versions) = self.read(*round, key, copies, is_repairing) else { return false };
                     if value.is_none() && versions.iter().all(|version| version.value.is_none()) {
                         let tombstones = versions.iter().map(|version| version.dot).collect();
@@ -134,13 +139,9 @@ impl Store {
                 };
                 let (key, value, mut replaces) = (mem::take(key), value.take(), mem::take(&mut seen.read));
                 let earlier = replaces.clone();
-                let is_deletion = value.is_none();
-                if is_deletion || replaces.len() > 1 {
-                    // The token may also list other keys, and values that are gone. A key needs only one
-                    // tombstone.
-                    let goes =
-                        |held: &&Version| replaces.contains(&held.dot) || is_deletion && held.value.is_none();
-                    let held = self.disk.keys.get(&key).iter().filter(goes);
+                if replaces.len() > 1 {
+                    // The token may also list other keys, and values that are gone.
+                    let held = self.disk.keys.get(&key).iter().filter(|held| replaces.contains(&held.dot));
                     replaces = held.map(|version| version.dot).collect();
                 }
                 self.issued.add(dot);

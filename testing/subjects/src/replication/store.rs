@@ -321,7 +321,8 @@ impl App<Store> for Clients {
     }
 }
 
-/// Once a node has dropped a value, the value never comes back there.
+/// Once a node has dropped a value, the value never comes back there. That takes at most one tombstone per
+/// key and origin.
 #[derive(Clone, Debug, Default)]
 struct NoResurrection {
     origins: BTreeMap<NodeId, Option<Origin>>,
@@ -347,6 +348,11 @@ impl Invariant<Cluster> for NoResurrection {
             let held = self.held.entry((step.node, key)).or_default();
             if *held == now {
                 continue;
+            }
+            let versions = node.versions(&name(key));
+            let tombstones = versions.iter().filter(|version| version.value.is_none());
+            if !tombstones.is_sorted_by(|left, right| left.dot.actor < right.dot.actor) {
+                return Err(format!("{} collects tombstones: {versions:?}", step.node));
             }
             let dropped = self.dropped.entry((step.node, key)).or_default();
             dropped.extend(held.difference(&now).cloned());
