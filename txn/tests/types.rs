@@ -223,6 +223,30 @@ pub(crate) fn a_value_that_is_stored_intact_is_accepted_whatever_its_type() {
     assert_eq!(run([returns("price", unordered)], card::<()>()), Outcome::Ran("()".into()));
 }
 
+/// A program may normalize a value when it reads it. That does not excuse an omitted field.
+#[test]
+pub(crate) fn a_value_may_be_changed_by_its_own_conversion() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    #[serde(from = "String")]
+    struct Seat(String);
+    impl From<String> for Seat {
+        fn from(text: String) -> Self {
+            Self(text.to_uppercase())
+        }
+    }
+    converts(Seat("12a".into()), &Seat("12A".into()));
+    let booking = (Seat("12A".into()), Quote { coupon: None, discount: 0, prices: vec![2, 250, 90] });
+    assert!(matches!(pass::<_, (Seat, Quote)>(booking), Outcome::Failed(_)));
+}
+
+/// serde does not report that it omits a field of a tuple struct.
+#[test]
+pub(crate) fn a_tuple_struct_with_a_skipped_field_is_no_result() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Line(#[serde(skip_serializing_if = "Option::is_none")] Option<u8>, u32, Vec<u32>);
+    assert!(matches!(pass::<_, Line>(Line(None, 0, vec![2, 250, 90])), Outcome::Failed(_)));
+}
+
 #[test]
 pub(crate) fn types_with_the_same_values_convert() {
     #[derive(Debug, Deserialize)]

@@ -12,8 +12,13 @@ use postcard::{Error, Result};
 use serde::{Serialize, Serializer, ser};
 
 /// The digest of a value. It is never stored, and may differ between platforms.
-pub(super) fn digest<T: Serialize + ?Sized>(value: &T) -> Result<u64> {
-    value.serialize(Digest::default())
+pub(super) fn digest<T: Serialize>(value: &T) -> Result<u64> {
+    Digest::<true>::of(value)
+}
+
+/// Whether `skip_serializing_if` omits a named field anywhere in this value.
+pub(super) fn omits_field<T: Serialize>(value: &T) -> bool {
+    Digest::<false>::of(value).is_err()
 }
 
 fn hash(value: impl Hash) -> u64 {
@@ -21,21 +26,25 @@ fn hash(value: impl Hash) -> u64 {
 }
 
 #[derive(Default)]
-struct Digest {
+struct Digest<const MAY_OMIT: bool> {
     /// The digest of the fields or elements so far.
     state: u64,
     /// The digest of the key whose value comes next.
     key: u64,
 }
 
-impl Digest {
+impl<const MAY_OMIT: bool> Digest<MAY_OMIT> {
+    fn of<T: Serialize + ?Sized>(value: &T) -> Result<u64> {
+        value.serialize(Self::default())
+    }
+
     fn add_field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Result<()> {
-        self.state = hash((self.state, name, digest(value)?));
+        self.state = hash((self.state, name, Self::of(value)?));
         Ok(())
     }
 
     fn add_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        self.state = self.state.wrapping_add(hash((self.key, digest(value)?)));
+        self.state = self.state.wrapping_add(hash((self.key, Self::of(value)?)));
         Ok(())
     }
 }
@@ -49,7 +58,7 @@ macro_rules! methods {
     )*};
 }
 
-impl From<u64> for Digest {
+impl<const MAY_OMIT: bool> From<u64> for Digest<MAY_OMIT> {
     fn from(state: u64) -> Self {
         Self { state, key: 0 }
     }
@@ -57,7 +66,7 @@ impl From<u64> for Digest {
 
 type Name = &'static str;
 
-impl Serializer for Digest {
+impl<const MAY_OMIT: bool> Serializer for Digest<MAY_OMIT> {
     type Ok = u64;
     type Error = Error;
     type SerializeSeq = Self;
@@ -99,11 +108,11 @@ impl Serializer for Digest {
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<u64> {
-        Ok(hash((1, digest(value)?)))
+        Ok(hash((1, Self::of(value)?)))
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> Result<u64> {
-        digest(value)
+        Self::of(value)
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
@@ -113,7 +122,7 @@ impl Serializer for Digest {
         _: Name,
         value: &T,
     ) -> Result<u64> {
-        Ok(hash((variant, digest(value)?)))
+        Ok(hash((variant, Self::of(value)?)))
     }
 
     fn is_human_readable(&self) -> bool {
@@ -124,13 +133,17 @@ impl Serializer for Digest {
 /// Implements the traits of compound values, which differ in the method that adds a field or an element.
 macro_rules! compounds {
     ($($trait:ident::$method:ident($($name:ident)?) = $add:ident($($argument:expr)?);)*) => {$(
-        impl ser::$trait for Digest {
+        impl<const MAY_OMIT: bool> ser::$trait for Digest<MAY_OMIT> {
             type Ok = u64;
             type Error = Error;
 
             fn $method<T: Serialize + ?Sized>(&mut self, $($name: Name,)? value: &T) -> Result<()> {
                 self.$add($($argument,)? value)
             }
+
+            $(fn skip_field(&mut self, $name: Name) -> Result<()> {
+                if MAY_OMIT { Ok(()) } else { Err(ser::Error::custom($name)) }
+            })?
 
             fn end(self) -> Result<u64> {
                 Ok(self.state)
@@ -148,12 +161,12 @@ compounds! {
     SerializeStructVariant::serialize_field(name) = add_field(name);
 }
 
-impl ser::SerializeMap for Digest {
+impl<const MAY_OMIT: bool> ser::SerializeMap for Digest<MAY_OMIT> {
     type Ok = u64;
     type Error = Error;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<()> {
-        self.key = digest(key)?;
+        self.key = Self::of(key)?;
         Ok(())
     }
 

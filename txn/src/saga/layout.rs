@@ -89,6 +89,13 @@ impl<'de> Layout<'de> {
         self.has_failed = self.has_failed || T::deserialize(&mut *self).is_err();
     }
 
+    /// Whether this valid encoding of a `T` may reach one of the program's own conversions.
+    pub(super) fn converts<T: DeserializeOwned>(bytes: &'de [u8]) -> bool {
+        let mut layout = Self::new(bytes, true);
+        layout.read::<T>();
+        layout.has_failed
+    }
+
     /// How many bytes were read.
     pub(super) fn len(&self) -> usize {
         self.kinds.len()

@@ -13,9 +13,10 @@ use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
 use super::{
-    digest::digest,
+    digest::{digest, omits_field},
     event::{Key, Report},
     executor::{self, Results},
+    layout::Layout,
     legacy,
     plan::{Plan, Step},
     type_check::{Argument, Source, Type},
@@ -31,7 +32,8 @@ use super::{
 /// A step runs with exactly the values that the earlier steps returned, or not at all. [`Act::takes`]
 /// explains how types are checked. A value that would change when it is stored is a [`DataError`]; for a
 /// result, the outcome of its call is then [unknown](NotDone::Unknown). Fields with `serde(skip)` are neither
-/// stored nor checked.
+/// stored nor checked. A conversion such as `serde(from)` may change a value, so a value that may have one is
+/// checked only if `skip_serializing_if` omits a named field.
 ///
 /// ```
 /// # use std::time::Duration;
@@ -565,17 +567,18 @@ where
 {
     Box::new(move |context, Job { key, index, input, takes, attempt }| {
         let result = call(context, Job { key, index, input, takes: decode(&takes)?, attempt });
-        Ok(Box::pin(async move { Ok(encode(&Some(result.await?))?) }))
+        Ok(Box::pin(async move { Ok([&[SOME], &*encode(&result.await?)?].concat().into()) }))
     })
 }
 
+/// Each result is stored as an [`Option`], so that it differs from the empty one of a settled step. postcard
+/// writes `Some` as this byte and the value.
+const SOME: u8 = 1;
+
 /// Results as one tuple, which postcard writes as its fields. `None` if an operator has settled one of the
 /// steps.
-///
-/// Each result is stored as an [`Option`], so that it differs from the empty one of a settled step. postcard
-/// writes `Some` as 1 and the value.
 fn join<'a>(results: impl Iterator<Item = &'a Bytes>) -> Option<Vec<u8>> {
-    Some(results.map(|result| result.strip_prefix(&[1])).collect::<Option<Vec<_>>>()?.concat())
+    Some(results.map(|result| result.strip_prefix(&[SOME])).collect::<Option<Vec<_>>>()?.concat())
 }
 
 /// What a compensation takes. postcard writes `None` as 0.
@@ -596,11 +599,13 @@ fn report(key: Key, result: Result<Bytes, NotDone>, on_error: &OnError) -> Repor
     }
 }
 
-/// Serializes a value, and checks that it is deserialized to the same value.
+/// Serializes a value, and checks that it is deserialized to the same value, apart from what the program's
+/// own conversions change.
 fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, DataError> {
     let bytes = postcard::to_allocvec(value).map_err(|error| DataError(Some(error), HINT))?;
     let decoded = decode::<T>(&bytes).map_err(|error| DataError(error.0, HINT))?;
-    if digest(&decoded) == digest(value) { Ok(bytes.into()) } else { Err(DataError(None, HINT)) }
+    let is_intact = digest(&decoded) == digest(value) || Layout::converts::<T>(&bytes) && !omits_field(value);
+    if is_intact { Ok(bytes.into()) } else { Err(DataError(None, HINT)) }
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DataError> {
