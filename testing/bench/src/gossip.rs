@@ -1,6 +1,8 @@
-//! Compares gossip membership with foca: the cost of an update, the memory per member, and false positives.
+//! Compares gossip membership with foca and kinship-core: the cost of an update, the memory per member, and
+//! false positives.
 
 pub mod foca;
+pub mod kinship;
 pub mod quorate;
 
 use std::time::Duration;

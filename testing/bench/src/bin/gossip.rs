@@ -1,12 +1,12 @@
-//! Compares gossip membership with foca: the cost of an update, the memory per member, and false positives.
-//! Prints Markdown.
+//! Compares gossip membership with foca and kinship-core: the cost of an update, the memory per member, and
+//! false positives. Prints Markdown.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 
 use std::{alloc::System, time::Duration};
 
 use quorate_bench::{
     cpu::cpu_time,
-    gossip::{Slowness, experiment, foca, quorate},
+    gossip::{Slowness, experiment, foca, kinship, quorate},
 };
 use quorate_gossip::{Claim, Gossip};
 use quorate_machine::OutboxOf;
@@ -87,17 +87,20 @@ fn per_update<T>(rounds: u64, batches: impl IntoIterator<Item = T>, mut hear: im
 
 /// Lifeguard's experiment, three times for each setting.
 fn slowness() {
-    println!("\n| slow nodes of 128 | closed for | foca | quorate |\n|---:|---:|---:|---:|");
-    let (mut all_foca, mut all_quorate) = (0, 0);
+    println!(
+        "\n| slow nodes of 128 | closed for | foca | kinship-core | quorate |\n|---:|---:|---:|---:|---:|"
+    );
+    let mut all = [0; 3];
     for slow in [4, 16, 32] {
         for seconds in [2, 8, 16, 32] {
             let slowness = Slowness { nodes: 128, slow, closed: Duration::from_secs(seconds) };
             let downs = |run: &dyn Fn(u64) -> u64| (1..=3).map(run).sum::<u64>();
             let foca = downs(&|seed| experiment(slowness, seed, foca::Node::group(128)).false_downs);
+            let kinship = downs(&|seed| experiment(slowness, seed, kinship::Node::group(128)).false_downs);
             let quorate = downs(&|seed| experiment(slowness, seed, quorate::Node::group(128)).false_downs);
-            (all_foca, all_quorate) = (all_foca + foca, all_quorate + quorate);
-            println!("| {slow} | {seconds} s | {foca} | {quorate} |");
+            all = [all[0] + foca, all[1] + kinship, all[2] + quorate];
+            println!("| {slow} | {seconds} s | {foca} | {kinship} | {quorate} |");
         }
     }
-    println!("| all | | {all_foca} | {all_quorate} |");
+    println!("| all | | {} | {} | {} |", all[0], all[1], all[2]);
 }

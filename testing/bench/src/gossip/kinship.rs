@@ -1,0 +1,96 @@
+//! Wraps kinship-core, which has Lifeguard, as one of our state machines.
+
+use std::{collections::BTreeMap, hash::Hasher, net::SocketAddr};
+
+use kinship_core::{Config, Event, Identity, Instant, Security, StreamEvent, StreamId, Transmit};
+use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Time};
+
+use super::Change;
+
+/// A member of a group of kinship-core. Its port is its id.
+#[expect(missing_debug_implementations, reason = "only the experiment uses it")]
+pub struct Node {
+    node: kinship_core::Node,
+    /// The peer of each connection that this node has opened.
+    peers: BTreeMap<StreamId, NodeId>,
+}
+
+fn address(id: u64) -> SocketAddr {
+    ([10, 0, 0, 1], u16::try_from(id).expect("a small id")).into()
+}
+
+impl Node {
+    /// The members of a group in which all nodes know each other.
+    pub fn group(nodes: u32) -> Vec<Self> {
+        let ids = 1..=u64::from(nodes);
+        let start = |id: u64| {
+            let (config, now) = (Config::lan(Security::InsecurePlaintext), Instant::from_nanos(0));
+            let identity = Identity::new(id.to_string(), address(id)).expect("a valid name");
+            let mut node =
+                kinship_core::Node::new(config, identity, now, id, &[0; 32]).expect("valid settings");
+            ids.clone().for_each(|id| node.add_member(now, &id.to_string(), address(id)).expect("capacity"));
+            Self { node, peers: BTreeMap::new() }
+        };
+        ids.clone().map(start).collect()
+    }
+
+    /// The index of an accepted connection holds the peer's id, and the peer's index for it.
+    fn transmit(&mut self, transmit: Transmit, out: &mut OutboxOf<Self>) {
+        match transmit {
+            Transmit::Datagram { to, payload } => out.send(NodeId(to.port().into()), (None, payload)),
+            Transmit::Connect { conn, to } => _ = self.peers.insert(conn, NodeId(to.port().into())),
+            Transmit::Stream { conn, frame } if conn.is_inbound() => {
+                out.send(
+                    NodeId(conn.index() & 0xffff),
+                    (Some(StreamId::outbound(conn.index() >> 16)), frame),
+                );
+            }
+            Transmit::Stream { conn, frame } => {
+                let own = u64::from(self.node.identity().addr().port());
+                out.send(self.peers[&conn], (Some(StreamId::inbound(conn.index() << 16 | own)), frame));
+            }
+            Transmit::Close { conn } => _ = self.peers.remove(&conn),
+        }
+    }
+}
+
+impl Machine for Node {
+    /// A datagram, or frames on a TCP connection.
+    type Message = (Option<StreamId>, Vec<u8>);
+    type Command = ();
+    type Record = ();
+    type Event = Change;
+
+    fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        let now = Instant::from_nanos(now.as_nanos());
+        match input {
+            Input::Receive { from, message: (None, bytes) } => {
+                self.node.handle_datagram(now, address(from.0), &bytes);
+            }
+            Input::Receive { message: (Some(conn), bytes), .. } => {
+                let mut rest = &bytes[..];
+                while let Some((length, frames)) = rest.split_first_chunk() {
+                    let frame;
+                    (frame, rest) = frames.split_at(u32::from_be_bytes(*length) as usize);
+                    self.node.handle_stream(now, conn, StreamEvent::Frame(frame));
+                }
+            }
+            Input::Wake => self.node.handle_timeout(now),
+            Input::Submit { .. } | Input::Persisted(_) => {}
+        }
+        while let Some(transmit) = self.node.poll_transmit() {
+            self.transmit(transmit, out);
+        }
+        while let Some(event) = self.node.poll_event() {
+            if let Event::MemberDead(member) = event {
+                out.emit(Change::Down(member.addr.port().into()));
+            }
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.node.poll_timeout().map(|at| Time::ZERO + at.saturating_duration_since(Instant::from_nanos(0)))
+    }
+
+    fn digest(&self, _: &mut dyn Hasher) {}
+}
