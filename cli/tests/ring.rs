@@ -218,10 +218,12 @@ fn rings_and_plans_past_a_limit_are_rejected_before_they_are_built() {
         lists.list(&format!("{weight}.txt"), &format!("a weight={weight}\nb weight={weight}\nc"))
     };
     let (uneven, large, huge) = (heavy(10_000), heavy(60_000), heavy(1_000_000));
+    let (old, new) = (lists.list("old.txt", "a"), lists.list("new.txt", "b"));
     for (arguments, why) in [
         (&["plan", &large, &four][..], "moves; the limit is"),
         (&["plan", &large, &large], "tokens; the limit is"),
         (&["plan", &uneven, &uneven, "--copies", "3"], "uneven weights"),
+        (&["plan", &old, &new, "--by", "slots", "--slots", "66000"], "waves; the limit is"),
         (&["balance", &large, "--tokens", "1000"], "tokens; the limit is"),
     ] {
         let rejected = output(&[&["ring"], arguments].concat());

@@ -12,7 +12,7 @@ const TOKENS_MAX: u64 = 1 << 25;
 const CHANGE_TOKENS_MAX: u64 = 1 << 24;
 /// The moves of a plan.
 const MOVES_MAX: u64 = 1 << 21;
-/// The tokens that a plan visits to find all replicas.
+/// The tokens that a plan visits to find all replicas, or the moves that its schedule visits.
 const VISITS_MAX: u64 = 1 << 32;
 
 const HINT: &str = "divide the weights by a common factor, lower --tokens, or use --by slots";
@@ -55,6 +55,13 @@ pub(super) fn check_changed(
 pub(super) fn check_moves(moves: u32) -> Result<(), Problem> {
     check("the plan has", moves.into(), "moves", MOVES_MAX)
         .map_err(|problem| problem.hint("use fewer tokens or slots"))
+}
+
+/// Each wave is chosen from all moves.
+pub(super) fn check_waves(waves: usize, moves: u32) -> Result<(), Problem> {
+    let max = VISITS_MAX / u64::from(moves.max(1));
+    check(&format!("{} moves would take at least", count(moves.into())), waves as u64, "waves", max)
+        .map_err(|problem| problem.hint("raise --per-node, or use fewer tokens or slots"))
 }
 
 fn check(subject: &str, number: u64, unit: &str, max: u64) -> Result<(), Problem> {

@@ -129,6 +129,7 @@ impl Options {
         let size = |region: &P::Region| u64::try_from(region.extent()).unwrap_or(u64::MAX);
         let schedule = Schedule::new(&plan, limits, size)
             .map_err(|error| Problem::new(format!("--per-node: {error}")))?;
+        limits::check_waves(schedule.waves_min(), plan.move_count())?;
         let step = |step: quorate_hashring::plan::Step<P::Region>| Step {
             action: match step.action {
                 quorate_hashring::plan::Action::Add => "copy",
