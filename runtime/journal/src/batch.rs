@@ -15,15 +15,15 @@ pub(crate) type Encode =
     Box<dyn FnOnce(&mut Writer, &mut Vec<u8>) -> Result<(), Box<dyn Error + Send + Sync>> + Send>;
 
 /// The records of a burst that are left for the WAL thread to encode, so that the driver can continue.
-pub(crate) struct Rest {
+pub(crate) struct Deferred {
     pub(crate) frames: Writer,
     pub(crate) records: Vec<Encode>,
 }
 
-/// Records in order: first the encoded ones, then `rest`.
+/// Records in order: first the encoded ones, then `deferred`.
 pub(crate) struct Batch {
     pub(crate) bytes: Vec<u8>,
-    pub(crate) rest: Option<Rest>,
+    pub(crate) deferred: Option<Deferred>,
     /// The highest ticket among the records. `None` if none of them has to be acknowledged.
     pub(crate) ticket: Option<Ticket>,
     /// The sequence number of the last frame.
@@ -33,19 +33,19 @@ pub(crate) struct Batch {
 
 impl Batch {
     pub(crate) const EMPTY: Self =
-        Self { bytes: Vec::new(), rest: None, ticket: None, sequence: 0, records: 0 };
+        Self { bytes: Vec::new(), deferred: None, ticket: None, sequence: 0, records: 0 };
 
-    /// An estimate of its encoded length, which takes the records in `rest` to be as long as the others on
-    /// average.
+    /// An estimate of its encoded length, which assumes that the records in `deferred` are as long as the
+    /// others on average.
     pub(crate) fn length(&self) -> usize {
-        let rest = self.rest.as_ref().map_or(0, |rest| rest.records.len());
-        let encoded = usize::try_from(self.records).unwrap_or(usize::MAX).saturating_sub(rest).max(1);
-        self.bytes.len() + self.bytes.len() / encoded * rest
+        let deferred = self.deferred.as_ref().map_or(0, |deferred| deferred.records.len());
+        let encoded = usize::try_from(self.records).unwrap_or(usize::MAX).saturating_sub(deferred).max(1);
+        self.bytes.len() + self.bytes.len() / encoded * deferred
     }
 
     /// Whether `more` can be appended to this batch.
-    pub(crate) fn has_room_for(&self, more: &Self) -> bool {
-        let encoded = self.rest.is_none() && more.rest.is_none();
+    pub(crate) fn has_capacity_for(&self, more: &Self) -> bool {
+        let encoded = self.deferred.is_none() && more.deferred.is_none();
         encoded && self.bytes.len() + more.bytes.len() <= BUFFER_BYTES_KEPT
     }
 }

@@ -15,10 +15,10 @@ pub(crate) trait Disk: Send {
     /// Makes the appended bytes survive a power failure.
     fn sync(&mut self) -> io::Result<()>;
     /// Writes zeros from the end of the appended bytes to a page boundary. Later appends overwrite them. After
-    /// an error, the file must be [`cut`](Self::cut).
+    /// an error, the file must be [truncated](Self::truncate).
     fn preallocate(&mut self, range: Range<u64>) -> io::Result<()>;
     /// Truncates the file to `length` bytes and syncs it. Appends continue there.
-    fn cut(&mut self, length: u64) -> io::Result<()>;
+    fn truncate(&mut self, length: u64) -> io::Result<()>;
 }
 
 impl Disk for File {
@@ -44,7 +44,7 @@ impl Disk for File {
         self.seek(SeekFrom::Start(range.start)).map(drop)
     }
 
-    fn cut(&mut self, length: u64) -> io::Result<()> {
+    fn truncate(&mut self, length: u64) -> io::Result<()> {
         self.set_len(length)?;
         self.seek(SeekFrom::Start(length))?;
         self.sync_all()

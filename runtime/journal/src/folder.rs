@@ -217,7 +217,7 @@ impl Folder {
         if path.exists() && !path.is_dir() {
             return Err(FolderError::NotAFolder { path: path.to_owned() });
         }
-        refuse_others(path)?;
+        reject_foreign_files(path)?;
         create(path)?;
         let lock = lock(path)?;
         check_format(path, &identity)?;
@@ -273,7 +273,7 @@ impl Folder {
 }
 
 /// Fails if the directory is not empty and has no `FORMAT`.
-fn refuse_others(path: &Path) -> Result<(), FolderError> {
+fn reject_foreign_files(path: &Path) -> Result<(), FolderError> {
     if !path.exists() || path.join(FORMAT).exists() {
         return Ok(());
     }

@@ -11,7 +11,7 @@ use quorate_machine::{Machine, NodeId, Tag, Time};
 ///
 /// Its methods block while [`Limits::inputs_max`](crate::Limits::inputs_max) inputs are queued, so the
 /// runner's own thread must not call them.
-pub struct Inbox<M: Machine>(SyncSender<Given<M>>);
+pub struct Inbox<M: Machine>(SyncSender<Request<M>>);
 
 /// The runner has stopped, and did not receive the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -20,7 +20,7 @@ pub struct Ended;
 
 type Visit<M> = Box<dyn FnOnce(&mut M, Time) + Send>;
 
-pub(crate) enum Given<M: Machine> {
+pub(crate) enum Request<M: Machine> {
     Message {
         from: NodeId,
         message: M::Message,
@@ -35,7 +35,7 @@ pub(crate) enum Given<M: Machine> {
     Stop,
 }
 
-pub(crate) fn inbox<M: Machine>(inputs_max: usize) -> (Inbox<M>, Receiver<Given<M>>) {
+pub(crate) fn inbox<M: Machine>(inputs_max: usize) -> (Inbox<M>, Receiver<Request<M>>) {
     let (sender, receiver) = sync_channel(inputs_max.max(1));
     (Inbox(sender), receiver)
 }
@@ -46,7 +46,7 @@ impl<M: Machine> Inbox<M> {
     /// # Errors
     /// [`Ended`].
     pub fn receive(&self, from: NodeId, message: M::Message) -> Result<(), Ended> {
-        self.give(Given::Message { from, message })
+        self.send(Request::Message { from, message })
     }
 
     /// Submits a command. The state machine emits one event with this tag, unless the runner stops first.
@@ -55,7 +55,7 @@ impl<M: Machine> Inbox<M> {
     /// # Errors
     /// [`Ended`].
     pub fn submit(&self, tag: Tag, command: M::Command) -> Result<(), Ended> {
-        self.give(Given::Command { tag, command })
+        self.send(Request::Command { tag, command })
     }
 
     /// Schedules a closure on the runner's thread, to inspect the state machine or call a method that needs
@@ -64,7 +64,7 @@ impl<M: Machine> Inbox<M> {
     /// # Errors
     /// [`Ended`].
     pub fn visit(&self, visit: impl FnOnce(&mut M, Time) + Send + 'static) -> Result<(), Ended> {
-        self.give(Given::Visit(Box::new(visit)))
+        self.send(Request::Visit(Box::new(visit)))
     }
 
     /// Stops the runner after the inputs that are already queued. It does not wait for commands in progress,
@@ -73,16 +73,16 @@ impl<M: Machine> Inbox<M> {
     /// # Errors
     /// [`Ended`], if it has already stopped.
     pub fn stop(&self) -> Result<(), Ended> {
-        self.give(Given::Stop)
+        self.send(Request::Stop)
     }
 
     /// If the inbox is full, the runner is awake, and sees the progress before it waits again.
-    pub(crate) fn tell_progress(&self) {
-        let _ = self.0.try_send(Given::Progress);
+    pub(crate) fn notify_progress(&self) {
+        let _ = self.0.try_send(Request::Progress);
     }
 
-    fn give(&self, given: Given<M>) -> Result<(), Ended> {
-        self.0.send(given).map_err(|_| Ended)
+    fn send(&self, request: Request<M>) -> Result<(), Ended> {
+        self.0.send(request).map_err(|_| Ended)
     }
 }
 

@@ -10,7 +10,7 @@ use quorate_wire::{
 
 use crate::{
     Limits, Report, RunError,
-    batch::{Batch, Encode, Rest, Rotation},
+    batch::{Batch, Deferred, Encode, Rotation},
     checkpoint::Checkpoint,
     files,
     thread::{JournalThread, Progress},
@@ -139,9 +139,11 @@ impl Journal {
             appended.map(drop).map_err(Into::into)
         });
         let frames = &self.frames;
-        let rest =
-            self.batch.rest.get_or_insert_with(|| Rest { frames: frames.clone(), records: Vec::new() });
-        rest.records.push(encode);
+        let deferred = self
+            .batch
+            .deferred
+            .get_or_insert_with(|| Deferred { frames: frames.clone(), records: Vec::new() });
+        deferred.records.push(encode);
         self.batch.sequence += 1;
     }
 
@@ -153,8 +155,8 @@ impl Journal {
         }
         self.sizes.file_bytes += self.batch.length() as u64;
         self.sizes.journal_bytes += self.batch.length() as u64;
-        if self.batch.rest.is_some() {
-            // The thread numbers the frames of `rest`. The next frame encoded here comes after them.
+        if self.batch.deferred.is_some() {
+            // The thread numbers the frames of `deferred`. The next frame encoded here comes after them.
             let next = Header::new(self.salt, self.batch.sequence + 1);
             self.frames = Writer::new(&next, self.frames.synced(), self.limits.record_bytes_max);
         }
@@ -180,9 +182,9 @@ impl Journal {
             self.sizes.pending = None;
             self.sizes.checkpoint_bytes = checkpoint_bytes;
         }
-        let news = ticket > self.acknowledged;
+        let has_advanced = ticket > self.acknowledged;
         self.acknowledged = ticket;
-        Ok(news.then_some(ticket))
+        Ok(has_advanced.then_some(ticket))
     }
 
     /// The number of bytes that were flushed but not yet written. Use it for backpressure: stop taking inputs
@@ -192,7 +194,7 @@ impl Journal {
     }
 
     /// Blocks until no more than this many bytes wait for the disk, or until the journal has failed.
-    pub(crate) fn wait_for_room(&self, queue_bytes_max: usize) {
+    pub(crate) fn wait_for_capacity(&self, queue_bytes_max: usize) {
         self.thread.wait_until(|thread| thread.queued_bytes() <= queue_bytes_max);
     }
 
@@ -342,21 +344,21 @@ mod tests {
 
     #[test]
     fn records_stay_in_order_when_the_thread_encodes_a_part_of_them() {
-        let holder = tempfile::tempdir().unwrap();
+        let temporary = tempfile::tempdir().unwrap();
         let identity = Identity { cluster: "c".into(), node: NodeId(1) };
-        let folder = Arc::new(Folder::open(&holder.path().join("data"), identity).unwrap());
+        let folder = Arc::new(Folder::open(&temporary.path().join("data"), identity).unwrap());
         let mut expected = Vec::new();
-        for life in 0..3_u8 {
+        for start in 0..3_u8 {
             let (mut journal, held) = open(&folder);
             assert!(held == expected, "{} records instead of {}", held.len(), expected.len());
             for (turn, bytes) in [10, BATCH_BYTES_ENCODED / 4, 10].into_iter().enumerate() {
                 for record in 0..20_u8 {
-                    let record = Bytes::from(vec![life ^ record; bytes + usize::from(record)]);
+                    let record = Bytes::from(vec![start ^ record; bytes + usize::from(record)]);
                     expected.push(record.clone());
                     let ticket = (record.len() % 2 == 0).then_some(Ticket(turn as u64 + 1));
                     journal.persist::<_, Raw>(ticket, record).unwrap();
                 }
-                assert_eq!(journal.batch.rest.is_some(), bytes > 10);
+                assert_eq!(journal.batch.deferred.is_some(), bytes > 10);
                 journal.flush();
             }
             drop(journal);

@@ -75,7 +75,7 @@ fn open_with(folder: &Folder, create: &Create<'_>) -> Result<Opened, JournalFold
     let path = folder.path();
     let marker = match Marker::read(path)? {
         Some(marker) => marker,
-        None => begin(path)?,
+        None => initialize(path)?,
     };
     let checkpoint = (marker.generation > 0).then(|| read_checkpoint(path, &marker)).transpose()?;
     let checkpoint_bytes = checkpoint.as_ref().map_or(0, |(_, bytes)| *bytes);
@@ -89,7 +89,7 @@ fn open_with(folder: &Folder, create: &Create<'_>) -> Result<Opened, JournalFold
     // The copies need disk space, which leftover files may occupy.
     files::clean(path, marker.generation).map_err(JournalFolderError::io(path))?;
     for journal in complete {
-        journal.write_again(path, create)?;
+        journal.rewrite(path, create)?;
     }
     let (file, header, end) = tail.resume(path, last, create)?;
     let torn_bytes = tail.torn_bytes();
@@ -130,7 +130,7 @@ fn check_empty(folder: &Path) -> Result<(), JournalFolderError> {
 }
 
 /// Creates the first generation of a new directory.
-fn begin(folder: &Path) -> Result<Marker, JournalFolderError> {
+fn initialize(folder: &Path) -> Result<Marker, JournalFolderError> {
     check_empty(folder)?;
     let io = JournalFolderError::io;
     let header = files::new_header(1);
@@ -276,13 +276,13 @@ impl JournalFile {
             let end = End { sequence_next: self.first, valid_length, torn: None };
             return Ok((Box::new(file), header, end));
         };
-        Ok((self.write_again(folder, create)?, *scan.header(), *end))
+        Ok((self.rewrite(folder, create)?, *scan.header(), *end))
     }
 
     /// Writes the frames that were read to a new file, and syncs it. They may be in memory only: a killed
     /// process may not have synced them, and after a failed sync Linux marks them clean, so syncing the old
     /// file would succeed without writing them.
-    fn write_again(&self, folder: &Path, create: &Create<'_>) -> Result<Box<dyn Disk>, JournalFolderError> {
+    fn rewrite(&self, folder: &Path, create: &Create<'_>) -> Result<Box<dyn Disk>, JournalFolderError> {
         let valid = usize::try_from(self.valid_bytes()).unwrap_or(usize::MAX);
         let bytes = self.bytes.get(..valid).unwrap_or(&self.bytes);
         files::replace(folder, &self.path, bytes, create).map_err(JournalFolderError::io(&self.path))

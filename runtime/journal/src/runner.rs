@@ -14,7 +14,7 @@ use quorate_wire::{Codec, Postcard};
 
 use crate::{
     Folder, Inbox, Journal, Limits, OpenError, Recovery, Report, RunError,
-    inbox::{Given, inbox},
+    inbox::{Request, inbox},
 };
 
 /// How many inputs the machine gets before it is woken and its records are written.
@@ -31,7 +31,7 @@ pub struct Runner<M: Durable, C = Postcard> {
     journal: Journal,
     recovery: Recovery,
     inbox: Inbox<M>,
-    given: Receiver<Given<M>>,
+    requests: Receiver<Request<M>>,
     /// Commands that were submitted on the runner's own thread.
     commands: VecDeque<(Tag, M::Command)>,
     outputs: VecDeque<OutputOf<M>>,
@@ -84,11 +84,11 @@ where
         // The directory's id is random, so the seeds of two nodes differ.
         let id = u64::from_le_bytes(folder.id().to_bytes());
         let seed = Rng::new(id).fork(folder.incarnation()).draw();
-        let (inbox, given) = inbox(limits.inputs_max);
-        let (told, queue_bytes_max) = (inbox.clone(), limits.queue_bytes_max);
+        let (inbox, requests) = inbox(limits.inputs_max);
+        let (notifier, queue_bytes_max) = (inbox.clone(), limits.queue_bytes_max);
         let observe = move |report: Report<'_>| {
             if matches!(report, Report::Progress) {
-                told.tell_progress();
+                notifier.notify_progress();
             }
         };
         let recover = |image| recover(image, seed, Time::ZERO);
@@ -99,7 +99,7 @@ where
             journal,
             recovery,
             inbox,
-            given,
+            requests,
             commands: VecDeque::new(),
             outputs: VecDeque::new(),
             queue_bytes_max,
@@ -149,7 +149,7 @@ where
 
     /// Waits for an input, passes all that have arrived to the machine, and its records to the journal.
     fn turn(&mut self) -> Result<(), RunError> {
-        self.journal.wait_for_room(self.queue_bytes_max);
+        self.journal.wait_for_capacity(self.queue_bytes_max);
         // Before waiting, since progress is not signalled while the inbox is full.
         let persisted = self.journal.progress()?;
         if let Some(ticket) = persisted {
@@ -157,13 +157,13 @@ where
         }
         let mut may_wait = persisted.is_none() && self.commands.is_empty();
         for _ in 0..INPUTS_PER_TURN_MAX {
-            let given = if mem::take(&mut may_wait) { self.wait() } else { self.given.try_recv().ok() };
-            let Some(given) = given else { break };
-            if let Given::Stop = given {
+            let request = if mem::take(&mut may_wait) { self.wait() } else { self.requests.try_recv().ok() };
+            let Some(request) = request else { break };
+            if let Request::Stop = request {
                 self.end();
                 return self.journal.finish();
             }
-            self.take(given)?;
+            self.take(request)?;
         }
         while let Some((tag, command)) = self.commands.pop_front() {
             self.step(Input::Submit { tag, command })?;
@@ -177,19 +177,19 @@ where
     }
 
     /// Returns the next input, or `None` at the machine's deadline.
-    fn wait(&self) -> Option<Given<M>> {
+    fn wait(&self) -> Option<Request<M>> {
         match self.machine.deadline() {
-            Some(deadline) => self.given.recv_timeout(deadline.since(self.now())).ok(),
-            None => self.given.recv().ok(),
+            Some(deadline) => self.requests.recv_timeout(deadline.since(self.now())).ok(),
+            None => self.requests.recv().ok(),
         }
     }
 
-    fn take(&mut self, given: Given<M>) -> Result<(), RunError> {
-        match given {
-            Given::Message { from, message } => self.step(Input::Receive { from, message })?,
-            Given::Command { tag, command } => self.step(Input::Submit { tag, command })?,
-            Given::Visit(visit) => self.visit(visit),
-            Given::Progress | Given::Stop => {}
+    fn take(&mut self, request: Request<M>) -> Result<(), RunError> {
+        match request {
+            Request::Message { from, message } => self.step(Input::Receive { from, message })?,
+            Request::Command { tag, command } => self.step(Input::Submit { tag, command })?,
+            Request::Visit(visit) => self.visit(visit),
+            Request::Progress | Request::Stop => {}
         }
         Ok(())
     }
@@ -209,7 +209,7 @@ where
     fn end(&mut self) {
         self.has_ended = true;
         // Without its receiver, the inbox rejects everything.
-        self.given = sync_channel(0).1;
+        self.requests = sync_channel(0).1;
     }
 
     fn now(&self) -> Time {

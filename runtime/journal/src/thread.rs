@@ -77,7 +77,7 @@ impl JournalThread {
     pub(crate) fn append(&self, batch: &mut Batch) {
         let mut queue = self.shared.lock();
         self.shared.bytes.fetch_add(batch.length(), Ordering::Relaxed);
-        if let Some(Job::Append(waiting)) = queue.jobs.back_mut().filter(|job| job.has_room_for(batch)) {
+        if let Some(Job::Append(waiting)) = queue.jobs.back_mut().filter(|job| job.has_capacity_for(batch)) {
             waiting.bytes.extend_from_slice(&batch.bytes);
             waiting.ticket = batch.ticket.or(waiting.ticket);
             waiting.sequence = batch.sequence;
@@ -142,8 +142,8 @@ pub(crate) enum Job {
 }
 
 impl Job {
-    fn has_room_for(&self, more: &Batch) -> bool {
-        matches!(self, Self::Append(batch) if batch.has_room_for(more))
+    fn has_capacity_for(&self, more: &Batch) -> bool {
+        matches!(self, Self::Append(batch) if batch.has_capacity_for(more))
     }
 }
 

@@ -11,14 +11,14 @@ use quorate_wire::journal::HEADER_BYTES;
 
 use crate::{
     Folder, Report, WriteError,
-    batch::{BUFFER_BYTES_KEPT, Batch, Rest, Rotation},
+    batch::{BUFFER_BYTES_KEPT, Batch, Deferred, Rotation},
     checkpoint::{Checkpoint, Written},
     disk::{PAGE_BYTES, Tail},
     files,
     thread::{Job, Shared},
 };
 
-/// How much of `Batch::rest` is encoded before it is written.
+/// How much of `Batch::deferred` is encoded before it is written.
 const PIECE_BYTES: usize = 1 << 20;
 
 /// A sync of more bytes than this preallocates nothing: writing them twice would cost more than it saves.
@@ -49,7 +49,7 @@ impl Worker {
     /// Works until the queue is closed and empty, or until a write fails.
     pub(crate) fn run(mut self) {
         if let Err(error) = self.work() {
-            self.give_up(error);
+            self.abort(error);
         }
         self.join_checkpoint();
         self.shared.progress(|progress| progress.ended = true);
@@ -69,8 +69,8 @@ impl Worker {
         let (length, begin) = (batch.length(), self.tail.length);
         self.write(&batch.bytes)?;
         batch.bytes.clear();
-        if let Some(rest) = batch.rest.take() {
-            self.append_rest(rest, &mut batch.bytes)?;
+        if let Some(deferred) = batch.deferred.take() {
+            self.append_deferred(deferred, &mut batch.bytes)?;
         }
         let (records, bytes) = (batch.records, self.tail.length - begin);
         (self.shared.observe)(Report::Written { records, bytes });
@@ -92,8 +92,8 @@ impl Worker {
         Ok(())
     }
 
-    fn append_rest(&mut self, rest: Rest, piece: &mut Vec<u8>) -> Result<(), WriteError> {
-        let Rest { mut frames, records } = rest;
+    fn append_deferred(&mut self, deferred: Deferred, piece: &mut Vec<u8>) -> Result<(), WriteError> {
+        let Deferred { mut frames, records } = deferred;
         for encode in records {
             encode(&mut frames, piece).map_err(|error| self.error(io::Error::other(error)))?;
             if piece.len() >= PIECE_BYTES {
@@ -124,7 +124,7 @@ impl Worker {
         self.preallocated_length = (length + ahead).next_multiple_of(PAGE_BYTES);
         if self.tail.file.preallocate(length..self.preallocated_length).is_err() {
             // The disk may be nearly full. The records need no more space, so give back what the zeros took.
-            self.tail.file.cut(length).map_err(|error| self.error(error))?;
+            self.tail.file.truncate(length).map_err(|error| self.error(error))?;
         }
         Ok(())
     }
@@ -134,7 +134,7 @@ impl Worker {
     fn seal(&mut self) -> Result<(), WriteError> {
         self.sync()?;
         if mem::take(&mut self.preallocated_length) > self.tail.length {
-            self.tail.file.cut(self.tail.length).map_err(|error| self.error(error))?;
+            self.tail.file.truncate(self.tail.length).map_err(|error| self.error(error))?;
         }
         Ok(())
     }
@@ -193,8 +193,8 @@ impl Worker {
 
     /// Truncates what was not synced. After a failed sync, the system may still serve these bytes from
     /// memory, and a restarted node would treat them as durable.
-    fn give_up(&mut self, error: WriteError) {
-        if let Err(error) = self.tail.file.cut(self.synced_length) {
+    fn abort(&mut self, error: WriteError) {
+        if let Err(error) = self.tail.file.truncate(self.synced_length) {
             (self.shared.observe)(Report::NotCut(&error));
         }
         fail(&self.shared, error);

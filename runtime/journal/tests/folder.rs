@@ -10,9 +10,9 @@ fn node(id: u64) -> Identity {
 }
 
 #[test]
-pub(crate) fn a_folder_of_other_members_is_refused_and_not_changed() {
-    let holder = tempfile::tempdir().unwrap();
-    let data = holder.path().join("data");
+pub(crate) fn a_directory_of_other_members_is_rejected_and_not_changed() {
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path().join("data");
     let founders = |ids: &[u64]| ids.iter().copied().map(NodeId).collect::<BTreeSet<_>>();
     let open = |ids: &[u64]| Folder::open_for(&data, node(1), &founders(ids));
     drop(open(&[1, 2, 3]).unwrap());
@@ -28,8 +28,8 @@ pub(crate) fn a_folder_of_other_members_is_refused_and_not_changed() {
 
 #[test]
 fn a_small_file_is_replaced_and_read_back() {
-    let holder = tempfile::tempdir().unwrap();
-    let folder = Folder::open(&holder.path().join("data"), node(1)).unwrap();
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = Folder::open(&temporary.path().join("data"), node(1)).unwrap();
     assert_eq!(folder.read_text("NOTES").unwrap(), None);
     for text in ["one\n", "two\n"] {
         folder.write_text("NOTES", text).unwrap();
@@ -39,10 +39,10 @@ fn a_small_file_is_replaced_and_read_back() {
 
 #[cfg(unix)]
 #[test]
-fn a_new_folder_is_for_its_owner_and_an_old_one_keeps_its_permissions() {
+fn a_new_directory_is_for_its_owner_and_an_old_one_keeps_its_permissions() {
     use std::os::unix::fs::PermissionsExt;
-    let holder = tempfile::tempdir().unwrap();
-    let data = holder.path().join("quorate/data");
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path().join("quorate/data");
     let mode = |path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     drop(Folder::open(&data, node(1)).unwrap());
     assert_eq!(mode(&data), 0o700);

@@ -100,8 +100,8 @@ fn interrupted(synced: &[u8], written: &[u8], rng: &mut Rng) -> Vec<u8> {
 pub(crate) fn any_unsynced_sectors_may_survive() {
     let mut frames_after_a_hole = 0;
     for seed in 0..12 {
-        let (holder, rng) = (tempfile::tempdir().unwrap(), &mut Rng::new(seed));
-        let (data, wal) = (holder.path(), holder.path().join("journal-0"));
+        let (temporary, rng) = (tempfile::tempdir().unwrap(), &mut Rng::new(seed));
+        let (data, wal) = (temporary.path(), temporary.path().join("journal-0"));
         let (mut terms, mut acknowledged, mut torn_bytes) = (Vec::new(), 0, 0);
         for start in 0..12 {
             let mut node = Node::open(data).unwrap();
@@ -135,8 +135,8 @@ pub(crate) fn any_unsynced_sectors_may_survive() {
 
 #[test]
 pub(crate) fn zeros_in_place_of_synced_records_are_reported() {
-    let holder = tempfile::tempdir().unwrap();
-    let (data, wal) = (holder.path(), holder.path().join("journal-0"));
+    let temporary = tempfile::tempdir().unwrap();
+    let (data, wal) = (temporary.path(), temporary.path().join("journal-0"));
     let mut node = Node::open(data).unwrap();
     (1..=9).for_each(|term| node.write(term, true));
     let last = node.journal.journal_bytes() as usize;
@@ -160,20 +160,20 @@ pub(crate) fn zeros_in_place_of_synced_records_are_reported() {
 
 #[test]
 pub(crate) fn small_syncs_rarely_change_the_length() {
-    let holder = tempfile::tempdir().unwrap();
-    let mut node = Node::open(holder.path()).unwrap();
+    let temporary = tempfile::tempdir().unwrap();
+    let mut node = Node::open(temporary.path()).unwrap();
     let mut lengths = BTreeSet::new();
     for term in 1..=100 {
         node.write(term, true);
-        lengths.insert(fs::metadata(holder.path().join("journal-0")).unwrap().len());
+        lengths.insert(fs::metadata(temporary.path().join("journal-0")).unwrap().len());
     }
     assert!(lengths.len() <= 6 && lengths.last() < Some(&(3 * node.journal.journal_bytes())), "{lengths:?}");
 }
 
 #[test]
 pub(crate) fn a_finished_segment_has_no_zeros() {
-    let holder = tempfile::tempdir().unwrap();
-    let (data, kept) = (holder.path().join("data"), holder.path().join("kept"));
+    let temporary = tempfile::tempdir().unwrap();
+    let (data, kept) = (temporary.path().join("data"), temporary.path().join("kept"));
     let mut node = Node::open(&data).unwrap();
     node.write(1, true);
     let length = node.journal.journal_bytes();

@@ -46,8 +46,8 @@ fn read(data: &Path) -> Result<(u64, Option<DroppedTail>), OpenError<RecoverErro
 
 #[test]
 pub(crate) fn a_corrupt_tail_is_reported_and_stays() {
-    let holder = tempfile::tempdir().unwrap();
-    let (data, wal) = (holder.path(), holder.path().join("journal-0"));
+    let temporary = tempfile::tempdir().unwrap();
+    let (data, wal) = (temporary.path(), temporary.path().join("journal-0"));
     let first = write(data, &[1]).len();
     let mut bytes = write(data, &[2, 3, 4]);
     // A start would delete or create these.
@@ -75,18 +75,18 @@ pub(crate) fn a_corrupt_tail_is_reported_and_stays() {
 
 #[test]
 pub(crate) fn a_reader_and_a_node_exclude_each_other() {
-    let holder = tempfile::tempdir().unwrap();
-    let node = open(holder.path()).unwrap();
-    assert!(matches!(ReadOnlyFolder::open(holder.path()), Err(FolderError::Locked { .. })));
+    let temporary = tempfile::tempdir().unwrap();
+    let node = open(temporary.path()).unwrap();
+    assert!(matches!(ReadOnlyFolder::open(temporary.path()), Err(FolderError::Locked { .. })));
     drop(node);
-    let _readers = [(); 2].map(|()| ReadOnlyFolder::open(holder.path()).unwrap().unwrap());
-    assert!(matches!(open(holder.path()), Err(FolderError::Locked { .. })));
+    let _readers = [(); 2].map(|()| ReadOnlyFolder::open(temporary.path()).unwrap().unwrap());
+    assert!(matches!(open(temporary.path()), Err(FolderError::Locked { .. })));
 }
 
 #[test]
 fn directories_without_a_usable_log() {
-    let holder = tempfile::tempdir().unwrap();
-    let data = holder.path().join("data");
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path().join("data");
     assert!(ReadOnlyFolder::open(&data).unwrap().is_none() && !data.exists());
     drop(open(&data).unwrap());
     assert_eq!(read(&data).unwrap(), (0, None));

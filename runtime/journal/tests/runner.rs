@@ -59,9 +59,9 @@ fn numbers(node: &mut Runner<Raft>, count: u64) -> Vec<u64> {
 }
 
 #[test]
-fn a_copy_of_the_folder_after_any_output_has_all_that_was_answered() {
-    let holder = tempfile::tempdir().unwrap();
-    let (data, limits) = (holder.path().join("data"), Limits::default());
+fn a_copy_of_the_directory_after_any_output_has_all_that_was_answered() {
+    let temporary = tempfile::tempdir().unwrap();
+    let (data, limits) = (temporary.path().join("data"), Limits::default());
     let mut node = open(&data, &limits);
     let (mut answered, mut outputs) = (0, 0);
     node.submit(Tag(1), Command::Propose("1".into()));
@@ -71,7 +71,7 @@ fn a_copy_of_the_folder_after_any_output_has_all_that_was_answered() {
             node.submit(Tag(answered + 1), Command::Propose((answered + 1).to_string().into()));
         }
         outputs += 1;
-        let copy = holder.path().join(format!("copy-{outputs}"));
+        let copy = temporary.path().join(format!("copy-{outputs}"));
         copy_all(&data, &copy).unwrap();
         assert_eq!(numbers(&mut open(&copy, &limits), answered), (1..=answered).collect::<Vec<_>>());
     }
@@ -79,8 +79,8 @@ fn a_copy_of_the_folder_after_any_output_has_all_that_was_answered() {
 
 #[test]
 fn checkpoints_replace_the_journal_and_lose_nothing() {
-    let holder = tempfile::tempdir().unwrap();
-    let (data, limits) = (holder.path().join("data"), checkpoints_from(300));
+    let temporary = tempfile::tempdir().unwrap();
+    let (data, limits) = (temporary.path().join("data"), checkpoints_from(300));
     let mut node = open(&data, &limits);
     let (mut written, mut copies, mut files_max) = (0, 0, 0);
     // No file is begun while a checkpoint is written, so a slow disk takes more writes.
@@ -129,8 +129,8 @@ fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
 #[cfg(target_os = "linux")]
 pub(crate) fn a_full_disk_ends_the_runner_and_loses_nothing_that_was_answered() {
     for file in ["journal-1", "checkpoint-1"] {
-        let holder = tempfile::tempdir().unwrap();
-        let (data, limits) = (holder.path().join("data"), checkpoints_from(1_000));
+        let temporary = tempfile::tempdir().unwrap();
+        let (data, limits) = (temporary.path().join("data"), checkpoints_from(1_000));
         let mut node = open(&data, &limits);
         let full = data.join(file);
         std::os::unix::fs::symlink("/dev/full", &full).unwrap();
@@ -153,9 +153,9 @@ pub(crate) fn a_full_disk_ends_the_runner_and_loses_nothing_that_was_answered() 
 }
 
 #[test]
-pub(crate) fn a_torn_record_is_cut_off_and_others_follow() {
-    let holder = tempfile::tempdir().unwrap();
-    let data = holder.path().join("data");
+pub(crate) fn a_torn_record_is_truncated_and_others_follow() {
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path().join("data");
     for number in 1..=3 {
         let mut node = open(&data, &Limits::default());
         assert_eq!(node.recovery().torn_bytes, if number == 1 { 0 } else { 4 });
@@ -168,9 +168,9 @@ pub(crate) fn a_torn_record_is_cut_off_and_others_follow() {
 }
 
 #[test]
-pub(crate) fn a_folder_that_has_lost_a_file_is_refused() {
-    let holder = tempfile::tempdir().unwrap();
-    let data = holder.path().join("data");
+pub(crate) fn a_directory_that_has_lost_a_file_is_rejected() {
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path().join("data");
     write(&mut open(&data, &Limits::default()), 1).unwrap();
     fs::remove_file(data.join("CURRENT")).unwrap();
     let folder = Folder::open(&data, identity()).unwrap();
@@ -181,8 +181,8 @@ pub(crate) fn a_folder_that_has_lost_a_file_is_refused() {
 
 #[test]
 fn a_record_that_is_too_long_ends_the_runner() {
-    let holder = tempfile::tempdir().unwrap();
-    let data = holder.path().join("data");
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path().join("data");
     let mut limits = Limits::default();
     limits.record_bytes_max = 500;
     let mut node = open(&data, &limits);
@@ -201,8 +201,8 @@ fn a_record_that_is_too_long_ends_the_runner() {
 
 #[test]
 fn other_threads_submit_commands_look_at_the_machine_and_stop_it() {
-    let holder = tempfile::tempdir().unwrap();
-    let data = holder.path().join("data");
+    let temporary = tempfile::tempdir().unwrap();
+    let data = temporary.path().join("data");
     let mut limits = Limits::default();
     limits.inputs_max = 1;
     let mut node = open(&data, &limits);

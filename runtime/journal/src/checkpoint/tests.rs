@@ -37,13 +37,13 @@ impl Codec<u64> for Number {
 /// A journal of rising numbers. A checkpoint holds the highest one.
 struct Disk {
     path: PathBuf,
-    _holder: tempfile::TempDir,
+    _temporary: tempfile::TempDir,
 }
 
 impl Disk {
     fn new() -> Self {
-        let holder = tempfile::tempdir().unwrap();
-        Self { path: holder.path().join("data"), _holder: holder }
+        let temporary = tempfile::tempdir().unwrap();
+        Self { path: temporary.path().join("data"), _temporary: temporary }
     }
 
     /// The disk as it is after a crash at this moment.
@@ -107,7 +107,7 @@ fn survives(disk: &Disk, highest: u64, files: &[&str], when: &str) {
     assert_eq!(copy.reopen().unwrap().0, highest + 1, "{when}, continued");
 }
 
-fn cut(path: &Path, length: u64) {
+fn truncate(path: &Path, length: u64) {
     fs::OpenOptions::new().write(true).open(path).unwrap().set_len(length).unwrap();
 }
 
@@ -133,7 +133,7 @@ fn a_crash_at_any_step_of_a_checkpoint_loses_nothing() {
     let file = files::checkpoint_path(&disk.path, 1);
     for length in 0..written.bytes {
         checkpoint(5).write(&disk.path, 1).unwrap();
-        cut(&file, length);
+        truncate(&file, length);
         survives(&disk, 6, &["journal-0", "journal-1"], "while the checkpoint is written");
     }
     let written = checkpoint(5).write(&disk.path, 1).unwrap();
@@ -171,7 +171,7 @@ fn a_torn_tail_is_allowed_in_the_last_journal_only() {
     let length = fs::metadata(&file).unwrap().len();
 
     let torn = disk.crashed();
-    cut(&files::journal_path(&torn.path, 0), length - 1);
+    truncate(&files::journal_path(&torn.path, 0), length - 1);
     let error = torn.reopen().unwrap_err();
     assert!(
         matches!(&error, JournalFolderError::Damaged { path, .. } if path.ends_with("journal-0")),
@@ -214,7 +214,7 @@ fn a_published_checkpoint_that_was_cut_is_an_error() {
     let written = checkpoint(1).complete(&disk.path, 1, 2).unwrap();
     for length in 0..written.bytes {
         let copy = disk.crashed();
-        cut(&files::checkpoint_path(&copy.path, 1), length);
+        truncate(&files::checkpoint_path(&copy.path, 1), length);
         let error = copy.reopen().unwrap_err();
         assert!(matches!(error, JournalFolderError::Damaged { .. }), "cut to {length}: {error}");
     }

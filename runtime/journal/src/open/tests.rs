@@ -19,7 +19,7 @@ use crate::{Folder, Identity, JournalFolderError, disk::Disk};
 
 /// What is on disk. The files in the directory show what is in memory.
 #[derive(Default)]
-struct Platter {
+struct Storage {
     /// The contents of files by their inodes, since files are renamed.
     files: BTreeMap<u64, Vec<u8>>,
     broken: bool,
@@ -28,7 +28,7 @@ struct Platter {
 struct CachedFile {
     file: File,
     unsynced: Vec<u8>,
-    platter: Arc<Mutex<Platter>>,
+    storage: Arc<Mutex<Storage>>,
 }
 
 impl Disk for CachedFile {
@@ -40,11 +40,11 @@ impl Disk for CachedFile {
     fn sync(&mut self) -> io::Result<()> {
         // Linux takes the bytes for written, even if the disk reports an error.
         let unsynced = std::mem::take(&mut self.unsynced);
-        let mut platter = self.platter.lock().unwrap();
-        if platter.broken {
+        let mut storage = self.storage.lock().unwrap();
+        if storage.broken {
             return Err(io::Error::other("I/O error"));
         }
-        platter.files.entry(self.file.metadata()?.ino()).or_default().extend_from_slice(&unsynced);
+        storage.files.entry(self.file.metadata()?.ino()).or_default().extend_from_slice(&unsynced);
         Ok(())
     }
 
@@ -52,21 +52,21 @@ impl Disk for CachedFile {
         Ok(())
     }
 
-    fn cut(&mut self, _: u64) -> io::Result<()> {
+    fn truncate(&mut self, _: u64) -> io::Result<()> {
         Err(io::Error::other("I/O error"))
     }
 }
 
-struct Machine {
+struct Server {
     data: PathBuf,
-    platter: Arc<Mutex<Platter>>,
-    _holder: tempfile::TempDir,
+    storage: Arc<Mutex<Storage>>,
+    _temporary: tempfile::TempDir,
 }
 
-impl Machine {
+impl Server {
     fn new() -> Self {
-        let holder = tempfile::tempdir().unwrap();
-        Self { data: holder.path().join("data"), platter: Arc::default(), _holder: holder }
+        let temporary = tempfile::tempdir().unwrap();
+        Self { data: temporary.path().join("data"), storage: Arc::default(), _temporary: temporary }
     }
 
     fn open(&self) -> Result<Opened, JournalFolderError> {
@@ -74,8 +74,8 @@ impl Machine {
         let folder = Folder::open(&self.data, identity).unwrap();
         open_with(&folder, &|path: &Path| {
             let file = File::create(path)?;
-            self.platter.lock().unwrap().files.insert(file.metadata()?.ino(), Vec::new());
-            Ok(Box::new(CachedFile { file, unsynced: Vec::new(), platter: Arc::clone(&self.platter) }))
+            self.storage.lock().unwrap().files.insert(file.metadata()?.ino(), Vec::new());
+            Ok(Box::new(CachedFile { file, unsynced: Vec::new(), storage: Arc::clone(&self.storage) }))
         })
     }
 
@@ -95,47 +95,47 @@ impl Machine {
         };
         writer.append(&mut bytes, body).unwrap();
         opened.file.append(&bytes).unwrap();
-        self.platter.lock().unwrap().broken = disk_breaks;
+        self.storage.lock().unwrap().broken = disk_breaks;
         assert_eq!(opened.file.sync().is_err(), disk_breaks);
     }
 
     fn repair(&self) {
-        self.platter.lock().unwrap().broken = false;
+        self.storage.lock().unwrap().broken = false;
     }
 
     /// Only what is on disk is left.
     fn lose_power(&self) {
         let journal = self.data.join("journal-0");
         let inode = fs::metadata(&journal).unwrap().ino();
-        fs::write(&journal, &self.platter.lock().unwrap().files[&inode]).unwrap();
+        fs::write(&journal, &self.storage.lock().unwrap().files[&inode]).unwrap();
     }
 }
 
 #[test]
 fn records_that_a_node_was_recovered_from_survive_a_power_failure_after_a_failed_sync() {
-    let machine = Machine::new();
-    machine.append(b"synced", false);
-    machine.append(b"in memory", true);
-    machine.repair();
-    assert_eq!(machine.records(), [&b"synced"[..], b"in memory"]);
-    machine.lose_power();
-    assert_eq!(machine.records(), [&b"synced"[..], b"in memory"]);
+    let server = Server::new();
+    server.append(b"synced", false);
+    server.append(b"in memory", true);
+    server.repair();
+    assert_eq!(server.records(), [&b"synced"[..], b"in memory"]);
+    server.lose_power();
+    assert_eq!(server.records(), [&b"synced"[..], b"in memory"]);
 }
 
 #[test]
 fn a_journal_that_cannot_be_written_again_is_an_error_and_stays() {
-    let machine = Machine::new();
-    machine.append(b"synced", false);
-    machine.append(b"in memory", true);
+    let server = Server::new();
+    server.append(b"synced", false);
+    server.append(b"in memory", true);
     for _ in 0..2 {
-        let Err(error) = machine.open() else { panic!("opened") };
+        let Err(error) = server.open() else { panic!("opened") };
         assert!(
             matches!(&error, JournalFolderError::Io { path, .. } if path.ends_with("journal-0")),
             "{error}"
         );
-        assert!(!machine.data.join("TEMPORARY").exists());
+        assert!(!server.data.join("TEMPORARY").exists());
     }
-    machine.lose_power();
-    machine.repair();
-    assert_eq!(machine.records(), [b"synced"]);
+    server.lose_power();
+    server.repair();
+    assert_eq!(server.records(), [b"synced"]);
 }

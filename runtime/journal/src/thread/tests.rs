@@ -18,26 +18,26 @@ use super::{Batch, JournalThread, Progress, Tail};
 use crate::{Folder, Identity, Report, disk::Disk};
 
 /// Only a bug takes this long. The test then fails instead of hanging.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Also returns how many times the disk was synced.
 fn start<D: Disk + 'static>(
     tail: impl FnOnce(&Folder) -> D,
 ) -> (JournalThread, Arc<AtomicUsize>, tempfile::TempDir) {
-    let holder = tempfile::tempdir().unwrap();
+    let temporary = tempfile::tempdir().unwrap();
     let identity = Identity { cluster: "c".into(), node: NodeId(1) };
-    let folder = Arc::new(Folder::open(&holder.path().join("data"), identity).unwrap());
+    let folder = Arc::new(Folder::open(&temporary.path().join("data"), identity).unwrap());
     let syncs = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&syncs);
     let observe = move |report: Report<'_>| {
         counted.fetch_add(usize::from(matches!(report, Report::Synced { .. })), Ordering::Relaxed);
     };
     let tail = Tail { file: Box::new(tail(&folder)), generation: 0, length: 0 };
-    (JournalThread::start(folder, tail, 0, Box::new(observe)).unwrap(), syncs, holder)
+    (JournalThread::start(folder, tail, 0, Box::new(observe)).unwrap(), syncs, temporary)
 }
 
 fn batch(bytes: &[u8], ticket: Option<u64>, sequence: u64) -> Batch {
-    Batch { bytes: bytes.to_vec(), ticket: ticket.map(Ticket), sequence, records: 1, rest: None }
+    Batch { bytes: bytes.to_vec(), ticket: ticket.map(Ticket), sequence, records: 1, deferred: None }
 }
 
 fn wait(thread: &JournalThread, seen: impl Fn(&Progress) -> bool) -> Progress {
@@ -47,7 +47,7 @@ fn wait(thread: &JournalThread, seen: impl Fn(&Progress) -> bool) -> Progress {
         if seen(&progress) {
             return progress;
         }
-        assert!(begin.elapsed() < PATIENCE, "no progress after {progress:?}");
+        assert!(begin.elapsed() < TIMEOUT, "no progress after {progress:?}");
         thread::yield_now();
     }
 }
@@ -67,14 +67,14 @@ impl Disk for FullDisk {
         Err(io::ErrorKind::StorageFull.into())
     }
 
-    fn cut(&mut self, _: u64) -> io::Result<()> {
+    fn truncate(&mut self, _: u64) -> io::Result<()> {
         Ok(())
     }
 }
 
 #[test]
 fn a_full_disk_is_reported_and_nothing_is_acknowledged() {
-    let (thread, _, _holder) = start(|_| FullDisk);
+    let (thread, _, _temporary) = start(|_| FullDisk);
     thread.append(&mut batch(b"record", Some(1), 1));
     let progress = wait(&thread, |progress| progress.ended);
     let failure = progress.failure.unwrap();
@@ -86,7 +86,8 @@ fn a_full_disk_is_reported_and_nothing_is_acknowledged() {
 
 #[test]
 fn batches_are_written_in_order_and_records_without_a_ticket_cost_no_sync() {
-    let (thread, syncs, holder) = start(|folder| fs::File::create(folder.path().join("journal-0")).unwrap());
+    let (thread, syncs, temporary) =
+        start(|folder| fs::File::create(folder.path().join("journal-0")).unwrap());
     let mut expected = Vec::new();
     for sequence in 1..=100_u8 {
         expected.push(sequence);
@@ -101,7 +102,7 @@ fn batches_are_written_in_order_and_records_without_a_ticket_cost_no_sync() {
     expected.push(101);
     drop(thread);
     assert_eq!(syncs.load(Ordering::Relaxed), synced + 1, "the last record is synced at the end");
-    assert_eq!(fs::read(holder.path().join("data/journal-0")).unwrap(), expected);
+    assert_eq!(fs::read(temporary.path().join("data/journal-0")).unwrap(), expected);
 }
 
 /// A file on a disk that has space for the records, but only for a few of the zeros after them.
@@ -121,27 +122,27 @@ impl Disk for NearlyFull {
         Err(io::ErrorKind::StorageFull.into())
     }
 
-    fn cut(&mut self, length: u64) -> io::Result<()> {
-        self.0.cut(length)
+    fn truncate(&mut self, length: u64) -> io::Result<()> {
+        self.0.truncate(length)
     }
 }
 
 #[test]
 fn a_failed_preallocation_is_no_failure_and_keeps_no_space() {
-    let (thread, _, holder) =
+    let (thread, _, temporary) =
         start(|folder| NearlyFull(fs::File::create(folder.path().join("journal-0")).unwrap()));
     for number in 1..=10 {
         thread.append(&mut batch(&[1; 1000], Some(number), number));
         let progress = wait(&thread, |progress| progress.ended || progress.ticket == Ticket(number));
         assert!(progress.failure.is_none(), "{progress:?}");
-        let file = fs::read(holder.path().join("data/journal-0")).unwrap();
+        let file = fs::read(temporary.path().join("data/journal-0")).unwrap();
         assert!(file == [1; 1000].repeat(number.try_into().unwrap()));
     }
 }
 
 /// A disk that reports each operation. A sync returns when the test sends its result.
-struct Puppet {
-    told: mpsc::Sender<Done>,
+struct ScriptedDisk {
+    operations: mpsc::Sender<Done>,
     syncs: mpsc::Receiver<io::Result<()>>,
 }
 
@@ -149,16 +150,16 @@ struct Puppet {
 enum Done {
     Appended(Vec<u8>),
     SyncBegun,
-    Cut(u64),
+    Truncated(u64),
 }
 
-impl Disk for Puppet {
+impl Disk for ScriptedDisk {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.told.send(Done::Appended(bytes.to_vec())).map_err(io::Error::other)
+        self.operations.send(Done::Appended(bytes.to_vec())).map_err(io::Error::other)
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        self.told.send(Done::SyncBegun).map_err(io::Error::other)?;
+        self.operations.send(Done::SyncBegun).map_err(io::Error::other)?;
         self.syncs.recv().map_err(io::Error::other)?
     }
 
@@ -166,26 +167,26 @@ impl Disk for Puppet {
         Ok(())
     }
 
-    fn cut(&mut self, length: u64) -> io::Result<()> {
-        self.told.send(Done::Cut(length)).map_err(io::Error::other)
+    fn truncate(&mut self, length: u64) -> io::Result<()> {
+        self.operations.send(Done::Truncated(length)).map_err(io::Error::other)
     }
 }
 
 fn next(done: &mpsc::Receiver<Done>) -> Done {
-    done.recv_timeout(PATIENCE).expect("the disk is used")
+    done.recv_timeout(TIMEOUT).expect("the disk is used")
 }
 
-type Strings = (mpsc::Receiver<Done>, mpsc::Sender<io::Result<()>>);
+type Controls = (mpsc::Receiver<Done>, mpsc::Sender<io::Result<()>>);
 
-fn start_puppet() -> (JournalThread, Strings, tempfile::TempDir) {
-    let ((told, done), (sync, syncs)) = (mpsc::channel(), mpsc::channel());
-    let (thread, _, holder) = start(|_| Puppet { told, syncs });
-    (thread, (done, sync), holder)
+fn start_scripted() -> (JournalThread, Controls, tempfile::TempDir) {
+    let ((operations, done), (sync, syncs)) = (mpsc::channel(), mpsc::channel());
+    let (thread, _, temporary) = start(|_| ScriptedDisk { operations, syncs });
+    (thread, (done, sync), temporary)
 }
 
 #[test]
 fn nothing_is_acknowledged_before_its_sync_has_returned() {
-    let (thread, (done, sync), _holder) = start_puppet();
+    let (thread, (done, sync), _temporary) = start_scripted();
     for number in 1..=20 {
         thread.append(&mut batch(b"record", Some(number), number));
         assert_eq!(next(&done), Done::Appended(b"record".to_vec()));
@@ -200,7 +201,7 @@ fn nothing_is_acknowledged_before_its_sync_has_returned() {
 
 #[test]
 fn batches_that_arrive_during_a_sync_share_the_next_one() {
-    let (thread, (done, sync), _holder) = start_puppet();
+    let (thread, (done, sync), _temporary) = start_scripted();
     thread.append(&mut batch(b"a", Some(1), 1));
     assert_eq!(next(&done), Done::Appended(b"a".to_vec()));
     assert_eq!(next(&done), Done::SyncBegun);
@@ -216,8 +217,8 @@ fn batches_that_arrive_during_a_sync_share_the_next_one() {
 }
 
 #[test]
-fn after_a_failed_sync_the_unsynced_end_is_cut_off_and_the_thread_ends() {
-    let (thread, (done, sync), _holder) = start_puppet();
+fn after_a_failed_sync_the_unsynced_end_is_truncated_and_the_thread_ends() {
+    let (thread, (done, sync), _temporary) = start_scripted();
     thread.append(&mut batch(b"kept", Some(1), 1));
     sync.send(Ok(())).unwrap();
     wait(&thread, |progress| progress.ticket == Ticket(1));
@@ -227,5 +228,5 @@ fn after_a_failed_sync_the_unsynced_end_is_cut_off_and_the_thread_ends() {
     let end = wait(&thread, |progress| progress.ended);
     assert_eq!((end.ticket, end.sequence), (Ticket(1), 1));
     assert_eq!(end.failure.unwrap().source.kind(), io::ErrorKind::StorageFull);
-    assert_eq!(done.try_iter().last(), Some(Done::Cut(4)));
+    assert_eq!(done.try_iter().last(), Some(Done::Truncated(4)));
 }
