@@ -8,11 +8,11 @@ use quorate_machine::NodeId;
 /// The largest jump or skew that is considered normal, in microseconds.
 const TOLERANCE: u64 = 1_000_000;
 /// How long a jump of the own clock must last before it counts without a majority.
-const JUMP_LASTS: Duration = Duration::from_secs(60);
+const JUMP_CONFIRMED_AFTER: Duration = Duration::from_secs(60);
 /// How long after a jump of the own clock the peers have reported theirs. They do so once a second.
-const REPORTS_TAKE: Duration = Duration::from_millis(1_500);
+const REPORT_DELAY_MAX: Duration = Duration::from_millis(1_500);
 /// How long a peer's clock report stays valid.
-const HEARD_COUNTS: Duration = Duration::from_secs(10);
+const REPORT_TTL: Duration = Duration::from_secs(10);
 
 /// The clocks that a host knows, as a plain value. In all methods, `at` is the time of a monotonic clock, and
 /// `wall` is what the own wall clock shows then, since the Unix epoch.
@@ -21,20 +21,20 @@ const HEARD_COUNTS: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(crate) struct Clocks {
     own: Option<Own>,
-    peers: BTreeMap<NodeId, Heard>,
+    peers: BTreeMap<NodeId, Report>,
 }
 
 #[derive(Debug)]
 struct Own {
     offset: i64,
     /// Another offset, which the clock has had since it jumped.
-    jump: Option<Heard>,
+    jump: Option<Report>,
     /// When the clock left `offset`, however often it has jumped since then.
     left_at: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Heard {
+struct Report {
     offset: i64,
     at: Duration,
 }
@@ -43,9 +43,9 @@ impl Clocks {
     /// The lower median of this node's clock and its peers' clocks. A forward jump counts as soon as a
     /// majority reports it. Without peers, a jump counts only once it has lasted.
     pub(crate) fn median(&mut self, at: Duration, wall: Duration) -> Duration {
-        let mut times: Vec<Duration> = self.heard(at).map(|offset| shown(at, offset)).collect();
+        let mut times: Vec<Duration> = self.peer_offsets(at).map(|offset| wall_time(at, offset)).collect();
         if times.is_empty() {
-            return shown(at, self.follow(at, wall));
+            return wall_time(at, self.follow(at, wall));
         }
         times.push(self.own(at, wall));
         times.sort_unstable();
@@ -57,27 +57,29 @@ impl Clocks {
     pub(crate) fn settled(&mut self, at: Duration, wall: Duration) -> Option<Duration> {
         let median = self.median(at, wall);
         let left_at = self.own.as_ref().and_then(|own| own.left_at);
-        let is_recent = left_at.is_some_and(|left_at| at.saturating_sub(left_at) < REPORTS_TAKE);
-        let is_open =
-            is_recent && wall > median && are_far_apart(wall, median) && self.heard(at).next().is_some();
+        let is_recent = left_at.is_some_and(|left_at| at.saturating_sub(left_at) < REPORT_DELAY_MAX);
+        let is_open = is_recent
+            && wall > median
+            && are_far_apart(wall, median)
+            && self.peer_offsets(at).next().is_some();
         (!is_open).then_some(median)
     }
 
     /// This node's clock without short backward jumps, as reported to peers. They must see a forward jump to
     /// find a majority for it.
     pub(crate) fn own(&mut self, at: Duration, wall: Duration) -> Duration {
-        shown(at, self.follow(at, wall).max(offset(at, wall)))
+        wall_time(at, self.follow(at, wall).max(offset(at, wall)))
     }
 
     /// The offsets of the peers that count.
-    fn heard(&self, at: Duration) -> impl Iterator<Item = i64> {
-        let recent = self.peers.values().filter(move |heard| at.saturating_sub(heard.at) <= HEARD_COUNTS);
-        recent.map(|heard| heard.offset)
+    fn peer_offsets(&self, at: Duration) -> impl Iterator<Item = i64> {
+        let recent = self.peers.values().filter(move |report| at.saturating_sub(report.at) <= REPORT_TTL);
+        recent.map(|report| report.offset)
     }
 
     /// Records a peer's clock report.
-    pub(crate) fn hear(&mut self, at: Duration, peer: NodeId, wall: Duration) {
-        self.peers.insert(peer, Heard { offset: offset(at, wall), at });
+    pub(crate) fn record_report(&mut self, at: Duration, peer: NodeId, wall: Duration) {
+        self.peers.insert(peer, Report { offset: offset(at, wall), at });
     }
 
     /// Follows small changes of the local clock immediately, and a jump once it has lasted for a while.
@@ -85,8 +87,8 @@ impl Clocks {
         let offset = offset(at, wall);
         let own = self.own.get_or_insert(Own { offset, jump: None, left_at: None });
         let is_near = |other: i64| offset.abs_diff(other) <= TOLERANCE;
-        let jump = own.jump.filter(|jump| is_near(jump.offset)).unwrap_or(Heard { offset, at });
-        if is_near(own.offset) || at.saturating_sub(jump.at) >= JUMP_LASTS {
+        let jump = own.jump.filter(|jump| is_near(jump.offset)).unwrap_or(Report { offset, at });
+        if is_near(own.offset) || at.saturating_sub(jump.at) >= JUMP_CONFIRMED_AFTER {
             *own = Own { offset, jump: None, left_at: None };
         } else {
             own.jump = Some(jump);
@@ -105,7 +107,7 @@ fn offset(at: Duration, wall: Duration) -> i64 {
     micros(wall).saturating_sub(micros(at))
 }
 
-fn shown(at: Duration, offset: i64) -> Duration {
+fn wall_time(at: Duration, offset: i64) -> Duration {
     Duration::from_micros(u64::try_from(micros(at).saturating_add(offset)).unwrap_or(0))
 }
 
@@ -119,7 +121,7 @@ mod tests {
 
     use quorate_machine::NodeId;
 
-    use super::{Clocks, HEARD_COUNTS, JUMP_LASTS, REPORTS_TAKE, are_far_apart};
+    use super::{Clocks, JUMP_CONFIRMED_AFTER, REPORT_DELAY_MAX, REPORT_TTL, are_far_apart};
 
     const SECOND: Duration = Duration::from_secs(1);
     const HOUR: Duration = Duration::from_secs(3600);
@@ -140,12 +142,12 @@ mod tests {
     fn one_wrong_clock_of_three_does_not_count() {
         for wrong in [ahead(SECOND), behind(SECOND), Duration::ZERO, Duration::MAX] {
             let mut clocks = Clocks::default();
-            clocks.hear(SECOND, NodeId(2), right(SECOND));
-            clocks.hear(SECOND, NodeId(3), right(SECOND));
+            clocks.record_report(SECOND, NodeId(2), right(SECOND));
+            clocks.record_report(SECOND, NodeId(3), right(SECOND));
             assert_eq!(clocks.median(SECOND, wrong), right(SECOND), "the own clock shows {wrong:?}");
             let mut clocks = Clocks::default();
-            clocks.hear(SECOND, NodeId(2), right(SECOND));
-            clocks.hear(SECOND, NodeId(3), wrong);
+            clocks.record_report(SECOND, NodeId(2), right(SECOND));
+            clocks.record_report(SECOND, NodeId(3), wrong);
             assert_eq!(clocks.median(SECOND, right(SECOND)), right(SECOND), "a peer's clock shows {wrong:?}");
         }
     }
@@ -153,12 +155,12 @@ mod tests {
     #[test]
     fn of_two_clocks_the_earlier_counts_until_it_is_outdated() {
         let mut clocks = Clocks::default();
-        clocks.hear(SECOND, NodeId(2), behind(SECOND));
-        let last = SECOND + HEARD_COUNTS;
+        clocks.record_report(SECOND, NodeId(2), behind(SECOND));
+        let last = SECOND + REPORT_TTL;
         assert_eq!(clocks.median(last, right(last)), behind(last));
         let later = last + SECOND;
         assert_eq!(clocks.median(later, right(later)), right(later));
-        clocks.hear(later, NodeId(2), ahead(later));
+        clocks.record_report(later, NodeId(2), ahead(later));
         assert_eq!(clocks.median(later, right(later)), right(later));
     }
 
@@ -168,15 +170,15 @@ mod tests {
             let mut clocks = Clocks::default();
             assert_eq!(clocks.median(SECOND, right(SECOND)), right(SECOND));
             // Two short jumps.
-            for at in [2 * SECOND, 2 * SECOND + JUMP_LASTS] {
+            for at in [2 * SECOND, 2 * SECOND + JUMP_CONFIRMED_AFTER] {
                 assert_eq!(clocks.median(at, jumped(at)), right(at));
                 assert_eq!(clocks.own(at + SECOND, right(at + SECOND)), right(at + SECOND));
             }
-            let begin = 3 * JUMP_LASTS;
-            for at in [begin, begin + SECOND, begin + JUMP_LASTS / 2] {
+            let begin = 3 * JUMP_CONFIRMED_AFTER;
+            for at in [begin, begin + SECOND, begin + JUMP_CONFIRMED_AFTER / 2] {
                 assert_eq!(clocks.median(at, jumped(at)), right(at));
             }
-            let end = begin + JUMP_LASTS;
+            let end = begin + JUMP_CONFIRMED_AFTER;
             assert_eq!(clocks.median(end, jumped(end)), jumped(end));
         }
     }
@@ -188,8 +190,8 @@ mod tests {
         walls: [fn(Duration) -> Duration; 3],
     ) -> [Duration; 3] {
         for (from, id) in (0..3).zip(1..) {
-            let told = nodes[from].own(at, walls[from](at));
-            (0..3).filter(|to| *to != from).for_each(|to| nodes[to].hear(at, NodeId(id), told));
+            let reported = nodes[from].own(at, walls[from](at));
+            (0..3).filter(|to| *to != from).for_each(|to| nodes[to].record_report(at, NodeId(id), reported));
         }
         [0, 1, 2].map(|nth| nodes[nth].median(at, walls[nth](at)))
     }
@@ -207,7 +209,7 @@ mod tests {
         for (walls, expected) in cases {
             let mut nodes = <[Clocks; 3]>::default();
             assert_eq!(exchange(&mut nodes, SECOND, [right; 3]), [right(SECOND); 3]);
-            for at in [2 * SECOND, JUMP_LASTS] {
+            for at in [2 * SECOND, JUMP_CONFIRMED_AFTER] {
                 assert_eq!(exchange(&mut nodes, at, walls), [expected(at); 3]);
             }
         }
@@ -224,11 +226,11 @@ mod tests {
             nodes
         };
         let [mut confirmed, ..] = jumped();
-        confirmed.hear(at, NodeId(2), ahead(at));
+        confirmed.record_report(at, NodeId(2), ahead(at));
         assert_eq!(confirmed.settled(at, ahead(at)), Some(ahead(at)));
 
         // Further jumps do not prolong the wait.
-        let ([mut wrong, ..], end) = (jumped(), at + REPORTS_TAKE);
+        let ([mut wrong, ..], end) = (jumped(), at + REPORT_DELAY_MAX);
         assert_eq!(wrong.settled(end, ahead(end) + HOUR), Some(right(end)));
 
         let mut single = Clocks::default();
@@ -237,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn small_corrections_count_at_once() {
+    fn small_corrections_count_immediately() {
         let mut clocks = Clocks::default();
         for at in (1..100).map(|seconds| seconds * SECOND) {
             let wall = right(at) + at / 2;

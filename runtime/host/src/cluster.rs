@@ -36,7 +36,7 @@ pub(crate) struct Cluster {
     /// Whether this node is an initial member of a cluster that began [from data](begin_from).
     is_restored: bool,
     /// Peers that belong to another cluster.
-    strangers: watch::Sender<BTreeSet<NodeId>>,
+    foreign: watch::Sender<BTreeSet<NodeId>>,
     node: NodeId,
     /// The id that each peer has reported last.
     reported: Mutex<BTreeMap<NodeId, Option<ClusterId>>>,
@@ -52,7 +52,7 @@ impl Cluster {
                     .ok_or_else(|| FolderError::Damaged { path: folder.path().join(CLUSTER) })?,
             ),
             None if folder.incarnation() == 1 && !is_joining => {
-                let id = begun_by(founders, []);
+                let id = derive_id(founders, []);
                 let unwritable =
                     |source| FolderError::Unwritable { path: folder.path().join(CLUSTER), source };
                 store(folder, id).map_err(unwritable)?;
@@ -60,15 +60,15 @@ impl Cluster {
             }
             None => None,
         };
-        let strangers = watch::Sender::default();
-        let is_restored = !is_joining && id.is_some_and(|id| id != begun_by(founders, []));
+        let foreign = watch::Sender::default();
+        let is_restored = !is_joining && id.is_some_and(|id| id != derive_id(founders, []));
         let (node, reported) = (folder.identity().node, Mutex::default());
         Ok(Self {
             folder: Arc::downgrade(folder),
             id: Mutex::new(id),
             is_joining,
             is_restored,
-            strangers,
+            foreign,
             node,
             reported,
         })
@@ -84,19 +84,21 @@ impl Cluster {
 
     /// Whether a peer that reports this id may be in the same cluster. A joining node adopts the id, which
     /// blocks once.
-    pub(crate) fn meet(&self, peer: NodeId, told: Option<ClusterId>) -> io::Result<bool> {
-        self.reported.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, told);
+    pub(crate) fn on_report(&self, peer: NodeId, peer_id: Option<ClusterId>) -> io::Result<bool> {
+        self.reported.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, peer_id);
         let mut id = self.lock();
-        if let (None, Some(told), true) = (*id, told, self.is_joining) {
+        if let (None, Some(peer_id), true) = (*id, peer_id, self.is_joining) {
             let folder = self.folder.upgrade().ok_or(io::ErrorKind::ConnectionAborted)?;
-            store(&folder, told)?;
-            *id = Some(told);
+            store(&folder, peer_id)?;
+            *id = Some(peer_id);
         }
-        let is_stranger = id.is_some_and(|own| told.is_some_and(|told| told != own));
-        self.strangers.send_if_modified(|strangers| {
-            if is_stranger { strangers.insert(peer) } else { strangers.remove(&peer) }
-        });
-        Ok(!is_stranger)
+        let is_foreign = id.is_some_and(|own| peer_id.is_some_and(|peer_id| peer_id != own));
+        self.foreign.send_if_modified(
+            |foreign| {
+                if is_foreign { foreign.insert(peer) } else { foreign.remove(&peer) }
+            },
+        );
+        Ok(!is_foreign)
     }
 
     /// Whether a majority of these nodes has this node's id, and no peer is without one. This node's id alone
@@ -110,18 +112,18 @@ impl Cluster {
 
     /// A peer cannot be of the same cluster, whatever its id.
     pub(crate) fn reject(&self, peer: NodeId) {
-        self.strangers.send_if_modified(|strangers| strangers.insert(peer));
+        self.foreign.send_if_modified(|foreign| foreign.insert(peer));
     }
 
     /// A peer has disconnected. It may come back with another directory.
-    pub(crate) fn part(&self, peer: NodeId) {
-        self.strangers.send_if_modified(|strangers| strangers.remove(&peer));
+    pub(crate) fn on_disconnect(&self, peer: NodeId) {
+        self.foreign.send_if_modified(|foreign| foreign.remove(&peer));
     }
 
     /// Waits until one of these nodes turns out to belong to another cluster.
     pub(crate) async fn stranger_among(&self, nodes: &BTreeSet<NodeId>) -> NodeId {
-        let mut strangers = self.strangers.subscribe();
-        let found = strangers.wait_for(|strangers| !strangers.is_disjoint(nodes)).await;
+        let mut foreign = self.foreign.subscribe();
+        let found = foreign.wait_for(|foreign| !foreign.is_disjoint(nodes)).await;
         let first = found.ok().and_then(|found| found.intersection(nodes).next().copied());
         first.unwrap_or_else(|| unreachable!("`self` keeps the sender"))
     }
@@ -145,7 +147,7 @@ pub fn begin_from<'a>(
     founders: &BTreeSet<NodeId>,
     data: impl IntoIterator<Item = &'a [u8]>,
 ) -> io::Result<()> {
-    store(folder, begun_by(founders, data))
+    store(folder, derive_id(founders, data))
 }
 
 /// Whether the list of initial members (`MEMBERS`) is missing from a data directory that has been used. A
@@ -175,7 +177,7 @@ pub fn begin_apart<'a>(
     folder.write_text(peer_folders::PEERS, "")
 }
 
-fn begun_by<'a>(founders: &BTreeSet<NodeId>, data: impl IntoIterator<Item = &'a [u8]>) -> ClusterId {
+fn derive_id<'a>(founders: &BTreeSet<NodeId>, data: impl IntoIterator<Item = &'a [u8]>) -> ClusterId {
     let mut hasher = SipHasher24::new_with_key(b"quorate cluster\0");
     for node in founders {
         hasher.write(&node.0.to_le_bytes());

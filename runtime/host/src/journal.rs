@@ -5,19 +5,19 @@ use std::sync::Arc;
 use quorate_journal::Report;
 use tokio::{sync::watch, time::Instant};
 
-use crate::{Limits, Metrics, slow_disk::News};
+use crate::{Limits, Metrics, slow_disk::Transition};
 
 /// The function that takes a journal's reports, and a receiver that changes with the journal's progress.
 pub(crate) fn observe(
     metrics: Arc<Metrics>,
 ) -> (impl Fn(Report<'_>) + Send + Sync + 'static, watch::Receiver<()>) {
-    let (tell, news) = watch::channel(());
-    (move |report: Report<'_>| record(&report, &metrics, &tell), news)
+    let (notify, progress) = watch::channel(());
+    (move |report: Report<'_>| record(&report, &metrics, &notify), progress)
 }
 
-fn record(report: &Report<'_>, metrics: &Metrics, tell: &watch::Sender<()>) {
+fn record(report: &Report<'_>, metrics: &Metrics, notify: &watch::Sender<()>) {
     match report {
-        Report::Progress => tell.send_replace(()),
+        Report::Progress => notify.send_replace(()),
         Report::Written { records, bytes } => {
             metrics.journal_records.add(*records);
             metrics.journal_bytes_written.add(*bytes);
@@ -27,12 +27,14 @@ fn record(report: &Report<'_>, metrics: &Metrics, tell: &watch::Sender<()>) {
             metrics.journal_syncs.add(1);
             metrics.journal_sync_nanos.add(nanos);
             metrics.journal_sync_nanos_max.raise(nanos);
-            match metrics.slow_disk.judge(Instant::now(), *took) {
-                Some(News::Slow) => tracing::warn!(
+            match metrics.slow_disk.classify(Instant::now(), *took) {
+                Some(Transition::Slow) => tracing::warn!(
                     ?took,
                     "the disk is slow: writes wait for it, and a leader may be replaced because it responds late"
                 ),
-                Some(News::FastAgain(slow_syncs)) => tracing::warn!(slow_syncs, "the disk is fast again"),
+                Some(Transition::FastAgain(slow_syncs)) => {
+                    tracing::warn!(slow_syncs, "the disk is fast again");
+                }
                 None => {}
             }
         }

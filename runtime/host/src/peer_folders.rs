@@ -43,7 +43,7 @@ pub(crate) struct PeerFolders {
     /// peer keeps connecting while it runs.
     rejected: Mutex<FolderIds>,
     /// Connected peers that have not reported their id yet. Older versions never do.
-    silent: Mutex<BTreeSet<NodeId>>,
+    unreported: Mutex<BTreeSet<NodeId>>,
     /// When each peer last reported the directory that it is known by.
     confirmed_at: Mutex<BTreeMap<NodeId, Instant>>,
 }
@@ -59,7 +59,7 @@ impl PeerFolders {
             known: Mutex::new(known),
             shared,
             rejected: Mutex::default(),
-            silent: Mutex::default(),
+            unreported: Mutex::default(),
             confirmed_at: Mutex::default(),
         })
     }
@@ -84,12 +84,12 @@ impl PeerFolders {
 
     /// Makes the peer report its id again, because it may have been downgraded to a version without ids.
     pub(crate) fn on_connection(&self, peer: NodeId) {
-        self.silent().insert(peer);
+        self.unreported().insert(peer);
     }
 
     /// Whether the peer has reported its directory id, now or when it was last connected.
     pub(crate) fn has_met(&self, peer: NodeId) -> bool {
-        !self.silent().contains(&peer) && self.of(peer).is_some()
+        !self.unreported().contains(&peer) && self.of(peer).is_some()
     }
 
     /// The peer has reported the directory that it is known by.
@@ -104,14 +104,14 @@ impl PeerFolders {
     }
 
     /// Whether a peer has connected without reporting its directory id.
-    pub(crate) fn has_silent(&self) -> bool {
-        !self.silent().is_empty()
+    pub(crate) fn has_unreported(&self) -> bool {
+        !self.unreported().is_empty()
     }
 
     /// Whether a peer's directory id matches the stored one. The id of a new peer is stored first, which
     /// blocks, but only once for each peer.
-    pub(crate) fn meet(&self, peer: NodeId, found: FolderId) -> io::Result<bool> {
-        self.silent().remove(&peer);
+    pub(crate) fn on_report(&self, peer: NodeId, found: FolderId) -> io::Result<bool> {
+        self.unreported().remove(&peer);
         let mut known = self.lock();
         if let Some(known) = known.get(&peer) {
             return Ok(*known == found);
@@ -127,7 +127,7 @@ impl PeerFolders {
     /// Whether a peer is of the same restore as this node: it knows no node, this one included, by another
     /// directory, and neither of the two has accepted a directory that the other has rejected. If so, its ids
     /// are stored, so the answer for a node of another restore is final.
-    pub(crate) fn meet_restored(&self, peer: NodeId, notice: &Notice) -> io::Result<bool> {
+    pub(crate) fn on_restored_report(&self, peer: NodeId, notice: &Notice) -> io::Result<bool> {
         let shared = notice.shared.iter().map(|(node, id)| (*node, *id));
         let claims = shared.filter(|(node, _)| self.shared.contains(node)).chain([(peer, notice.folder)]);
         let mut known = self.lock();
@@ -153,8 +153,8 @@ impl PeerFolders {
         Ok(true)
     }
 
-    fn silent(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
-        self.silent.lock().unwrap_or_else(PoisonError::into_inner)
+    fn unreported(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
+        self.unreported.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn lock(&self) -> MutexGuard<'_, FolderIds> {

@@ -11,12 +11,12 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use crate::{
     Address,
-    transport::{Caller, Members, SendQueue},
+    transport::{Connector, Members, SendQueue},
 };
 
 /// The peers of a running host.
 pub(crate) struct Peers {
-    caller: Caller,
+    connector: Connector,
     known: BTreeMap<NodeId, Peer>,
     /// The members whose address the application does not know. Other members may report it.
     expected: BTreeSet<NodeId>,
@@ -45,8 +45,8 @@ pub(crate) enum Change {
 }
 
 impl Peers {
-    pub(crate) fn new(caller: Caller) -> Self {
-        Self { caller, known: BTreeMap::new(), expected: BTreeSet::new(), connections: JoinSet::new() }
+    pub(crate) fn new(connector: Connector) -> Self {
+        Self { connector, known: BTreeMap::new(), expected: BTreeSet::new(), connections: JoinSet::new() }
     }
 
     /// Must be called within a tokio runtime.
@@ -54,7 +54,7 @@ impl Peers {
         match change {
             Change::Connect(peer, addresses) if addresses.is_empty() => self.expect(peer),
             Change::Connect(peer, addresses) => {
-                self.caller.gate.guests.invite(peer);
+                self.connector.gate.allowlist.allow(peer);
                 self.expected.remove(&peer);
                 self.connect(peer, addresses, false);
             }
@@ -69,7 +69,7 @@ impl Peers {
                 }
             }
         }
-        self.tell_members();
+        self.advertise_members();
         while self.connections.try_join_next().is_some() {}
     }
 
@@ -89,28 +89,31 @@ impl Peers {
     }
 
     /// Also connects to the members that the application's peers know, for as long as they do.
-    pub(crate) fn follow_news(&mut self) {
-        let news = self.caller.facts.directory.as_ref().and_then(|directory| directory.news());
-        let Some(told) = news else { return };
+    pub(crate) fn follow_advertisements(&mut self) {
+        let changes = self.connector.facts.directory.as_ref().and_then(|directory| directory.take_changes());
+        let Some(advertised) = changes else { return };
         let is_peer = |peer: &NodeId| self.known.get(peer).is_some_and(|known| !known.is_introduced);
-        let members: Members =
-            told.into_iter().filter(|(peer, _)| is_peer(peer)).flat_map(|(_, members)| members).collect();
+        let members: Members = advertised
+            .into_iter()
+            .filter(|(peer, _)| is_peer(peer))
+            .flat_map(|(_, members)| members)
+            .collect();
         self.known.retain(|peer, known| !known.is_introduced || members.contains_key(peer));
         for (peer, address) in members {
             let is_expected = self.expected.contains(&peer);
             let is_known = self.known.get(&peer).is_some_and(|known| !known.is_introduced) && !is_expected;
-            if !is_known && self.caller.gate.guests.includes(peer) {
+            if !is_known && self.connector.gate.allowlist.includes(peer) {
                 self.connect(peer, vec![address], !is_expected);
             }
         }
         let Self { known, expected, .. } = self;
-        self.caller.gate.guests.retain(|peer| known.contains_key(&peer) || expected.contains(&peer));
-        self.tell_members();
+        self.connector.gate.allowlist.retain(|peer| known.contains_key(&peer) || expected.contains(&peer));
+        self.advertise_members();
     }
 
     /// Advertises the application's members to the peers.
-    fn tell_members(&self) {
-        let Some(directory) = &self.caller.facts.directory else { return };
+    fn advertise_members(&self) {
+        let Some(directory) = &self.connector.facts.directory else { return };
         let own = self.known.iter().filter(|(_, known)| !known.is_introduced);
         // The last address is the one that the members have agreed on.
         let own = own.filter_map(|(peer, known)| Some((*peer, known.addresses.last()?.clone())));
@@ -120,10 +123,10 @@ impl Peers {
     /// Accepts a member whose address the application does not know. An address that other members have
     /// reported stays valid after they are gone.
     fn expect(&mut self, peer: NodeId) {
-        if peer == self.caller.gate.identity.node {
+        if peer == self.connector.gate.identity.node {
             return;
         }
-        self.caller.gate.guests.invite(peer);
+        self.connector.gate.allowlist.allow(peer);
         let is_new = |known: &mut Peer| core::mem::take(&mut known.is_introduced);
         if self.known.get_mut(&peer).is_none_or(is_new) {
             self.expected.insert(peer);
@@ -131,23 +134,23 @@ impl Peers {
     }
 
     fn disconnect(&mut self, peer: NodeId) {
-        self.caller.gate.guests.expel(peer);
+        self.connector.gate.allowlist.deny(peer);
         self.expected.remove(&peer);
         self.known.remove(&peer);
     }
 
     fn connect(&mut self, peer: NodeId, addresses: Vec<Address>, is_introduced: bool) {
-        if peer == self.caller.gate.identity.node {
-            self.caller.gate.guests.reach(peer, true);
+        if peer == self.connector.gate.identity.node {
+            self.connector.gate.allowlist.set_connected(peer, true);
             return;
         }
         if let Some(known) = self.known.get_mut(&peer).filter(|known| known.addresses == addresses) {
             known.is_introduced = is_introduced;
             return;
         }
-        let limits = &self.caller.limits;
+        let limits = &self.connector.limits;
         let queue = Arc::new(SendQueue::new(limits.peer_queue_messages_max, limits.peer_queue_bytes_max));
-        let connection = self.connections.spawn(self.caller.call(peer, &addresses, Arc::clone(&queue)));
+        let connection = self.connections.spawn(self.connector.connect(peer, &addresses, Arc::clone(&queue)));
         self.known.insert(peer, Peer { addresses, is_introduced, queue, touched: false, connection });
     }
 }

@@ -17,7 +17,7 @@ pub(crate) struct Ports<A: Application> {
     pub(crate) commands: Commands<CommandOf<A>>,
     pub(crate) journal: Journal,
     /// Changes with the journal's progress.
-    pub(crate) journal_news: watch::Receiver<()>,
+    pub(crate) journal_progress: watch::Receiver<()>,
     pub(crate) peers: Peers,
     pub(crate) message_bytes_max: u32,
     pub(crate) metrics: Arc<Metrics>,
@@ -63,7 +63,7 @@ impl<A: Application> Ports<A> {
     pub(crate) fn flush(&mut self) {
         self.journal.flush();
         self.change_peers();
-        self.peers.follow_news();
+        self.peers.follow_advertisements();
         self.peers.flush();
         self.application.on_turn_end();
         self.metrics.journal_bytes.set(self.journal.journal_bytes());

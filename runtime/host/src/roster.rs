@@ -19,6 +19,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// node's address, and disconnects from removed members. It tries both the configured addresses and those in
 /// the state machine's member list.
 #[derive(Clone, Debug)]
+#[doc(alias = "membership")]
 pub struct Roster {
     own: NodeId,
     /// The addresses in this node's configuration. They are tried before those in the list, because all nodes
@@ -26,7 +27,7 @@ pub struct Roster {
     listed: BTreeMap<NodeId, Address>,
     /// All connected nodes that have been members since the start. Others are left alone: a node that catches
     /// up reads old lists, which lack the members that joined later.
-    met: BTreeSet<NodeId>,
+    seen: BTreeSet<NodeId>,
     /// When to disconnect from removed members.
     removed: BTreeMap<NodeId, Time>,
     farewell: Duration,
@@ -42,7 +43,7 @@ impl Roster {
         Self {
             own,
             listed,
-            met: BTreeSet::new(),
+            seen: BTreeSet::new(),
             removed: BTreeMap::new(),
             farewell,
             next_attempt: Some((Time::ZERO, PAUSE)),
@@ -69,15 +70,15 @@ impl Roster {
         are_settled: bool,
         commands: &mut Commands<C>,
     ) {
-        for (id, told) in members.iter().filter(|(id, _)| **id != self.own) {
-            let told = parse(*id, told);
-            let listed = self.listed.get(id).cloned().filter(|listed| Some(listed) != told.as_ref());
-            commands.connect_any(*id, listed.into_iter().chain(told));
-            self.met.insert(*id);
+        for (id, advertised) in members.iter().filter(|(id, _)| **id != self.own) {
+            let advertised = parse(*id, advertised);
+            let listed = self.listed.get(id).cloned().filter(|listed| Some(listed) != advertised.as_ref());
+            commands.connect_any(*id, listed.into_iter().chain(advertised));
+            self.seen.insert(*id);
             self.removed.remove(id);
         }
         if are_settled {
-            for gone in self.met.iter().filter(|id| !members.contains_key(id)) {
+            for gone in self.seen.iter().filter(|id| !members.contains_key(id)) {
                 self.removed.entry(*gone).or_insert(now + self.farewell);
             }
         }
@@ -86,11 +87,11 @@ impl Roster {
     /// Disconnects from removed members whose grace period is over. Call it in each turn. The leader stays
     /// connected: this node may be replaying an old membership, and needs the leader to send the next one.
     pub fn part<C>(&mut self, now: Time, leader: Option<NodeId>, commands: &mut Commands<C>) {
-        let Self { met, removed, .. } = self;
+        let Self { seen, removed, .. } = self;
         removed.retain(|id, at| {
             let stays = *at > now || leader == Some(*id);
             if !stays {
-                met.remove(id);
+                seen.remove(id);
                 commands.disconnect(*id);
             }
             stays
@@ -101,8 +102,8 @@ impl Roster {
     /// know the address yet. Call it in each turn while there is a leader and the membership is settled.
     pub fn introduce(&mut self, now: Time, members: &BTreeMap<NodeId, Bytes>) -> Option<Address> {
         let (_, pause) = self.next_attempt.filter(|(at, _)| *at <= now)?;
-        let told = parse(self.own, members.get(&self.own)?);
-        let address = self.listed.get(&self.own).filter(|own| is_better(own, told.as_ref())).cloned();
+        let advertised = parse(self.own, members.get(&self.own)?);
+        let address = self.listed.get(&self.own).filter(|own| is_better(own, advertised.as_ref())).cloned();
         self.next_attempt = address.is_some().then(|| (now + pause, pause.saturating_mul(2).min(PAUSE_MAX)));
         address
     }
@@ -121,9 +122,10 @@ fn parse(id: NodeId, bytes: &[u8]) -> Option<Address> {
 
 /// Whether a node's own address should take the place of the one that the members know. Some nodes list
 /// themselves with an address at which only they can be reached, such as 0.0.0.0.
-fn is_better(own: &Address, told: Option<&Address>) -> bool {
+fn is_better(own: &Address, advertised: Option<&Address>) -> bool {
     let ip = |address: &Address| address.to_socket().map(|socket| socket.ip());
     let is_local = |address: &Address| ip(address).is_some_and(|ip| ip.is_loopback());
     let is_usable = ip(own).is_none_or(|ip| !ip.is_unspecified()) && !own.to_string().ends_with(":0");
-    is_usable && told.is_none_or(|told| told != own && (!is_local(own) || is_local(told)))
+    is_usable
+        && advertised.is_none_or(|advertised| advertised != own && (!is_local(own) || is_local(advertised)))
 }

@@ -8,7 +8,7 @@ use std::{
 use tokio::time::Instant;
 
 /// A disk counts as fast again after this time without a slow sync.
-const CALM: Duration = Duration::from_secs(60);
+const RECOVERED_AFTER: Duration = Duration::from_secs(60);
 
 /// Judges the syncs of the journal.
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ struct Syncs {
 
 /// A change of the disk's speed, which is logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum News {
+pub(crate) enum Transition {
     Slow,
     /// After this many slow syncs.
     FastAgain(u64),
@@ -35,26 +35,26 @@ impl SlowDisk {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).limit = Some(limit);
     }
 
-    pub(crate) fn judge(&self, now: Instant, took: Duration) -> Option<News> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).judge(now, took)
+    pub(crate) fn classify(&self, now: Instant, took: Duration) -> Option<Transition> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).classify(now, took)
     }
 }
 
 impl Syncs {
-    fn judge(&mut self, now: Instant, took: Duration) -> Option<News> {
+    fn classify(&mut self, now: Instant, took: Duration) -> Option<Transition> {
         let is_slow = took > self.limit?;
         match self.slow {
             None if is_slow => {
                 self.slow = Some((now, 1));
-                Some(News::Slow)
+                Some(Transition::Slow)
             }
             Some((_, count)) if is_slow => {
                 self.slow = Some((now, count + 1));
                 None
             }
-            Some((latest, count)) if now.duration_since(latest) >= CALM => {
+            Some((latest, count)) if now.duration_since(latest) >= RECOVERED_AFTER => {
                 self.slow = None;
-                Some(News::FastAgain(count))
+                Some(Transition::FastAgain(count))
             }
             _ => None,
         }
@@ -67,20 +67,21 @@ mod tests {
 
     use tokio::time::Instant;
 
-    use super::{News, SlowDisk};
+    use super::{SlowDisk, Transition};
 
     #[test]
-    fn a_slow_disk_is_told_once_and_its_end_too() {
+    fn a_slow_disk_is_reported_once_and_its_end_too() {
         let (disk, start) = (SlowDisk::default(), Instant::now());
-        let judge =
-            |second, millis| disk.judge(start + Duration::from_secs(second), Duration::from_millis(millis));
-        assert_eq!(judge(0, 5_000), None, "nobody has said what is slow");
+        let classify = |second, millis| {
+            disk.classify(start + Duration::from_secs(second), Duration::from_millis(millis))
+        };
+        assert_eq!(classify(0, 5_000), None, "nobody has said what is slow");
         disk.set_limit(Duration::from_millis(100));
-        let told = [(1, 100), (2, 101), (3, 900), (4, 1), (62, 1), (63, 1), (64, 1), (65, 101)]
-            .map(|(second, millis)| judge(second, millis));
+        let transitions = [(1, 100), (2, 101), (3, 900), (4, 1), (62, 1), (63, 1), (64, 1), (65, 101)]
+            .map(|(second, millis)| classify(second, millis));
         let mut expected = [None; 8];
         (expected[1], expected[5], expected[7]) =
-            (Some(News::Slow), Some(News::FastAgain(2)), Some(News::Slow));
-        assert_eq!(told, expected);
+            (Some(Transition::Slow), Some(Transition::FastAgain(2)), Some(Transition::Slow));
+        assert_eq!(transitions, expected);
     }
 }

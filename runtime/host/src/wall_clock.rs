@@ -47,8 +47,8 @@ impl WallClock {
         self.with(|clocks, at| clocks.own(at, system()))
     }
 
-    pub(crate) fn hear(&self, peer: NodeId, wall: Duration) {
-        self.with(|clocks, at| clocks.hear(at, peer, wall));
+    pub(crate) fn record_report(&self, peer: NodeId, wall: Duration) {
+        self.with(|clocks, at| clocks.record_report(at, peer, wall));
     }
 
     /// Checks the own clock for as long as it is polled, so that the end of a jump is noticed, and warns

@@ -53,7 +53,7 @@ fn writes_need_only_a_majority_and_a_lost_peer_is_connected_again() {
         let third = cluster.start(3);
         writer.write(2).await;
         until("a connection lost", || writer.metrics.connections_lost() > 0).await;
-        let records = third.handle.inspect(|_, teller| teller.heard).await.unwrap();
+        let records = third.handle.inspect(|_, recorder| recorder.received).await.unwrap();
         assert_eq!(records, 0, "only the writer hears events");
 
         // The writer connects again to the node that was stopped.
@@ -90,8 +90,8 @@ fn a_stopping_host_finishes_submitted_commands_and_accepts_no_more() {
         let mut cluster = Cluster::new(1);
         let mut node = cluster.start(1);
         node.handle
-            .enter(|teller, commands| {
-                teller.pending = true;
+            .enter(|recorder, commands| {
+                recorder.pending = true;
                 commands.submit(Tag(5), 5);
             })
             .await
@@ -112,7 +112,7 @@ fn a_stopping_host_takes_answers_until_nothing_is_pending() {
         let mut cluster = Cluster::new(1);
         let mut node = cluster.start(1);
         let handle = node.handle.clone();
-        handle.enter(|teller, _| teller.pending = true).await.unwrap();
+        handle.enter(|recorder, _| recorder.pending = true).await.unwrap();
         handle.stop();
         while handle.enter(|_, _| {}).await.is_ok() {}
         handle.answer(Tag(5), 5).unwrap();
@@ -131,8 +131,8 @@ fn a_stopping_host_ends_after_drain_max() {
         let node = cluster.start(1);
         // This gets no answer, since the second node is down.
         node.handle
-            .enter(|teller, commands| {
-                teller.pending = true;
+            .enter(|recorder, commands| {
+                recorder.pending = true;
                 commands.submit(Tag(5), 5);
             })
             .await

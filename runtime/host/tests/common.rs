@@ -61,14 +61,14 @@ impl Codec<Message> for Plain {
 
 /// The application: passes the register's events to the test.
 #[derive(Debug)]
-pub struct Teller {
+pub struct Recorder {
     events: mpsc::UnboundedSender<Event>,
-    pub heard: usize,
+    pub received: usize,
     pub pending: bool,
     known_at_start: BTreeMap<NodeId, Address>,
 }
 
-impl Application for Teller {
+impl Application for Recorder {
     type Machine = Register;
     type Codec = Plain;
 
@@ -79,7 +79,7 @@ impl Application for Teller {
     }
 
     fn on_event(&mut self, _: Time, event: Event, _: &mut Commands<u64>) {
-        self.heard += 1;
+        self.received += 1;
         self.pending = false;
         let _ = self.events.send(event);
     }
@@ -152,23 +152,23 @@ impl Cluster {
     }
 
     pub fn open_on(&self, network: &Network, config: Config, listener: Listener) -> Opening {
-        let (teller, events) = self.teller();
+        let (recorder, events) = self.recorder();
         let register = self.register(config.identity.node.0);
-        let host = Host::open_on(network, config, listener, register, teller)?;
+        let host = Host::open_on(network, config, listener, register, recorder)?;
         Ok(Opened { host, events })
     }
 
     pub fn open_with_dialer(&self, node: u64, dialer: quorate_host::Dialer) -> Opening {
-        let (teller, events) = self.teller();
+        let (recorder, events) = self.recorder();
         let (network, register) = (Network::default(), self.register(node));
-        let host = Host::open_with_dialer(&network, self.config(node), dialer, register, teller)?;
+        let host = Host::open_with_dialer(&network, self.config(node), dialer, register, recorder)?;
         Ok(Opened { host, events })
     }
 
-    fn teller(&self) -> (Teller, mpsc::UnboundedReceiver<Event>) {
+    fn recorder(&self) -> (Recorder, mpsc::UnboundedReceiver<Event>) {
         let (events_in, events) = mpsc::unbounded_channel();
         let known_at_start = self.known_at_start.clone();
-        (Teller { events: events_in, heard: 0, pending: false, known_at_start }, events)
+        (Recorder { events: events_in, received: 0, pending: false, known_at_start }, events)
     }
 
     pub fn start(&mut self, node: u64) -> Node {
@@ -179,7 +179,7 @@ impl Cluster {
 pub type Opening = Result<Opened, quorate_host::OpenError<core::convert::Infallible>>;
 
 pub struct Opened {
-    pub host: Host<Teller>,
+    pub host: Host<Recorder>,
     pub events: mpsc::UnboundedReceiver<Event>,
 }
 
@@ -197,7 +197,7 @@ impl Opened {
 }
 
 pub struct Node {
-    pub handle: Handle<Teller>,
+    pub handle: Handle<Recorder>,
     pub metrics: Arc<Metrics>,
     pub recovery: Recovery,
     pub events: mpsc::UnboundedReceiver<Event>,

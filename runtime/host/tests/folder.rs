@@ -15,7 +15,7 @@ fn refused(cluster: &mut Cluster, node: u64) -> FolderError {
 }
 
 #[test]
-fn a_folder_is_locked_until_its_host_is_dropped() {
+fn a_directory_is_locked_until_its_host_is_dropped() {
     run(async {
         let mut cluster = Cluster::new(1);
         let first = cluster.open(1).unwrap();
@@ -27,7 +27,7 @@ fn a_folder_is_locked_until_its_host_is_dropped() {
 }
 
 #[test]
-fn a_folder_of_another_node_or_cluster_is_refused() {
+fn a_directory_of_another_node_or_cluster_is_rejected() {
     let mut cluster = Cluster::new(2);
     drop(cluster.open(1).unwrap());
     fs::rename(cluster.data(1), cluster.data(2)).unwrap();
@@ -42,7 +42,7 @@ fn a_folder_of_another_node_or_cluster_is_refused() {
 }
 
 #[test]
-fn a_folder_of_other_members_is_refused_and_not_changed() {
+fn a_directory_of_other_members_is_rejected_and_not_changed() {
     let mut cluster = Cluster::new(3);
     drop(cluster.open(1).unwrap());
     let incarnation = fs::read(cluster.data(1).join("INCARNATION")).unwrap();
@@ -60,7 +60,7 @@ fn a_folder_of_other_members_is_refused_and_not_changed() {
 }
 
 #[test]
-fn a_folder_without_a_list_of_members_gets_one() {
+fn a_directory_without_a_list_of_members_gets_one() {
     let mut cluster = Cluster::new(2);
     drop(cluster.open(1).unwrap());
     let file = cluster.data(1).join("MEMBERS");
@@ -72,7 +72,7 @@ fn a_folder_without_a_list_of_members_gets_one() {
 }
 
 #[test]
-fn a_newer_format_is_refused() {
+fn a_newer_format_is_rejected() {
     let mut cluster = Cluster::new(1);
     drop(cluster.open(1).unwrap());
     fs::write(cluster.data(1).join("FORMAT"), "format 2\ncluster test\nnode 1\nmore 7\n").unwrap();
@@ -82,7 +82,7 @@ fn a_newer_format_is_refused() {
 }
 
 #[test]
-fn a_folder_with_other_files_is_refused_and_not_changed() {
+fn a_directory_with_other_files_is_rejected_and_not_changed() {
     let mut cluster = Cluster::new(1);
     fs::create_dir(cluster.data(1)).unwrap();
     fs::write(cluster.data(1).join("thesis.tex"), "chapter 1").unwrap();
@@ -92,14 +92,14 @@ fn a_folder_with_other_files_is_refused_and_not_changed() {
 }
 
 #[test]
-fn a_file_in_place_of_the_folder_is_refused() {
+fn a_file_in_place_of_the_directory_is_rejected() {
     let mut cluster = Cluster::new(1);
     fs::write(cluster.data(1), "").unwrap();
     assert!(matches!(refused(&mut cluster, 1), FolderError::NotAFolder { .. }));
 }
 
 #[test]
-fn a_folder_below_a_file_is_unwritable() {
+fn a_directory_below_a_file_is_unwritable() {
     let mut cluster = Cluster::new(1);
     let file = cluster.folder.path().join("file");
     fs::write(&file, "").unwrap();
@@ -120,7 +120,7 @@ fn each_opening_increments_the_incarnation() {
 }
 
 #[test]
-fn limits_that_do_not_fit_together_are_refused_before_the_folder_is_created() {
+fn limits_that_do_not_fit_together_are_rejected_before_the_directory_is_created() {
     let mut cluster = Cluster::new(1);
     cluster.limits.record_bytes_max = cluster.limits.frame_bytes_max + 1;
     let Err(OpenError::Config(error)) = cluster.open(1) else { panic!("opened") };

@@ -25,7 +25,7 @@ fn caller(cluster: &Cluster, name: &str, node: u64, target: (u64, SocketAddr)) -
 }
 
 #[test]
-pub(crate) fn unknown_nodes_foreign_clusters_and_wrong_targets_are_refused_and_counted() {
+pub(crate) fn unknown_nodes_foreign_clusters_and_wrong_targets_are_rejected_and_counted() {
     run(async {
         let mut cluster = Cluster::new(2);
         let node = cluster.start(1);
@@ -122,7 +122,7 @@ fn a_bad_frame_ends_its_connection_and_is_counted() {
 }
 
 #[test]
-fn a_host_of_an_earlier_version_which_sends_no_notice_is_heard() {
+fn a_host_of_an_earlier_version_which_sends_no_notice_is_accepted() {
     run(async {
         let mut cluster = Cluster::new(2);
         let node = cluster.start(1);
@@ -200,7 +200,7 @@ fn many_clients_can_connect_before_the_first_is_accepted() {
 }
 
 #[test]
-fn addresses_that_are_not_on_loopback_are_refused() {
+fn addresses_that_are_not_on_loopback_are_rejected() {
     let everywhere = "0.0.0.0:0".parse().unwrap();
     let error = Listener::bind(everywhere).unwrap_err();
     assert!(matches!(error, AddressError::NotLoopback { address } if address == everywhere));

@@ -92,7 +92,7 @@ fn a_member_that_a_peer_knows_is_accepted() {
 /// The first node knows the second only through the third, and stays connected to it when the third is
 /// removed.
 #[test]
-fn a_member_that_a_removed_peer_has_told_of_stays() {
+fn a_member_that_a_removed_peer_has_advertised_stays() {
     run(async {
         let mut cluster = Cluster::new(3);
         let addresses = cluster.addresses.clone();
@@ -156,7 +156,7 @@ fn an_application_connects_to_the_members_that_its_machine_knows() {
 }
 
 #[test]
-fn the_folder_keeps_the_founders_while_the_peers_change() {
+fn the_directory_keeps_the_initial_members_while_the_peers_change() {
     let mut cluster = Cluster::new(4);
     assert_eq!(Folder::founders(&cluster.data(1)).unwrap(), None);
     drop(open_alone(&mut cluster, 1, [1, 2]));

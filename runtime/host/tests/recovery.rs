@@ -25,7 +25,7 @@ async fn written(values: u64) -> (Cluster, PathBuf) {
 }
 
 #[test]
-fn a_torn_tail_is_cut_off_and_reported() {
+fn a_torn_tail_is_truncated_and_reported() {
     run(async {
         let (mut cluster, journal) = written(5).await;
         let whole = fs::read(&journal).unwrap();
@@ -89,7 +89,7 @@ fn checkpoints_replace_the_journal_and_keep_the_state() {
 }
 
 #[test]
-fn a_copy_of_the_folder_at_any_moment_has_all_acknowledged_writes() {
+fn a_copy_of_the_directory_at_any_moment_has_all_acknowledged_writes() {
     run(async {
         let mut cluster = Cluster::new(1);
         cluster.limits.checkpoint_bytes_min = 300;
@@ -130,7 +130,7 @@ fn try_copy(from: &std::path::Path, to: &std::path::Path) -> std::io::Result<()>
     Ok(())
 }
 
-async fn image_of(host: quorate_host::Host<crate::common::Teller>) -> u64 {
+async fn image_of(host: quorate_host::Host<crate::common::Recorder>) -> u64 {
     let handle = host.handle();
     let running = tokio::spawn(host.run());
     let mut image = Vec::new();

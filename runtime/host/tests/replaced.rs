@@ -10,7 +10,7 @@ use quorate_host::{Folder, Listener, RunError, begin_apart, lacks_founders};
 use quorate_machine::{NodeId, Tag};
 
 #[test]
-fn a_member_with_an_empty_folder_ends_and_can_return_with_the_old_one() {
+fn a_member_with_an_empty_directory_ends_and_can_return_with_the_old_one() {
     run(async {
         let mut cluster = Cluster::new(2);
         let (mut writer, second) = (cluster.start(1), cluster.start(2));
@@ -37,7 +37,7 @@ fn a_member_with_an_empty_folder_ends_and_can_return_with_the_old_one() {
 }
 
 #[test]
-pub(crate) fn messages_of_a_member_with_an_empty_folder_are_refused() {
+pub(crate) fn messages_of_a_member_with_an_empty_directory_are_rejected() {
     run(async {
         let mut cluster = Cluster::new(2);
         let (mut writer, second) = (cluster.start(1), cluster.start(2));
@@ -65,7 +65,7 @@ pub(crate) fn messages_of_a_member_with_an_empty_folder_are_refused() {
 
 /// The copy of a directory that has begun a cluster of its own, with the same members.
 #[test]
-pub(crate) fn messages_of_a_copy_that_begins_apart_are_refused() {
+pub(crate) fn messages_of_a_copy_that_begins_apart_are_rejected() {
     run(async {
         let mut cluster = Cluster::new(2);
         let (mut writer, second) = (cluster.start(1), cluster.start(2));
@@ -77,12 +77,12 @@ pub(crate) fn messages_of_a_copy_that_begins_apart_are_refused() {
         let folder = Folder::open(&path, cluster.config(1).identity).unwrap();
         begin_apart(&folder, &[NodeId(1), NodeId(2)].into(), [&b"data"[..]]).unwrap();
         drop(folder);
-        let (heard, refused) = (second.metrics.messages_received(), second.metrics.dropped_other_folder());
+        let (received, refused) = (second.metrics.messages_received(), second.metrics.dropped_other_folder());
         let copy = cluster.start(1);
         copy.handle.submit(Tag(2), 2).await.unwrap();
-        let is_heard = || second.metrics.messages_received() > heard;
-        until("a message", || second.metrics.dropped_other_folder() > refused || is_heard()).await;
-        assert_eq!(second.metrics.messages_received(), heard);
+        let is_received = || second.metrics.messages_received() > received;
+        until("a message", || second.metrics.dropped_other_folder() > refused || is_received()).await;
+        assert_eq!(second.metrics.messages_received(), received);
         copy.stop().await;
         second.stop().await;
 

@@ -54,7 +54,7 @@ fn hosts_with_certificates_commit_writes() {
 }
 
 #[test]
-pub(crate) fn a_node_is_refused_with_the_certificate_of_another_or_without_any() {
+pub(crate) fn a_node_is_rejected_with_the_certificate_of_another_or_without_any() {
     run(async {
         let (mut cluster, authority) = (Cluster::new(3), Authority::new(&new_key().unwrap()).unwrap());
         let network = Network::default().with_certificates(issue(&cluster, &authority, 1));

@@ -30,7 +30,7 @@ impl Address {
     /// or to a forwarded one, that is this port on all interfaces, with both IPv6 and IPv4 if available.
     pub fn to_listen(&self) -> SocketAddr {
         let port = || self.0.rsplit_once(':')?.1.parse().ok();
-        self.to_socket().unwrap_or_else(|| (everywhere(), port().unwrap_or(0)).into())
+        self.to_socket().unwrap_or_else(|| (unspecified(), port().unwrap_or(0)).into())
     }
 
     /// The current addresses of the host.
@@ -41,7 +41,7 @@ impl Address {
 
 /// A socket at `[::]` also accepts connections over IPv4, unless the system has no IPv6 or keeps the two
 /// apart.
-fn everywhere() -> IpAddr {
+fn unspecified() -> IpAddr {
     let both =
         UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).and_then(|socket| SockRef::from(&socket).only_v6());
     if both.is_ok_and(|only_v6| !only_v6) {
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_and_names_are_kept_and_other_texts_are_refused() {
+    fn addresses_and_names_are_kept_and_other_texts_are_rejected() {
         for text in ["192.0.2.7:7101", "[2001:db8::7]:7101", "node-a.example.org:7101", "localhost:1"] {
             assert_eq!(text.parse::<Address>().unwrap().to_string(), text);
         }

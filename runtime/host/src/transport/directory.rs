@@ -20,11 +20,11 @@ pub(crate) type Members = BTreeMap<NodeId, Address>;
 #[derive(Debug, Default)]
 pub(crate) struct Directory {
     own: Mutex<Members>,
-    heard: Mutex<Heard>,
+    reports: Mutex<Reports>,
 }
 
 #[derive(Debug, Default)]
-struct Heard {
+struct Reports {
     from: BTreeMap<NodeId, Members>,
     is_new: bool,
 }
@@ -39,17 +39,17 @@ impl Directory {
     }
 
     /// Records a peer's list.
-    pub(crate) fn hear(&self, peer: NodeId, members: Members) {
-        let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
-        if heard.from.get(&peer) != Some(&members) {
-            heard.from.insert(peer, members);
-            heard.is_new = true;
+    pub(crate) fn record_report(&self, peer: NodeId, members: Members) {
+        let mut reports = self.reports.lock().unwrap_or_else(PoisonError::into_inner);
+        if reports.from.get(&peer) != Some(&members) {
+            reports.from.insert(peer, members);
+            reports.is_new = true;
         }
     }
 
     /// The latest list of each peer, if one is new.
-    pub(crate) fn news(&self) -> Option<BTreeMap<NodeId, Members>> {
-        let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
-        core::mem::take(&mut heard.is_new).then(|| heard.from.clone())
+    pub(crate) fn take_changes(&self) -> Option<BTreeMap<NodeId, Members>> {
+        let mut reports = self.reports.lock().unwrap_or_else(PoisonError::into_inner);
+        core::mem::take(&mut reports.is_new).then(|| reports.from.clone())
     }
 }

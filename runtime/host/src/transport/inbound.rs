@@ -11,7 +11,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{ByteStream, Connection, Listener, gate::SILENCE_MAX};
+use super::{ByteStream, Connection, Listener, gate::UNRESPONSIVE_MAX};
 
 /// The source of incoming connections. `L` is the listening socket, before and after it is registered with
 /// the runtime.
@@ -73,7 +73,7 @@ impl Inbound {
     pub(crate) async fn read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
         match self {
             Self::Socket(stream, _) => stream.read_buf(buffer).await,
-            Self::Authenticated(it) => timeout(SILENCE_MAX, it.stream.read_buf(buffer)).await?,
+            Self::Authenticated(it) => timeout(UNRESPONSIVE_MAX, it.stream.read_buf(buffer)).await?,
         }
     }
 }

@@ -14,13 +14,13 @@ use super::handshake::{Introduction, Refusal};
 /// The peers whose connections are accepted, each with its newest one. The event loop changes them while
 /// connections are accepted.
 #[derive(Debug, Default)]
-pub(crate) struct Guests(Mutex<List>);
+pub(crate) struct Allowlist(Mutex<List>);
 
 #[derive(Debug, Default)]
 struct List {
-    invited: BTreeMap<NodeId, Newest>,
+    allowed: BTreeMap<NodeId, Newest>,
     /// Peers that the application has removed. Others may not know that yet.
-    expelled: BTreeSet<NodeId>,
+    denied: BTreeSet<NodeId>,
 }
 
 /// The newest incarnation and connection of a peer. A new connection ends the one before it.
@@ -30,47 +30,47 @@ struct Newest {
     /// The number of the connection.
     connection: watch::Sender<u64>,
     /// Whether this node is connected to the peer.
-    is_reached: bool,
+    is_connected: bool,
     /// Changes when the peer's system no longer answers.
-    silence: watch::Sender<()>,
+    unresponsive: watch::Sender<()>,
 }
 
-impl Guests {
+impl Allowlist {
     /// Accepts connections of this peer from now on.
-    pub(crate) fn invite(&self, peer: NodeId) {
-        let mut guests = self.lock();
-        guests.expelled.remove(&peer);
-        guests.invite(peer);
+    pub(crate) fn allow(&self, peer: NodeId) {
+        let mut allowlist = self.lock();
+        allowlist.denied.remove(&peer);
+        allowlist.allow(peer);
     }
 
     /// Accepts connections of a peer that another one knows, unless the application has removed it.
     pub(crate) fn introduce(&self, peer: NodeId) {
-        let mut guests = self.lock();
-        if !guests.expelled.contains(&peer) {
-            guests.invite(peer);
+        let mut allowlist = self.lock();
+        if !allowlist.denied.contains(&peer) {
+            allowlist.allow(peer);
         }
     }
 
     /// Rejects this peer from now on. Its connection closes, because the sender that it watches is dropped.
-    pub(crate) fn expel(&self, peer: NodeId) {
-        let mut guests = self.lock();
-        guests.expelled.insert(peer);
-        guests.invited.remove(&peer);
+    pub(crate) fn deny(&self, peer: NodeId) {
+        let mut allowlist = self.lock();
+        allowlist.denied.insert(peer);
+        allowlist.allowed.remove(&peer);
     }
 
     /// Rejects all others, until they are invited or introduced again.
     pub(crate) fn retain(&self, stays: impl Fn(NodeId) -> bool) {
-        self.lock().invited.retain(|peer, _| stays(*peer));
+        self.lock().allowed.retain(|peer, _| stays(*peer));
     }
 
     pub(crate) fn includes(&self, peer: NodeId) -> bool {
-        self.lock().invited.contains_key(&peer)
+        self.lock().allowed.contains_key(&peer)
     }
 
     /// Ends the peer's connection before this one. The returned value changes when this one has to end, too.
-    pub(crate) fn enter(&self, introduction: &Introduction) -> Result<watch::Receiver<u64>, Refusal> {
-        let mut guests = self.lock();
-        let newest = guests.invited.get_mut(&introduction.from()).ok_or(Refusal::Stranger)?;
+    pub(crate) fn register(&self, introduction: &Introduction) -> Result<watch::Receiver<u64>, Refusal> {
+        let mut allowlist = self.lock();
+        let newest = allowlist.allowed.get_mut(&introduction.from()).ok_or(Refusal::Stranger)?;
         if introduction.incarnation() < newest.incarnation {
             return Err(Refusal::OldIncarnation);
         }
@@ -82,36 +82,36 @@ impl Guests {
     /// The newest connection is not from this peer, but from a node with the same id in another cluster. Its
     /// incarnation must not keep the peer out.
     pub(crate) fn forget_incarnation(&self, peer: NodeId) {
-        if let Some(newest) = self.lock().invited.get_mut(&peer) {
+        if let Some(newest) = self.lock().allowed.get_mut(&peer) {
             newest.incarnation = 0;
         }
     }
 
     /// This node is connected to the peer from now on, or no longer.
-    pub(crate) fn reach(&self, peer: NodeId, is_reached: bool) {
-        if let Some(newest) = self.lock().invited.get_mut(&peer) {
-            newest.is_reached = is_reached;
+    pub(crate) fn set_connected(&self, peer: NodeId, is_connected: bool) {
+        if let Some(newest) = self.lock().allowed.get_mut(&peer) {
+            newest.is_connected = is_connected;
         }
     }
 
     /// The peers that this node is not connected to.
-    pub(crate) fn unreached(&self) -> Vec<NodeId> {
-        let guests = self.lock();
-        guests.invited.iter().filter(|(_, newest)| !newest.is_reached).map(|(peer, _)| *peer).collect()
+    pub(crate) fn disconnected(&self) -> Vec<NodeId> {
+        let allowlist = self.lock();
+        allowlist.allowed.iter().filter(|(_, newest)| !newest.is_connected).map(|(peer, _)| *peer).collect()
     }
 
     /// The peer's system no longer answers on the connection from it.
-    pub(crate) fn miss(&self, peer: NodeId) {
-        if let Some(newest) = self.lock().invited.get(&peer) {
-            newest.silence.send_replace(());
+    pub(crate) fn report_unresponsive(&self, peer: NodeId) {
+        if let Some(newest) = self.lock().allowed.get(&peer) {
+            newest.unresponsive.send_replace(());
         }
     }
 
     /// Waits until the peer's system no longer answers.
-    pub(crate) async fn missed(&self, peer: NodeId) {
-        let silence = self.lock().invited.get(&peer).map(|newest| newest.silence.subscribe());
-        let Some(mut silence) = silence else { return pending().await };
-        if silence.changed().await.is_err() {
+    pub(crate) async fn until_unresponsive(&self, peer: NodeId) {
+        let unresponsive = self.lock().allowed.get(&peer).map(|newest| newest.unresponsive.subscribe());
+        let Some(mut unresponsive) = unresponsive else { return pending().await };
+        if unresponsive.changed().await.is_err() {
             // The peer was removed, so `Peers` ends this connection.
             pending::<()>().await;
         }
@@ -123,14 +123,14 @@ impl Guests {
 }
 
 impl List {
-    fn invite(&mut self, peer: NodeId) {
+    fn allow(&mut self, peer: NodeId) {
         let new = || Newest {
             incarnation: 0,
             connection: watch::channel(0).0,
-            is_reached: false,
-            silence: watch::channel(()).0,
+            is_connected: false,
+            unresponsive: watch::channel(()).0,
         };
-        self.invited.entry(peer).or_insert_with(new);
+        self.allowed.entry(peer).or_insert_with(new);
     }
 }
 
@@ -138,32 +138,32 @@ impl List {
 mod tests {
     use std::{future::ready, pin::pin};
 
-    use super::{Guests, NodeId};
+    use super::{Allowlist, NodeId};
 
     #[tokio::test]
-    async fn a_peer_whose_system_is_silent_is_missed_once() {
-        let (guests, peer) = (Guests::default(), NodeId(2));
-        guests.invite(peer);
-        guests.miss(peer);
-        let mut missed = pin!(guests.missed(peer));
+    async fn a_peer_whose_system_is_unresponsive_is_reported_once() {
+        let (allowlist, peer) = (Allowlist::default(), NodeId(2));
+        allowlist.allow(peer);
+        allowlist.report_unresponsive(peer);
+        let mut until_unresponsive = pin!(allowlist.until_unresponsive(peer));
         tokio::select! {
             biased;
-            () = &mut missed => panic!("that was before this connection"),
+            () = &mut until_unresponsive => panic!("that was before this connection"),
             () = ready(()) => {}
         }
-        guests.miss(peer);
-        missed.await;
+        allowlist.report_unresponsive(peer);
+        until_unresponsive.await;
     }
 
     #[test]
-    fn what_the_application_has_removed_returns_only_if_it_is_invited() {
-        let (guests, peer) = (Guests::default(), NodeId(2));
-        guests.introduce(peer);
-        assert!(guests.includes(peer));
-        guests.expel(peer);
-        guests.introduce(peer);
-        assert!(!guests.includes(peer));
-        guests.invite(peer);
-        assert!(guests.includes(peer));
+    fn what_the_application_has_removed_returns_only_if_it_is_allowed() {
+        let (allowlist, peer) = (Allowlist::default(), NodeId(2));
+        allowlist.introduce(peer);
+        assert!(allowlist.includes(peer));
+        allowlist.deny(peer);
+        allowlist.introduce(peer);
+        assert!(!allowlist.includes(peer));
+        allowlist.allow(peer);
+        assert!(allowlist.includes(peer));
     }
 }
