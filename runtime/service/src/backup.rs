@@ -1,7 +1,7 @@
 //! Backup and restore of an in-memory state.
 
+mod bootstrap;
 mod file;
-mod found;
 
 use std::path::PathBuf;
 
@@ -15,8 +15,8 @@ use quorate_replica::{
 use quorate_wire::Postcard;
 
 pub(crate) use self::{
+    bootstrap::{check_complete, write_records},
     file::MAGIC,
-    found::{check_complete, write_records},
 };
 use crate::{Config, Node, StartError, persistent::is_persistent};
 
@@ -229,10 +229,10 @@ where
     /// # Errors
     /// [`Failure`], but never [`Failure::Unknown`].
     pub async fn backup(&self) -> Result<Backup, Failure> {
-        let (copy, copied) = tokio::sync::oneshot::channel();
-        let entered = self.handle.enter(|callers, commands| callers.copy(copy, commands)).await;
+        let (sender, receiver) = tokio::sync::oneshot::channel();
+        let entered = self.handle.enter(|callers, commands| callers.request_backup(sender, commands)).await;
         entered.map_err(|_| Failure::Stopped)?;
-        let (last, parts) = copied.await.unwrap_or(Err(Failure::Stopped))?;
+        let (last, parts) = receiver.await.unwrap_or(Err(Failure::Stopped))?;
         Ok(Backup {
             cluster: self.cluster.to_string(),
             last,
@@ -259,7 +259,7 @@ where
     #[doc(alias = "restore")]
     pub fn start_from(backup: &Backup, config: Config, mut state: S) -> Result<Self, StartError> {
         backup.read(&mut state)?;
-        backup.found(&config)?;
+        backup.bootstrap(&config)?;
         Self::start(config, state)
     }
 }

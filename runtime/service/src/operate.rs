@@ -37,7 +37,7 @@ where
     /// [`Failure::Refused`] if `id` is not a member.
     #[doc(alias("can_stop", "failure_tolerance"))]
     pub async fn ok_to_stop(&self, id: u64) -> Result<(), Failure> {
-        self.ask(Command::OkToStop(NodeId(id)), Failure::Stopped).await.map(drop)
+        self.submit(Command::OkToStop(NodeId(id)), Failure::Stopped).await.map(drop)
     }
 
     /// Transfers leadership to the voter `to`, or with `None` to the first one that has the whole log. Call
@@ -52,7 +52,7 @@ where
     /// [`Failure::TransferTimedOut`].
     #[doc(alias("transfer_leader", "move_leader", "step_down"))]
     pub async fn transfer_leadership(&self, to: Option<u64>) -> Result<(), Failure> {
-        self.ask(Command::TransferLeadership(to.map(NodeId)), Failure::Unknown).await.map(drop)
+        self.submit(Command::TransferLeadership(to.map(NodeId)), Failure::Unknown).await.map(drop)
     }
 
     /// Takes a snapshot and compacts this node's log. Returns once the old files of the write-ahead log (WAL)
@@ -66,7 +66,7 @@ where
     /// [`Failure::Stopped`], including if the disk is full.
     #[doc(alias("snapshot", "trigger_snapshot", "purge_log"))]
     pub async fn compact(&self) -> Result<(), Failure> {
-        self.ask(Command::Compact, Failure::Stopped).await?;
+        self.submit(Command::Compact, Failure::Stopped).await?;
         self.handle.checkpoint().await.map_err(|_| Failure::Stopped)
     }
 }

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use crate::block_on;
 
 /// How long a node waits until its callers can see a change.
-const PATIENCE: Duration = Duration::from_millis(5);
+const PUBLISH_TIMEOUT: Duration = Duration::from_millis(5);
 
 /// A node's role, term and leader, for display and routing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,52 +42,54 @@ impl View {
 
 /// Publishes a node's view to its callers. The view cannot be updated while a caller borrows it, so a
 /// separate thread does the waiting. Otherwise the node would miss its heartbeats.
-pub(crate) struct Show {
+pub(crate) struct Publisher {
     view: watch::Sender<View>,
-    shown: Shown,
+    published: Published,
 }
 
 /// Is notified of each change that callers can see.
-struct Shown(Receiver<View>);
+struct Published(Receiver<View>);
 
 /// The view's two readers: one for the node's own handles, which borrow it for a moment only, and one for
 /// callers.
-pub(crate) fn show(first: View) -> io::Result<(Show, watch::Receiver<View>, watch::Receiver<View>)> {
+pub(crate) fn publisher(
+    first: View,
+) -> io::Result<(Publisher, watch::Receiver<View>, watch::Receiver<View>)> {
     let (view, own) = watch::channel(first.clone());
-    let (shown_in, shown) = watch::channel(first);
+    let (published_in, published) = watch::channel(first);
     let (copied, seen) = mpsc::channel();
     let mut latest = own.clone();
     thread::Builder::new().name("view".to_owned()).spawn(move || {
         while block_on(latest.changed()).is_ok() {
             let view = latest.borrow_and_update().clone();
-            shown_in.send_replace(view.clone());
+            published_in.send_replace(view.clone());
             let _ = copied.send(view); // fails if the node has ended
         }
-        drop(shown_in);
+        drop(published_in);
         drop(copied);
     })?;
-    Ok((Show { view, shown: Shown(seen) }, own, shown))
+    Ok((Publisher { view, published: Published(seen) }, own, published))
 }
 
-impl Show {
+impl Publisher {
     /// Updates the view, and waits briefly for it to be published, so that a caller that gets a response
     /// finds a view that is at least as new.
     pub(crate) fn change(&self, change: impl FnOnce(&mut View)) {
         self.view.send_modify(change);
         let latest = self.view.borrow().clone();
-        while self.shown.0.recv_timeout(PATIENCE).is_ok_and(|shown| shown != latest) {}
+        while self.published.0.recv_timeout(PUBLISH_TIMEOUT).is_ok_and(|published| published != latest) {}
     }
 }
 
-impl Show {
+impl Publisher {
     pub(crate) fn term(&self) -> u64 {
         self.view.borrow().term
     }
 }
 
-impl Drop for Shown {
+impl Drop for Published {
     /// Gives callers a moment to see the end, too. By now the sender of the view is dropped.
     fn drop(&mut self) {
-        while self.0.recv_timeout(PATIENCE).is_ok() {}
+        while self.0.recv_timeout(PUBLISH_TIMEOUT).is_ok() {}
     }
 }

@@ -32,7 +32,7 @@ fn twelve(folder: &Path) -> Backup {
 }
 
 #[test]
-fn a_cluster_goes_on_from_the_backup_of_another_one() {
+fn a_cluster_continues_from_the_backup_of_another_one() {
     let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let backup = twelve(old.path());
     let configs = cluster(new.path(), 3);
@@ -50,7 +50,7 @@ fn a_cluster_goes_on_from_the_backup_of_another_one() {
 }
 
 #[test]
-fn a_file_with_a_backup_is_read_whole_or_refused() {
+fn a_file_with_a_backup_is_read_whole_or_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let backup = twelve(folder.path());
     let mut file = Vec::new();
@@ -81,7 +81,7 @@ fn nodes_that_begin_from_something_else_are_no_members() {
 }
 
 #[test]
-fn an_interrupted_start_from_a_backup_is_not_taken_for_a_new_node() {
+fn an_interrupted_start_from_a_backup_is_not_treated_as_a_new_node() {
     let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let backup = twelve(old.path());
     let config = cluster(new.path(), 1).remove(0);
@@ -108,8 +108,8 @@ fn a_new_cluster_begins_with_what_one_node_has_left() {
     }
     assert_eq!(block_on(nodes[2].read(|counter| counter.0)), Ok(100));
     stop(nodes);
-    let nobody = Backup::rescue(&cluster(&old.path().join("mistyped"), 1)[0], Counter(0));
-    assert!(matches!(nobody, Err(BackupError::NoNode { .. })));
+    let missing = Backup::rescue(&cluster(&old.path().join("mistyped"), 1)[0], Counter(0));
+    assert!(matches!(missing, Err(BackupError::NoNode { .. })));
     let rescued = Backup::rescue(&configs[2], Counter(0)).unwrap();
     assert!(rescued.last().1 > 100, "{:?}", rescued.last());
     let nodes = start(&cluster(new.path(), 1), Some(&rescued));

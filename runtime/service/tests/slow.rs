@@ -17,13 +17,13 @@ use crate::node::cluster;
 struct Slow {
     sum: i64,
     begun: Sender<()>,
-    may_go_on: Receiver<()>,
+    released: Receiver<()>,
 }
 
 /// The test's side of a [`Slow`]. Drop it to release the state.
 struct Gate {
     begun: Receiver<()>,
-    _go_on: Sender<()>,
+    _release: Sender<()>,
 }
 
 impl StateMachine for Slow {
@@ -33,7 +33,7 @@ impl StateMachine for Slow {
     fn apply(&mut self, number: i64) -> i64 {
         if number == 0 {
             let _ = self.begun.send(());
-            let _ = self.may_go_on.recv();
+            let _ = self.released.recv();
         }
         self.sum += number;
         self.sum
@@ -50,9 +50,9 @@ impl StateMachine for Slow {
 
 fn start(config: Config) -> (Node<Slow>, Gate) {
     let (begun_in, begun) = channel();
-    let (go_on, may_go_on) = channel();
-    let node = Node::start(config, Slow { sum: 0, begun: begun_in, may_go_on }).unwrap();
-    (node, Gate { begun, _go_on: go_on })
+    let (release, released) = channel();
+    let node = Node::start(config, Slow { sum: 0, begun: begun_in, released }).unwrap();
+    (node, Gate { begun, _release: release })
 }
 
 fn until(node: &Node<Slow>, holds: impl Fn(Status) -> bool) -> Status {
@@ -76,7 +76,7 @@ fn wait_long(folder: &std::path::Path, election_timeout: Duration) {
 }
 
 #[test]
-fn a_leader_goes_on_while_a_command_takes_many_election_timeouts() {
+fn a_leader_continues_while_a_command_takes_many_election_timeouts() {
     let folder = tempfile::tempdir().unwrap();
     let election_timeout = Duration::from_millis(500);
     let configs = cluster(folder.path(), 3).into_iter().map(|mut config| {
@@ -108,7 +108,7 @@ fn a_leader_goes_on_while_a_command_takes_many_election_timeouts() {
 }
 
 #[test]
-fn writes_are_refused_while_too_many_wait_for_a_slow_command() {
+fn writes_are_rejected_while_too_many_wait_for_a_slow_command() {
     let folder = tempfile::tempdir().unwrap();
     let mut config = cluster(folder.path(), 1).remove(0);
     config.replica.commands_max = 2;

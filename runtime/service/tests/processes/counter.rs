@@ -45,7 +45,7 @@ pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
     wait_for_additions(&ended, additions);
     drop(ended);
     let outcomes: Vec<Outcomes> = clients.into_iter().map(|client| client.join().unwrap()).collect();
-    judge(kind, &outcomes, final_sum(&cluster));
+    check_sum(kind, &outcomes, final_sum(&cluster));
 }
 
 /// Waits until this many more additions have completed.
@@ -66,7 +66,7 @@ fn final_sum(cluster: &Cluster) -> i64 {
 }
 
 /// Compares the sum of the nodes with the replies that the clients got.
-fn judge(kind: Kind, outcomes: &[Outcomes], sum: i64) {
+fn check_sum(kind: Kind, outcomes: &[Outcomes], sum: i64) {
     let unknown: i64 = outcomes.iter().map(|outcomes| outcomes.unknown).sum();
     let mut replies: Vec<(i64, i64)> = outcomes
         .iter()

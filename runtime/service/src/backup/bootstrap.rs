@@ -24,7 +24,7 @@ pub(crate) fn check_complete(data: &Path) -> Result<(), BackupError> {
 }
 
 impl Backup {
-    pub(super) fn found(&self, config: &Config) -> Result<(), BackupError> {
+    pub(super) fn bootstrap(&self, config: &Config) -> Result<(), BackupError> {
         let raft = &config.replica.raft;
         let founders = raft.voters.ids().iter().copied().collect();
         let bytes = self.parts.iter().map(bytes::Bytes::len).max().unwrap_or(0);
