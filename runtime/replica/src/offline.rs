@@ -7,7 +7,7 @@ use quorate_raft::{Image, Index, LogId, Record};
 
 use crate::{
     Broken, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, applier::without_panic,
-    signed::read_signed, snapshot::Position,
+    envelope::decode_envelope, snapshot::Position,
 };
 
 /// Writes the whole state as a snapshot, in chunks of at most `part_bytes_max` bytes.
@@ -56,8 +56,8 @@ pub fn replay<S: StateMachine>(state: &mut S, disk: &Image) -> Result<(), Broken
     for entry in &disk.entries {
         at = at.next();
         let Some(payload) = entry.payload.data().filter(|_| at > covered) else { continue };
-        let signed = read_signed::<S::Command>(payload, None).ok_or(Broken::Command { at })?;
-        without_panic(|| drop(state.apply(signed.command)))
+        let envelope = decode_envelope::<S::Command>(payload, None).ok_or(Broken::Command { at })?;
+        without_panic(|| drop(state.apply(envelope.command)))
             .map_err(|message| Broken::Panicked { at, message })?;
     }
     Ok(())

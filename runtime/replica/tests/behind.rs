@@ -91,7 +91,7 @@ impl Behind {
     }
 
     /// Receives a message of the leader.
-    fn hear(&mut self, body: Body) {
+    fn receive(&mut self, body: Body) {
         self.step(Input::Receive { from: NodeId(3), message: Message { term: Term(1), body } });
     }
 
@@ -128,7 +128,7 @@ pub(crate) fn a_snapshot_replaces_commands_that_the_state_has_not_applied() {
         bytes: index.to_le_bytes().to_vec().into(),
         round: 0,
     };
-    node.hear(append(Entries::new(), 0));
+    node.receive(append(Entries::new(), 0));
 
     // A write is committed, and a read is to see it.
     node.ask(1, quorate_replica::Command::Write("a".to_owned()));
@@ -136,16 +136,16 @@ pub(crate) fn a_snapshot_replaces_commands_that_the_state_has_not_applied() {
         panic!("no proposal")
     };
     let entry = |data| Entry { term: Term(1), payload: Payload::Data(data) };
-    node.hear(Body::Forwarded { incarnation, sequence, first: Some(Index(1)) });
-    node.hear(append(payloads.iter().cloned().map(entry).collect(), 1));
+    node.receive(Body::Forwarded { incarnation, sequence, first: Some(Index(1)) });
+    node.receive(append(payloads.iter().cloned().map(entry).collect(), 1));
     node.ask(2, quorate_replica::Command::Read(Look(|count| count.0)));
     let Some(Body::AskRead { incarnation, sequence }) = node.sent.pop() else { panic!("no read") };
-    node.hear(Body::AnsweredRead { incarnation, sequence, index: Index(1) });
+    node.receive(Body::AnsweredRead { incarnation, sequence, index: Index(1) });
     assert_eq!((node.jobs, &node.told[..]), (2, &[][..]));
 
     // Before the state has done anything, the leader sends one snapshot after the other.
     for index in [10, 20, 30] {
-        node.hear(snapshot(index));
+        node.receive(snapshot(index));
         assert_eq!(node.jobs, 3, "later snapshots replace each other while the first one waits");
     }
     assert!(node.state.state_with(Seen::default()).is_some());
@@ -158,7 +158,7 @@ pub(crate) fn a_snapshot_replaces_commands_that_the_state_has_not_applied() {
 }
 
 #[test]
-fn writes_are_refused_while_the_log_is_full_of_commands_that_the_state_has_not_applied() {
+fn writes_are_rejected_while_the_log_is_full_of_commands_that_the_state_has_not_applied() {
     let mut raft = config().raft;
     raft.log_bytes_max = 20_000;
     raft.log_keep_entries = 0;

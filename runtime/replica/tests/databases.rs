@@ -50,7 +50,7 @@ pub(crate) struct Cluster {
     /// Until when a node's database does nothing.
     pub(crate) busy_until: BTreeMap<NodeId, Time>,
     /// The commands of callers that have not ended, with their nodes.
-    pub(crate) waiting: BTreeMap<Tag, (NodeId, Asked)>,
+    pub(crate) waiting: BTreeMap<Tag, (NodeId, NodeCommand)>,
     /// The longest ledger that any node has had, and how many lines of each node were compared with it.
     longest: Vec<Line>,
     compared: BTreeMap<NodeId, (u64, usize)>,
@@ -71,7 +71,7 @@ pub(crate) struct Cluster {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Asked {
+pub(crate) enum NodeCommand {
     Write {
         id: u64,
     },
@@ -210,13 +210,13 @@ impl Cluster {
     pub(crate) fn write(&mut self, node: NodeId, bytes: usize) {
         self.writes += 1;
         let tag = self.ask(node, Command::Write((self.writes, " ".repeat(bytes))));
-        self.waiting.insert(tag, (node, Asked::Write { id: self.writes }));
+        self.waiting.insert(tag, (node, NodeCommand::Write { id: self.writes }));
     }
 
     pub(crate) fn read(&mut self, node: NodeId, command: Command<(u64, String), Look>) {
         let after = self.acknowledged.last_key_value().map_or(0, |(index, _)| *index);
         let tag = self.ask(node, command);
-        self.waiting.insert(tag, (node, Asked::Read { after }));
+        self.waiting.insert(tag, (node, NodeCommand::Read { after }));
     }
 
     /// Runs for this time. If `bytes` is not 0, the leader gets 50 writes of that size in a second.
@@ -269,19 +269,27 @@ impl Cluster {
         let mut asked = |tag| self.waiting.remove(&tag).map(|(_, asked)| asked);
         match event {
             Event::Applied { tag, at, reply } => {
-                assert!(matches!(asked(tag), Some(Asked::Write { id }) if id == reply), "a wrong reply");
+                assert!(
+                    matches!(asked(tag), Some(NodeCommand::Write { id }) if id == reply),
+                    "a wrong reply"
+                );
                 assert_eq!(self.acknowledged.insert(at.0, reply), None);
                 *self.acknowledged_on.entry(node).or_default() += 1;
             }
             Event::Answered { tag, answer } => {
-                assert!(matches!(asked(tag), Some(Asked::Read { after }) if after <= answer), "a stale read");
+                assert!(
+                    matches!(asked(tag), Some(NodeCommand::Read { after }) if after <= answer),
+                    "a stale read"
+                );
             }
             Event::Readable { tag, .. } => {
-                let Some(Asked::Read { after }) = asked(tag) else { panic!("nobody waits for {tag:?}") };
+                let Some(NodeCommand::Read { after }) = asked(tag) else {
+                    panic!("nobody waits for {tag:?}")
+                };
                 assert!(after <= self.ledger(node).applied, "a stale read after a barrier");
             }
             Event::Failed { tag, failure } => match asked(tag) {
-                Some(Asked::Write { id }) if failure != Failure::Unknown => self.refused.push(id),
+                Some(NodeCommand::Write { id }) if failure != Failure::Unknown => self.refused.push(id),
                 Some(_) => {}
                 None => drop(self.outcomes.insert(tag, Err(failure))),
             },

@@ -94,7 +94,7 @@ impl<K: Kind> Server for K {
         })
     }
 
-    fn command(k: u64, rng: &mut Rng) -> cluster::Asked {
+    fn command(k: u64, rng: &mut Rng) -> cluster::NodeCommand {
         match rng.below(32) {
             0 if k >= FIRST_UNDER_LOAD => {
                 Command::Change(Change { add: vec![(NodeId(4), "".into())], remove: vec![] })
@@ -104,7 +104,7 @@ impl<K: Kind> Server for K {
         }
     }
 
-    fn outcome(event: &cluster::Told) -> Option<(Tag, bool)> {
+    fn outcome(event: &cluster::NodeEvent) -> Option<(Tag, bool)> {
         match event {
             Event::Applied { tag, .. } => Some((*tag, true)),
             Event::Answered { tag, .. } | Event::Done { tag } | Event::Failed { tag, .. } => {

@@ -17,7 +17,7 @@ use quorate_sim::{
     explore::{Breach, Explored, Scope, View, explore},
 };
 
-use crate::cluster::{Asked, Counter, Counters, Late, Told, look};
+use crate::cluster::{Counter, Counters, Late, NodeCommand, NodeEvent, look};
 
 /// One node whose state works late. Each write adds another power of two, so that a sum shows which writes it
 /// includes.
@@ -34,11 +34,11 @@ impl Subject for One {
 
     fn app(&self, _: NodeId, _: &Plan) {}
 
-    fn command(&self, k: u64, _: &mut Rng) -> Asked {
+    fn command(&self, k: u64, _: &mut Rng) -> NodeCommand {
         if k % 3 == 2 { Command::Read(look) } else { Command::Write(Request::Plain(1 << k)) }
     }
 
-    fn tag_of(&self, event: &Told) -> Option<Tag> {
+    fn tag_of(&self, event: &NodeEvent) -> Option<Tag> {
         match event {
             Event::Applied { tag, .. } | Event::Answered { tag, .. } | Event::Failed { tag, .. } => {
                 Some(*tag)

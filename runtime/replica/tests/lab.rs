@@ -8,7 +8,7 @@ use quorate_raft::Image;
 use quorate_replica::{Command, Config, Event, Query, Replica, StateMachine};
 
 pub(crate) type Node<S> = Replica<S, Look<S>>;
-pub(crate) type Told<S> = Event<<S as StateMachine>::Reply, u64>;
+pub(crate) type NodeEvent<S> = Event<<S as StateMachine>::Reply, u64>;
 
 /// The only query of these tests: one number of the state.
 pub(crate) struct Look<S>(pub(crate) fn(&S) -> u64);
@@ -63,7 +63,7 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
 
     /// Submits a command, runs the node until the command has ended, and returns all events but changes of
     /// the role.
-    pub(crate) fn submit(&mut self, command: Command<S::Command, Look<S>>) -> Vec<Told<S>> {
+    pub(crate) fn submit(&mut self, command: Command<S::Command, Look<S>>) -> Vec<NodeEvent<S>> {
         let tag = self.net.submit(NodeId(1), command);
         let (mut told, mut within) = (Vec::new(), Duration::from_secs(10));
         while let Some((_, event)) = self.net.next_event(within) {

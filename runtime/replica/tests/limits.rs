@@ -267,7 +267,7 @@ pub(crate) fn a_full_log_is_always_compacted() {
 
 /// A command that is larger than the whole log can never be written, and is rejected.
 #[test]
-pub(crate) fn a_command_larger_than_the_log_is_refused_as_too_large() {
+pub(crate) fn a_command_larger_than_the_log_is_rejected_as_too_large() {
     let raft = quorate_raft::Config { log_bytes_max: 10_000, ..raft() };
     let mut lab = TextLab::new();
     let config = Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) };

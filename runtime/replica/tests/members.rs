@@ -48,7 +48,7 @@ fn three() -> (Lab<Replica<Nothing, Look<Nothing>>>, NodeId, NodeId) {
 /// The leader is lost before it can answer that it has added a member, and after it has removed that one
 /// again.
 #[test]
-pub(crate) fn a_change_is_not_repeated_after_it_was_undone() {
+pub(crate) fn a_change_is_not_retried_after_it_was_undone() {
     let (mut lab, leader, follower) = three();
     lab.lose(|_, _, message| matches!(message.body, Body::Forwarded { .. }));
     let add = Change { add: vec![(NodeId(4), "four".into())], remove: vec![] };
@@ -69,7 +69,7 @@ pub(crate) fn a_change_is_not_repeated_after_it_was_undone() {
 
 /// A caller that looks at the members when the change has begun finds it there.
 #[test]
-fn the_members_are_told_before_the_caller_of_a_change() {
+fn the_members_are_reported_before_the_caller_of_a_change() {
     let own = NodeId(1);
     let mut lab: Lab<Replica<Nothing, Look<Nothing>>> = Lab::new();
     let raft = quorate_raft::Config::new(own, Voters::majority([own]).unwrap());
@@ -77,13 +77,13 @@ fn the_members_are_told_before_the_caller_of_a_change() {
     lab.run(Duration::from_secs(1));
     let added =
         lab.submit(own, Command::Change(Change { add: vec![(NodeId(2), "two".into())], remove: vec![] }));
-    let mut is_told = false;
+    let mut is_reported = false;
     while let Some((_, event)) = lab.next_event(Duration::from_secs(1)) {
         if matches!(event, Event::Done { tag } if tag == added) {
-            return assert!(is_told);
+            return assert!(is_reported);
         }
         if let Event::Members { members, are_settled } = event {
-            is_told = !are_settled && members.target() == [own, NodeId(2)];
+            is_reported = !are_settled && members.target() == [own, NodeId(2)];
         }
     }
     panic!("the change has not begun");
@@ -91,7 +91,7 @@ fn the_members_are_told_before_the_caller_of_a_change() {
 
 /// It would be added again.
 #[test]
-pub(crate) fn a_node_that_was_removed_does_not_return_by_telling_its_address() {
+pub(crate) fn a_node_that_was_removed_does_not_return_by_announcing_its_address() {
     let (mut lab, leader, follower) = three();
     let address = |lab: &Lab<Replica<Nothing, _>>| {
         lab.node(leader).unwrap().raft().members().addresses().get(&follower).cloned()

@@ -9,7 +9,7 @@ use crate::{
     persistent::{ALL, SECOND, with_absent_follower},
 };
 
-type Asked = Command<(u64, String), Look>;
+type NodeCommand = Command<(u64, String), Look>;
 
 /// A healthy cluster with a short log, its leader, and the followers.
 fn three() -> (Cluster, NodeId, [NodeId; 2]) {
@@ -37,7 +37,7 @@ fn outcome(cluster: &mut Cluster, tag: Tag) -> Result<(), Failure> {
     ended.unwrap()
 }
 
-fn execute(cluster: &mut Cluster, id: NodeId, command: Asked) -> Result<(), Failure> {
+fn execute(cluster: &mut Cluster, id: NodeId, command: NodeCommand) -> Result<(), Failure> {
     let tag = cluster.ask(id, command);
     outcome(cluster, tag)
 }
@@ -145,7 +145,7 @@ pub(crate) fn a_node_must_stay_while_another_one_is_catching_up() {
 }
 
 #[test]
-fn a_compaction_empties_the_log_and_can_be_repeated() {
+fn a_compaction_empties_the_log_and_can_be_retried() {
     let (mut cluster, ..) = three();
     for id in [ALL, ALL].concat() {
         assert_eq!(execute(&mut cluster, id, Command::Compact), Ok(()));

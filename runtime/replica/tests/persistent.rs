@@ -80,7 +80,7 @@ pub(crate) fn the_log_is_compacted_although_each_run_writes_little() {
 }
 
 #[test]
-pub(crate) fn a_stream_goes_on_under_another_leader() {
+pub(crate) fn a_stream_continues_under_another_leader() {
     let (mut cluster, leader, absent) = with_absent_follower(20);
     cluster.start(absent).unwrap();
     cluster.run(2 * SECOND, 1000);
@@ -162,8 +162,8 @@ pub(crate) fn a_snapshot_that_fails_does_not_stop_the_leader() {
     let before = cluster.acknowledged.len();
     cluster.run(5 * SECOND, 1000);
     assert!(cluster.acknowledged.len() > before + 150);
-    let is_told = |(_, event): &(_, _)| matches!(event, Event::StreamFailed { to, .. } if *to == absent);
-    assert!(cluster.troubles.iter().all(is_told));
+    let is_reported = |(_, event): &(_, _)| matches!(event, Event::StreamFailed { to, .. } if *to == absent);
+    assert!(cluster.troubles.iter().all(is_reported));
     assert_eq!(cluster.troubles.len(), 2, "the follower pauses between attempts");
 }
 

@@ -9,7 +9,7 @@ use quorate_replica::{Command, Config, Failure};
 use quorate_sim::depth::scaled;
 
 use crate::{
-    databases::{Asked, Cluster, TICK, config},
+    databases::{Cluster, NodeCommand, TICK, config},
     ledger::Costs,
     persistent::{ALL, SECOND},
 };
@@ -153,7 +153,9 @@ fn run_second(cluster: &mut Cluster, bytes: u64, is_read: bool) -> (usize, u64) 
         for _ in writes * tick / ticks..writes * (tick + 1) / ticks {
             cluster.write(leader, usize::try_from(WRITE_BYTES).unwrap());
         }
-        if is_read && tick % 5 == 0 && !cluster.waiting.values().any(|it| matches!(it.1, Asked::Read { .. }))
+        if is_read
+            && tick % 5 == 0
+            && !cluster.waiting.values().any(|it| matches!(it.1, NodeCommand::Read { .. }))
         {
             cluster.read(leader, Command::Read(|ledger| ledger.applied));
             reads += 1;

@@ -19,12 +19,12 @@ struct Noted {
 struct Latest {
     value: Noted,
     /// Whether a snapshot has the value as text.
-    is_mended: bool,
+    is_fixed: bool,
 }
 
 impl Latest {
-    const fn new(is_mended: bool) -> Self {
-        Self { value: Noted { note: None, number: 0 }, is_mended }
+    const fn new(is_fixed: bool) -> Self {
+        Self { value: Noted { note: None, number: 0 }, is_fixed }
     }
 }
 
@@ -37,15 +37,15 @@ impl StateMachine for Latest {
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        if self.is_mended { to.write(&self.value.number) } else { to.write(&self.value) }
+        if self.is_fixed { to.write(&self.value.number) } else { to.write(&self.value) }
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        if self.is_mended { from.read_into(&mut self.value.number) } else { from.read_into(&mut self.value) }
+        if self.is_fixed { from.read_into(&mut self.value.number) } else { from.read_into(&mut self.value) }
     }
 
     fn empty(&self) -> Option<Self> {
-        Some(Self::new(self.is_mended))
+        Some(Self::new(self.is_fixed))
     }
 }
 

@@ -40,7 +40,7 @@ const fn add(command: u64, session: u64, number: u64) -> Request<u64> {
 }
 
 #[test]
-pub(crate) fn a_repeated_command_gets_its_first_reply() {
+pub(crate) fn a_retried_command_gets_its_first_reply() {
     let mut counter = Sessions::new(Counter(0));
     let session = open(&mut counter, 10);
     assert_eq!(counter.apply(add(5, session, 1)), Response::Reply(5));
@@ -50,7 +50,7 @@ pub(crate) fn a_repeated_command_gets_its_first_reply() {
 }
 
 #[test]
-pub(crate) fn a_command_that_was_given_up_is_refused_after_the_next_one() {
+pub(crate) fn a_command_that_was_given_up_is_rejected_after_the_next_one() {
     let mut counter = Sessions::new(Counter(0));
     let session = open(&mut counter, 10);
     assert_eq!(counter.apply(add(2, session, 2)), Response::Reply(2));

@@ -60,7 +60,7 @@ impl<M: Machine<Message: Clone, Record: Clone, Event: Clone> + Clone> Clone for 
 }
 
 /// The messages and events of one step of an instance.
-pub(super) type Said<M> = Vec<Effect<<M as Machine>::Message, (), <M as Machine>::Event>>;
+pub(super) type Effects<M> = Vec<Effect<<M as Machine>::Message, (), <M as Machine>::Event>>;
 
 impl<M: Durable<Record: Serialize>> Instance<M> {
     pub(super) fn new(machine: M, begun_at: u64) -> Self {
@@ -109,20 +109,20 @@ impl<M: Durable<Record: Serialize>> Instance<M> {
         now: Time,
         input: InputOf<M>,
         tag_of: fn(&M::Event) -> Option<Tag>,
-    ) -> Said<M> {
+    ) -> Effects<M> {
         if let quorate_machine::Input::Submit { tag, .. } = &input {
             self.open.insert(*tag);
         }
         self.machine.step(now, input, &mut self.out);
-        let mut said = Vec::new();
+        let mut effects = Vec::new();
         for effect in self.out.drain() {
             match effect {
-                Effect::Send { to, message } => said.push(Effect::Send { to, message }),
+                Effect::Send { to, message } => effects.push(Effect::Send { to, message }),
                 Effect::Emit(event) => {
                     if let Some(tag) = tag_of(&event) {
                         self.open.remove(&tag);
                     }
-                    said.push(Effect::Emit(event));
+                    effects.push(Effect::Emit(event));
                 }
                 Effect::Persist { ticket, record } => {
                     let entry = Entry::Record { instance: self.begun_at, number: self.written, record };
@@ -134,7 +134,7 @@ impl<M: Durable<Record: Serialize>> Instance<M> {
                 }
             }
         }
-        said
+        effects
     }
 
     /// Its oldest record is committed. Returns the record's ticket, if it has one.

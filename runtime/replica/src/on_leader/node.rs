@@ -6,14 +6,16 @@ use core::{
 
 use bytes::Bytes;
 use quorate_machine::{Aside, Clock, Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
-use quorate_raft::{Command as Asked, Event as Said, Index, LogId, Raft, Refusal, Role, Snapshot, Term};
+use quorate_raft::{
+    Command as RaftCommand, Event as RaftEvent, Index, LogId, Raft, Refusal, Role, Snapshot, Term,
+};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     event::{Config, Event, Message, RecoverError},
     instance::{Applied, Entry, Instance, encode},
 };
-use crate::snapshots::deliverable;
+use crate::compaction::deliverable;
 
 /// One node of a cluster that runs a state machine on its leader.
 pub struct OnLeader<M: Durable> {
@@ -23,10 +25,10 @@ pub struct OnLeader<M: Durable> {
     scratch: Aside<OutboxOf<Raft>>,
     seed: u64,
     /// How many commands Raft was given.
-    asked: u64,
+    last_tag: u64,
     leader: Option<NodeId>,
     /// The term in which this node leads, if it does.
-    leads_in: Option<Term>,
+    leader_term: Option<Term>,
     /// When to try again to begin an instance.
     begins_at: Option<Time>,
     /// No wake is due before this. A wake can leave records for Raft to send, and must still move the
@@ -67,9 +69,9 @@ where
             raft,
             scratch: Aside::default(),
             seed,
-            asked: 0,
+            last_tag: 0,
             leader: None,
-            leads_in: None,
+            leader_term: None,
             begins_at: None,
             wakes_from: now,
             applied: Applied { image: M::Image::default(), instance: 0, records: 0 },
@@ -141,7 +143,7 @@ where
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         self.raft.digest(hasher);
-        (self.applied.instance, self.applied.records, self.leads_in, self.is_broken).hash(&mut hasher);
+        (self.applied.instance, self.applied.records, self.leader_term, self.is_broken).hash(&mut hasher);
         if let Some(instance) = &self.instance {
             instance.digest(hasher);
         }
@@ -175,7 +177,7 @@ where
             self.propose(now, out);
         }
         if self.begins_at.take_if(|at| *at <= now).is_some()
-            && self.leads_in.is_some()
+            && self.leader_term.is_some()
             && self.instance.is_none()
         {
             self.begin_instance(now, out);
@@ -199,30 +201,30 @@ where
             },
         );
         for event in events {
-            self.on_said(now, event, out);
+            self.on_raft_event(now, event, out);
         }
         if self.raft.refuses_snapshot().is_some() {
-            self.break_down(out);
+            self.halt(out);
         }
     }
 
-    fn ask(&mut self, now: Time, command: Asked, out: &mut OutboxOf<Self>) {
-        self.asked += 1;
-        self.feed(now, Input::Submit { tag: Tag(self.asked), command }, out);
+    fn submit(&mut self, now: Time, command: RaftCommand, out: &mut OutboxOf<Self>) {
+        self.last_tag += 1;
+        self.feed(now, Input::Submit { tag: Tag(self.last_tag), command }, out);
     }
 
-    fn on_said(&mut self, now: Time, event: Said, out: &mut OutboxOf<Self>) {
+    fn on_raft_event(&mut self, now: Time, event: RaftEvent, out: &mut OutboxOf<Self>) {
         match event {
-            Said::Role { role, term, leader } => {
+            RaftEvent::Role { role, term, leader } => {
                 self.leader = leader;
-                let led = core::mem::replace(&mut self.leads_in, (role == Role::Leader).then_some(term));
-                if self.leads_in.is_none() {
+                let led = core::mem::replace(&mut self.leader_term, (role == Role::Leader).then_some(term));
+                if self.leader_term.is_none() {
                     self.end_instance(out);
-                } else if led != self.leads_in {
+                } else if led != self.leader_term {
                     self.begin_instance(now, out);
                 }
             }
-            Said::Committed { first, entries } => {
+            RaftEvent::Committed { first, entries } => {
                 let mut index = first.0;
                 for entry in entries.iter() {
                     if let Some(data) = entry.payload.data().filter(|_| !self.is_broken) {
@@ -233,18 +235,18 @@ where
                 self.upto = Index(index - 1);
                 self.bytes_since_compaction += entries.bytes_bound();
             }
-            Said::Restore { snapshot } => self.restore(&snapshot, out),
-            Said::Compacted { .. } | Said::Refused { command: Asked::Compact { .. }, .. } => {
+            RaftEvent::Restore { snapshot } => self.restore(&snapshot, out),
+            RaftEvent::Compacted { .. } | RaftEvent::Refused { command: RaftCommand::Compact { .. }, .. } => {
                 self.is_compacting = false;
             }
-            Said::Proposed { .. } | Said::Readable { .. } => {}
+            RaftEvent::Proposed { .. } | RaftEvent::Readable { .. } => {}
             // A record that was not written stops the instance, as a failed disk would. The next instance
             // recovers from what is committed.
-            Said::Refused { .. } | Said::Unknown { .. } => self.begin_again(now, out),
+            RaftEvent::Refused { .. } | RaftEvent::Unknown { .. } => self.restart_instance(now, out),
         }
     }
 
-    fn begin_again(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    fn restart_instance(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.end_instance(out);
         self.begins_at = Some(now + self.config.raft.heartbeat);
     }
@@ -253,7 +255,7 @@ where
     /// known by then.
     fn begin_instance(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let entry = Entry::<M::Record>::Begin { node: self.config.raft.id };
-        self.ask(now, Asked::Propose(encode(&entry)), out);
+        self.submit(now, RaftCommand::Propose(encode(&entry)), out);
     }
 
     fn end_instance(&mut self, out: &mut OutboxOf<Self>) {
@@ -269,7 +271,7 @@ where
                 (self.applied.instance, self.applied.records) = (at.index.0, 0);
                 // An entry of an earlier term has begun an instance that is gone, perhaps with its process.
                 // Its records are still to be replayed, and a new instance would mistake them for its own.
-                if node == self.config.raft.id && self.leads_in == Some(at.term) {
+                if node == self.config.raft.id && self.leader_term == Some(at.term) {
                     self.start(now, at.index.0, out);
                 }
             }
@@ -278,7 +280,7 @@ where
                 if (instance, number) == (self.applied.instance, self.applied.records) =>
             {
                 if M::absorb(&mut self.applied.image, record).is_err() {
-                    return self.break_down(out);
+                    return self.halt(out);
                 }
                 self.applied.records += 1;
                 self.since_compaction += 1;
@@ -288,7 +290,7 @@ where
                 }
             }
             Ok(Entry::Record { .. }) => {}
-            Err(_) => self.break_down(out),
+            Err(_) => self.halt(out),
         }
     }
 
@@ -298,17 +300,17 @@ where
                 self.instance = Some(Instance::new(machine, index));
                 out.emit(Event::Runs(true));
             }
-            Err(_) => self.break_down(out),
+            Err(_) => self.halt(out),
         }
     }
 
     fn run(&mut self, now: Time, input: InputOf<M>, out: &mut OutboxOf<Self>) {
         let Some(instance) = &mut self.instance else { return };
         let waiting_bytes = instance.unproposed_bytes();
-        let said = instance.step(now, input, self.config.tag_of);
+        let effects = instance.step(now, input, self.config.tag_of);
         let waiting_bytes_max = self.config.raft.log_bytes_max.max(self.config.raft.batch_bytes_max);
         let is_too_fast = (waiting_bytes_max..instance.unproposed_bytes()).contains(&waiting_bytes);
-        for effect in said {
+        for effect in effects {
             match effect {
                 Effect::Send { to, message } => out.send(to, Message::Machine(message)),
                 Effect::Emit(event) => out.emit(Event::Machine(event)),
@@ -316,7 +318,7 @@ where
             }
         }
         if is_too_fast {
-            self.begin_again(now, out);
+            self.restart_instance(now, out);
         }
     }
 
@@ -325,12 +327,12 @@ where
     fn propose(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let bytes_max = self.config.raft.batch_bytes_max.min(self.config.raft.log_bytes_max) / 2;
         while let Some(instance) = self.instance.as_mut().filter(|instance| instance.unproposed_bytes() > 0) {
-            self.asked += 1;
+            self.last_tag += 1;
             let entries = instance.next_entries(bytes_max);
-            match self.raft.propose_all(now, Tag(self.asked), entries) {
+            match self.raft.propose_all(now, Tag(self.last_tag), entries) {
                 Ok(()) => {}
-                Err((Asked::ProposeAll(entries), Refusal::Busy)) => return instance.put_back(entries),
-                Err(_) => self.begin_again(now, out),
+                Err((RaftCommand::ProposeAll(entries), Refusal::Busy)) => return instance.put_back(entries),
+                Err(_) => self.restart_instance(now, out),
             }
         }
     }
@@ -344,7 +346,7 @@ where
         }
     }
 
-    fn break_down(&mut self, out: &mut OutboxOf<Self>) {
+    fn halt(&mut self, out: &mut OutboxOf<Self>) {
         self.end_instance(out);
         if !core::mem::replace(&mut self.is_broken, true) {
             out.emit(Event::Broken);
@@ -363,11 +365,11 @@ where
             return; // one snapshot at the end of a replay is enough
         }
         let Ok(machine) = M::recover(self.config.machine.clone(), self.applied.image.clone(), 0, now) else {
-            return self.break_down(out);
+            return self.halt(out);
         };
         (self.since_compaction, self.bytes_since_compaction, self.is_compacting) = (0, 0, true);
         let parts = write(&machine, &self.applied, self.config.raft.snapshot_part_bytes_max);
-        self.ask(now, Asked::Compact { upto: self.upto, parts }, out);
+        self.submit(now, RaftCommand::Compact { upto: self.upto, parts }, out);
     }
 
     fn restore(&mut self, snapshot: &Snapshot, out: &mut OutboxOf<Self>) {
@@ -377,7 +379,7 @@ where
                 (self.applied, self.upto) = (applied, snapshot.last.index);
                 (self.since_compaction, self.bytes_since_compaction) = (0, 0);
             }
-            None => self.break_down(out),
+            None => self.halt(out),
         }
     }
 }

@@ -209,8 +209,8 @@ impl<'a, S: PersistentStateMachine> Import<'a, S> {
         let staged = Staged { last, ..staged };
         let mut catalog = database::install(self.state, owner.clone(), staged).map_err(Broken::Database)?;
         for entries in &self.batches {
-            let (applied, signed) = decode(entries, catalog.applied, None)?;
-            let requests = signed.into_iter().map(|(index, it)| (index.0, it.command)).collect();
+            let (applied, envelopes) = decode(entries, catalog.applied, None)?;
+            let requests = envelopes.into_iter().map(|(index, it)| (index.0, it.command)).collect();
             let batch = Batch::new(requests, Catalog { applied, ..catalog });
             catalog = database::apply(self.state, batch)?.catalog;
         }

@@ -10,7 +10,7 @@ use quorate_replica::{
     detached::{Applier, Command, Detached, Done, Event},
 };
 
-use super::{Asked, Counters, Kind, Look, Told, look};
+use super::{Counters, Kind, Look, NodeCommand, NodeEvent, look};
 
 type Inner = Detached<Counters, Look>;
 
@@ -51,7 +51,7 @@ impl Late {
     }
 
     /// Whether the node leads other voters, and Raft has no command that waits for them.
-    fn leads_and_waits_for_nobody(&self) -> bool {
+    fn is_idle_leader(&self) -> bool {
         let (status, voters) = (self.node.raft().status(), self.node.raft().members().voters());
         status.role == Role::Leader && status.outstanding == 0 && !voters.has_quorum(|id| id == status.id)
     }
@@ -65,9 +65,9 @@ impl Late {
             return;
         };
         self.works_at = Some(now + self.pause());
-        let told_at = now + self.pause();
-        let last = self.done.back().map_or(told_at, |(at, _)| *at);
-        self.done.push_back((told_at.max(last), done));
+        let reported_at = now + self.pause();
+        let last = self.done.back().map_or(reported_at, |(at, _)| *at);
+        self.done.push_back((reported_at.max(last), done));
     }
 
     fn pause(&mut self) -> Duration {
@@ -83,9 +83,9 @@ impl Late {
 
 impl Machine for Late {
     type Message = quorate_raft::Message;
-    type Command = Asked;
+    type Command = NodeCommand;
     type Record = quorate_raft::Record;
-    type Event = Told;
+    type Event = NodeEvent;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let now = self.clock.advance(now);
@@ -99,19 +99,18 @@ impl Machine for Late {
             Input::Persisted(ticket) => Input::Persisted(ticket),
             Input::Wake => Input::Wake,
         };
-        let is_read = matches!(input, Input::Submit { command: Command::Ask(Asked::Read(_)), .. });
+        let is_read = matches!(input, Input::Submit { command: Command::Ask(NodeCommand::Read(_)), .. });
         let asks = matches!(input, Input::Wake) && mem::take(&mut self.has_new_read);
         let outstanding = self.node.outstanding();
         self.feed(now, input, out);
         self.has_new_read |= is_read && self.node.outstanding() > outstanding;
-        self.has_read_by_lease |=
-            asks && self.node.outstanding() == outstanding && self.leads_and_waits_for_nobody();
+        self.has_read_by_lease |= asks && self.node.outstanding() == outstanding && self.is_idle_leader();
         self.work(now);
     }
 
     fn deadline(&self) -> Option<Time> {
-        let told_at = self.done.front().map(|(at, _)| *at);
-        [self.node.deadline(), self.works_at, told_at].into_iter().flatten().min()
+        let reported_at = self.done.front().map(|(at, _)| *at);
+        [self.node.deadline(), self.works_at, reported_at].into_iter().flatten().min()
     }
 
     fn digest(&self, hasher: &mut dyn Hasher) {

@@ -5,17 +5,17 @@ use quorate_raft::{Index, Record, Role};
 use quorate_replica::Event;
 use quorate_sim::{Marks, Step, StepKind, View};
 
-use super::{Clients, Cluster, Kind, Told, options::Options};
+use super::{Clients, Cluster, Kind, NodeEvent, options::Options};
 
 const SNAPSHOT: &str = "wrote a snapshot";
 const RESTORED: &str = "restored a snapshot";
 const ASKED_AGAIN: &str = "submitted a refused command to Raft again";
-const REPEATED: &str = "repeated a command with an unknown outcome";
+const RETRIED: &str = "repeated a command with an unknown outcome";
 const READ_SNAPSHOT: &str = "read the state from a snapshot";
 const SESSION_LOST: &str = "lost a session";
 const REPLACED: &str = "replaced a member";
 const LEARNED: &str = "answered a query without a vote";
-const IN_LOTS: &str = "recorded a snapshot in several lots";
+const IN_BATCHES: &str = "recorded a snapshot in several lots";
 const FULL: &str = "refused a command because the log was full";
 const IN_CHECKPOINT: &str = "restarted from a snapshot that only a checkpoint had";
 const ELECTED_IN_REPLAY: &str = "was elected while it replayed its log";
@@ -32,8 +32,8 @@ pub(super) const fn of(clients: Clients) -> &'static [&'static str] {
         };
     }
     match clients {
-        Clients::InFewSessions => common_and![REPEATED, SESSION_LOST],
-        Clients::InSession => common_and![REPEATED, IN_LOTS, FULL],
+        Clients::InFewSessions => common_and![RETRIED, SESSION_LOST],
+        Clients::InSession => common_and![RETRIED, IN_BATCHES, FULL],
         Clients::Restless => common_and![REPLACED, LEARNED, ONE_CONTACT, TRANSFERRED],
         Clients::Plain | Clients::Careless | Clients::Forgetful => common_and![],
     }
@@ -44,25 +44,25 @@ pub(super) fn mark<K: Kind>(view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster
     let Some(machine) = node.machine() else { return };
     let (client, counters, raft) = (node.app(), machine.counters(), machine.raft());
     let (options, status) = (Options::of(view.plan()), raft.status());
-    let emits = |is_it: &dyn Fn(&Told) -> bool| {
+    let emits = |is_it: &dyn Fn(&NodeEvent) -> bool| {
         step.effects.iter().any(|effect| matches!(effect, Effect::Emit(event) if is_it(event)))
     };
     let is_part = |effect: &_| matches!(effect, &Effect::Persist { record: Record::Part { .. }, .. });
     let has_started = step.kind == StepKind::Started;
     let is_elected = emits(&|event| matches!(event, Event::Role { role: Role::Leader, .. }));
     let steps_down = emits(&|event| matches!(event, Event::Role { role: Role::Follower, leader: None, .. }));
-    let replaces = |event: &Told| matches!(event, Event::Members { members, are_settled: true } if !members.voters().contains(NodeId(1)));
+    let replaces = |event: &NodeEvent| matches!(event, Event::Members { members, are_settled: true } if !members.voters().contains(NodeId(1)));
     let is_learner = raft.members().learners().contains(&step.node);
     let has_joined = step.node.0 > 3 && raft.members().voters().contains(step.node);
     let reached = [
         (SNAPSHOT, counters.compactions > 0),
         (RESTORED, counters.restores > 0),
         (ASKED_AGAIN, counters.retries > 0),
-        (REPEATED, client.open.values().any(|open| open.repeated)),
+        (RETRIED, client.open.values().any(|open| open.repeated)),
         (READ_SNAPSHOT, client.read_snapshot),
         (SESSION_LOST, client.lost_session),
         (FULL, raft.needs_snapshot()),
-        (IN_LOTS, matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(is_part)),
+        (IN_BATCHES, matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(is_part)),
         (REPLACED, emits(&replaces)),
         (LEARNED, is_learner && emits(&|event| matches!(event, Event::Answered { .. }))),
         (ONE_CONTACT, client.clients == Clients::Restless && options.has_one_contact && has_joined),

@@ -14,7 +14,7 @@ mod late;
 pub(crate) mod marks;
 pub(crate) mod options;
 pub(crate) mod rescues;
-mod travellers;
+mod session_clients;
 
 use core::{marker::PhantomData, time::Duration};
 use std::collections::BTreeMap;
@@ -105,12 +105,12 @@ use driver::{Driven, Start};
 pub(crate) use late::Late;
 use options::{Options, pick};
 use rescues::Rescues;
-use travellers::Travellers;
+use session_clients::SessionClients;
 
 pub(crate) type Counters = Sessions<Counter>;
 type Look = fn(&Counters) -> i64;
-pub(crate) type Asked = Command<Request<i64>, Look>;
-pub(crate) type Told = Event<Response<i64>, i64>;
+pub(crate) type NodeCommand = Command<Request<i64>, Look>;
+pub(crate) type NodeEvent = Event<Response<i64>, i64>;
 
 /// A node with its state.
 pub(crate) type Node = Replica<Counters, Look>;
@@ -119,9 +119,9 @@ pub(crate) type Node = Replica<Counters, Look>;
 pub(crate) trait Kind:
     Durable<
         Message = quorate_raft::Message,
-        Command = Asked,
+        Command = NodeCommand,
         Record = Record,
-        Event = Told,
+        Event = NodeEvent,
         Config = (Config, Counters),
         Image = Image,
         Error: core::fmt::Debug,
@@ -261,7 +261,7 @@ impl<K: Kind> Subject for Cluster<K> {
         Client { clients: self.0, open: BTreeMap::new(), lost_session: false, read_snapshot: false }
     }
 
-    fn command(&self, _: u64, rng: &mut Rng) -> Asked {
+    fn command(&self, _: u64, rng: &mut Rng) -> NodeCommand {
         let by = 1 + rng.below(1_000);
         match (rng.below(3), self.0) {
             (0, Clients::Restless) if by % 32 == 0 => Command::HandOver,
@@ -286,7 +286,7 @@ impl<K: Kind> Subject for Cluster<K> {
         }
     }
 
-    fn tag_of(&self, event: &Told) -> Option<Tag> {
+    fn tag_of(&self, event: &NodeEvent) -> Option<Tag> {
         event.tag()
     }
 
@@ -300,7 +300,7 @@ impl<K: Kind> Subject for Cluster<K> {
         healthy
     }
 
-    fn is_leader_event(&self, event: &Told) -> bool {
+    fn is_leader_event(&self, event: &NodeEvent) -> bool {
         matches!(event, Event::Role { role: quorate_raft::Role::Leader, .. })
     }
 
@@ -339,7 +339,7 @@ impl<K: Kind> Subject for Cluster<K> {
         ];
         // The reply to a retried command can be older than what its client has read since.
         if self.0.give_up() {
-            invariants.push(Box::new(Travellers::new(self.0 == Clients::Forgetful)));
+            invariants.push(Box::new(SessionClients::new(self.0 == Clients::Forgetful)));
         }
         invariants
     }
@@ -397,7 +397,13 @@ impl Open {
 impl<K: Kind> App<Driven<K>> for Client {
     type Op = Op;
 
-    fn on_client(&mut self, _: u64, tag: Tag, command: &Asked, answers: &mut Answers<'_, Asked, Op>) {
+    fn on_client(
+        &mut self,
+        _: u64,
+        tag: Tag,
+        command: &NodeCommand,
+        answers: &mut Answers<'_, NodeCommand, Op>,
+    ) {
         let op = match command {
             Command::Change(_)
             | Command::Move(_)
@@ -417,7 +423,7 @@ impl<K: Kind> App<Driven<K>> for Client {
         self.open.insert(tag, Open { process: tag, op, session: None, repeated: false });
     }
 
-    fn on_event(&mut self, event: &Told, answers: &mut Answers<'_, Asked, Op>) {
+    fn on_event(&mut self, event: &NodeEvent, answers: &mut Answers<'_, NodeCommand, Op>) {
         let (tag, value) = match event {
             Event::Applied { tag, reply: Response::Reply(sum), .. } => (tag, Ok(*sum)),
             Event::Applied { tag, reply: Response::Opened(session), .. } => {

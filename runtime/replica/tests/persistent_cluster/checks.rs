@@ -7,7 +7,7 @@ use quorate_machine::{Effect, NodeId};
 use quorate_replica::Event;
 use quorate_sim::{Invariant, Linearizable, Marks, Node, Step, StepKind, View, invariant};
 
-use super::{Cluster, node::Told, rescues};
+use super::{Cluster, node::NodeEvent, rescues};
 
 pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
     let marker = invariant("the database has synced up to the marker", |view: &View<'_, Cluster>, step| {
@@ -102,7 +102,8 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, declared:
     let Some(machine) = node.machine() else { return };
     let (clients, raft) = (node.app(), machine.inner.raft());
     let (disk, streams) = (clients.database.0.borrow(), machine.inner.stream_counters().unwrap());
-    let is_barrier = |effect: &Effect<_, _, Told>| matches!(effect, Effect::Emit(Event::Readable { .. }));
+    let is_barrier =
+        |effect: &Effect<_, _, NodeEvent>| matches!(effect, Effect::Emit(Event::Readable { .. }));
     let has_joined = step.node > NodeId(3) && raft.members().voters().contains(step.node);
     let is_streamed = disk.reached.ends_with_batch && disk.visible.applied > raft.status().delivered.0;
     let reached = [

@@ -11,12 +11,12 @@ use quorate_sim::{Answers, App, Call};
 
 use super::{
     database::Database,
-    node::{Asked, Node, Told},
+    node::{Node, NodeCommand, NodeEvent},
 };
 use crate::cluster::driver::Driven;
 
 type Op = Call<CounterOp, CounterRet>;
-type Actions<'a> = Answers<'a, Asked, Op>;
+type Actions<'a> = Answers<'a, NodeCommand, Op>;
 
 const COMMANDS_PER_SESSION: u64 = 3;
 
@@ -92,7 +92,7 @@ impl App<Driven<Node>> for Clients {
         }
     }
 
-    fn on_client(&mut self, _: u64, tag: Tag, command: &Asked, answers: &mut Actions<'_>) {
+    fn on_client(&mut self, _: u64, tag: Tag, command: &NodeCommand, answers: &mut Actions<'_>) {
         let op = match command {
             Command::Read(_) | Command::ReadBarrier => CounterOp::Read,
             Command::Write(by) => CounterOp::Add(*by),
@@ -102,7 +102,7 @@ impl App<Driven<Node>> for Clients {
         self.open.insert(tag, Open { process: tag, op, once: None, retries: 0 });
     }
 
-    fn on_event(&mut self, event: &Told, answers: &mut Actions<'_>) {
+    fn on_event(&mut self, event: &NodeEvent, answers: &mut Actions<'_>) {
         match *event {
             Event::SessionOpened { tag, session } => self.add_once(tag, (session, 1), answers),
             Event::Applied { tag, at, reply: (index, sum) } => {

@@ -31,7 +31,7 @@ use quorate_sim::{
 use self::{
     client::Clients,
     database::Database,
-    node::{Asked, Node, Told},
+    node::{Node, NodeCommand, NodeEvent},
 };
 use crate::cluster::{
     self,
@@ -161,7 +161,7 @@ impl Subject for Cluster {
         Clients::new(database, retries_max)
     }
 
-    fn command(&self, k: u64, rng: &mut Rng) -> Asked {
+    fn command(&self, k: u64, rng: &mut Rng) -> NodeCommand {
         let node = |rng: &mut Rng| NodeId(1 + rng.below(5));
         match (rng.below(32), self) {
             (0, Self::Enduring) if k >= FIRST_UNDER_LOAD => {
@@ -181,7 +181,7 @@ impl Subject for Cluster {
         }
     }
 
-    fn tag_of(&self, event: &Told) -> Option<Tag> {
+    fn tag_of(&self, event: &NodeEvent) -> Option<Tag> {
         match event {
             Event::Applied { tag, .. }
             | Event::SessionOpened { tag, .. }
@@ -193,11 +193,11 @@ impl Subject for Cluster {
         }
     }
 
-    fn is_success(&self, event: &Told) -> bool {
+    fn is_success(&self, event: &NodeEvent) -> bool {
         matches!(event, Event::Applied { .. })
     }
 
-    fn is_leader_event(&self, event: &Told) -> bool {
+    fn is_leader_event(&self, event: &NodeEvent) -> bool {
         matches!(event, Event::Role { role: Role::Leader, .. })
     }
 

@@ -16,8 +16,8 @@ use super::database::Database;
 type Look = fn(&Database) -> i64;
 type Reply = (u64, i64);
 type Inner = Detached<Persistent<Database>, Look>;
-pub(crate) type Asked = quorate_replica::Command<i64, Look>;
-pub(crate) type Told = quorate_replica::Event<Reply, i64>;
+pub(crate) type NodeCommand = quorate_replica::Command<i64, Look>;
+pub(crate) type NodeEvent = quorate_replica::Event<Reply, i64>;
 
 /// Each unit of the applier's work takes some time, and its result is delayed further.
 ///
@@ -66,8 +66,8 @@ impl Node {
                 return;
             };
             self.works_at = Some(at + self.pause());
-            let told_at = now + self.pause();
-            self.done.push_back((self.done.back().map_or(told_at, |(at, _)| told_at.max(*at)), done));
+            let reported_at = now + self.pause();
+            self.done.push_back((self.done.back().map_or(reported_at, |(at, _)| reported_at.max(*at)), done));
         }
     }
 
@@ -83,9 +83,9 @@ impl Node {
 
 impl Machine for Node {
     type Message = Message;
-    type Command = Asked;
+    type Command = NodeCommand;
     type Record = Record;
-    type Event = Told;
+    type Event = NodeEvent;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let now = self.clock.advance(now);
@@ -104,8 +104,8 @@ impl Machine for Node {
     }
 
     fn deadline(&self) -> Option<Time> {
-        let told_at = self.done.front().map(|(at, _)| *at);
-        [self.inner.deadline(), self.works_at, told_at].into_iter().flatten().min()
+        let reported_at = self.done.front().map(|(at, _)| *at);
+        [self.inner.deadline(), self.works_at, reported_at].into_iter().flatten().min()
     }
 
     fn digest(&self, hasher: &mut dyn Hasher) {

@@ -18,8 +18,8 @@ const STEPS_PER_READ: u64 = 3;
 /// Each client sends some of the plan's commands. In between it reads wherever a node has just worked. Every
 /// addition makes the sum larger, so a sum shows which of them it includes.
 #[derive(Default)]
-pub(crate) struct Travellers {
-    clients: BTreeMap<u64, Traveller>,
+pub(crate) struct SessionClients {
+    clients: BTreeMap<u64, SessionClient>,
     /// Whether clients lose their tokens.
     are_forgetful: bool,
     steps: u64,
@@ -28,7 +28,7 @@ pub(crate) struct Travellers {
 }
 
 #[derive(Default)]
-struct Traveller {
+struct SessionClient {
     seen: Seen,
     /// The command that the client waits for.
     open: Option<(NodeId, Tag)>,
@@ -42,19 +42,19 @@ enum Saw {
     Read(i64),
 }
 
-impl Travellers {
+impl SessionClients {
     pub(crate) fn new(are_forgetful: bool) -> Self {
         Self { are_forgetful, ..Self::default() }
     }
 
     /// The client that sends this command.
-    fn sender(&mut self, tag: Tag) -> (u64, &mut Traveller) {
+    fn sender(&mut self, tag: Tag) -> (u64, &mut SessionClient) {
         let nth = tag.0 % CLIENTS;
         (nth, self.clients.entry(nth).or_default())
     }
 }
 
-impl<K: Kind> Invariant<Cluster<K>> for Travellers {
+impl<K: Kind> Invariant<Cluster<K>> for SessionClients {
     fn name(&self) -> &'static str {
         "session guarantees"
     }

@@ -7,13 +7,13 @@ use quorate_raft::{Index, Raft, Refusal, Role, node::Transfer};
 
 use crate::{
     Event, Failure, Query, Replicated,
+    compaction::deliverable,
     protocol::{Out, Protocol, earlier},
-    snapshots::deliverable,
 };
 
 /// The commands that have no outcome yet.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Steering {
+pub(crate) struct Admin {
     transfer: Option<Transfer>,
     /// In the order of their deadlines.
     checks: Vec<StopCheck>,
@@ -32,7 +32,7 @@ struct StopCheck {
     until: Time,
 }
 
-impl Steering {
+impl Admin {
     #[inline]
     pub(crate) fn deadline(&self) -> Option<Time> {
         earlier(self.transfer.map(|transfer| transfer.until), self.checks.first().map(|check| check.until))
@@ -78,20 +78,20 @@ const fn rejection(refusal: Refusal) -> Failure {
     }
 }
 
-fn ending<R, A>(tag: Tag, outcome: Result<(), Failure>) -> Event<R, A> {
+fn outcome_event<R, A>(tag: Tag, outcome: Result<(), Failure>) -> Event<R, A> {
     outcome.map_or_else(|failure| Event::Failed { tag, failure }, |()| Event::Done { tag })
 }
 
 impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     pub(crate) fn on_transfer(&mut self, now: Time, tag: Tag, to: Option<NodeId>, out: &mut Out<S, Q>) {
-        let begun = self.raft.start_transfer(now, tag, to, &mut self.steering.transfer);
-        if begun.is_err() || self.steering.transfer.is_none() {
-            out.emit(ending(tag, begun.map_err(rejection)));
+        let begun = self.raft.start_transfer(now, tag, to, &mut self.admin.transfer);
+        if begun.is_err() || self.admin.transfer.is_none() {
+            out.emit(outcome_event(tag, begun.map_err(rejection)));
         }
     }
 
     pub(crate) fn on_stop_check(&mut self, now: Time, tag: Tag, node: NodeId, out: &mut Out<S, Q>) {
-        if self.steering.checks.len() >= self.config.commands_max {
+        if self.admin.checks.len() >= self.config.commands_max {
             return out.emit(Event::Failed { tag, failure: Failure::Busy });
         }
         if self.raft.role() == Role::Leader && !self.raft.members().addresses().contains_key(&node) {
@@ -99,36 +99,41 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         }
         let since = now + self.config.raft.heartbeat;
         let (last, until) = (self.raft.status().last.index, since + self.config.raft.election_timeout);
-        self.steering.checks.push(StopCheck { tag, node, last, since, until });
-        self.report_steering(now, out);
+        self.admin.checks.push(StopCheck { tag, node, last, since, until });
+        self.report_admin(now, out);
     }
 
     /// Ends the transfer and the checks that have an outcome.
     #[inline]
-    pub(crate) fn report_steering(&mut self, now: Time, out: &mut Out<S, Q>) {
-        if self.steering.deadline().is_some() {
+    pub(crate) fn report_admin(&mut self, now: Time, out: &mut Out<S, Q>) {
+        if self.admin.deadline().is_some() {
             self.report_outcomes(now, out);
         }
     }
 
     #[cold]
     fn report_outcomes(&mut self, now: Time, out: &mut Out<S, Q>) {
-        let Self { steering: Steering { transfer, checks, .. }, raft, .. } = self;
+        let Self { admin: Admin { transfer, checks, .. }, raft, .. } = self;
         if let Some(ended) = transfer.take_if(|it| it.is_done(raft) || it.until <= now) {
-            out.emit(ending(ended.tag, ended.is_done(raft).then_some(()).ok_or(Failure::TransferTimedOut)));
+            out.emit(outcome_event(
+                ended.tag,
+                ended.is_done(raft).then_some(()).ok_or(Failure::TransferTimedOut),
+            ));
         }
-        checks.retain(|check| check.outcome(now, raft).map(|it| out.emit(ending(check.tag, it))).is_none());
+        checks.retain(|check| {
+            check.outcome(now, raft).map(|it| out.emit(outcome_event(check.tag, it))).is_none()
+        });
     }
 
     pub(crate) fn on_compact(&mut self, tag: Tag, out: &mut Out<S, Q>) {
-        if self.steering.compactions.len() >= self.config.commands_max {
+        if self.admin.compactions.len() >= self.config.commands_max {
             return out.emit(Event::Failed { tag, failure: Failure::Busy });
         }
         // Raft removes all entries up to the marker of a persistent state machine.
         let limit = if self.catch_up.is_some() { self.replicated() } else { Index(u64::MAX) };
-        self.steering.compactions.push((tag, deliverable(&self.raft).min(limit)));
+        self.admin.compactions.push((tag, deliverable(&self.raft).min(limit)));
         self.release_compactions(out);
-        self.write_snapshot_if_worth_it();
+        self.write_snapshot_if_due();
     }
 
     /// The index up to which no follower needs this node's log. It is of no use to one that is down and known
@@ -146,13 +151,13 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
             let status = self.raft.status();
             status.snapshot.index < *index && *index <= applied.min(status.delivered)
         };
-        let wanted = self.steering.compactions.iter().map(|(_, index)| *index);
+        let wanted = self.admin.compactions.iter().map(|(_, index)| *index);
         wanted.filter(is_due).max().filter(|_| !self.snapshots.is_compacting())
     }
 
     /// Ends the compactions that Raft's snapshot covers.
     pub(crate) fn release_compactions(&mut self, out: &mut Out<S, Q>) {
-        if self.steering.compactions.is_empty() || self.snapshots.is_compacting() {
+        if self.admin.compactions.is_empty() || self.snapshots.is_compacting() {
             return;
         }
         let snapshot = self.raft.status().snapshot.index;
@@ -168,13 +173,13 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         outcome: Result<(), Failure>,
         out: &mut Out<S, Q>,
     ) -> bool {
-        let before = self.steering.compactions.len();
-        self.steering.compactions.retain(|&(tag, index)| {
+        let before = self.admin.compactions.len();
+        self.admin.compactions.retain(|&(tag, index)| {
             if index <= upto {
-                out.emit(ending(tag, outcome));
+                out.emit(outcome_event(tag, outcome));
             }
             index > upto
         });
-        self.steering.compactions.len() < before
+        self.admin.compactions.len() < before
     }
 }

@@ -17,7 +17,7 @@ pub(crate) struct Origin {
 }
 
 /// A decoded entry.
-pub(crate) struct Signed<C> {
+pub(crate) struct CommandEnvelope<C> {
     /// The command's tag, if the reader has proposed it.
     pub(crate) number: Option<u64>,
     pub(crate) command: C,
@@ -36,7 +36,7 @@ impl Origin {
     }
 
     /// The entry for a command of this origin.
-    pub(crate) fn sign(&self, number: u64, command: &impl Serialize) -> postcard::Result<Bytes> {
+    pub(crate) fn encode_envelope(&self, number: u64, command: &impl Serialize) -> postcard::Result<Bytes> {
         // Most commands are short. They take one allocation, without spare capacity that would stay in the log.
         let (mut buffer, len) = ([0; 256], usize::from(self.len));
         buffer[..VARINT_BYTES_MAX].copy_from_slice(&self.bytes);
@@ -49,13 +49,16 @@ impl Origin {
 
 /// Decodes an entry. `None` unless it is exactly one command of this type.
 #[inline]
-pub(crate) fn read_signed<C: DeserializeOwned>(payload: &[u8], reader: Option<&Origin>) -> Option<Signed<C>> {
+pub(crate) fn decode_envelope<C: DeserializeOwned>(
+    payload: &[u8],
+    reader: Option<&Origin>,
+) -> Option<CommandEnvelope<C>> {
     let (number, rest) = match reader.and_then(|origin| payload.strip_prefix(origin.encoded())) {
         Some(rest) => postcard::take_from_bytes(rest).map(|(number, rest)| (Some(number), rest)).ok()?,
         None => (None, skip_varint(skip_varint(payload)?)?),
     };
     let (command, rest) = postcard::take_from_bytes(rest).ok()?;
-    rest.is_empty().then_some(Signed { number, command })
+    rest.is_empty().then_some(CommandEnvelope { number, command })
 }
 
 /// What follows a varint. Only its last byte is below 128, and a tenth byte holds one bit.
@@ -83,13 +86,13 @@ mod tests {
         for length in 0..300 {
             let [id, number] = [(); 2].map(|()| rng.draw() >> (rng.draw() % 64));
             let (origin, command) = (Origin::new(id), "c".repeat(length));
-            let entry = origin.sign(number, &command).unwrap();
+            let entry = origin.encode_envelope(number, &command).unwrap();
             assert_eq!(entry, postcard::to_allocvec(&(id, number, &command)).unwrap());
             for (reader, own) in
                 [(Some(origin), Some(number)), (Some(Origin::new(id ^ 1)), None), (None, None)]
             {
-                let signed = read_signed::<String>(&entry, reader.as_ref()).unwrap();
-                assert_eq!((signed.number, &signed.command), (own, &command));
+                let envelope = decode_envelope::<String>(&entry, reader.as_ref()).unwrap();
+                assert_eq!((envelope.number, &envelope.command), (own, &command));
             }
         }
     }
@@ -102,7 +105,11 @@ mod tests {
                 let entry = [header, vec![7; after.into()]].concat();
                 let is_valid = matches!(postcard::take_from_bytes::<(u64, u64, u8)>(&entry), Ok((_, [])));
                 for reader in [None, Some(Origin::new(1))] {
-                    assert_eq!(read_signed::<u8>(&entry, reader.as_ref()).is_some(), is_valid, "{entry:?}");
+                    assert_eq!(
+                        decode_envelope::<u8>(&entry, reader.as_ref()).is_some(),
+                        is_valid,
+                        "{entry:?}"
+                    );
                 }
             }
         }
