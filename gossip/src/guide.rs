@@ -2,11 +2,13 @@
 //!
 //! The crate's example `gossip_udp` is a complete member on a UDP socket.
 
+/// [hash it]: crate::guide::ids
 /// [tuning guide]: crate::guide::tuning
 #[doc = include_str!("../docs/coming-from.md")]
 #[doc(alias = "migration")]
 pub mod coming_from {}
 
+/// [driver on tokio]: quorate_machine::tokio_driver
 #[doc = include_str!("../docs/driver.md")]
 pub mod driver {}
 
