@@ -112,6 +112,7 @@ impl Gossip {
         self.send(target, Body::Ping(number), out); // the first one may be lost
     }
 
+    /// Handles SWIM's ping-req: pings the target on behalf of the sender.
     pub(crate) fn on_relay(
         &mut self,
         now: Time,

@@ -49,7 +49,8 @@ impl Commit {
     }
 
     /// The coordinator's response to an in-doubt participant. `None` while the transaction is undecided, or
-    /// if only a later process of this node can have issued its number.
+    /// if only a later process of this node can have issued its number. Any other transaction without a
+    /// commit record has aborted (presumed abort).
     fn outcome_of(&self, number: u64) -> Option<Outcome> {
         if self.image.committed.contains_key(&number) {
             return self.unacknowledged.contains_key(&number).then_some(Outcome::Commit);
