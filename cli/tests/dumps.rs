@@ -83,9 +83,9 @@ fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
     assert_eq!(stderr(&rescue()), "");
     let wal = data.join("journal-0");
     let mut bytes = fs::read(&wal).unwrap();
-    // Skip the file's header and the frames, up to the preallocated zeros.
+    // Skip the file's header and the frames, up to the padding.
     let mut intact = 28;
-    while let length @ 1.. = u32::from_le_bytes(bytes[intact..][..4].try_into().unwrap()) {
+    while let length @ ..0xA5A5_A5A5 = u32::from_le_bytes(bytes[intact..][..4].try_into().unwrap()) {
         intact += 28 + length as usize;
     }
     bytes[intact..][..4].copy_from_slice(b"torn");

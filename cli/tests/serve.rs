@@ -295,7 +295,7 @@ fn a_damaged_journal_is_named_with_the_offset() {
         .find(|(path, _)| path.file_name().unwrap().to_string_lossy().starts_with("journal-"));
     let (path, mut bytes) = journal.unwrap();
     // Corrupt the first of many frames. Later frames prove that it had been synced.
-    let middle = bytes.iter().rposition(|byte| *byte != 0).unwrap() / 3;
+    let middle = bytes.iter().rposition(|byte| *byte != 0xA5).unwrap() / 3;
     bytes[middle] ^= 0x40;
     fs::write(&path, &bytes).unwrap();
     let output = refused(&data, free_ports(1), &[]);

@@ -4,9 +4,12 @@ use std::{
     ops::Range,
 };
 
-/// The length of a file with preallocated space is a multiple of this. Recovery relies on that to distinguish
-/// such space from records that have turned into zeros.
+/// The length of a file with preallocated space is a multiple of this.
 pub(crate) const PAGE_BYTES: u64 = 4096;
+
+/// Fills preallocated space. A disk that has lost data returns all zeros or all ones, and recovery must not
+/// mistake such records for unused space.
+pub(crate) const PADDING: u8 = 0xA5;
 
 /// The file operations that the journal's thread needs. Tests implement it with disks that fail.
 pub(crate) trait Disk: Send {
@@ -14,7 +17,7 @@ pub(crate) trait Disk: Send {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
     /// Makes the appended bytes survive a power failure.
     fn sync(&mut self) -> io::Result<()>;
-    /// Writes zeros from the end of the appended bytes to a page boundary. Later appends overwrite them. After
+    /// Writes padding from the end of the appended bytes to a page boundary. Later appends overwrite it. After
     /// an error, the file must be [truncated](Self::truncate).
     fn preallocate(&mut self, range: Range<u64>) -> io::Result<()>;
     /// Truncates the file to `length` bytes and syncs it. Appends continue there.
@@ -34,12 +37,12 @@ impl Disk for File {
     // time, so that the page cache does not use large folios, which make each small write slower.
     #[allow(clippy::cast_possible_truncation, reason = "a page is short")]
     fn preallocate(&mut self, range: Range<u64>) -> io::Result<()> {
-        static ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];
+        static PAGE: [u8; PAGE_BYTES as usize] = [PADDING; PAGE_BYTES as usize];
         let mut at = range.start;
         while at < range.end {
-            let zeros = &ZEROS[(at % PAGE_BYTES) as usize..];
-            self.write_all(zeros)?;
-            at += zeros.len() as u64;
+            let padding = &PAGE[(at % PAGE_BYTES) as usize..];
+            self.write_all(padding)?;
+            at += padding.len() as u64;
         }
         self.seek(SeekFrom::Start(range.start)).map(drop)
     }

@@ -12,7 +12,7 @@ use quorate_wire::journal::{End, Frame, HEADER_BYTES, Header, JournalError, Salv
 
 use crate::{
     DroppedTail, Folder, JournalFolderError,
-    disk::{Disk, PAGE_BYTES},
+    disk::{Disk, PADDING},
     files::{self, CURRENT, Create, Marker},
 };
 
@@ -238,15 +238,11 @@ impl JournalFile {
         self.read.as_ref().and_then(|(_, end)| end.torn).map(|torn| torn.offset)
     }
 
-    /// The length of what follows the valid frames, without preallocated space. A file that does not end at a
-    /// page boundary has none, so zeros at its end were meant to be records.
+    /// The length of what follows the valid frames, without preallocated space.
     fn torn_bytes(&self) -> u64 {
         let Some(torn) = self.read.as_ref().and_then(|(_, end)| end.torn) else { return 0 };
-        if self.bytes.len() as u64 % PAGE_BYTES != 0 {
-            return torn.bytes;
-        }
-        let zeros = self.bytes.iter().rev().take_while(|byte| **byte == 0).count();
-        torn.bytes.saturating_sub(zeros as u64)
+        let padding = self.bytes.iter().rev().take_while(|byte| **byte == PADDING).count();
+        torn.bytes.saturating_sub(padding as u64)
     }
 
     fn dropped_tail(&self) -> Option<DroppedTail> {

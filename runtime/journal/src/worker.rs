@@ -112,7 +112,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Writes zeros ahead of the records once they have reached the end of the file. A sync that changes the
+    /// Writes padding ahead of the records once they have reached the end of the file. A sync that changes the
     /// file's length must also commit the file system's journal, which flushes the device a second time.
     fn preallocate(&mut self) -> Result<(), WriteError> {
         let (length, unsynced) = (self.tail.length, self.tail.length - self.synced_length);
@@ -123,7 +123,7 @@ impl Worker {
         let ahead = (unsynced * PREALLOCATED_SYNCS).max(PREALLOCATED_BYTES_MIN).min(length);
         self.preallocated_length = (length + ahead).next_multiple_of(PAGE_BYTES);
         if self.tail.file.preallocate(length..self.preallocated_length).is_err() {
-            // The disk may be nearly full. The records need no more space, so give back what the zeros took.
+            // The disk may be nearly full. The records need no more space, so give back what the padding took.
             self.tail.file.truncate(length).map_err(|error| self.error(error))?;
         }
         Ok(())

@@ -143,7 +143,7 @@ pub(crate) fn zeros_in_place_of_synced_records_are_reported() {
     node.write(10, true);
     let crashed = fs::read(&wal).unwrap();
     drop(node);
-    let mut closed = fs::read(&wal).unwrap();
+    let closed = fs::read(&wal).unwrap();
 
     for sector in 1..last / SECTOR_BYTES {
         let mut file = crashed.clone();
@@ -152,10 +152,12 @@ pub(crate) fn zeros_in_place_of_synced_records_are_reported() {
         assert!(matches!(Node::open(data), Err(OpenError::Journal(JournalFolderError::Damaged { .. }))));
     }
     // No later frame vouches for the last one.
-    closed[last..].fill(0);
-    fs::write(&wal, &closed).unwrap();
-    let recovery = Node::open(data).unwrap().recovery;
-    assert_eq!((recovery.records, recovery.torn_bytes), (9, (closed.len() - last) as u64));
+    for mut file in [closed.clone(), crashed] {
+        file[last..closed.len()].fill(0);
+        fs::write(&wal, file).unwrap();
+        let recovery = Node::open(data).unwrap().recovery;
+        assert_eq!((recovery.records, recovery.torn_bytes), (9, (closed.len() - last) as u64));
+    }
 }
 
 #[test]
@@ -171,7 +173,7 @@ pub(crate) fn small_syncs_rarely_change_the_length() {
 }
 
 #[test]
-pub(crate) fn a_finished_segment_has_no_zeros() {
+pub(crate) fn a_finished_segment_has_no_padding() {
     let temporary = tempfile::tempdir().unwrap();
     let (data, kept) = (temporary.path().join("data"), temporary.path().join("kept"));
     let mut node = Node::open(&data).unwrap();

@@ -412,7 +412,7 @@ fn corrupt_tail(data: &Path) -> bool {
     let latest = fs::read_dir(data).unwrap().filter_map(|file| number(file.unwrap())).max().unwrap();
     let path = data.join(format!("journal-{latest}"));
     let mut bytes = fs::read(&path).unwrap();
-    let Some(last) = bytes[HEADER_BYTES..].iter_mut().rfind(|byte| **byte != 0) else { return false };
+    let Some(last) = bytes[HEADER_BYTES..].iter_mut().rfind(|byte| **byte != 0xA5) else { return false };
     *last ^= 0x80;
     fs::write(path, bytes).unwrap();
     true

@@ -105,7 +105,7 @@ fn batches_are_written_in_order_and_records_without_a_ticket_cost_no_sync() {
     assert_eq!(fs::read(temporary.path().join("data/journal-0")).unwrap(), expected);
 }
 
-/// A file on a disk that has space for the records, but only for a few of the zeros after them.
+/// A file on a disk that has space for the records, but only for some of the padding after them.
 struct NearlyFull(fs::File);
 
 impl Disk for NearlyFull {
