@@ -166,6 +166,7 @@ fn a_request_that_was_answered_counts_as_done() {
     let first = block_on(node.status()).unwrap().applied;
     for sum in (3..100).step_by(2) {
         assert_eq!(block_on(node.write(1)), Ok(sum - 1));
+        assert_eq!(block_on(node.backup()).err(), None);
         assert_eq!(block_on(node.read(|slow| slow.sum)), Ok(sum - 1));
         assert_eq!(block_on(node.write(1)), Ok(sum));
         let status = block_on(node.status()).unwrap();
