@@ -1,1 +1,2 @@
+//! [driver on tokio]: quorate_machine::tokio_driver
 #![doc = include_str!("../../docs/sagas.md")]
