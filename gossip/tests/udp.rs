@@ -27,11 +27,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     if env::var_os(AS_EXAMPLE).is_some() {
         return example::main();
     }
-    let tests = vec![
+    let mut tests = vec![
         Trial::test("members_join_fail_and_restart", members_join_fail_and_restart),
         Trial::test("bad_arguments_are_errors", bad_arguments_are_errors),
     ];
-    libtest_mimic::run(&Arguments::from_args(), tests).exit()
+    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
+    libtest_mimic::run(&arguments, tests).exit()
 }
 
 fn example(arguments: &[&str]) -> Result<Command, Failed> {

@@ -28,14 +28,15 @@ fn main() -> ExitCode {
         tokens_beyond_the_memory_are_rejected();
         return ExitCode::SUCCESS;
     }
-    let tests = vec![
+    let mut tests = vec![
         trial("lookups_do_not_allocate", lookups_do_not_allocate),
         trial("rings_are_as_large_as_they_say", rings_are_as_large_as_they_say),
         trial("adding_nodes_does_not_copy_the_ring", adding_nodes_does_not_copy_the_ring),
         #[cfg(target_os = "linux")]
         trial("tokens_beyond_the_memory_are_rejected", run_with_little_memory),
     ];
-    libtest_mimic::run(&Arguments { test_threads: Some(1), ..Arguments::from_args() }, tests).exit_code()
+    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
+    libtest_mimic::run(&Arguments { test_threads: Some(1), ..arguments }, tests).exit_code()
 }
 
 fn trial(name: &str, test: fn()) -> Trial {

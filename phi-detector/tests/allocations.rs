@@ -39,14 +39,15 @@ fn thresholds() -> Vec<Threshold> {
 }
 
 fn main() -> ExitCode {
-    let tests = vec![
+    let mut tests = vec![
         trial("a_detector_reserves_nothing", a_detector_reserves_nothing),
         trial("a_monitor_reserves_once", || println!("{} heartbeats", a_monitor_reserves_nothing(0))),
         trial("a_monitor_with_reserved_memory_reserves_nothing", || {
             println!("{} heartbeats", a_monitor_reserves_nothing(usize::try_from(PEERS).unwrap_or(0)));
         }),
     ];
-    libtest_mimic::run(&Arguments { test_threads: Some(1), ..Arguments::from_args() }, tests).exit_code()
+    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
+    libtest_mimic::run(&Arguments { test_threads: Some(1), ..arguments }, tests).exit_code()
 }
 
 fn trial(name: &str, test: fn()) -> Trial {

@@ -38,21 +38,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             Ok(())
         })
     });
-    run(trials.into())
-}
-
-/// Accepts several filters as the standard harness does. `libtest_mimic` accepts only one.
-fn run(mut trials: Vec<Trial>) -> ! {
-    const WITH_VALUE: [&str; 6] = ["--skip", "--test-threads", "--logfile", "--color", "--format", "-Z"];
-    let (mut options, mut filters) = (Vec::<String>::new(), Vec::new());
-    for argument in env::args() {
-        let is_value = options.last().is_none_or(|last| WITH_VALUE.contains(&last.as_str()));
-        if is_value || argument.starts_with('-') { options.push(argument) } else { filters.push(argument) }
-    }
-    let arguments = Arguments::from_iter(options);
-    let filters: Vec<_> =
-        filters.into_iter().map(|it| Arguments { filter: Some(it), ..arguments.clone() }).collect();
-    trials.retain(|trial| filters.is_empty() || filters.iter().any(|filter| !filter.is_filtered_out(trial)));
+    let mut trials = Vec::from(trials);
+    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut trials, Trial::name));
     libtest_mimic::run(&arguments, trials).exit()
 }
 

@@ -26,11 +26,12 @@ fn reserved<T>(run: impl FnOnce() -> T) -> usize {
 }
 
 fn main() -> ExitCode {
-    let tests = vec![
+    let mut tests = vec![
         trial("clocks_of_known_actors_reserve_nothing", clocks_of_known_actors_reserve_nothing),
         trial("bytes_reserve_in_proportion", bytes_reserve_in_proportion),
     ];
-    libtest_mimic::run(&Arguments { test_threads: Some(1), ..Arguments::from_args() }, tests).exit_code()
+    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
+    libtest_mimic::run(&Arguments { test_threads: Some(1), ..arguments }, tests).exit_code()
 }
 
 fn trial(name: &str, test: fn()) -> Trial {

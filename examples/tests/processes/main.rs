@@ -45,7 +45,7 @@ fn main() -> ExitCode {
     if process::run_if_asked() {
         return ExitCode::SUCCESS;
     }
-    let tests = vec![
+    let mut tests = vec![
         test("key_values::every_write_is_applied_once", key_values::every_write_is_applied_once),
         // Needs PostgreSQL.
         test("transfers::no_money_is_lost_in_postgresql", transfers::no_money_is_lost)
@@ -56,7 +56,8 @@ fn main() -> ExitCode {
             warehouse::survives_kills_and_rejects_bad_requests,
         ),
     ];
-    libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
+    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
+    libtest_mimic::run(&arguments, tests).exit_code()
 }
 
 /// Runs a scenario with the number of kills. It fails if the scenario hangs.

@@ -12,12 +12,16 @@ extern crate quorate_phi_detector_mutants as quorate_phi_detector;
 
 #[path = "../../tests/statistics/accounting.rs"]
 mod accounting;
-#[path = "../../tests/models/chen.rs"]
-mod chen;
 #[path = "../../tests/golden/bits.rs"]
 mod bits;
+#[path = "../../tests/models/chen.rs"]
+mod chen;
 #[path = "../../tests/monitor/cluster.rs"]
 mod cluster;
+#[path = "../../tests/models/compatible.rs"]
+mod compatible;
+#[path = "../../tests/statistics/confidence_limits.rs"]
+mod confidence_limits;
 #[path = "../../tests/models/defects.rs"]
 mod defects;
 #[path = "../../tests/models/heartbeats.rs"]
@@ -28,16 +32,12 @@ mod interval;
 mod invariants;
 #[path = "../../tests/models/kinds.rs"]
 mod kinds;
-#[path = "../../tests/models/reference_values.rs"]
-mod reference_values;
 #[path = "../../tests/statistics/lateness.rs"]
 mod lateness;
-#[path = "../../tests/models/compatible.rs"]
-mod compatible;
 #[path = "../../tests/monitor/poller.rs"]
 mod poller;
-#[path = "../../tests/statistics/confidence_limits.rs"]
-mod confidence_limits;
+#[path = "../../tests/models/reference_values.rs"]
+mod reference_values;
 #[path = "../../tests/models/requirements.rs"]
 mod requirements;
 #[path = "../../tests/monitor/rounds.rs"]

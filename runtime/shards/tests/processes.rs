@@ -44,25 +44,12 @@ fn main() -> ExitCode {
             Ok(())
         })
     };
-    let tests = vec![
+    let mut tests = vec![
         trial("kills_lose_no_transfer_and_split_none", kills_lose_no_transfer_and_split_none),
         #[cfg(unix)]
         trial("a_broken_minority_stops_no_healthy_shard", minority::a_broken_minority_stops_no_healthy_shard),
     ];
-    run(tests)
-}
-
-/// Runs the tests that match any filter on the command line. `libtest-mimic` accepts only one.
-fn run(mut tests: Vec<Trial>) -> ExitCode {
-    const WITH_VALUE: [&str; 6] = ["--skip", "--test-threads", "--format", "--color", "--logfile", "-Z"];
-    let mut is_value = true; // the first is the program
-    let (options, filters): (Vec<_>, Vec<_>) = std::env::args().partition(|word| {
-        std::mem::replace(&mut is_value, WITH_VALUE.contains(&&**word)) || word.starts_with('-')
-    });
-    let arguments = Arguments::from_iter(options);
-    let matches =
-        |name: &str, filter: &str| if arguments.exact { name == filter } else { name.contains(filter) };
-    tests.retain(|test| filters.is_empty() || filters.iter().any(|filter| matches(test.name(), filter)));
+    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
     libtest_mimic::run(&arguments, tests).exit_code()
 }
 

@@ -20,13 +20,14 @@ fn main() -> ExitCode {
     if member::run_if_asked() {
         return ExitCode::SUCCESS;
     }
-    let tests = vec![
+    let mut tests = vec![
         test("a_killed_member_is_reported_by_all_others", a_killed_member_is_reported_by_all_others),
         // Only Unix has signals that suspend a process.
         #[cfg(unix)]
         test("members_that_were_forgotten_return", members_that_were_forgotten_return),
     ];
-    libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
+    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
+    libtest_mimic::run(&arguments, tests).exit_code()
 }
 
 fn test(name: &str, scenario: fn()) -> Trial {

@@ -25,24 +25,11 @@ fn main() -> ExitCode {
     if node::run_if_asked() {
         return ExitCode::SUCCESS;
     }
-    let test = Trial::test("no_printed_line_is_lost", || {
+    let mut tests = vec![Trial::test("no_printed_line_is_lost", || {
         no_printed_line_is_lost();
         Ok(())
-    });
-    run(vec![test])
-}
-
-/// Runs the tests that match any filter on the command line. `libtest-mimic` accepts only one.
-fn run(mut tests: Vec<Trial>) -> ExitCode {
-    const WITH_VALUE: [&str; 6] = ["--skip", "--test-threads", "--format", "--color", "--logfile", "-Z"];
-    let mut is_value = true; // the first is the program
-    let (options, filters): (Vec<_>, Vec<_>) = std::env::args().partition(|word| {
-        std::mem::replace(&mut is_value, WITH_VALUE.contains(&&**word)) || word.starts_with('-')
-    });
-    let arguments = Arguments::from_iter(options);
-    let matches =
-        |name: &str, filter: &str| if arguments.exact { name == filter } else { name.contains(filter) };
-    tests.retain(|test| filters.is_empty() || filters.iter().any(|filter| matches(test.name(), filter)));
+    })];
+    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
     libtest_mimic::run(&arguments, tests).exit_code()
 }
 

@@ -49,7 +49,7 @@ fn main() -> ExitCode {
     if restore_if_asked::<InMemory>() || restore_if_asked::<InDatabase>() {
         return ExitCode::SUCCESS;
     }
-    let tests = vec![
+    let mut tests = vec![
         // These two need strace.
         test("killed_restores::in_memory", a_restore_can_be_retried_after_each_step::<InMemory>)
             .with_ignored_flag(true),
@@ -68,20 +68,7 @@ fn main() -> ExitCode {
         test("seats::bookings_survive_killed_nodes", seats::bookings_survive_killed_nodes),
         test("seats::bookings_survive_a_rolling_restart", seats::bookings_survive_a_rolling_restart),
     ];
-    run(tests)
-}
-
-/// Runs the tests that match any filter on the command line. `libtest-mimic` accepts only one.
-fn run(mut tests: Vec<Trial>) -> ExitCode {
-    const WITH_VALUE: [&str; 6] = ["--skip", "--test-threads", "--format", "--color", "--logfile", "-Z"];
-    let mut is_value = true; // the first is the program
-    let (options, filters): (Vec<_>, Vec<_>) = std::env::args().partition(|word| {
-        std::mem::replace(&mut is_value, WITH_VALUE.contains(&&**word)) || word.starts_with('-')
-    });
-    let arguments = Arguments::from_iter(options);
-    let matches =
-        |name: &str, filter: &str| if arguments.exact { name == filter } else { name.contains(filter) };
-    tests.retain(|test| filters.is_empty() || filters.iter().any(|filter| matches(test.name(), filter)));
+    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
     libtest_mimic::run(&arguments, tests).exit_code()
 }
 
