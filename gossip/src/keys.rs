@@ -137,8 +137,10 @@ impl Gossip {
         let mut page = published.page_after(after);
         let first = Page::WATERMARK_BYTES_MAX + page.entries.first().map_or(0, Entry::bytes);
         let fits = |claim: &Claim| first + claim.bytes() <= self.capacity_for_entries();
-        let claim = self.claim_about(node).filter(|_| page.watermark > 0 && node != self.config.id);
-        let claim = claim.filter(|claim| page.watermark > after || fits(claim));
+        let mut claim = self.claim_about(node).filter(|_| page.watermark > 0 && node != self.config.id);
+        if let Some(claim) = claim.take_if(|claim| page.watermark <= after && !fits(claim)) {
+            self.send_claims(from, Body::News, alloc::vec![claim], out);
+        }
         let capacity = self.capacity_for_entries().saturating_sub(claim.as_ref().map_or(0, Claim::bytes));
         // An entry that fitted when it was written can exceed the estimate once versions are longer. The
         // estimate has slack for that.

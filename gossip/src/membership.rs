@@ -186,9 +186,11 @@ impl Gossip {
         if !is_same {
             self.published.remove(&claim.node);
         }
+        // A publisher may come up with its initial version, and announce its keys only afterwards.
+        let is_first = !(was_live && self.published.contains_key(&claim.node));
         if !claim.status.is_live() {
             self.published.entry(claim.node).and_modify(Published::clear);
-        } else if !(was_live && is_same) && claim.keys > 0 {
+        } else if is_first && claim.keys > 0 {
             self.published.entry(claim.node).or_default().hide_before(claim.keys, claim.version.number);
         }
     }

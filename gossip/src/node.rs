@@ -63,7 +63,7 @@ pub struct Gossip {
     /// Lifeguard's local health multiplier. It rises when probe failures suggest that this node itself is
     /// slow.
     pub(crate) local_health: u32,
-    /// Whether no message has arrived since a probe began that then failed.
+    /// Whether no message has arrived since a probe began that then failed, or that had only seed addresses.
     pub(crate) is_isolated: bool,
     pub(crate) suspicions: BTreeMap<NodeId, Suspicion>,
 

@@ -46,6 +46,7 @@ impl Gossip {
         self.timers.add(now + self.scaled_by_health(self.config.probe_every), Timer::Probe);
         let Some(target) = self.next_target() else {
             self.note_absence(); // no live member is left
+            self.is_isolated |= !self.seed_addresses.is_empty(); // no seed node has responded either
             return self.reconnect(out);
         };
         let version = self.table.get(target).map(|row| row.version).unwrap_or_default();

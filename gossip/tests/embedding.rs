@@ -239,3 +239,36 @@ pub(crate) fn the_verdicts_of_an_isolated_member_do_not_spread() {
         assert_eq!(lab.node(NodeId(10)).expect("it runs").summary().live, 9);
     }
 }
+
+/// Its caller repeats the `Join`, since no member responds.
+#[test]
+pub(crate) fn a_member_that_never_could_receive_is_not_revived_by_joining_again() {
+    let (mut lab, seed, deaf) = (lab(2, Builder::lan), NodeId(1), NodeId(2));
+    lab.lose(move |_, to, _| to == deaf);
+    for second in 0..30 {
+        lab.submit(deaf, Command::Set { key: "load".into(), value: Some(second.to_string().into()) });
+        lab.submit(deaf, Command::Join(vec!["n1".into()]));
+        lab.run(SECOND);
+    }
+    assert_eq!(lab.node(seed).expect("it runs").summary().live, 0);
+    lab.lose(|_, _, _| false);
+    lab.run(5 * SECOND);
+    let load = lab.node(seed).expect("it runs").published(deaf).next();
+    assert_eq!(load.map(|(_, value)| &value[..]), Some(&b"29"[..]));
+}
+
+/// The seed node first learns of the publisher from a ping with its initial version.
+#[test]
+pub(crate) fn the_first_keys_are_complete_although_the_join_was_retried() {
+    let (mut lab, seed, publisher) = (lab(2, Builder::lan), NodeId(1), NodeId(2));
+    lab.lose(|_, _, _| true);
+    for key in ["a", "b", "c"] {
+        lab.submit(publisher, Command::Set { key: key.into(), value: Some(vec![0; 1_000].into()) });
+    }
+    lab.run(3 * SECOND);
+    lab.lose(|_, _, _| false);
+    while !matches!(lab.next_event(SECOND), Some((_, Event::Set { .. }))) {
+        assert!(lab.now() < Time::ZERO + 10 * SECOND);
+    }
+    assert_eq!(lab.node(seed).expect("it runs").published(publisher).count(), 3);
+}

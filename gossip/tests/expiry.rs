@@ -470,6 +470,33 @@ pub(crate) fn the_goal_of_a_resync_travels_with_the_watermark() {
     assert_eq!(member.take_changes(), ["+job"]);
 }
 
+/// As above, but the third member's page has no space for the publisher's version.
+#[test]
+pub(crate) fn the_goal_of_a_resync_travels_with_the_largest_value() {
+    let [mut publisher, mut member, mut third] = Peer::group(4_000);
+    publisher.set(&["a", "b"], Some(700));
+    let largest = (1_200..1_350).rev().find(|bytes| publisher.try_set("large", Some(*bytes)).is_ok());
+    member.fetch_all(&mut publisher);
+    member.take_changes();
+    let (key, mut fourth) = (publisher.fill(), Peer::new(4, 4_000));
+    third.fetch_all(&mut publisher);
+    publisher.set(&["large"], largest.map(|it| it - 1));
+    for peer in [&mut member, &mut third] {
+        peer.receive(publisher.ping());
+    }
+    publisher.now = publisher.now + TTL;
+    publisher.set(&[&key], Some(0));
+    fourth.fetch_all(&mut publisher);
+    for _ in 0..20 {
+        fourth.receive(member.ping()); // until it has no updates to gossip
+    }
+    for response in fourth.receive(third.want.clone().expect("it lacks keys")) {
+        third.receive(response);
+    }
+    member.fetch_all(&mut third);
+    assert_eq!(member.take_changes(), ["+large"]);
+}
+
 /// The third member knows that the stale one's values were written again, and drops them.
 #[test]
 pub(crate) fn a_member_serves_no_keys_while_it_fetches_them_again() {
