@@ -36,7 +36,7 @@ fn what_machines_show_is_linearizable() {
             if !fs::read_to_string(&file).unwrap().contains(if ending == "edn" {
                 ":ok"
             } else {
-                "\"Kind\":true"
+                "\"Output\":{"
             }) {
                 continue;
             }
