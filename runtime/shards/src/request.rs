@@ -80,8 +80,8 @@ pub(crate) enum Answer {
 }
 
 impl Answer {
-    /// Not an outcome, but a notice that the call needs a key whose lock may be held for long. Version 0.1.0
-    /// ignores this impossible position, whereas a new variant would make it drop the whole message.
+    /// Not an outcome, but a notice that the call needs a key whose lock may be held for long. Before 0.1.1,
+    /// a node ignores this impossible position, whereas a new variant would make it drop the whole message.
     pub(crate) const STALE_LOCK: Self = Self::Outcome(KEYS_MAX, Err(Error::Unavailable));
 }
 

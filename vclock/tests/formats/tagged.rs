@@ -98,7 +98,7 @@ fn actors_that_are_no_keys_of_json_objects() {
     clock_round_trips([None, Some(7_u8)]);
     clock_round_trips([Some(NodeId(9)), Some(NodeId(10))]);
     let earlier = serde_json::from_str::<VClock<Option<NodeId>>>(r#"{"9":1}"#);
-    assert_eq!(earlier.unwrap(), VClock::from([(Some(NodeId(9)), 1)]), "as version 0.1.0 wrote it");
+    assert_eq!(earlier.unwrap(), VClock::from([(Some(NodeId(9)), 1)]), "as versions before 0.1.1 wrote it");
     clock_round_trips([Site::Cloud, Site::Device(7)]);
     all_maps_round_trip([1, 2].map(|birth| Origin { node: NodeId(1), birth }));
 }

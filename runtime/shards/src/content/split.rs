@@ -202,7 +202,7 @@ mod tests {
         }
     }
 
-    /// Only leaders of version 0.1.0 propose such a cut.
+    /// Only leaders older than 0.1.1 propose such a cut.
     #[test]
     fn a_cut_waits_for_the_locks_in_its_range() -> Result<(), Unreadable> {
         let txn = Txn { node: NodeId(1), number: 1 };
