@@ -90,7 +90,12 @@ impl Store {
     ) {
         let Some(peer) = self.peers.get_mut(slot) else { return };
         let from = peer.id;
-        peer.is_ack_due |= !changes.keys.is_empty();
+        if !changes.keys.is_empty() && !self.unsynced.is_empty() && self.disk.seen.includes(&changes.seen) {
+            // The acknowledgement of a duplicate need not wait for later records.
+            out.send(from, Message::Have { seen: self.disk.seen.clone() });
+        } else {
+            peer.is_ack_due |= !changes.keys.is_empty();
+        }
         let is_known = self.issued.includes(&changes.seen);
         if is_known && !(is_answer && self.misses(from)) {
             // There is nothing to record.
@@ -166,6 +171,7 @@ impl Store {
         let state = peer.known.clone();
         match (self.unsynced.back(), peer.later.back_mut()) {
             (None, _) => peer.include(state, answered),
+            (Some(_), None) if peer.included == state && answered <= peer.answered => {} // a duplicate
             (Some((last, _)), Some((ticket, later, round)))
                 if last == ticket || *later == state && answered <= *round =>
             {
