@@ -27,7 +27,7 @@ pub fn free_addresses<const N: usize>() -> [String; N] {
 /// Distinct UDP addresses on loopback, which are reserved until this process exits.
 ///
 /// The ports are below those that the system assigns. A TCP listener on the same port keeps other callers
-/// away, also while the node is down.
+/// away, even while the node is down.
 ///
 /// # Panics
 /// If too few ports are free.
