@@ -4,7 +4,7 @@ use quorate_machine::{Durable, Rng, Ticket};
 
 use crate::{
     fault::Loss,
-    platter::{Found, Platter},
+    wal_bytes::{Found, WalBytes},
 };
 
 /// One node's stable storage at the level of records: an image, the unsynced end of the journal, and at most
@@ -19,9 +19,9 @@ pub(crate) struct Disk<M: Durable> {
     records_since_checkpoint: u32,
     /// The latest durable ticket, and the latest one that was acknowledged to the state machine.
     durable: Ticket,
-    told: Ticket,
+    acknowledged: Ticket,
     /// The bytes of the records since the last checkpoint. Only kept if the plan damages bytes.
-    platter: Option<Platter>,
+    wal_bytes: Option<WalBytes>,
 }
 
 struct Entry<R> {
@@ -52,7 +52,7 @@ impl<M> Disk<M>
 where
     M: Durable<Record: Clone>,
 {
-    pub(crate) fn new(platter: Option<Platter>) -> Self {
+    pub(crate) fn new(wal_bytes: Option<WalBytes>) -> Self {
         Self {
             image: M::Image::default(),
             unsynced: VecDeque::new(),
@@ -60,19 +60,19 @@ where
             checkpoint: None,
             records_since_checkpoint: 0,
             durable: Ticket::NONE,
-            told: Ticket::NONE,
-            platter,
+            acknowledged: Ticket::NONE,
+            wal_bytes,
         }
     }
 
     /// Whether the disk keeps bytes, so that `append` needs them.
     pub(crate) const fn has_bytes(&self) -> bool {
-        self.platter.is_some()
+        self.wal_bytes.is_some()
     }
 
     /// The bytes, so that a fault can corrupt them.
-    pub(crate) const fn platter(&mut self) -> Option<&mut Platter> {
-        self.platter.as_mut()
+    pub(crate) const fn wal_bytes(&mut self) -> Option<&mut WalBytes> {
+        self.wal_bytes.as_mut()
     }
 
     pub(crate) const fn image(&self) -> &M::Image {
@@ -85,9 +85,9 @@ where
 
     /// Appends a record, with its bytes if the subject encodes records.
     pub(crate) fn append(&mut self, ticket: Option<Ticket>, record: M::Record, bytes: Option<&[u8]>) {
-        match (&mut self.platter, bytes) {
-            (Some(platter), Some(bytes)) => platter.append(bytes),
-            _ => self.platter = None,
+        match (&mut self.wal_bytes, bytes) {
+            (Some(wal_bytes), Some(bytes)) => wal_bytes.append(bytes),
+            _ => self.wal_bytes = None,
         }
         self.unsynced.push_back(Entry { ticket, record });
         self.records_since_checkpoint += 1;
@@ -106,8 +106,8 @@ where
     pub(crate) fn end_sync(&mut self) -> Result<Option<Ticket>, M::Error> {
         let mut acknowledged = None;
         let synced = self.syncing.take().unwrap_or(0);
-        if let Some(platter) = &mut self.platter {
-            platter.sync(synced);
+        if let Some(wal_bytes) = &mut self.wal_bytes {
+            wal_bytes.sync(synced);
         }
         for _ in 0..synced {
             let Some(Entry { ticket, record }) = self.unsynced.pop_front() else { break };
@@ -123,8 +123,8 @@ where
         Ok(acknowledged)
     }
 
-    pub(crate) fn tell(&mut self, ticket: Ticket) {
-        self.told = self.told.max(ticket);
+    pub(crate) fn acknowledge(&mut self, ticket: Ticket) {
+        self.acknowledged = self.acknowledged.max(ticket);
     }
 
     /// Whether a checkpoint is due, if one is taken every `every` records.
@@ -153,8 +153,8 @@ where
         let Some(Checkpoint { folded, upto, covers, tail }) = self.checkpoint.take() else { return Ok(None) };
         self.unsynced.drain(..covers.min(self.unsynced.len()));
         self.syncing = self.syncing.map(|count| count.saturating_sub(covers));
-        if let Some(platter) = &mut self.platter {
-            platter.replace(tail.len() + self.unsynced.len(), tail.len());
+        if let Some(wal_bytes) = &mut self.wal_bytes {
+            wal_bytes.replace(tail.len() + self.unsynced.len(), tail.len());
         }
         self.image = folded;
         for record in tail {
@@ -175,11 +175,11 @@ where
                 gone += 1;
             }
         }
-        let losses = Losses { records: gone, never_told: self.durable > self.told, found };
+        let losses = Losses { records: gone, never_told: self.durable > self.acknowledged, found };
         self.syncing = None;
         self.checkpoint = None;
         self.durable = Ticket::NONE;
-        self.told = Ticket::NONE;
+        self.acknowledged = Ticket::NONE;
         Ok(losses)
     }
 
@@ -187,15 +187,15 @@ where
     fn survivors(&mut self, loss: Loss, rng: &mut Rng) -> (Vec<bool>, Found) {
         let unsynced = self.unsynced.len();
         let first = |kept: usize| (0..unsynced).map(|nth| nth < kept).collect::<Vec<_>>();
-        match (loss, &mut self.platter) {
-            (Loss::Subset, platter) => {
+        match (loss, &mut self.wal_bytes) {
+            (Loss::Subset, wal_bytes) => {
                 let kept: Vec<_> = (0..unsynced).map(|_| rng.below(2) == 0).collect();
-                if let Some(platter) = platter {
-                    platter.keep(&kept);
+                if let Some(wal_bytes) = wal_bytes {
+                    wal_bytes.keep(&kept);
                 }
                 (kept, Found::Whole { unsynced })
             }
-            (loss, Some(platter)) => match platter.crash(loss, rng) {
+            (loss, Some(wal_bytes)) => match wal_bytes.crash(loss, rng) {
                 Found::Whole { unsynced: kept } => (first(kept), Found::Whole { unsynced: kept }),
                 found @ (Found::Corrupt | Found::Short | Found::MadeUp) => (first(0), found),
             },
@@ -210,8 +210,8 @@ where
 
     /// Erases everything.
     pub(crate) fn wipe(&mut self) {
-        let platter = self.platter.take().map(Platter::blank);
-        *self = Self::new(platter);
+        let wal_bytes = self.wal_bytes.take().map(WalBytes::blank);
+        *self = Self::new(wal_bytes);
     }
 }
 
@@ -264,13 +264,13 @@ mod tests {
         let mut lost = 0;
         for seed in 0..2_000 {
             let mut rng = Rng::new(seed);
-            let mut disk = Disk::<List>::new((seed % 2 == 0).then(|| Platter::new(seed)));
+            let mut disk = Disk::<List>::new((seed % 2 == 0).then(|| WalBytes::new(seed)));
             let mut issued: Vec<u64> = Vec::new();
             // For each ticket, how many records there were when it was issued.
             let mut tickets: Vec<usize> = Vec::new();
             let mut acknowledged = 0;
             for _ in 0..rng.below(60) {
-                let told = match rng.below(8) {
+                let completed = match rng.below(8) {
                     0..3 => {
                         issued.push(seed * 100 + issued.len() as u64);
                         let lazy = rng.below(3) == 0;
@@ -294,7 +294,7 @@ mod tests {
                     }
                     _ => disk.end_checkpoint().unwrap_or_default(),
                 };
-                if let Some(ticket) = told {
+                if let Some(ticket) = completed {
                     let covered =
                         ticket.0.checked_sub(1).and_then(|at| tickets.get(usize::try_from(at).ok()?));
                     acknowledged = acknowledged.max(*covered.expect("only issued tickets are acknowledged"));
@@ -318,7 +318,7 @@ mod tests {
     fn a_subset_keeps_what_it_keeps_in_order() {
         let mut gaps = 0;
         for seed in 0..200 {
-            let mut disk = Disk::<List>::new((seed % 2 == 0).then(|| Platter::new(seed)));
+            let mut disk = Disk::<List>::new((seed % 2 == 0).then(|| WalBytes::new(seed)));
             for record in 0_u64..6 {
                 disk.append(Some(Ticket(record + 1)), record, Some(&record.to_le_bytes()));
             }
@@ -334,11 +334,11 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_noticed_or_shortens_and_never_makes_anything_up() {
+    fn corruption_is_detected_or_truncates_and_never_invents_records() {
         let (mut corrupt, mut short, mut whole) = (0, 0, 0);
         for seed in 0..2_000 {
             let mut rng = Rng::new(seed);
-            let mut disk = Disk::<List>::new(Some(Platter::new(seed)));
+            let mut disk = Disk::<List>::new(Some(WalBytes::new(seed)));
             for record in 0..4 + rng.below(6) {
                 disk.append(Some(Ticket(record + 1)), record, Some(&record.to_le_bytes()));
                 if rng.below(2) == 0 {
@@ -346,9 +346,9 @@ mod tests {
                     let _ = disk.end_sync();
                 }
             }
-            let damaged = match (disk.platter(), seed % 2) {
-                (Some(platter), 0) => platter.rot(&mut rng),
-                (Some(platter), _) => platter.misdirect(&mut rng),
+            let corrupted = match (disk.wal_bytes(), seed % 2) {
+                (Some(wal_bytes), 0) => wal_bytes.rot(&mut rng),
+                (Some(wal_bytes), _) => wal_bytes.misdirect(&mut rng),
                 (None, _) => false,
             };
             let synced = disk.image().clone();
@@ -356,7 +356,7 @@ mod tests {
             match losses.found {
                 Found::Corrupt => corrupt += 1,
                 Found::Short => short += 1,
-                Found::Whole { .. } => whole += u64::from(damaged),
+                Found::Whole { .. } => whole += u64::from(corrupted),
                 Found::MadeUp => panic!("seed {seed}"),
             }
             assert_eq!(disk.image(), &synced, "the fold of what was synced is what there was");
@@ -366,14 +366,14 @@ mod tests {
     }
 
     #[test]
-    fn durable_and_never_told_is_noticed() {
+    fn a_durable_record_that_was_never_acknowledged_is_counted() {
         let mut disk = Disk::<List>::new(None);
         disk.append(Some(Ticket(1)), 1, None);
         assert!(disk.start_sync());
         assert_eq!(disk.end_sync(), Ok(Some(Ticket(1))));
         assert!(disk.crash(Loss::All, &mut Rng::new(1)).is_ok_and(|losses| losses.never_told));
         disk.append(Some(Ticket(1)), 2, None);
-        disk.tell(Ticket(1));
+        disk.acknowledge(Ticket(1));
         assert!(disk.crash(Loss::Nothing, &mut Rng::new(1)).is_ok_and(|losses| !losses.never_told));
         assert_eq!(disk.image(), &[1, 2]);
     }

@@ -5,14 +5,14 @@
 mod action;
 mod names;
 mod report;
-mod scene;
 mod scope;
 mod search;
 mod start;
+mod state;
 mod step;
 #[cfg(test)]
 mod tests;
-mod turn;
+mod transition;
 
 use core::hash::Hash;
 
@@ -20,9 +20,9 @@ use quorate_machine::Durable;
 
 pub use self::{
     report::{Breach, Counterexample, Coverage, Exploration},
-    scene::{Node, View},
     scope::{Scope, ScopeError},
     search::explore,
+    state::{Node, View},
 };
 use crate::{invariant::Step, subject::Subject};
 

@@ -17,14 +17,14 @@
 //! Generated plans destroy at most a minority of the disks. No protocol survives the loss of all replicas, so
 //! more would only cause false positives.
 
-mod aim;
+mod adaptive;
 mod draw;
 
 use core::{ops::RangeInclusive, time::Duration};
 
 use quorate_machine::{Chance, NodeId, Rng, Time};
 
-pub use self::aim::{Aim, aimed};
+pub use self::adaptive::{Aim, aimed};
 use self::draw::{
     ALL_CLASSES, base, clog, fault_of_it, log_uniform, some_fault, some_instant, some_losses_of_disks,
     some_node, some_part, swarm_rates, whole,

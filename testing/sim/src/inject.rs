@@ -10,10 +10,10 @@ use crate::{
     fault::{Fault, Loss, NodeSet, Who},
     invariant::StepKind,
     node::place,
-    platter::Found,
     recording::{Fed, Happening},
     report::{Counters, Verdict},
     subject::{App, Subject},
+    wal_bytes::Found,
     world::{What, World, draws},
 };
 
@@ -40,9 +40,9 @@ impl<S: Subject> World<'_, S> {
         self.settle(at, local, StepKind::Started)
     }
 
-    pub(crate) fn inject_tripped(&mut self, at: usize, cut_short: bool) -> Result<(), Verdict> {
+    pub(crate) fn inject_triggered(&mut self, at: usize, cut_short: bool) -> Result<(), Verdict> {
         self.counters.crashes_mid_step += u64::from(cut_short);
-        while let Some((fault, by)) = self.trips.next() {
+        while let Some((fault, by)) = self.triggers.next() {
             self.counters.triggered += 1;
             self.inject(self.plan.faults[fault].1, Some(by))?;
         }
@@ -113,11 +113,12 @@ impl<S: Subject> World<'_, S> {
             }
             Fault::Full { span, .. } => node.full_until = node.full_until.max(now + span),
             Fault::Rot { .. } => {
-                let is_hit = node.disk.platter().is_some_and(|platter| platter.rot(&mut node.rng));
+                let is_hit = node.disk.wal_bytes().is_some_and(|wal_bytes| wal_bytes.rot(&mut node.rng));
                 self.counters.rots += u64::from(is_hit);
             }
             Fault::Misdirect { .. } => {
-                let is_hit = node.disk.platter().is_some_and(|platter| platter.misdirect(&mut node.rng));
+                let is_hit =
+                    node.disk.wal_bytes().is_some_and(|wal_bytes| wal_bytes.misdirect(&mut node.rng));
                 self.counters.misdirections += u64::from(is_hit);
             }
             Fault::Cut { .. } | Fault::Clog { .. } => {}
@@ -222,7 +223,7 @@ impl<S: Subject> World<'_, S> {
     /// Heals the core. All other nodes stay as they are.
     pub(crate) fn heal(&mut self, core: NodeSet) -> Result<(), Verdict> {
         self.core = core;
-        self.trips.disarm();
+        self.triggers.disarm();
         self.network.heal(core);
         for at in 0..self.nodes.len() {
             let node = &mut self.nodes[at];

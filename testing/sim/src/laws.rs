@@ -43,11 +43,11 @@ mod claims;
 mod draw;
 mod durability;
 mod golden;
+mod harness;
 mod limits;
 mod names;
 mod prove;
 mod purity;
-mod rig;
 mod seeds;
 pub mod values;
 
@@ -110,7 +110,7 @@ pub trait Scripted: Subject {
     /// The size of a state, by default the number of bytes that the digest hashes. Add what the digest leaves
     /// out, such as queues of which it hashes only the length.
     fn state_bytes(&self, machine: &Self::Machine) -> usize {
-        rig::hashed_bytes(machine)
+        harness::hashed_bytes(machine)
     }
 
     /// Claims that behaviour is symmetric in the node ids, and describes where ids occur.

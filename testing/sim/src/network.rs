@@ -27,7 +27,7 @@ struct Link {
     /// How many copies are in flight.
     under_way: u32,
     /// Whether the link is in a burst of loss.
-    ill: bool,
+    in_burst: bool,
     /// How many cuts apply at the moment.
     cuts: u32,
     sent: u64,
@@ -62,7 +62,7 @@ impl<M: Clone> Network<M> {
             rng: rng.fork(at),
             plan: 0,
             under_way: 0,
-            ill: false,
+            in_burst: false,
             cuts: 0,
             sent: 0,
             clogged_until: Time::ZERO,
@@ -232,9 +232,9 @@ impl Link {
         if burst.begin == Chance::NEVER {
             return false;
         }
-        let turn = if self.ill { burst.end } else { burst.begin };
-        self.ill ^= rng.chance(turn);
-        self.ill && rng.chance(burst.loss)
+        let turn = if self.in_burst { burst.end } else { burst.begin };
+        self.in_burst ^= rng.chance(turn);
+        self.in_burst && rng.chance(burst.loss)
     }
 
     fn admit(&mut self, arrival: Time, fifo: bool) -> Time {
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn overlapping_cuts_are_mended_one_by_one() {
+    fn overlapping_cuts_heal_one_by_one() {
         let mut network = Network::<u64>::new(&over(&PLAN()), 3, &Rng::new(5));
         let set = |id| NodeSet::EMPTY.with(NodeId(id));
         network.cut(set(1), set(2), false, false);

@@ -7,8 +7,8 @@ use crate::{
     clock::LocalClock,
     disk::Disk,
     endurance::LastingFault,
-    platter::Platter,
     subject::{ImageOf, RecordOf, Subject},
+    wal_bytes::WalBytes,
 };
 
 /// One node of the simulated cluster.
@@ -50,7 +50,7 @@ impl<S: Subject> Node<S> {
         id: NodeId,
         app: S::App,
         clock: LocalClock,
-        platter: Option<Platter>,
+        wal_bytes: Option<WalBytes>,
         rng: Rng,
     ) -> Self {
         Self {
@@ -58,7 +58,7 @@ impl<S: Subject> Node<S> {
             machine: None,
             app,
             incarnation: 0,
-            disk: Disk::new(platter),
+            disk: Disk::new(wal_bytes),
             clock,
             out: Outbox::new(),
             armed: None,

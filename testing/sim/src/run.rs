@@ -93,11 +93,11 @@ impl<S: Subject> fmt::Debug for Run<'_, S> {
 fn play<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
     world.begin()?;
     world.run_until(Time::ZERO + world.plan.safety)?;
-    let rested = if world.plan.liveness.is_zero() { Ok(()) } else { find_rest(world) };
-    match rested {
-        Ok(()) | Err(Verdict::Stuck { .. } | Verdict::Unrecoverable { .. }) => match world.judge_at_end() {
-            Err(Verdict::Undecided { .. }) if rested.is_err() => rested,
-            judged => judged.and(rested),
+    let quiesced = if world.plan.liveness.is_zero() { Ok(()) } else { await_quiescence(world) };
+    match quiesced {
+        Ok(()) | Err(Verdict::Stuck { .. } | Verdict::Unrecoverable { .. }) => match world.check_at_end() {
+            Err(Verdict::Undecided { .. }) if quiesced.is_err() => quiesced,
+            judged => judged.and(quiesced),
         },
         Err(violated) => Err(violated),
     }
@@ -106,7 +106,7 @@ fn play<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
 /// How often the simulator asks whether the core has recovered.
 pub(crate) const LOOKS: u32 = 16;
 
-fn find_rest<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
+fn await_quiescence<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
     let (lost, survivable) = (world.lost, world.subject.disks_lost_max(world.plan));
     if lost.len() > survivable {
         let why = format!("{lost} lost their disks, but the subject tolerates the loss of only {survivable}");
@@ -120,16 +120,16 @@ fn find_rest<S: Subject>(world: &mut World<'_, S>) -> Result<(), Verdict> {
     world.recorder.add(healed, || Happening::Phase { text: format!("liveness: the core {core} is healed") });
     world.heal(core)?;
     let last_command = world.plan.commands.iter().map(|command| command.at).max().unwrap_or(Time::ZERO);
-    let mut rested = Ok(());
+    let mut quiesced = Ok(());
     for look in 1..=LOOKS {
         let until = healed + world.plan.liveness / LOOKS * look;
         world.run_until(until)?;
-        rested = world.judge_at_rest();
-        if rested.is_ok() && last_command <= until {
+        quiesced = world.check_quiescent();
+        if quiesced.is_ok() && last_command <= until {
             break;
         }
     }
-    rested
+    quiesced
 }
 
 fn report<S: Subject>(mut world: World<'_, S>, verdict: Verdict) -> Report {

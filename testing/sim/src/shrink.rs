@@ -1,10 +1,10 @@
 //! Shrinks a failing plan to the parts that the failure needs.
 
+mod components;
 mod ddmin;
-mod moments;
-mod parts;
 mod quantities;
 mod search;
+mod triggers;
 
 use core::{fmt, time::Duration};
 
@@ -13,7 +13,7 @@ use crate::{
     plan::{Plan, Span},
     report::Verdict,
     runner::quietly,
-    shrink::{parts::CALMINGS, search::Search},
+    shrink::{components::SIMPLIFICATIONS, search::Search},
     subject::Subject,
 };
 
@@ -50,7 +50,7 @@ fn shrink_loudly(subject: &dyn AnySubject, plan: &Plan, verdict: &Verdict, runs:
     }
     search.reserve(0);
     search.until_stable(2, |search| {
-        search.prefer_moments();
+        search.prefer_triggers();
         search.make_plain();
         search.drop_what_is_not_needed();
     });
@@ -99,7 +99,7 @@ impl Size {
             faults: plan.faults.len(),
             commands: plan.commands.len(),
             nodes: plan.nodes,
-            rates: CALMINGS.len() - CALMINGS.iter().filter(is_calm).count() + plan.links.len(),
+            rates: SIMPLIFICATIONS.len() - SIMPLIFICATIONS.iter().filter(is_calm).count() + plan.links.len(),
             virtual_time: plan.safety.saturating_add(plan.liveness),
         }
     }

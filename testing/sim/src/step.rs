@@ -49,9 +49,9 @@ impl<S: Subject> World<'_, S> {
             self.record(at);
         }
         if effects > 0 {
-            self.tell(at)?;
+            self.emit(at)?;
         }
-        self.judge(at, local, kind)?;
+        self.check_step(at, local, kind)?;
         let cut_short = if effects > 0 { self.perform(at) } else { CutShort::No };
         if !self.wanted.is_empty() {
             self.submit_wanted(at);
@@ -60,8 +60,8 @@ impl<S: Subject> World<'_, S> {
         if cut_short == CutShort::ByFullDisk {
             self.run_out_of_disk(at)?;
         }
-        if self.trips.any() {
-            self.inject_tripped(at, cut_short == CutShort::ByPlan)?;
+        if self.triggers.any() {
+            self.inject_triggered(at, cut_short == CutShort::ByPlan)?;
         }
         self.take_checkpoint(at)
     }
@@ -73,10 +73,10 @@ impl<S: Subject> World<'_, S> {
     }
 
     /// Passes the events to the application, and checks what must hold for the effects of every step.
-    fn tell(&mut self, at: usize) -> Result<(), Verdict> {
+    fn emit(&mut self, at: usize) -> Result<(), Verdict> {
         let effects = mem::take(&mut self.nodes[at].out);
         let result = effects.effects().iter().try_for_each(|effect| match effect {
-            Effect::Emit(event) => self.tell_one(at, event),
+            Effect::Emit(event) => self.emit_one(at, event),
             Effect::Send { to, .. } if place(*to) == at => {
                 Err(self.breached(contract::message_to_itself(*to, effect)))
             }
@@ -86,7 +86,7 @@ impl<S: Subject> World<'_, S> {
         result
     }
 
-    fn tell_one(&mut self, at: usize, event: &EventOf<S>) -> Result<(), Verdict> {
+    fn emit_one(&mut self, at: usize, event: &EventOf<S>) -> Result<(), Verdict> {
         self.counters.told += 1;
         self.with_app(at, |app, answers| app.on_event(event, answers));
         if self.core.contains(self.nodes[at].id) && self.subject.is_success(event) {
@@ -94,7 +94,7 @@ impl<S: Subject> World<'_, S> {
         }
         if self.subject.is_leader_event(event) {
             self.counters.leaders += 1;
-            self.trips.on_leader(self.plan, at, self.counters.leaders);
+            self.triggers.on_leader(self.plan, at, self.counters.leaders);
         }
         match self.subject.tag_of(event) {
             Some(tag) if !self.nodes[at].open.remove(&tag) => {
@@ -104,7 +104,7 @@ impl<S: Subject> World<'_, S> {
         }
     }
 
-    fn judge(&mut self, at: usize, local: Time, kind: StepKind) -> Result<(), Verdict> {
+    fn check_step(&mut self, at: usize, local: Time, kind: StepKind) -> Result<(), Verdict> {
         let mut invariants = mem::take(&mut self.invariants);
         let node = &self.nodes[at];
         let step = Step { node: node.id, local, kind, effects: node.out.effects() };
@@ -136,8 +136,9 @@ impl<S: Subject> World<'_, S> {
 
     /// Passes the effects to the network and the disk, in order. Returns whether a crash interrupted this.
     fn perform(&mut self, at: usize) -> CutShort {
-        let Self { nodes, network, queue, counters, trips, plan, now, recorder, subject, bandwidth, .. } =
-            self;
+        let Self {
+            nodes, network, queue, counters, triggers, plan, now, recorder, subject, bandwidth, ..
+        } = self;
         let all = nodes.len();
         let node = &mut nodes[at];
         for (nth, effect) in node.out.drain().enumerate() {
@@ -157,7 +158,7 @@ impl<S: Subject> World<'_, S> {
                         recorder.sent(nth, number, fate);
                     }
                     node.sends += 1;
-                    trips.on_send(plan, at, node.sends)
+                    triggers.on_send(plan, at, node.sends)
                 }
                 Effect::Persist { .. } if *now < node.full_until => return CutShort::ByFullDisk,
                 Effect::Persist { ticket, record } => {
@@ -166,11 +167,11 @@ impl<S: Subject> World<'_, S> {
                     node.unwritten += bandwidth.disk.time_for(|| subject.record_bytes(&record));
                     let bytes = if node.disk.has_bytes() { subject.encode(&record) } else { None };
                     node.disk.append(ticket, record, bytes.as_deref());
-                    trips.on_persist(plan, at, node.persists)
+                    triggers.on_persist(plan, at, node.persists)
                 }
                 Effect::Emit(_) => {
                     node.events += 1;
-                    trips.on_event(plan, at, node.events)
+                    triggers.on_event(plan, at, node.events)
                 }
             };
             if ends_process {

@@ -3,10 +3,10 @@ use core::time::Duration;
 use quorate_machine::{Durable, Input, Machine, NodeId, Rng, Tag, Ticket, Time};
 
 use crate::{
-    agenda::{Agenda, Planned},
     bandwidth::Bandwidth,
     clock::LocalClock,
     contract,
+    corrupt::{framed_and_corrupted, is_accepted},
     explore::Breach,
     fault::NodeSet,
     fingerprint::Fingerprint,
@@ -14,14 +14,14 @@ use crate::{
     invariant::{Invariant, Observer, View},
     network::{Envelope, Network},
     node::{Node, place},
-    noise::{framed_with_noise, is_taken},
     plan::{Plan, PlannedCommand},
-    platter::Platter,
     queue::Queue,
     recording::{Fate, Happening, Recorder},
     report::{Counters, Marks, Verdict},
     subject::{App, CommandOf, MessageOf, OpOf, Subject, Wanted},
-    trip::Trips,
+    timed_events::{Planned, TimedEvents},
+    trigger::Triggers,
+    wal_bytes::WalBytes,
 };
 
 /// The simulated cluster of one run, with everything that is going to happen.
@@ -30,14 +30,14 @@ pub(crate) struct World<'a, S: Subject> {
     pub(crate) plan: &'a Plan,
     pub(crate) now: Time,
     /// The plan's timed faults and commands. They are not in the queue, so that it stays small and fast.
-    agenda: Agenda,
+    timed_events: TimedEvents,
     pub(crate) queue: Queue<What<S::Machine>>,
     pub(crate) nodes: Vec<Node<S>>,
     pub(crate) network: Network<MessageOf<S>>,
     pub(crate) invariants: Vec<Box<dyn Invariant<S>>>,
     pub(crate) history: History<OpOf<S>>,
     pub(crate) rng: Rng,
-    pub(crate) trips: Trips,
+    pub(crate) triggers: Triggers,
     /// The nodes that have lost acknowledged records.
     pub(crate) lost: NodeSet,
     /// The healed nodes. Empty in the safety phase.
@@ -87,7 +87,7 @@ pub(crate) mod draws {
     pub(crate) const CORE: u64 = 5;
     pub(crate) const MACHINES: u64 = 6;
     pub(crate) const DISKS: u64 = 7;
-    pub(crate) const NOISE: u64 = 8;
+    pub(crate) const CORRUPTION: u64 = 8;
     pub(crate) const ENDURANCE: u64 = 9;
     pub(crate) const AIM: u64 = 10;
 }
@@ -111,18 +111,18 @@ impl<'a, S: Subject> World<'a, S> {
             .map(|id| {
                 let app = subject.app(NodeId(id), plan);
                 let clock = LocalClock::new(&plan.clocks, clocks.fork(id));
-                let platter = bytes.then(|| Platter::new(rng.fork(draws::DISKS).fork(id).draw()));
-                Node::new(NodeId(id), app, clock, platter, rng.fork(draws::NODES).fork(id))
+                let wal_bytes = bytes.then(|| WalBytes::new(rng.fork(draws::DISKS).fork(id).draw()));
+                Node::new(NodeId(id), app, clock, wal_bytes, rng.fork(draws::NODES).fork(id))
             })
             .collect();
         Self {
             subject,
             plan,
             now: Time::ZERO,
-            agenda: Agenda::new(plan),
+            timed_events: TimedEvents::new(plan),
             queue: Queue::new(),
             network: Network::new(plan, nodes.len(), &rng.fork(draws::NETWORK)),
-            trips: Trips::new(&plan.faults, nodes.len()),
+            triggers: Triggers::new(&plan.faults, nodes.len()),
             nodes,
             invariants: subject.invariants(),
             history: History::new(),
@@ -170,9 +170,9 @@ impl<'a, S: Subject> World<'a, S> {
     /// At equal times, events of the plan come first.
     fn next_until(&mut self, end: Time) -> Option<(Time, What<S::Machine>)> {
         let queued = self.queue.next_at();
-        match self.agenda.next_at(self.plan) {
+        match self.timed_events.next_at(self.plan) {
             Some(at) if at <= end && queued.is_none_or(|queued| at <= queued) => {
-                let what = match self.agenda.pop(self.plan)? {
+                let what = match self.timed_events.pop(self.plan)? {
                     Planned::Fault(fault) => What::Fault { fault },
                     Planned::Command(command) => What::Client { command: self.plan.commands[command] },
                 };
@@ -205,7 +205,7 @@ impl<'a, S: Subject> World<'a, S> {
             What::Deliver(envelope) => self.on_deliver(envelope),
             What::Wake { node, arming } => self.on_wake(node, arming),
             What::Persisted { node, incarnation, ticket } if self.lives(node, incarnation) => {
-                self.nodes[node].disk.tell(ticket);
+                self.nodes[node].disk.acknowledge(ticket);
                 self.feed(node, Input::Persisted(ticket), 0)
             }
             What::Submit { node, incarnation, tag, command } if self.lives(node, incarnation) => {
@@ -257,7 +257,7 @@ impl<'a, S: Subject> World<'a, S> {
             Fate::Missed
         } else if corrupt {
             self.counters.corrupted += 1;
-            self.judge_corruption(number, &message)?;
+            self.check_corruption(number, &message)?;
             Fate::Corrupted
         } else {
             self.counters.delivered += 1;
@@ -270,10 +270,10 @@ impl<'a, S: Subject> World<'a, S> {
     }
 
     /// A frame with flipped bits must be rejected.
-    fn judge_corruption(&self, number: u64, message: &MessageOf<S>) -> Result<(), Verdict> {
+    fn check_corruption(&self, number: u64, message: &MessageOf<S>) -> Result<(), Verdict> {
         let Some(body) = self.subject.encode_message(message) else { return Ok(()) };
-        let mut rng = self.rng.fork(draws::NOISE).fork(number);
-        if is_taken(&body, &framed_with_noise(&body, &mut rng)) {
+        let mut rng = self.rng.fork(draws::CORRUPTION).fork(number);
+        if is_accepted(&body, &framed_and_corrupted(&body, &mut rng)) {
             return Err(self.violated(
                 "corruption is noticed",
                 format!("{message:?} arrived corrupted and was accepted"),

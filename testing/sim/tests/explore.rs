@@ -29,7 +29,7 @@ const CLOSED: [(&str, Size); 6] = [
 ];
 
 #[test]
-fn the_register_keeps_its_promises_in_every_play() {
+fn the_register_keeps_its_invariants_in_every_interleaving() {
     for (text, size) in CLOSED.into_iter().take(if depth::is_full() { CLOSED.len() } else { 2 }) {
         let report = explored(None, text).proven().unwrap_or_else(|report| panic!("{report}"));
         println!("{report}");
@@ -67,7 +67,7 @@ const FOUND: [(Bug, &str, &str, u32, u64); 12] = [
 ];
 
 #[test]
-fn every_bug_that_a_play_can_show_is_shown() {
+fn every_bug_that_a_trace_can_show_is_found() {
     for (bug, text, invariant, actions, states) in
         FOUND.into_iter().filter(|(.., states)| depth::is_full() || *states < 500)
     {
@@ -86,7 +86,7 @@ fn every_bug_that_a_play_can_show_is_shown() {
 }
 
 #[test]
-fn a_counterexample_is_a_play_to_read() {
+fn a_counterexample_is_a_readable_trace() {
     let report = explored(Some(Bug::SpeaksBeforeDurable), "nodes 3, commands 1, wakes 0, crashes 0");
     let text = report.to_string();
     for part in [
@@ -144,7 +144,7 @@ fn a_delay_is_a_disk_that_is_slow_to_sync() {
 }
 
 #[test]
-fn a_scope_that_is_none_says_what_is_wrong() {
+fn an_invalid_scope_says_what_is_wrong() {
     let error = |text: &str| text.parse::<Scope>().map_err(|error| error.to_string()).err();
     let is = |text: &str| Some(text.to_owned());
     assert_eq!(error("nodes"), is("expected a name and a number, as in `nodes 3`, found `nodes`"));

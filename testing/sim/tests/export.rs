@@ -442,7 +442,7 @@ fn hostile_values_are_read_back_as_they_were() {
 }
 
 #[test]
-fn processes_are_used_again_but_never_after_an_operation_of_which_nobody_knows() {
+fn processes_are_reused_but_never_after_an_unknown_outcome() {
     let mut rng = Rng::new(5);
     let (mut history, mut open, mut tag, mut expected) = (History::new(), Vec::new(), 0, Vec::new());
     for at in 0..3_000 {

@@ -12,7 +12,7 @@ fn golden(file: &str, samples: &[(&str, [u8; 16])]) -> Result<(), String> {
 }
 
 #[test]
-fn what_differs_is_told_line_by_line() {
+fn differences_are_reported_line_by_line() {
     let (zero, version) = (("the version before the first", ZERO), ("a version", VERSION));
     assert_eq!(golden(FILE, &[zero, version]), Ok(()));
 
@@ -35,7 +35,7 @@ fn a_file_that_is_missing_holds_nothing() {
 }
 
 #[test]
-fn a_name_that_cannot_be_read_back_is_refused() {
+fn a_name_that_cannot_be_read_back_is_rejected() {
     for name in ["", " a", "a:b", "a\nb", "#a"] {
         assert!(
             golden(FILE, &[(name, ZERO)]).is_err_and(|why| why.contains("invalid sample name")),

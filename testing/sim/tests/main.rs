@@ -1,12 +1,12 @@
 //! All tests of the simulator in one program, so that shared code is compiled and linked only once.
 
-mod aimed;
+mod adaptive;
 mod application;
 mod endurance;
 mod explore;
 mod export;
 mod golden;
-mod judged;
+mod history_check;
 mod laws;
 mod models;
 mod picture;

@@ -274,7 +274,7 @@ fn the_picture_in_the_readme_is_of_today() {
 }
 
 #[test]
-fn a_failure_is_drawn_with_more_than_it_tells() {
+fn a_failure_is_drawn_with_more_steps_than_it_prints() {
     let (plan, report) = doc();
     let toy = Toy { bug: Some(Bug::SendsBeforeDurable) };
     let check = Check { trace_lines: 3, shrink_runs: 0, ..Check::default() };

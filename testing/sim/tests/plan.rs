@@ -70,7 +70,7 @@ fn error(text: &str) -> (usize, usize, String) {
 }
 
 #[test]
-fn what_is_not_a_plan_is_refused_at_its_line_and_column() {
+fn an_invalid_plan_is_rejected_with_its_line_and_column() {
     let expected = |what: &str, found: &str| format!("expected {what}, found {found}");
     assert_eq!(error(""), (1, 1, expected("`quorate plan 2`", "the end of the line")));
     assert_eq!(error("quorate plan\n"), (1, 13, expected("a version", "the end of the line")));

@@ -56,7 +56,7 @@ fn a_crash_after_a_record_prevents_what_follows_in_the_same_step() {
 }
 
 #[test]
-fn a_crash_that_loses_nothing_leaves_what_the_machine_was_never_told() {
+fn a_crash_that_loses_nothing_keeps_unacknowledged_records() {
     let report = run(
         &Toy::default(),
         &plan("fault after n1 persist 1: crash it down 100ms lose nothing\ncommand 1ms n1 0\n"),
@@ -148,7 +148,7 @@ fn outside_the_core_everything_stays_broken() {
 }
 
 #[test]
-fn a_failure_tells_the_plan_the_play_and_how_to_replay_it() {
+fn a_failure_shows_the_plan_the_trace_and_how_to_replay_it() {
     let check = Check { environment: false, ..Check::default() };
     let toy = Toy { bug: Some(Bug::SpeaksBeforeDurable) };
     let failure = check.run(&toy, 0..100, |seed| generate::mix(seed, &Bounds::default()));
@@ -253,7 +253,7 @@ fn damaged(damage: &str, seed: u64) -> Report {
 }
 
 #[test]
-fn damage_of_what_was_synced_keeps_the_node_down() {
+fn corruption_of_synced_records_keeps_the_node_down() {
     for damage in ["rot", "misdirect"] {
         let reports: Vec<_> = (0..60).map(|seed| damaged(damage, seed)).collect();
         assert!(reports.iter().all(|report| report.verdict == Verdict::Passed), "{damage}");
@@ -280,7 +280,7 @@ fn a_torn_write_loses_a_suffix_and_lost_pages_too() {
 }
 
 #[test]
-fn what_noise_has_damaged_is_thrown_away() {
+fn corrupted_messages_are_discarded() {
     let report = run_recorded(
         &Toy::default(),
         &plan("link n1 -> n2: corruption 1000000ppm\nliveness 0s\ncommand 1ms n1 0\n"),

@@ -96,7 +96,7 @@ fn by_law() -> Vec<Seeded<'static>> {
 }
 
 #[test]
-fn what_nobody_can_read_is_caught() {
+fn unreadable_output_is_caught() {
     for (shown, why) in
         [("", "prints nothing"), ("two\nlines", "more than one line"), (&"long".repeat(9_999), "bytes")]
     {

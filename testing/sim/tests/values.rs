@@ -399,7 +399,7 @@ fn unstable_and_unsteady_answers_are_caught() {
 
 /// A property test fails if no value met its premise.
 #[test]
-fn a_premise_that_is_never_met_is_told() {
+fn a_premise_that_is_never_met_is_reported() {
     let broken = values::prove("rises", &Silences::Sleeps, values::answers_never_fall);
     assert!(broken.is_err_and(|broken| broken.to_string().starts_with("rises: no generated value")));
 }

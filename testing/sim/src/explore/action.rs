@@ -2,15 +2,15 @@ use alloc::rc::Rc;
 
 use super::{
     Explored,
-    scene::{Due, Node, Scene, Slow},
+    state::{Due, Node, Slow, State},
 };
 
-/// A transition. Nodes, messages and records are indexes into the scene. A trace is a list of actions.
+/// A transition. Nodes, messages and records are indexes into the state. A trace is a list of actions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     Wake {
         node: u8,
-        at_once: bool,
+        immediately: bool,
     },
     Deliver {
         envelope: u16,
@@ -43,24 +43,24 @@ pub(super) enum Action {
     },
 }
 
-/// Cannot saturate in practice: a scene would have to hold 65,535 different messages in flight.
+/// Cannot saturate in practice: a state would have to hold 65,535 different messages in flight.
 fn short(place: usize) -> u16 {
     u16::try_from(place).unwrap_or(u16::MAX)
 }
 
-impl<S: Explored> Scene<S> {
-    /// Lists everything that can happen next. The order depends only on the scene.
+impl<S: Explored> State<S> {
+    /// Lists everything that can happen next. The order depends only on the state.
     pub(super) fn actions(&self, list: &mut Vec<Action>) {
         list.clear();
         if let Some(delays) = self.left.delays {
             let mut nodes = (0_u8..).zip(&self.nodes);
             if let Some((at, node)) = nodes.find(|(_, node)| node.prompt() != Slow::default()) {
-                return self.at_once(at, node, delays, list);
+                return self.immediately(at, node, delays, list);
             }
         }
         for (at, node) in (0_u8..).zip(&self.nodes) {
             if node.due() == Due::Later && self.left.wakes > 0 {
-                list.push(Action::Wake { node: at, at_once: false });
+                list.push(Action::Wake { node: at, immediately: false });
             }
             own(at, node, list);
             list.extend((0..node.wanted.len()).map(|nth| Action::Answer { node: at, nth: short(nth) }));
@@ -85,7 +85,7 @@ impl<S: Explored> Scene<S> {
 
     /// The actions while some node has immediate work. Only the first such node acts, because the order
     /// between two of them makes no difference.
-    fn at_once(&self, at: u8, node: &Rc<Node<S>>, delays: u8, list: &mut Vec<Action>) {
+    fn immediately(&self, at: u8, node: &Rc<Node<S>>, delays: u8, list: &mut Vec<Action>) {
         own(at, node, list);
         self.crashes(at, node, list);
         if delays > 0 {
@@ -107,7 +107,7 @@ impl<S: Explored> Scene<S> {
 /// The node's internal actions: an immediate wake, or a sync acknowledgement.
 fn own<S: Explored>(at: u8, node: &Rc<Node<S>>, list: &mut Vec<Action>) {
     if node.due() == Due::AtOnce {
-        list.push(Action::Wake { node: at, at_once: true });
+        list.push(Action::Wake { node: at, immediately: true });
     }
     let mut later = node.unsynced.iter().skip(1).map(|(ticket, _)| *ticket);
     for (nth, (ticket, _)) in node.unsynced.iter().enumerate() {

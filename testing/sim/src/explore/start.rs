@@ -8,8 +8,8 @@ use quorate_machine::{Durable, NodeId, Outbox, Ticket, Time};
 use super::{
     Breach, Explored,
     action::Action,
-    scene::{self, Left, Node, Scene, Slow, View},
-    turn::{Stage, guarded},
+    state::{self, Budgets, Node, Slow, State, View},
+    transition::{Explorer, guarded},
 };
 use crate::{
     contract,
@@ -23,35 +23,35 @@ use crate::{
 
 /// Some state machines always request an immediate wake. After this many turns, the search continues without
 /// waiting for them to settle.
-const SETTLING_TURNS_MAX: usize = 1_000;
+const SETTLING_TRANSITIONS_MAX: usize = 1_000;
 
-impl<S: Explored> Stage<'_, S> {
+impl<S: Explored> Explorer<'_, S> {
     /// The initial state: every node has started and finished its immediate work.
-    pub(super) fn begin(&mut self) -> Result<Scene<S>, Breach> {
-        let mut scene = self.started()?;
-        for _ in 0..SETTLING_TURNS_MAX {
-            let mut nodes = (0_u8..).zip(&scene.nodes);
+    pub(super) fn begin(&mut self) -> Result<State<S>, Breach> {
+        let mut state = self.started()?;
+        for _ in 0..SETTLING_TRANSITIONS_MAX {
+            let mut nodes = (0_u8..).zip(&state.nodes);
             let Some((node, prompt)) = nodes
                 .find_map(|(at, node)| Some((at, node.prompt())).filter(|(_, it)| *it != Slow::default()))
             else {
                 break;
             };
             let action = if prompt.wake {
-                Action::Wake { node, at_once: true }
+                Action::Wake { node, immediately: true }
             } else {
-                let records = scene.nodes[usize::from(node)].unsynced.len();
+                let records = state.nodes[usize::from(node)].unsynced.len();
                 Action::Persisted { node, records: u16::try_from(records).unwrap_or(u16::MAX) }
             };
-            scene = self.turn(&mut scene, action)?.made(&scene);
+            state = self.transition(&mut state, action)?.made(&state);
         }
-        Ok(scene)
+        Ok(state)
     }
 
-    fn started(&mut self) -> Result<Scene<S>, Breach> {
-        let mut scene = Scene {
+    fn started(&mut self) -> Result<State<S>, Breach> {
+        let mut state = State {
             nodes: Vec::new(),
             in_flight: Vec::new(),
-            left: Left::all(&self.scope),
+            left: Budgets::all(&self.scope),
             ghost: S::Ghost::default(),
             sum: 0,
             name: 0,
@@ -59,26 +59,26 @@ impl<S: Explored> Stage<'_, S> {
         for id in (1..=u64::from(self.scope.nodes)).map(NodeId) {
             self.line(|| format!("{id} starts"));
             let node = guarded(|| self.first(id))?;
-            scene.nodes.push(Rc::new(node));
+            state.nodes.push(Rc::new(node));
         }
-        for at in 0..scene.nodes.len() {
+        for at in 0..state.nodes.len() {
             self.history = History::new();
-            guarded(|| self.greet(&mut scene, at))?;
+            guarded(|| self.greet(&mut state, at))?;
         }
-        scene.name = scene::name(scene.sum, scene.left, &scene.ghost);
-        Ok(scene)
+        state.name = state::name(state.sum, state.left, &state.ghost);
+        Ok(state)
     }
 
-    fn greet(&mut self, scene: &mut Scene<S>, at: usize) -> Result<(), Breach> {
-        let node = Rc::make_mut(&mut scene.nodes[at]);
+    fn greet(&mut self, state: &mut State<S>, at: usize) -> Result<(), Breach> {
+        let node = Rc::make_mut(&mut state.nodes[at]);
         self.with_app(node, App::on_start);
         node.rehash();
-        scene.sum = scene.sum.wrapping_add(node.hash);
+        state.sum = state.sum.wrapping_add(node.hash);
         let step = Step { node: node.id, local: node.now, kind: StepKind::Started, effects: &[] };
-        let mut ghost = mem::take(&mut scene.ghost);
-        let view = View { scene, recorded: self.history.entries(), plan: &self.plan };
+        let mut ghost = mem::take(&mut state.ghost);
+        let view = View { state, recorded: self.history.entries(), plan: &self.plan };
         self.subject.check(&view, &step, &mut ghost)?;
-        scene.ghost = ghost;
+        state.ghost = ghost;
         Ok(())
     }
 

@@ -7,9 +7,9 @@ use quorate_machine::{Effect, Input, InputOf, Machine as _};
 
 use super::{
     Breach, Explored,
-    scene::{Envelope, Node, Scene, View},
     start::checkpoint_equals_the_fold,
-    turn::{Change, Stage},
+    state::{Envelope, Node, State, View},
+    transition::{Change, Explorer},
 };
 use crate::{
     contract,
@@ -18,10 +18,10 @@ use crate::{
     subject::{Answers, App as _, CommandOf, OpOf},
 };
 
-impl<S: Explored> Stage<'_, S> {
+impl<S: Explored> Explorer<'_, S> {
     pub(super) fn feed(
         &mut self,
-        scene: &mut Scene<S>,
+        state: &mut State<S>,
         mut node: Rc<Node<S>>,
         input: InputOf<S::Machine>,
         change: &mut Change<S>,
@@ -38,12 +38,12 @@ impl<S: Explored> Stage<'_, S> {
         let effects = &mut self.effects;
         out.embed(&mut self.scratch, |out| machine.step(*now, input, out), |effect, _| effects.push(effect));
         self.line_effects();
-        self.tell(Rc::make_mut(&mut node))?;
-        self.settle(scene, node, kind, change)
+        self.emit(Rc::make_mut(&mut node))?;
+        self.settle(state, node, kind, change)
     }
 
     /// Passes the events to the application, and checks what must hold for the effects of every step.
-    fn tell(&mut self, node: &mut Node<S>) -> Result<(), Breach> {
+    fn emit(&mut self, node: &mut Node<S>) -> Result<(), Breach> {
         let effects = mem::take(&mut self.effects);
         for effect in &effects {
             match effect {
@@ -68,19 +68,19 @@ impl<S: Explored> Stage<'_, S> {
     /// Checks the step, and passes its effects to the network and the disk.
     pub(super) fn settle(
         &mut self,
-        scene: &mut Scene<S>,
+        state: &mut State<S>,
         node: Rc<Node<S>>,
         kind: StepKind,
         change: &mut Change<S>,
     ) -> Result<(), Breach> {
         let at = place(node.id);
-        let (id, local, nodes) = (node.id, node.now, scene.nodes.len());
-        let before = mem::replace(&mut scene.nodes[at], node);
+        let (id, local, nodes) = (node.id, node.now, state.nodes.len());
+        let before = mem::replace(&mut state.nodes[at], node);
         let step = Step { node: id, local, kind, effects: &self.effects };
-        let view = View { scene, recorded: self.history.entries(), plan: &self.plan };
-        let judged = self.subject.check(&view, &step, &mut change.ghost);
-        let mut node = mem::replace(&mut scene.nodes[at], before);
-        judged?;
+        let view = View { state, recorded: self.history.entries(), plan: &self.plan };
+        let checked = self.subject.check(&view, &step, &mut change.ghost);
+        let mut node = mem::replace(&mut state.nodes[at], before);
+        checked?;
         let changed = Rc::make_mut(&mut node);
         for effect in self.effects.drain(..) {
             match effect {
@@ -94,13 +94,13 @@ impl<S: Explored> Stage<'_, S> {
                 Effect::Send { .. } | Effect::Emit(_) => {}
             }
         }
-        self.place(scene, node, change)
+        self.place(state, node, change)
     }
 
     /// Puts the node back into the state after its turn.
     pub(super) fn place(
         &mut self,
-        scene: &Scene<S>,
+        state: &State<S>,
         mut node: Rc<Node<S>>,
         change: &mut Change<S>,
     ) -> Result<(), Breach> {
@@ -110,7 +110,7 @@ impl<S: Explored> Stage<'_, S> {
         if self.met.insert(hash) {
             checkpoint_equals_the_fold(&node)?;
         }
-        change.sum = change.sum.wrapping_sub(scene.nodes[at].hash).wrapping_add(hash);
+        change.sum = change.sum.wrapping_sub(state.nodes[at].hash).wrapping_add(hash);
         change.node = Some((at, node));
         Ok(())
     }

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use quorate_machine::{Effect, NodeId, Rng, Tag, register};
 
-use super::{Breach, Explored, View, names::Names, turn::Stage};
+use super::{Breach, Explored, View, names::Names, transition::Explorer};
 use crate::{invariant::Step, plan::Plan, subject::Subject};
 
 struct Toy;
@@ -46,18 +46,18 @@ impl Explored for Toy {
 /// Every combination of node states that is reached, with its ghost, and the number of states visited.
 fn reached(scope: &str, leave_out: bool) -> (BTreeSet<(Vec<u128>, u8)>, usize) {
     let scope = scope.parse().unwrap_or_else(|error| panic!("{scope}: {error}"));
-    let mut stage = Stage::new(&Toy, &scope);
-    let first = stage.begin().unwrap_or_else(|breach| panic!("{breach}"));
+    let mut explorer = Explorer::new(&Toy, &scope);
+    let first = explorer.begin().unwrap_or_else(|breach| panic!("{breach}"));
     let (mut visited, mut together, mut actions) = (Names::new(), BTreeSet::new(), Vec::new());
     let mut open = vec![first];
-    while let Some(mut scene) = open.pop() {
-        together.insert((scene.nodes.iter().map(|node| node.hash).collect(), scene.ghost));
-        scene.actions(&mut actions);
+    while let Some(mut state) = open.pop() {
+        together.insert((state.nodes.iter().map(|node| node.hash).collect(), state.ghost));
+        state.actions(&mut actions);
         for action in actions.drain(..) {
-            let change = stage.turn(&mut scene, action).unwrap_or_else(|breach| panic!("{breach}"));
-            let void = leave_out && change.is_void(&scene, action);
+            let change = explorer.transition(&mut state, action).unwrap_or_else(|breach| panic!("{breach}"));
+            let void = leave_out && change.changes_nothing(&state, action);
             if !void && visited.insert(change.name) {
-                open.push(change.made(&scene));
+                open.push(change.made(&state));
             }
         }
     }

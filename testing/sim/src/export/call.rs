@@ -7,7 +7,7 @@ use quorate_consistency::spec::{
 
 use crate::{
     export::{Exported, Value, keyed},
-    judge::Call,
+    history_check::Call,
 };
 
 /// `read`, `write V`.

@@ -6,7 +6,7 @@ use quorate_machine::{Durable as _, Effect, Input, Machine as _, NodeId, Time};
 use crate::{
     laws::{
         Encoded, Finding, Scripted,
-        rig::{Manners, Rig, checkpointed},
+        harness::{Harness, Inputs, checkpointed},
     },
     subject::{EffectOf, ImageOf},
 };
@@ -20,11 +20,11 @@ const fn finding(claimed: bool) -> Finding {
 /// # Errors
 /// Returns the index of the configuration that was accepted.
 pub fn refuses_bad_configs<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let rig = Rig::fresh(subject, g)?;
+    let harness = Harness::fresh(subject, g)?;
     let configs = subject.bad_configs(NodeId(1));
     let claimed = !configs.is_empty();
     for (at, config) in configs.into_iter().enumerate() {
-        if S::Machine::recover(config, ImageOf::<S>::default(), 0, rig.now).is_ok() {
+        if S::Machine::recover(config, ImageOf::<S>::default(), 0, harness.now).is_ok() {
             return Err(format!("bad configuration {at} is accepted"));
         }
     }
@@ -51,7 +51,7 @@ const CONFIGS: usize = 3;
 /// Returns whether the random configuration is accepted. It is drawn again for each start, because
 /// configurations cannot be cloned.
 fn some_config_is_total<S: Scripted>(subject: &S, g: &mut Gen) -> Result<bool, String> {
-    let Rig { plan, id, now, seed, .. } = Rig::fresh(subject, g)?;
+    let Harness { plan, id, now, seed, .. } = Harness::fresh(subject, g)?;
     let (size, drawn) = (g.size(), u64::arbitrary(g));
     let config = || subject.some_config(&mut Gen::from_size_and_seed(size, drawn), id, &plan);
     let mut image = ImageOf::<S>::default();
@@ -59,24 +59,24 @@ fn some_config_is_total<S: Scripted>(subject: &S, g: &mut Gen) -> Result<bool, S
         config().is_some_and(|config| S::Machine::recover(config, image.clone(), seed, now).is_ok());
     for _ in 0..2 {
         let Some(config) = config().filter(|_| accepted) else { return Ok(false) };
-        let mut rig = Rig::configured(subject, plan.clone(), id, config, image, seed, now)?;
-        rig.play(g, Manners::Tame, |rig, _, _| wakes_once(rig))?;
-        rig.play(g, Manners::Wild, |_, _, _| Ok(()))?;
-        image = checkpointed(&rig.machine)?;
+        let mut harness = Harness::configured(subject, plan.clone(), id, config, image, seed, now)?;
+        harness.play(g, Inputs::Plausible, |harness, _, _| wakes_once(harness))?;
+        harness.play(g, Inputs::Arbitrary, |_, _, _| Ok(()))?;
+        image = checkpointed(&harness.machine)?;
     }
     Ok(true)
 }
 
 /// After a wake, the deadline must be later than now. At the end of time there is no later instant.
-fn wakes_once<S: Scripted>(rig: &mut Rig<'_, S>) -> Result<(), String> {
-    let now = rig.now;
-    let is_due = |rig: &Rig<'_, S>| rig.machine.deadline().is_some_and(|due| due <= now);
-    if now == Time::MAX || !is_due(rig) {
+fn wakes_once<S: Scripted>(harness: &mut Harness<'_, S>) -> Result<(), String> {
+    let now = harness.now;
+    let is_due = |harness: &Harness<'_, S>| harness.machine.deadline().is_some_and(|due| due <= now);
+    if now == Time::MAX || !is_due(harness) {
         return Ok(());
     }
-    rig.feed(now, Input::Wake)?;
-    if is_due(rig) {
-        Err(format!("woken at {now:?}, it still wants to be woken at {:?}", rig.machine.deadline()))
+    harness.feed(now, Input::Wake)?;
+    if is_due(harness) {
+        Err(format!("woken at {now:?}, it still wants to be woken at {:?}", harness.machine.deadline()))
     } else {
         Ok(())
     }
@@ -87,22 +87,28 @@ fn wakes_once<S: Scripted>(rig: &mut Rig<'_, S>) -> Result<(), String> {
 /// # Errors
 /// Returns what the duplicate caused.
 pub fn duplicates_are_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut rig = Rig::experienced(subject, g)?;
+    let mut harness = Harness::with_history(subject, g)?;
     let mut claimed = false;
-    rig.play(g, Manners::Tame, |rig, g, _| {
-        let Input::Receive { from, message } = rig.some_receive(g, Manners::Tame) else { return Ok(()) };
-        if rig.subject.is_idempotent(&message) != Some(true) {
+    harness.play(g, Inputs::Plausible, |harness, g, _| {
+        let Input::Receive { from, message } = harness.some_receive(g, Inputs::Plausible) else {
+            return Ok(());
+        };
+        if harness.subject.is_idempotent(&message) != Some(true) {
             return Ok(());
         }
         claimed = true;
         let input = || Input::Receive { from, message: message.clone() };
-        rig.feed(rig.now, input())?;
-        let (before, _) = rig.state();
-        let effects = rig.feed(rig.now, input())?;
+        harness.feed(harness.now, input())?;
+        let (before, _) = harness.state();
+        let effects = harness.feed(harness.now, input())?;
         if let Some(effect) = effects.iter().find(|effect| !matches!(effect, Effect::Send { .. })) {
             return Err(format!("a second {message:?} causes {effect:?}"));
         }
-        if rig.state().0 == before { Ok(()) } else { Err(format!("a second {message:?} changes its state")) }
+        if harness.state().0 == before {
+            Ok(())
+        } else {
+            Err(format!("a second {message:?} changes its state"))
+        }
     })?;
     Ok(finding(claimed))
 }
@@ -112,11 +118,11 @@ pub fn duplicates_are_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> Result<
 /// # Errors
 /// Returns the effect.
 pub fn nothing_leaks_before_its_ticket<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut rig = Rig::fresh(subject, g)?;
+    let mut harness = Harness::fresh(subject, g)?;
     let mut claimed = false;
-    rig.play(g, Manners::Withheld, |rig, _, effects| {
+    harness.play(g, Inputs::Withheld, |harness, _, effects| {
         for effect in effects {
-            match rig.subject.depends_on_disk(effect) {
+            match harness.subject.depends_on_disk(effect) {
                 Some(true) => return Err(format!("it produces {effect:?} before any record is durable")),
                 Some(false) => claimed = true,
                 None => {}
@@ -132,20 +138,20 @@ pub fn nothing_leaks_before_its_ticket<S: Scripted>(subject: &S, g: &mut Gen) ->
 /// # Errors
 /// Returns the difference.
 pub fn round_trips<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut rig = Rig::experienced(subject, g)?;
+    let mut harness = Harness::with_history(subject, g)?;
     let mut claimed = false;
-    let mut judge = |subject: &S, what: Encoded<'_, S>| match subject.round_trip(what) {
+    let mut check = |subject: &S, what: Encoded<'_, S>| match subject.round_trip(what) {
         Some(result) => {
             claimed = true;
             result
         }
         None => Ok(()),
     };
-    rig.play(g, Manners::Wild, |rig, g, effects| {
-        judge(rig.subject, Encoded::Image(&rig.all))?;
-        let message = rig.subject.message(g, &rig.machine);
-        judge(rig.subject, Encoded::Message(&message))?;
-        effects.iter().try_for_each(|effect| judge_effect::<S>(rig.subject, &mut judge, effect))
+    harness.play(g, Inputs::Arbitrary, |harness, g, effects| {
+        check(harness.subject, Encoded::Image(&harness.all))?;
+        let message = harness.subject.message(g, &harness.machine);
+        check(harness.subject, Encoded::Message(&message))?;
+        effects.iter().try_for_each(|effect| check_effect::<S>(harness.subject, &mut check, effect))
     })?;
     Ok(finding(claimed))
 }
@@ -166,10 +172,10 @@ pub fn golden_bytes<S: Scripted>(subject: &S, _: &mut Gen) -> Result<Finding, St
 /// # Errors
 /// Returns the text.
 pub fn prints_in_a_line<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut rig = Rig::experienced(subject, g)?;
-    rig.play(g, Manners::Wild, |rig, g, effects| {
-        readable("a message", &rig.subject.message(g, &rig.machine))?;
-        readable("a command", &rig.subject.plausible_command(g, &rig.machine))?;
+    let mut harness = Harness::with_history(subject, g)?;
+    harness.play(g, Inputs::Arbitrary, |harness, g, effects| {
+        readable("a message", &harness.subject.message(g, &harness.machine))?;
+        readable("a command", &harness.subject.plausible_command(g, &harness.machine))?;
         effects.iter().try_for_each(|effect| match effect {
             Effect::Send { message, .. } => readable("a message", message),
             Effect::Persist { record, .. } => readable("a record", record),
@@ -195,14 +201,14 @@ fn readable(what: &str, value: &impl Debug) -> Result<(), String> {
 
 const SHOWN_BYTES_MAX: usize = 10_000;
 
-fn judge_effect<S: Scripted>(
+fn check_effect<S: Scripted>(
     subject: &S,
-    judge: &mut impl FnMut(&S, Encoded<'_, S>) -> Result<(), String>,
+    check: &mut impl FnMut(&S, Encoded<'_, S>) -> Result<(), String>,
     effect: &EffectOf<S>,
 ) -> Result<(), String> {
     match effect {
-        Effect::Send { message, .. } => judge(subject, Encoded::Message(message)),
-        Effect::Persist { record, .. } => judge(subject, Encoded::Record(record)),
+        Effect::Send { message, .. } => check(subject, Encoded::Message(message)),
+        Effect::Persist { record, .. } => check(subject, Encoded::Record(record)),
         Effect::Emit(_) => Ok(()),
     }
 }

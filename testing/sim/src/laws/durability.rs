@@ -3,7 +3,7 @@ use quorate_machine::{Effect, Input, Ticket};
 
 use crate::laws::{
     Finding, Scripted, below,
-    rig::{Manners, Rig, checkpointed},
+    harness::{Harness, Inputs, checkpointed},
 };
 
 /// Tickets are emitted in strictly ascending order, and all of them were issued by the outbox.
@@ -11,12 +11,12 @@ use crate::laws::{
 /// # Errors
 /// Returns the wrong ticket.
 pub fn tickets_rise<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut rig = Rig::experienced(subject, g)?;
+    let mut harness = Harness::with_history(subject, g)?;
     let mut latest = Ticket::NONE;
-    rig.play(g, Manners::Wild, |rig, _, effects| {
+    harness.play(g, Inputs::Arbitrary, |harness, _, effects| {
         for effect in effects {
             let Effect::Persist { ticket: Some(ticket), .. } = effect else { continue };
-            if *ticket <= latest || !rig.out.has_issued(*ticket) {
+            if *ticket <= latest || !harness.out.has_issued(*ticket) {
                 return Err(format!("{effect:?} follows {latest:?}"));
             }
             latest = *ticket;
@@ -31,21 +31,21 @@ pub fn tickets_rise<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, St
 /// # Errors
 /// Returns the effect.
 pub fn foreign_persisted_is_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut rig = Rig::experienced(subject, g)?;
-    rig.play(g, Manners::Tame, |rig, g, _| {
-        let issued = rig.out.issued().0;
+    let mut harness = Harness::with_history(subject, g)?;
+    harness.play(g, Inputs::Plausible, |harness, g, _| {
+        let issued = harness.out.issued().0;
         let ticket = match below(g, 4) {
             0 => Ticket(issued.saturating_add(1)),
             1 => Ticket(u64::MAX),
-            2 => rig.acknowledged,
-            _ => Ticket(below(g, rig.acknowledged.0.saturating_add(1))),
+            2 => harness.acknowledged,
+            _ => Ticket(below(g, harness.acknowledged.0.saturating_add(1))),
         };
-        let before = rig.state();
-        let effects = rig.feed(rig.now, Input::Persisted(ticket))?;
+        let before = harness.state();
+        let effects = harness.feed(harness.now, Input::Persisted(ticket))?;
         if !effects.is_empty() {
             return Err(format!("with {issued} tickets issued, {ticket:?} causes {effects:?}"));
         }
-        if rig.state() == before {
+        if harness.state() == before {
             Ok(())
         } else {
             Err(format!("with {issued} tickets issued, {ticket:?} changes its state"))
@@ -59,13 +59,13 @@ pub fn foreign_persisted_is_harmless<S: Scripted>(subject: &S, g: &mut Gen) -> R
 /// # Errors
 /// Returns the difference, or why the state machine rejected the image.
 pub fn recovery_equals_the_fold<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut rig = Rig::experienced(subject, g)?;
-    rig.play(g, Manners::Tame, |rig, _, effects| {
+    let mut harness = Harness::with_history(subject, g)?;
+    harness.play(g, Inputs::Plausible, |harness, _, effects| {
         if !effects.iter().any(|effect| matches!(effect, Effect::Persist { .. })) {
             return Ok(());
         }
-        let restarted = rig.restarted(rig.all.clone(), rig.now)?;
-        if checkpointed(&restarted.machine)? == rig.all {
+        let restarted = harness.restarted(harness.all.clone(), harness.now)?;
+        if checkpointed(&restarted.machine)? == harness.all {
             Ok(())
         } else {
             Err("after recovery, the checkpoint folds to a different image".to_owned())
@@ -79,9 +79,9 @@ pub fn recovery_equals_the_fold<S: Scripted>(subject: &S, g: &mut Gen) -> Result
 /// # Errors
 /// Returns the difference.
 pub fn checkpoint_equals_the_fold<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut rig = Rig::experienced(subject, g)?;
-    rig.play(g, Manners::Wild, |rig, _, effects| {
-        if checkpointed(&rig.machine)? == rig.all {
+    let mut harness = Harness::with_history(subject, g)?;
+    harness.play(g, Inputs::Arbitrary, |harness, _, effects| {
+        if checkpointed(&harness.machine)? == harness.all {
             Ok(())
         } else {
             Err(format!("after {effects:?} its checkpoint and its records fold to different images"))

@@ -6,7 +6,7 @@ use quorate_machine::{Effect, Input, InputOf, Machine as _, NodeId};
 use crate::{
     laws::{
         Finding, Scripted, below,
-        rig::{Manners, Rig, checkpointed, config},
+        harness::{Harness, Inputs, checkpointed, config},
     },
     subject::{CommandOf, ConfigOf, EffectOf, EventOf, ImageOf, MessageOf, RecordOf, Subject},
 };
@@ -151,18 +151,18 @@ impl<S: Subject> Names<S> {
 /// Returns the difference.
 pub fn commutes_with_renaming<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
     let Some(names) = subject.names() else { return Ok(Finding::NotClaimed) };
-    let mut first = Rig::experienced(subject, g)?;
+    let mut first = Harness::with_history(subject, g)?;
     let by = Renaming::drawn(g, first.plan.nodes);
     let mut second = renamed(&first, &names, &by)?;
     let mut acts = Vec::new();
-    let script = first.play(g, Manners::Wild, |rig, _, effects| {
+    let script = first.play(g, Inputs::Arbitrary, |harness, _, effects| {
         let effects = effects.iter().map(|effect| names.effect(effect, &by)).collect();
-        acts.push((told(effects), rig.machine.deadline()));
+        acts.push((described(effects), harness.machine.deadline()));
         Ok(())
     })?;
     for ((turn, (now, input)), first) in script.into_iter().enumerate().zip(acts) {
         let effects = second.feed(now, names.input(input, &by))?;
-        let second = (told(effects), second.machine.deadline());
+        let second = (described(effects), second.machine.deadline());
         if first != second {
             return Err(format!(
                 "at input {turn}, with ids renamed to {:?}, one produces {first:?} and the other {second:?}",
@@ -179,16 +179,28 @@ pub fn commutes_with_renaming<S: Scripted>(subject: &S, g: &mut Gen) -> Result<F
     }
 }
 
-fn renamed<'a, S: Scripted>(rig: &Rig<'a, S>, names: &Names<S>, by: &Renaming) -> Result<Rig<'a, S>, String> {
-    let mut config = config(rig.subject, &rig.plan, rig.id);
-    let mut image = rig.base.clone();
+fn renamed<'a, S: Scripted>(
+    harness: &Harness<'a, S>,
+    names: &Names<S>,
+    by: &Renaming,
+) -> Result<Harness<'a, S>, String> {
+    let mut config = config(harness.subject, &harness.plan, harness.id);
+    let mut image = harness.base.clone();
     (names.config)(&mut config, by);
     (names.image)(&mut image, by);
-    Rig::configured(rig.subject, rig.plan.clone(), by.of(rig.id), config, image, rig.seed, rig.now)
+    Harness::configured(
+        harness.subject,
+        harness.plan.clone(),
+        by.of(harness.id),
+        config,
+        image,
+        harness.seed,
+        harness.now,
+    )
 }
 
 /// Prints the effects. Messages to several peers in a row are sorted by the peers' ids.
-fn told<M, R, E>(mut effects: Vec<Effect<M, R, E>>) -> String
+fn described<M, R, E>(mut effects: Vec<Effect<M, R, E>>) -> String
 where
     Effect<M, R, E>: fmt::Debug,
 {

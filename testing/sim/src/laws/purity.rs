@@ -6,7 +6,7 @@ use quorate_machine::{Machine as _, Time};
 use crate::{
     laws::{
         Finding, Scripted,
-        rig::{Manners, Rig, digest},
+        harness::{Harness, Inputs, digest},
     },
     subject::EffectOf,
 };
@@ -19,13 +19,13 @@ struct Act {
     deadline: Option<Time>,
 }
 
-fn act<S: Scripted>(rig: &Rig<'_, S>, effects: &[EffectOf<S>]) -> Act {
-    let (digest, deadline) = rig.state();
-    Act { effects: told(effects), digest, deadline }
+fn act<S: Scripted>(harness: &Harness<'_, S>, effects: &[EffectOf<S>]) -> Act {
+    let (digest, deadline) = harness.state();
+    Act { effects: described(effects), digest, deadline }
 }
 
 /// Effects may not implement `PartialEq`, so compare their `Debug` output.
-fn told(effects: &[impl Debug]) -> String {
+fn described(effects: &[impl Debug]) -> String {
     format!("{effects:?}")
 }
 
@@ -47,11 +47,11 @@ fn same(turn: usize, first: &Act, second: &Act) -> Result<(), String> {
 /// # Errors
 /// Returns the first difference.
 pub fn deterministic<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut first = Rig::experienced(subject, g)?;
-    let mut second = first.twin(first.now)?;
+    let mut first = Harness::with_history(subject, g)?;
+    let mut second = first.duplicate(first.now)?;
     let mut acts = Vec::new();
-    let script = first.play(g, Manners::Wild, |rig, _, effects| {
-        acts.push(act(rig, effects));
+    let script = first.play(g, Inputs::Arbitrary, |harness, _, effects| {
+        acts.push(act(harness, effects));
         Ok(())
     })?;
     for (turn, (now, input)) in script.into_iter().enumerate() {
@@ -66,16 +66,16 @@ pub fn deterministic<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, S
 /// # Errors
 /// Returns the first difference.
 pub fn forks_identically<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut original = Rig::experienced(subject, g)?;
-    original.play(g, Manners::Wild, |_, _, _| Ok(()))?;
+    let mut original = Harness::with_history(subject, g)?;
+    original.play(g, Inputs::Arbitrary, |_, _, _| Ok(()))?;
     let untouched = original.state();
-    let mut fork = original.twin(original.now)?;
+    let mut fork = original.duplicate(original.now)?;
     fork.machine = original.machine.clone();
     fork.out = original.out.clone();
     fork.all = original.all.clone();
     let mut acts = Vec::new();
-    let script = fork.play(g, Manners::Wild, |rig, _, effects| {
-        acts.push(act(rig, effects));
+    let script = fork.play(g, Inputs::Arbitrary, |harness, _, effects| {
+        acts.push(act(harness, effects));
         Ok(())
     })?;
     if original.state() != untouched {
@@ -94,19 +94,19 @@ pub fn forks_identically<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Findin
 /// # Errors
 /// Returns the first difference.
 pub fn shifts_with_time<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Finding, String> {
-    let mut first = Rig::experienced(subject, g)?;
+    let mut first = Harness::with_history(subject, g)?;
     let shift = Duration::from_nanos(u64::from(u32::arbitrary(g)) << 10);
-    let mut second = first.twin(first.now + shift)?;
+    let mut second = first.duplicate(first.now + shift)?;
     let shifted = |deadline: Option<Time>| deadline.map(|due| due + shift);
     if second.machine.deadline() != shifted(first.machine.deadline()) {
         return Err("the first deadline does not shift".to_owned());
     }
     let mut acts = Vec::new();
-    let script = first.play(g, Manners::Tame, |rig, _, effects| {
+    let script = first.play(g, Inputs::Plausible, |harness, _, effects| {
         acts.push(Act {
-            effects: told(effects),
-            digest: digest(&rig.machine),
-            deadline: shifted(rig.machine.deadline()),
+            effects: described(effects),
+            digest: digest(&harness.machine),
+            deadline: shifted(harness.machine.deadline()),
         });
         Ok(())
     })?;

@@ -3,7 +3,7 @@ use quorate_machine::{Input, InputOf, Machine as _, Time};
 
 use crate::laws::{
     Finding, Scripted,
-    rig::{Manners, Rig, digest},
+    harness::{Harness, Inputs, digest},
 };
 
 /// Two instances that differ only in their seeds respond identically to messages, commands and sync
@@ -16,10 +16,10 @@ pub fn decides_without_its_seed<S: Scripted>(subject: &S, g: &mut Gen) -> Result
     if !subject.decides_without_its_seed() {
         return Ok(Finding::NotClaimed);
     }
-    let mut first = Rig::experienced(subject, g)?;
+    let mut first = Harness::with_history(subject, g)?;
     let mut second = first.reseeded(u64::arbitrary(g))?;
     for turn in 0..g.size() {
-        let (now, input) = first.turn(g, Manners::Tame);
+        let (now, input) = first.turn(g, Inputs::Plausible);
         let now = if matches!(input, Input::Wake) { later_deadline(&first, &second, now) } else { now };
         if !step_alike(turn, &mut first, &mut second, now, &input)? {
             first = first.restarted(first.all.clone(), first.now)?;
@@ -30,16 +30,16 @@ pub fn decides_without_its_seed<S: Scripted>(subject: &S, g: &mut Gen) -> Result
 }
 
 /// A time when both have something to do. A driver may always be late.
-fn later_deadline<S: Scripted>(first: &Rig<'_, S>, second: &Rig<'_, S>, now: Time) -> Time {
-    let due = |rig: &Rig<'_, S>| rig.machine.deadline().unwrap_or(now);
+fn later_deadline<S: Scripted>(first: &Harness<'_, S>, second: &Harness<'_, S>, now: Time) -> Time {
+    let due = |harness: &Harness<'_, S>| harness.machine.deadline().unwrap_or(now);
     now.max(due(first)).max(due(second))
 }
 
 /// Returns whether they are still in the same state, according to digest and deadline.
 fn step_alike<S: Scripted>(
     turn: usize,
-    first: &mut Rig<'_, S>,
-    second: &mut Rig<'_, S>,
+    first: &mut Harness<'_, S>,
+    second: &mut Harness<'_, S>,
     now: Time,
     input: &InputOf<S::Machine>,
 ) -> Result<bool, String> {

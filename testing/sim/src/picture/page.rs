@@ -145,7 +145,7 @@ fn data<'a>(layout: &Layout<'a>) -> Data<'a> {
             ..MomentData::default()
         };
         if let Happening::Stepped(step) = &moment.happening {
-            tell_step(step, &mut texts, &mut data);
+            describe_step(step, &mut texts, &mut data);
             data.state = Some(*states.entry(&step.portrait.state).or_insert_with(|| {
                 state_lines.push(step.portrait.state.lines().map(|line| texts.number(line)).collect());
                 state_lines.len() - 1
@@ -168,7 +168,7 @@ fn data<'a>(layout: &Layout<'a>) -> Data<'a> {
     Data { moments, arrows, states: state_lines, texts: texts.texts, blamed: layout.blamed }
 }
 
-fn tell_step<'a>(step: &'a Stepped, texts: &mut Texts<'a>, data: &mut MomentData) {
+fn describe_step<'a>(step: &'a Stepped, texts: &mut Texts<'a>, data: &mut MomentData) {
     let node = step.node;
     data.title = match &step.fed {
         Fed::Started => format!("{node} starts, incarnation {}", step.incarnation),

@@ -124,15 +124,15 @@ fn step_words(step: &Stepped, role: Option<&str>) -> Vec<(&'static str, String)>
     };
     let role = role.map(|role| format!(" as {}", shorten(role, 14))).unwrap_or_default();
     let spare = WORDS.saturating_sub([&who, &verb, &role].map(|part| part.chars().count()).iter().sum());
-    let deeds = text::deeds(done);
+    let effects = text::effects(done);
     // Names of effects are short, and matter more than the end of the message.
-    let deeds =
-        shorten(&deeds, spare.saturating_sub(what.chars().count() + 3).max(spare * 3 / 5)).into_owned();
-    let arrow = if deeds.is_empty() { 0 } else { 3 + deeds.chars().count() };
+    let effects =
+        shorten(&effects, spare.saturating_sub(what.chars().count() + 3).max(spare * 3 / 5)).into_owned();
+    let arrow = if effects.is_empty() { 0 } else { 3 + effects.chars().count() };
     let what = shorten(&what, spare.saturating_sub(arrow)).into_owned();
     let mut words = vec![("who", who), ("", verb), ("what", what), ("role", role)];
-    if !deeds.is_empty() {
-        words.extend([("dim", " → ".to_owned()), ("", deeds)]);
+    if !effects.is_empty() {
+        words.extend([("dim", " → ".to_owned()), ("", effects)]);
     }
     words.retain(|(_, text)| !text.is_empty());
     words

@@ -7,18 +7,18 @@ use quorate_machine::Time;
 use crate::recording::Done;
 
 /// Wrappers whose names say nothing about their contents.
-const HUSKS: [&str; 4] = ["Message { ", "Record { ", "Event { ", "Command { "];
+const WRAPPERS: [&str; 4] = ["Message { ", "Record { ", "Event { ", "Command { "];
 
 /// Removes unnecessary characters from [`Debug`] output.
 pub(crate) fn compact(debug: &str) -> String {
-    let husk = HUSKS.iter().find_map(|husk| debug.strip_prefix(husk)?.strip_suffix(" }"));
-    husk.unwrap_or(debug).replace(" { ", "{").replace(" }", "}").replace(": ", ":").replace(", ", ",")
+    let wrapper = WRAPPERS.iter().find_map(|wrapper| debug.strip_prefix(wrapper)?.strip_suffix(" }"));
+    wrapper.unwrap_or(debug).replace(" { ", "{").replace(" }", "}").replace(": ", ":").replace(", ", ",")
 }
 
 /// The name at the beginning of [`Debug`] output. For a wrapper, it is the name of the first value inside.
 pub(crate) fn name(debug: &str) -> &str {
-    let husk = HUSKS.iter().find_map(|husk| debug.strip_prefix(husk));
-    let fields = husk.into_iter().flat_map(|fields| fields.split(": ").skip(1));
+    let wrapper = WRAPPERS.iter().find_map(|wrapper| debug.strip_prefix(wrapper));
+    let fields = wrapper.into_iter().flat_map(|fields| fields.split(": ").skip(1));
     let mut values = fields.filter(|value| value.starts_with(|char: char| char.is_uppercase()));
     let debug = values.next().unwrap_or(debug);
     let end = debug.find(|char: char| !(char.is_alphanumeric() || char == '_')).unwrap_or(debug.len());
@@ -26,24 +26,26 @@ pub(crate) fn name(debug: &str) -> &str {
 }
 
 /// The effects of a step, by their names: `persist 5 Entries, send n1 n3 Append`.
-pub(crate) fn deeds(done: &[Done]) -> String {
-    let mut deeds: Vec<(String, String)> = Vec::new();
+pub(crate) fn effects(done: &[Done]) -> String {
+    let mut effects: Vec<(String, String)> = Vec::new();
     for done in done {
         match done {
-            Done::Sent { to, text, .. } => match deeds.last_mut() {
+            Done::Sent { to, text, .. } => match effects.last_mut() {
                 Some((verb, what)) if verb.starts_with("send") && *what == name(text) => {
                     *verb = format!("{verb} {to}");
                 }
-                _ => deeds.push((format!("send {to}"), name(text).to_owned())),
+                _ => effects.push((format!("send {to}"), name(text).to_owned())),
             },
             Done::Persisted { ticket: Some(ticket), text } => {
-                deeds.push((format!("persist {}", ticket.0), name(text).to_owned()));
+                effects.push((format!("persist {}", ticket.0), name(text).to_owned()));
             }
-            Done::Persisted { ticket: None, text } => deeds.push(("note".to_owned(), name(text).to_owned())),
-            Done::Told { text } => deeds.push(("emit".to_owned(), name(text).to_owned())),
+            Done::Persisted { ticket: None, text } => {
+                effects.push(("note".to_owned(), name(text).to_owned()))
+            }
+            Done::Told { text } => effects.push(("emit".to_owned(), name(text).to_owned())),
         }
     }
-    deeds.iter().map(|(verb, what)| format!("{verb} {what}")).collect::<Vec<_>>().join(", ")
+    effects.iter().map(|(verb, what)| format!("{verb} {what}")).collect::<Vec<_>>().join(", ")
 }
 
 /// A time in milliseconds, with microseconds as decimals.
@@ -98,11 +100,14 @@ mod tests {
     }
 
     #[test]
-    fn debug_text_loses_its_air() {
+    fn debug_text_is_compacted() {
         assert_eq!(compact("Store(Version { number: 1, value: 100 })"), "Store(Version{number:1,value:100})");
         assert_eq!(name("Append { term: Term(1) }"), "Append");
-        let husk = "Message { term: t2, body: Append { entries: [] } }";
-        assert_eq!((name(husk), compact(husk)), ("Append", "term:t2,body:Append{entries:[]}".to_owned()));
+        let wrapper = "Message { term: t2, body: Append { entries: [] } }";
+        assert_eq!(
+            (name(wrapper), compact(wrapper)),
+            ("Append", "term:t2,body:Append{entries:[]}".to_owned())
+        );
         assert_eq!(name("[1, 2]"), "[1, 2]");
     }
 }

@@ -7,7 +7,7 @@ use quorate_machine::Time;
 use crate::{
     plan::Plan,
     shrink::{
-        parts::{DELAY_MIN, Quantity, quantities},
+        components::{DELAY_MIN, Quantity, quantities},
         search::Search,
     },
 };

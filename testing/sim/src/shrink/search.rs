@@ -8,8 +8,8 @@ use crate::{
     plan::{Expect, Plan},
     report::Verdict,
     shrink::{
+        components::{SIMPLIFICATIONS, is_sound, without_node},
         ddmin::ddmin,
-        parts::{CALMINGS, is_sound, without_node},
     },
 };
 
@@ -128,7 +128,7 @@ impl<'a> Search<'a> {
         self.thin(|plan| &mut plan.links);
         self.thin(|plan| &mut plan.commands);
         self.drop_nodes();
-        self.calm_down();
+        self.simplify_rates();
     }
 
     /// Ends the run at the failure, and drops the liveness phase if the failure does not need it.
@@ -160,17 +160,17 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn calm_down(&mut self) {
+    fn simplify_rates(&mut self) {
         let mut all_calm = self.best.clone();
-        for calm in CALMINGS {
-            calm(&mut all_calm);
+        for simplify in SIMPLIFICATIONS {
+            simplify(&mut all_calm);
         }
         if self.keep(&all_calm) {
             return;
         }
-        for calm in CALMINGS {
+        for simplify in SIMPLIFICATIONS {
             let mut candidate = self.best.clone();
-            calm(&mut candidate);
+            simplify(&mut candidate);
             self.keep(&candidate);
         }
     }

@@ -1,7 +1,7 @@
 use alloc::collections::BTreeMap;
 use core::{cmp::Reverse, fmt, time::Duration};
 
-use crate::runner::hunt::bag::{Bag, Catch};
+use crate::runner::hunt::results::{Bag, Catch};
 
 /// The results of all hunts. [`Display`](fmt::Display) prints a Markdown table of all bugs, and a matrix of
 /// bugs and generators.

@@ -12,7 +12,7 @@ use quorate_wire::journal::{Header, Scan, Writer};
 use crate::fault::Loss;
 
 /// An intact write-ahead log, and the corrupted bytes that overlay it.
-pub(crate) struct Platter {
+pub(crate) struct WalBytes {
     header: Header,
     writer: Writer,
     /// Everything that was written, undamaged.
@@ -22,7 +22,7 @@ pub(crate) struct Platter {
     /// How many frames are synced.
     synced: usize,
     /// Corrupted bytes with their positions.
-    damage: Vec<(usize, u8)>,
+    corruption: Vec<(usize, u8)>,
 }
 
 /// The state of a journal after a crash.
@@ -41,12 +41,12 @@ pub(crate) enum Found {
 /// Smaller than the sectors of real disks, because records in tests are small.
 const PAGE_BYTES: usize = 64;
 
-impl Platter {
+impl WalBytes {
     pub(crate) fn new(salt: u64) -> Self {
         let header = Header::new(salt, 1);
         let writer = Writer::new(&header, 0, u32::MAX);
         let file = header.encode().to_vec();
-        Self { header, writer, file, frames: Vec::new(), synced: 0, damage: Vec::new() }
+        Self { header, writer, file, frames: Vec::new(), synced: 0, corruption: Vec::new() }
     }
 
     /// An empty journal in the same place.
@@ -101,7 +101,7 @@ impl Platter {
         for _ in 0..=rng.below(3) {
             let at = below(rng, end);
             let byte = self.byte(at) ^ (1 << rng.below(8));
-            self.damage.push((at, byte));
+            self.corruption.push((at, byte));
         }
         self.synced > 0
     }
@@ -115,7 +115,7 @@ impl Platter {
         let other = (over + 1 + below(rng, self.frames.len() - 1)) % self.frames.len();
         let (from, to) = (self.frames[other].clone(), self.frames[over].start);
         let end = self.file.len();
-        self.damage.extend(
+        self.corruption.extend(
             from.enumerate().filter(|(nth, _)| to + nth < end).map(|(nth, at)| (to + nth, self.file[at])),
         );
         true
@@ -129,7 +129,7 @@ impl Platter {
         self.synced += unsynced;
         self.frames.truncate(self.synced);
         self.file.truncate(self.frames.last().map_or(HEADER, |frame| frame.end));
-        self.damage.clear();
+        self.corruption.clear();
         found
     }
 
@@ -158,7 +158,7 @@ impl Platter {
                 }
             }
         }
-        for (at, byte) in &self.damage {
+        for (at, byte) in &self.corruption {
             if let Some(place) = file.get_mut(*at) {
                 *place = *byte;
             }
@@ -168,13 +168,13 @@ impl Platter {
 
     /// Reads the bytes with the real format, and compares the result with what was written.
     fn read_back(&mut self, file: Vec<u8>) -> Found {
-        let undamaged = self.damage.is_empty();
+        let is_intact = self.corruption.is_empty();
         let (frames, end) = match Scan::open(Bytes::from(file), None) {
             Ok(Some(mut scan)) => {
                 (scan.by_ref().collect::<Vec<_>>(), scan.end().ok().zip(Some(*scan.header())))
             }
             Ok(None) => (Vec::new(), None),
-            Err(_) => return if undamaged { Found::MadeUp } else { Found::Corrupt },
+            Err(_) => return if is_intact { Found::MadeUp } else { Found::Corrupt },
         };
         let written = |nth: usize| {
             let frame = self.frames.get(nth)?;
@@ -187,7 +187,7 @@ impl Platter {
                 self.writer = Writer::resume(&header, &end, u32::MAX);
                 Found::Whole { unsynced }
             }
-            _ if undamaged => Found::MadeUp,
+            _ if is_intact => Found::MadeUp,
             (Some(_), None) => Found::Short,
             (None, _) => Found::Corrupt,
         }
@@ -198,8 +198,8 @@ impl Platter {
     }
 
     fn byte(&self, at: usize) -> u8 {
-        let damaged = self.damage.iter().rev().find(|(place, _)| *place == at).map(|(_, byte)| *byte);
-        damaged.or_else(|| self.file.get(at).copied()).unwrap_or(0)
+        let corrupted = self.corruption.iter().rev().find(|(place, _)| *place == at).map(|(_, byte)| *byte);
+        corrupted.or_else(|| self.file.get(at).copied()).unwrap_or(0)
     }
 }
 
@@ -215,20 +215,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_never_written_is_told_apart() {
+    fn a_frame_that_was_never_written_is_detected() {
         let written = |bodies: &[&str]| {
-            let mut platter = Platter::new(7);
+            let mut wal_bytes = WalBytes::new(7);
             for body in bodies {
-                platter.append(body.as_bytes());
+                wal_bytes.append(body.as_bytes());
             }
-            platter
+            wal_bytes
         };
-        let (mut platter, other) = (written(&["one", "two"]), written(&["one", "three"]));
-        platter.sync(1);
-        assert_eq!(platter.read_back(platter.file.clone()), Found::Whole { unsynced: 1 });
-        assert_eq!(platter.read_back(written(&["one"]).file), Found::Whole { unsynced: 0 });
-        assert_eq!(platter.read_back(other.file), Found::MadeUp, "a frame that is not the one written");
-        assert_eq!(platter.read_back(written(&[]).file), Found::MadeUp, "synced, undamaged and gone");
-        assert_eq!(platter.read_back(written(&["one", "two", "three"]).file), Found::MadeUp);
+        let (mut wal_bytes, other) = (written(&["one", "two"]), written(&["one", "three"]));
+        wal_bytes.sync(1);
+        assert_eq!(wal_bytes.read_back(wal_bytes.file.clone()), Found::Whole { unsynced: 1 });
+        assert_eq!(wal_bytes.read_back(written(&["one"]).file), Found::Whole { unsynced: 0 });
+        assert_eq!(wal_bytes.read_back(other.file), Found::MadeUp, "a frame that is not the one written");
+        assert_eq!(wal_bytes.read_back(written(&[]).file), Found::MadeUp, "synced, undamaged and gone");
+        assert_eq!(wal_bytes.read_back(written(&["one", "two", "three"]).file), Found::MadeUp);
     }
 }

@@ -4,7 +4,7 @@ use crate::{fault::Trigger, plan::Plan};
 
 /// The plan's timed faults and commands, as indexes into the plan. This takes four bytes each, which matters
 /// for a run with millions of commands.
-pub(crate) struct Agenda {
+pub(crate) struct TimedEvents {
     /// Faults first, then commands, numbered in one sequence. The next one to happen is last.
     places: Vec<u32>,
 }
@@ -15,7 +15,7 @@ pub(crate) enum Planned {
     Command(usize),
 }
 
-impl Agenda {
+impl TimedEvents {
     pub(crate) fn new(plan: &Plan) -> Self {
         let all = u32::try_from(plan.faults.len() + plan.commands.len()).unwrap_or(u32::MAX);
         let mut places: Vec<u32> = (0..all).filter(|place| at(plan, *place).is_some()).collect();

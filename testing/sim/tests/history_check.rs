@@ -109,7 +109,7 @@ fn to_give_up_is_not_to_pass() {
 }
 
 #[test]
-fn what_is_no_history_is_not_judged() {
+fn a_malformed_history_is_not_checked() {
     let mut unanswered: History<Op> = History::new();
     record(&mut unanswered, 1, Kind::Invoke, Call::asked(RegisterOp::Read));
     record(&mut unanswered, 1, Kind::Ok, Call::asked(RegisterOp::Read));

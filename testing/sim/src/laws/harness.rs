@@ -13,8 +13,8 @@ use crate::{
     subject::{ConfigOf, EffectOf, ImageOf},
 };
 
-/// One machine that is fed by a script. The rig keeps its effects.
-pub(super) struct Rig<'a, S: Scripted> {
+/// One machine that is fed by a script. The harness keeps its effects.
+pub(super) struct Harness<'a, S: Scripted> {
     pub(super) subject: &'a S,
     pub(super) plan: Plan,
     pub(super) id: NodeId,
@@ -32,22 +32,22 @@ pub(super) struct Rig<'a, S: Scripted> {
 
 /// What kind of inputs a script may contain.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Manners {
+pub(super) enum Inputs {
     /// The driver keeps its contract. Peers may send anything.
-    Tame,
+    Plausible,
     /// The clock jumps forwards and backwards, unknown nodes send messages, and tickets are invented.
-    Wild,
-    /// Like `Tame`, but nothing ever becomes durable.
+    Arbitrary,
+    /// Like `Plausible`, but nothing ever becomes durable.
     Withheld,
 }
 
 /// What a law does after each step.
-type Look<'l, 'a, S> = &'l mut dyn FnMut(&mut Rig<'a, S>, &mut Gen, &[EffectOf<S>]) -> Result<(), String>;
+type Look<'l, 'a, S> = &'l mut dyn FnMut(&mut Harness<'a, S>, &mut Gen, &[EffectOf<S>]) -> Result<(), String>;
 
 /// An input with its time.
 pub(super) type Turn<S> = (Time, InputOf<<S as crate::subject::Subject>::Machine>);
 
-impl<'a, S: Scripted> Rig<'a, S> {
+impl<'a, S: Scripted> Harness<'a, S> {
     /// A state machine with an empty disk, in a cluster of one to five nodes.
     pub(super) fn fresh(subject: &'a S, g: &mut Gen) -> Result<Self, String> {
         let nodes = 1 + u8::try_from(below(g, 5)).unwrap_or(0);
@@ -59,13 +59,13 @@ impl<'a, S: Scripted> Rig<'a, S> {
     }
 
     /// A machine that recovers from what one or two scripts left on its disk.
-    pub(super) fn experienced(subject: &'a S, g: &mut Gen) -> Result<Self, String> {
-        let mut rig = Self::fresh(subject, g)?;
+    pub(super) fn with_history(subject: &'a S, g: &mut Gen) -> Result<Self, String> {
+        let mut harness = Self::fresh(subject, g)?;
         for _ in 0..below(g, 3) {
-            rig.play(g, Manners::Tame, |_, _, _| Ok(()))?;
-            rig = rig.restarted(rig.all.clone(), rig.now)?;
+            harness.play(g, Inputs::Plausible, |_, _, _| Ok(()))?;
+            harness = harness.restarted(harness.all.clone(), harness.now)?;
         }
-        Ok(rig)
+        Ok(harness)
     }
 
     fn recovered(
@@ -103,7 +103,7 @@ impl<'a, S: Scripted> Rig<'a, S> {
     }
 
     /// The same node with the same image and seed, started at `now`.
-    pub(super) fn twin(&self, now: Time) -> Result<Self, String> {
+    pub(super) fn duplicate(&self, now: Time) -> Result<Self, String> {
         self.restarted(self.base.clone(), now)
     }
 
@@ -136,22 +136,22 @@ impl<'a, S: Scripted> Rig<'a, S> {
     pub(super) fn play(
         &mut self,
         g: &mut Gen,
-        manners: Manners,
+        inputs: Inputs,
         mut look: impl FnMut(&mut Self, &mut Gen, &[EffectOf<S>]) -> Result<(), String>,
     ) -> Result<Vec<Turn<S>>, String> {
-        self.play_any(g, manners, &mut look)
+        self.play_any(g, inputs, &mut look)
     }
 
     /// Compiled once for each subject, and not for each of its laws.
     fn play_any(
         &mut self,
         g: &mut Gen,
-        manners: Manners,
+        inputs: Inputs,
         look: Look<'_, 'a, S>,
     ) -> Result<Vec<Turn<S>>, String> {
         let mut script = Vec::new();
         for _ in 0..g.size() {
-            let (now, input) = self.turn(g, manners);
+            let (now, input) = self.turn(g, inputs);
             script.push((now, input.clone()));
             let effects = self.feed(now, input)?;
             look(self, g, &effects)?;
@@ -160,35 +160,35 @@ impl<'a, S: Scripted> Rig<'a, S> {
     }
 
     /// The next input and its time.
-    pub(super) fn turn(&mut self, g: &mut Gen, manners: Manners) -> Turn<S> {
-        let now = match manners {
-            Manners::Wild => wild_instant(g, self.now),
-            Manners::Tame | Manners::Withheld => self.now + Duration::from_nanos(some_span(g)),
+    pub(super) fn turn(&mut self, g: &mut Gen, inputs: Inputs) -> Turn<S> {
+        let now = match inputs {
+            Inputs::Arbitrary => wild_instant(g, self.now),
+            Inputs::Plausible | Inputs::Withheld => self.now + Duration::from_nanos(some_span(g)),
         };
         match below(g, 16) {
-            0..7 => (now, self.some_receive(g, manners)),
+            0..7 => (now, self.some_receive(g, inputs)),
             7..10 => {
                 let tag = Tag(self.next_tag);
                 self.next_tag += 1;
                 (now, Input::Submit { tag, command: self.subject.plausible_command(g, &self.machine) })
             }
-            10..13 if manners != Manners::Withheld => (now, Input::Persisted(self.some_ticket(g, manners))),
+            10..13 if inputs != Inputs::Withheld => (now, Input::Persisted(self.some_ticket(g, inputs))),
             13 => (now, Input::Wake),
             _ => (
                 self.machine
                     .deadline()
-                    .map_or(now, |due| if manners == Manners::Wild { now } else { due.max(self.now) }),
+                    .map_or(now, |due| if inputs == Inputs::Arbitrary { now } else { due.max(self.now) }),
                 Input::Wake,
             ),
         }
     }
 
     /// The sender of a message is always authentic. The subject chooses the contents.
-    pub(super) fn some_receive(&self, g: &mut Gen, manners: Manners) -> InputOf<S::Machine> {
+    pub(super) fn some_receive(&self, g: &mut Gen, inputs: Inputs) -> InputOf<S::Machine> {
         let message = self.subject.message(g, &self.machine);
-        let from = match manners {
-            Manners::Wild => some_node(g, self.plan.nodes),
-            Manners::Tame | Manners::Withheld => {
+        let from = match inputs {
+            Inputs::Arbitrary => some_node(g, self.plan.nodes),
+            Inputs::Plausible | Inputs::Withheld => {
                 let from = 1 + below(g, u64::from(self.plan.nodes));
                 if from == self.id.0 { NodeId(u64::from(self.plan.nodes) + 1) } else { NodeId(from) }
             }
@@ -196,11 +196,11 @@ impl<'a, S: Scripted> Rig<'a, S> {
         Input::Receive { from, message }
     }
 
-    fn some_ticket(&self, g: &mut Gen, manners: Manners) -> Ticket {
+    fn some_ticket(&self, g: &mut Gen, inputs: Inputs) -> Ticket {
         let issued = self.out.issued().0;
         match below(g, 8) {
-            0 if manners == Manners::Wild => Ticket(u64::arbitrary(g)),
-            1 if manners == Manners::Wild => Ticket(issued.saturating_add(1)),
+            0 if inputs == Inputs::Arbitrary => Ticket(u64::arbitrary(g)),
+            1 if inputs == Inputs::Arbitrary => Ticket(issued.saturating_add(1)),
             0..5 => Ticket(issued),
             _ => Ticket(below(g, issued + 1)),
         }

@@ -7,7 +7,7 @@ use quorate_machine::Rng;
 use quorate_wire::frame;
 
 /// Frames the body as on a connection, and flips one to three bits.
-pub(crate) fn framed_with_noise(body: &[u8], rng: &mut Rng) -> Vec<u8> {
+pub(crate) fn framed_and_corrupted(body: &[u8], rng: &mut Rng) -> Vec<u8> {
     let mut framed = framed(body);
     for _ in 0..=rng.below(3) {
         let at = usize::try_from(rng.below(framed.len() as u64)).unwrap_or(0);
@@ -20,7 +20,7 @@ pub(crate) fn framed_with_noise(body: &[u8], rng: &mut Rng) -> Vec<u8> {
 
 /// Whether the bytes parse as a complete frame with a different body. The same bit may flip twice, so the
 /// body can also be intact.
-pub(crate) fn is_taken(body: &[u8], bytes: &[u8]) -> bool {
+pub(crate) fn is_accepted(body: &[u8], bytes: &[u8]) -> bool {
     let read = frame::decode(u32::MAX, &mut BytesMut::from(bytes));
     matches!(read, Ok(Some(read)) if read != body)
 }
@@ -40,13 +40,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn noise_is_noticed_and_a_forgery_would_be_too() {
+    fn corruption_is_detected_and_a_forgery_would_be_too() {
         for seed in 0..2_000 {
             let body = seed.to_string();
-            let noisy = framed_with_noise(body.as_bytes(), &mut Rng::new(seed));
-            assert!(!is_taken(body.as_bytes(), &noisy), "seed {seed}");
+            let corrupted = framed_and_corrupted(body.as_bytes(), &mut Rng::new(seed));
+            assert!(!is_accepted(body.as_bytes(), &corrupted), "seed {seed}");
         }
-        assert!(is_taken(b"what was sent", &framed(b"what was not")));
-        assert!(!is_taken(b"what was sent", &framed(b"what was sent")));
+        assert!(is_accepted(b"what was sent", &framed(b"what was not")));
+        assert!(!is_accepted(b"what was sent", &framed(b"what was sent")));
     }
 }

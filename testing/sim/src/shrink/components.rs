@@ -100,7 +100,7 @@ pub(super) fn is_sound(plan: &Plan) -> bool {
 }
 
 /// Each function switches one thing off, or makes it equal for all links.
-pub(super) const CALMINGS: &[fn(&mut Plan)] = &[
+pub(super) const SIMPLIFICATIONS: &[fn(&mut Plan)] = &[
     |plan| plan.network.loss = Chance::NEVER,
     |plan| plan.network.duplication = Chance::NEVER,
     |plan| (plan.network.replay, plan.network.replay_span) = (Chance::NEVER, Duration::ZERO),

@@ -6,12 +6,12 @@ use crate::{
     any_subject::Done,
     fault::Trigger,
     node::place,
-    shrink::{parts::named, search::Search},
+    shrink::{components::named, search::Search},
 };
 
 impl Search<'_> {
     /// Triggers each fault by the last thing that one of its nodes did before, or by the next one.
-    pub(super) fn prefer_moments(&mut self) {
+    pub(super) fn prefer_triggers(&mut self) {
         for fault in 0..self.best.faults.len() {
             let Some((Trigger::At(at), what)) = self.best.faults.get(fault).copied() else { continue };
             let done = self.subject.done_before(&self.best, at);

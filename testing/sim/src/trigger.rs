@@ -7,77 +7,77 @@ use crate::{
 };
 
 /// The faults that wait for an event, and those that an event has just triggered.
-pub(crate) struct Trips {
+pub(crate) struct Triggers {
     persist: Vec<Countdown>,
     send: Vec<Countdown>,
     event: Vec<Countdown>,
     leader: Countdown,
     /// The fault, and the node that triggered it.
-    tripped: VecDeque<(usize, usize)>,
+    fired: VecDeque<(usize, usize)>,
 }
 
 /// The counts at which faults happen. The next one is last.
 #[derive(Clone, Default)]
 struct Countdown(Vec<(u64, usize)>);
 
-impl Trips {
+impl Triggers {
     pub(crate) fn new(faults: &[(Trigger, Fault)], nodes: usize) -> Self {
-        let mut trips = Self::untriggered(nodes);
+        let mut triggers = Self::untriggered(nodes);
         for (fault, (trigger, _)) in faults.iter().enumerate() {
             let (countdown, nth) = match *trigger {
                 Trigger::At(_) => continue,
-                Trigger::AfterPersist { node, nth } => (trips.persist.get_mut(place(node)), nth),
-                Trigger::AfterSend { node, nth } => (trips.send.get_mut(place(node)), nth),
-                Trigger::AfterEvent { node, nth } => (trips.event.get_mut(place(node)), nth),
-                Trigger::AfterLeader { nth } => (Some(&mut trips.leader), nth),
+                Trigger::AfterPersist { node, nth } => (triggers.persist.get_mut(place(node)), nth),
+                Trigger::AfterSend { node, nth } => (triggers.send.get_mut(place(node)), nth),
+                Trigger::AfterEvent { node, nth } => (triggers.event.get_mut(place(node)), nth),
+                Trigger::AfterLeader { nth } => (Some(&mut triggers.leader), nth),
             };
             if let Some(Countdown(due)) = countdown {
                 due.push((nth, fault));
             }
         }
-        let each = trips.persist.iter_mut().chain(&mut trips.send).chain(&mut trips.event);
-        for Countdown(due) in each.chain([&mut trips.leader]) {
+        let each = triggers.persist.iter_mut().chain(&mut triggers.send).chain(&mut triggers.event);
+        for Countdown(due) in each.chain([&mut triggers.leader]) {
             due.sort_by(|a, b| b.cmp(a));
         }
-        trips
+        triggers
     }
 
     fn untriggered(nodes: usize) -> Self {
         let none = || vec![Countdown::default(); nodes];
         let (persist, send, event) = (none(), none(), none());
-        Self { persist, send, event, leader: Countdown::default(), tripped: VecDeque::new() }
+        Self { persist, send, event, leader: Countdown::default(), fired: VecDeque::new() }
     }
 
     /// Triggers the faults of the node's n-th record. Returns whether one of them ends the process
     /// immediately.
     pub(crate) fn on_persist(&mut self, plan: &Plan, at: usize, count: u64) -> bool {
         let due = self.persist[at].due(count);
-        due && self.persist[at].trip(plan, at, count, &mut self.tripped)
+        due && self.persist[at].fire(plan, at, count, &mut self.fired)
     }
 
     /// Triggers the faults of the node's n-th message, like [`Self::on_persist`].
     pub(crate) fn on_send(&mut self, plan: &Plan, at: usize, count: u64) -> bool {
         let due = self.send[at].due(count);
-        due && self.send[at].trip(plan, at, count, &mut self.tripped)
+        due && self.send[at].fire(plan, at, count, &mut self.fired)
     }
 
     /// Triggers the faults of the node's n-th event, like [`Self::on_persist`].
     pub(crate) fn on_event(&mut self, plan: &Plan, at: usize, count: u64) -> bool {
         let due = self.event[at].due(count);
-        due && self.event[at].trip(plan, at, count, &mut self.tripped)
+        due && self.event[at].fire(plan, at, count, &mut self.fired)
     }
 
     /// Triggers the faults of the n-th leader. They happen after the step.
     pub(crate) fn on_leader(&mut self, plan: &Plan, at: usize, count: u64) {
-        self.leader.trip(plan, at, count, &mut self.tripped);
+        self.leader.fire(plan, at, count, &mut self.fired);
     }
 
     pub(crate) fn any(&self) -> bool {
-        !self.tripped.is_empty()
+        !self.fired.is_empty()
     }
 
     pub(crate) fn next(&mut self) -> Option<(usize, usize)> {
-        self.tripped.pop_front()
+        self.fired.pop_front()
     }
 
     /// Disables all triggers.
@@ -91,11 +91,11 @@ impl Countdown {
         self.0.last().is_some_and(|(nth, _)| *nth <= count)
     }
 
-    fn trip(&mut self, plan: &Plan, at: usize, count: u64, tripped: &mut VecDeque<(usize, usize)>) -> bool {
+    fn fire(&mut self, plan: &Plan, at: usize, count: u64, fired: &mut VecDeque<(usize, usize)>) -> bool {
         let mut ends_process = false;
         while let Some((_, fault)) = self.0.last().copied().filter(|(nth, _)| *nth <= count) {
             self.0.pop();
-            tripped.push_back((fault, at));
+            fired.push_back((fault, at));
             ends_process |= is_crash_of(plan.faults[fault].1, at);
         }
         ends_process

@@ -41,7 +41,7 @@ pub fn encodings_return<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, St
 /// Returns the values for which this fails.
 pub fn equal_values_encode_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
-        let (value, again) = twins(values, g)?;
+        let (value, again) = equal_pair(values, g)?;
         let other = values.near(g, &value);
         for other in [again, other] {
             let (equal, alike) = (value == other, values.encode(&value) == values.encode(&other));
@@ -59,7 +59,7 @@ pub fn equal_values_encode_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Fi
 /// Returns the values for which this fails.
 pub fn equal_values_hash_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
-        let (value, again) = twins(values, g)?;
+        let (value, again) = equal_pair(values, g)?;
         let other = values.near(g, &value);
         for other in [again, other].into_iter().filter(|other| *other == value) {
             demand(hash(&value) == hash(&other), || {
@@ -76,7 +76,7 @@ pub fn equal_values_hash_alike<V: Coded>(values: &V, g: &mut Gen) -> Result<Find
 /// Returns the bytes for which this fails.
 pub fn decoding_is_total<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
-        let bytes = damaged(values, g);
+        let bytes = corrupted(values, g);
         let Some(value) = values.decode(&bytes) else { return Ok(true) };
         let back = values.decode(&values.encode(&value));
         demand(back.as_ref() == Some(&value), || {
@@ -93,7 +93,7 @@ pub fn decoding_is_total<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, S
 /// Returns the bytes that were accepted.
 pub fn decoding_is_strict<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, String> {
     cases(g, |g| {
-        let bytes = damaged(values, g);
+        let bytes = corrupted(values, g);
         let Some(value) = values.decode(&bytes) else { return Ok(true) };
         let own = values.encode(&value);
         demand(own == bytes, || format!("{bytes:02x?} decode to {value:?}, which encodes as {own:02x?}"))?;
@@ -101,7 +101,7 @@ pub fn decoding_is_strict<V: Coded>(values: &V, g: &mut Gen) -> Result<Finding, 
     })
 }
 
-fn twins<V: Coded>(values: &V, g: &mut Gen) -> Result<(V::Value, V::Value), String> {
+fn equal_pair<V: Coded>(values: &V, g: &mut Gen) -> Result<(V::Value, V::Value), String> {
     let value = values.value(g);
     let again = values.remade(g, &value);
     demand(again == value, || format!("{value:?}, constructed differently, is {again:?}"))?;
@@ -109,7 +109,7 @@ fn twins<V: Coded>(values: &V, g: &mut Gen) -> Result<(V::Value, V::Value), Stri
 }
 
 /// An encoding with a byte changed, inserted, removed or repeated, or truncated or extended; or random bytes.
-fn damaged<V: Coded>(values: &V, g: &mut Gen) -> Vec<u8> {
+fn corrupted<V: Coded>(values: &V, g: &mut Gen) -> Vec<u8> {
     let value = values.value(g);
     let mut bytes = values.encode(&value);
     for _ in 0..=below(g, 2) {

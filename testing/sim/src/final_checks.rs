@@ -26,7 +26,7 @@ impl<S: Subject> World<'_, S> {
     }
 
     /// Asks the subject and all invariants whether the core has recovered.
-    pub(crate) fn judge_at_rest(&mut self) -> Result<(), Verdict> {
+    pub(crate) fn check_quiescent(&mut self) -> Result<(), Verdict> {
         if let Err(why) = self.subject.at_rest(&self.view()) {
             return Err(Verdict::Stuck { invariant: "at rest", why });
         }
@@ -47,7 +47,7 @@ impl<S: Subject> World<'_, S> {
     }
 
     /// Asks the invariants about the whole run. A violation takes precedence over an undecided invariant.
-    pub(crate) fn judge_at_end(&mut self) -> Result<(), Verdict> {
+    pub(crate) fn check_at_end(&mut self) -> Result<(), Verdict> {
         let mut invariants = mem::take(&mut self.invariants);
         let view = self.view();
         let objections = invariants.iter_mut().filter_map(|invariant| {

@@ -14,10 +14,10 @@ use crate::{
 };
 
 /// A state: the nodes, the messages in flight, the remaining budgets, and the ghost.
-pub(super) struct Scene<S: Explored> {
+pub(super) struct State<S: Explored> {
     pub(super) nodes: Vec<Rc<Node<S>>>,
     pub(super) in_flight: Vec<Envelope<MessageOf<S>>>,
-    pub(super) left: Left,
+    pub(super) left: Budgets,
     pub(super) ghost: S::Ghost,
     /// The sum of the hashes of nodes and messages. It does not depend on their order, and can be updated for
     /// one part without looking at the others.
@@ -27,7 +27,7 @@ pub(super) struct Scene<S: Explored> {
 
 /// The remaining budgets of the scope.
 #[derive(Clone, Copy, Hash)]
-pub(super) struct Left {
+pub(super) struct Budgets {
     pub(super) commands: u8,
     pub(super) wakes: u8,
     pub(super) crashes: u8,
@@ -36,7 +36,7 @@ pub(super) struct Left {
     pub(super) delays: Option<u8>,
 }
 
-impl Left {
+impl Budgets {
     pub(super) const fn all(scope: &Scope) -> Self {
         let Scope { commands, wakes, crashes, drops, duplicates, delays, .. } = *scope;
         Self { commands, wakes, crashes, drops, duplicates, delays }
@@ -67,7 +67,7 @@ impl<M: Hash> Envelope<M> {
     }
 }
 
-impl<S: Explored> Scene<S> {
+impl<S: Explored> State<S> {
     pub(super) fn put(&mut self, envelope: Envelope<MessageOf<S>>) {
         match self.in_flight.iter_mut().find(|other| other.key == envelope.key) {
             Some(other) => other.copies += envelope.copies,
@@ -85,7 +85,7 @@ impl<S: Explored> Scene<S> {
 }
 
 /// The name of a state: the sum over its parts, combined with the budgets and the ghost.
-pub(super) fn name<G: Hash>(sum: u128, left: Left, ghost: &G) -> u128 {
+pub(super) fn name<G: Hash>(sum: u128, left: Budgets, ghost: &G) -> u128 {
     let mut hasher = SipHasher13::new();
     (sum, left, ghost).hash(&mut hasher);
     hasher.finish128().into()
@@ -239,7 +239,7 @@ impl<S: Explored> fmt::Debug for Node<S> {
 
 /// A read-only view of an explored state.
 pub struct View<'a, S: Explored> {
-    pub(super) scene: &'a Scene<S>,
+    pub(super) state: &'a State<S>,
     pub(super) recorded: &'a [Entry<OpOf<S>>],
     pub(super) plan: &'a Plan,
 }
@@ -247,18 +247,18 @@ pub struct View<'a, S: Explored> {
 impl<'a, S: Explored> View<'a, S> {
     /// All nodes, in ascending order.
     pub fn nodes(&self) -> impl ExactSizeIterator<Item = &'a Node<S>> + use<'a, S> {
-        self.scene.nodes.iter().map(|node| &**node)
+        self.state.nodes.iter().map(|node| &**node)
     }
 
     /// One node.
     pub fn node(&self, id: NodeId) -> Option<&'a Node<S>> {
-        self.scene.nodes.get(crate::node::place(id)).map(|node| &**node)
+        self.state.nodes.get(crate::node::place(id)).map(|node| &**node)
     }
 
     /// The messages in flight with their senders and receivers, in no particular order.
     pub fn in_flight(&self) -> impl Iterator<Item = (NodeId, NodeId, &'a MessageOf<S>)> + use<'a, S> {
         let id = |node: u8| NodeId(u64::from(node) + 1);
-        self.scene
+        self.state
             .in_flight
             .iter()
             .map(move |envelope| (id(envelope.from), id(envelope.to), &*envelope.message))
