@@ -1,6 +1,6 @@
 //! The replicated state of a group. It is identical on all replicas, so it depends only on the log entries.
 //!
-//! Start with [`Content::judge`], which has the rules that make calls linearizable.
+//! Start with [`Content::evaluate`], which has the rules that make calls linearizable.
 
 mod locks;
 mod sessions;
@@ -133,7 +133,7 @@ impl Content {
         let mut dropped = 0;
         match entry {
             Entry::Write(share) => {
-                let verdict = match self.judge(&share, done) {
+                let verdict = match self.evaluate(&share, done) {
                     Verdict::Granted => self.write(&share, done)?,
                     refusal @ (Verdict::Over | Verdict::Elsewhere | Verdict::Locked) => refusal,
                 };
@@ -164,7 +164,7 @@ impl Content {
         self.cut_when_unlocked()
     }
 
-    fn judge(&mut self, share: &Share, done: &mut Vec<Applied>) -> Verdict {
+    fn evaluate(&mut self, share: &Share, done: &mut Vec<Applied>) -> Verdict {
         let call = share.call;
         self.sessions.forget_before(CallId { number: share.oldest, ..call });
         // 1. A call is applied once, however often it is sent.
@@ -239,7 +239,7 @@ impl Content {
     }
 
     fn lock(&mut self, txn: Txn, share: Share, done: &mut Vec<Applied>) -> Result<(), Unreadable> {
-        let verdict = match self.judge(&share, done) {
+        let verdict = match self.evaluate(&share, done) {
             Verdict::Granted => self.check(&share, done)?,
             refusal @ (Verdict::Over | Verdict::Elsewhere | Verdict::Locked) => refusal,
         };

@@ -134,16 +134,16 @@ impl Placement {
         Self { founders, generation: 0, target, outgoing: None, source }
     }
 
-    pub(crate) fn copies(&self) -> impl Iterator<Item = Member> + Clone {
+    pub(crate) fn replicas(&self) -> impl Iterator<Item = Member> + Clone {
         self.target.iter().chain(self.outgoing.iter().flatten()).copied()
     }
 
-    pub(crate) fn copy_on(&self, node: NodeId) -> Option<Member> {
-        self.copies().find(|copy| copy.node == node)
+    pub(crate) fn replica_on(&self, node: NodeId) -> Option<Member> {
+        self.replicas().find(|replica| replica.node == node)
     }
 
     pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> + Clone {
-        self.target.iter().map(|copy| copy.node)
+        self.target.iter().map(|replica| replica.node)
     }
 
     /// Whether the target consists of these nodes, in any order.
@@ -155,8 +155,11 @@ impl Placement {
     /// replicas, a majority of the old ones, and a majority of the target.
     fn is_advancing(&self, silent: &BTreeSet<NodeId>) -> bool {
         self.outgoing.is_some() && {
-            let (new, old): (Vec<_>, _) = self.copies().partition(|copy| copy.generation == self.generation);
-            let live = |copies: &[Member]| copies.iter().filter(|copy| !silent.contains(&copy.node)).count();
+            let (new, old): (Vec<_>, _) =
+                self.replicas().partition(|replica| replica.generation == self.generation);
+            let live = |replicas: &[Member]| {
+                replicas.iter().filter(|replica| !silent.contains(&replica.node)).count()
+            };
             live(&new) == new.len() && [&old, &self.target].iter().all(|it| 2 * live(it) > it.len())
         }
     }
@@ -165,14 +168,15 @@ impl Placement {
     /// changes nothing.
     fn reverted(&self, is_healthy: impl Fn(NodeId) -> bool) -> Option<Vec<NodeId>> {
         let mut outgoing = self.outgoing.clone()?;
-        outgoing.sort_by_key(|copy| (!is_healthy(copy.node), copy.generation));
-        let mut outgoing = outgoing.into_iter().map(|copy| copy.node).peekable();
-        let replace = |copy: &Member| match (is_healthy(copy.node), copy.generation == self.generation) {
-            (true, _) => Some(copy.node),
-            (false, true) => outgoing.next(),
-            // An earlier move that was redirected may have added it.
-            (false, false) => outgoing.next_if(|node| is_healthy(*node)).or(Some(copy.node)),
-        };
+        outgoing.sort_by_key(|replica| (!is_healthy(replica.node), replica.generation));
+        let mut outgoing = outgoing.into_iter().map(|replica| replica.node).peekable();
+        let replace =
+            |replica: &Member| match (is_healthy(replica.node), replica.generation == self.generation) {
+                (true, _) => Some(replica.node),
+                (false, true) => outgoing.next(),
+                // An earlier move that was redirected may have added it.
+                (false, false) => outgoing.next_if(|node| is_healthy(*node)).or(Some(replica.node)),
+            };
         let nodes: Vec<_> = self.target.iter().filter_map(replace).collect();
         (!nodes.is_empty() && !self.is_on(&nodes)).then_some(nodes)
     }
@@ -181,10 +185,10 @@ impl Placement {
     /// leader.
     fn aim(&mut self, nodes: &[NodeId]) {
         let generation = self.generation + 1;
-        let copy = |node: &NodeId| self.copy_on(*node).unwrap_or(Member { node: *node, generation });
-        let target: Vec<_> = nodes.iter().map(copy).collect();
+        let replica = |node: &NodeId| self.replica_on(*node).unwrap_or(Member { node: *node, generation });
+        let target: Vec<_> = nodes.iter().map(replica).collect();
         if !self.is_on(nodes) {
-            self.outgoing = Some(self.copies().filter(|copy| !target.contains(copy)).collect());
+            self.outgoing = Some(self.replicas().filter(|replica| !target.contains(replica)).collect());
             self.generation = generation;
         }
         self.target = target;

@@ -3,11 +3,11 @@
 
 mod call_set;
 mod commit;
-mod duties;
 mod export;
 mod leader;
 mod log;
-mod rest;
+mod quiesce;
+mod reconcile;
 mod waiters;
 
 use std::{
@@ -20,7 +20,7 @@ use quorate_raft::{Index, LogId, Raft};
 use quorate_replica::Unreadable;
 use serde::{Deserialize, Serialize};
 
-use self::{leader::Leader, rest::Pace};
+use self::{leader::Leader, quiesce::Clock};
 use crate::{
     content::{Content, Entry},
     directory::{Directory, Table},
@@ -49,7 +49,7 @@ pub(crate) struct Group {
     leader: Option<Box<Leader>>,
     /// Numbers the reads across terms, since Raft may still confirm a read of an earlier term.
     reads: u64,
-    pace: Pace,
+    clock: Clock,
     /// The placements of other shards in it may be older than on the node.
     view: Arc<View>,
 }
@@ -89,11 +89,11 @@ impl Group {
     pub(crate) fn new(id: GroupId, founders: Vec<NodeId>, raft: Raft, view: Arc<View>, now: Time) -> Self {
         let member = Member::from_raft(raft.status().id);
         let state = if id == DIRECTORY { state::empty::<Directory>() } else { (view.config.empty)() };
-        let mut pace = Pace::new(now);
+        let mut clock = Clock::new(now);
         // The preferred leader times out first, but not after a restart: in a crash loop, it would win every
         // election.
         if founders.first() == Some(&member.in_raft()) && !view.has_restarted(member.node) {
-            pace.skip(view.config.settings.election_timeout);
+            clock.skip(view.config.settings.election_timeout);
         }
         let (raft, content) = (Box::new(raft), Box::new(Content::new(state)));
         let applied = Index::ZERO;
@@ -109,7 +109,7 @@ impl Group {
             wants_snapshot: false,
             leader: None,
             reads: 0,
-            pace,
+            clock,
             view,
         }
     }
@@ -136,7 +136,7 @@ impl Group {
                 self.resume_for(&message);
                 self.feed(Input::Receive { from, message }, out)?;
             }
-            Input::Receive { message: Message::Rest(last), .. } => self.on_rest(last),
+            Input::Receive { message: Message::Rest(last), .. } => self.on_quiesce(last),
             Input::Persisted(ticket) => self.feed(Input::Persisted(ticket), out)?,
             Input::Submit { command: Command::Request(request), .. } => self.on_request(request, out)?,
             Input::Submit { command: Command::View(view), .. } => self.on_view(view),
@@ -161,21 +161,21 @@ impl Machine for Group {
     type Event = Event;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut Out) {
-        self.pace.advance(now);
+        self.clock.advance(now);
         if let Err(why) = self.on_input(input, out) {
-            self.pace.halt();
+            self.clock.halt();
             out.emit(Event::Broken(why));
         }
     }
 
     fn deadline(&self) -> Option<Time> {
         let leader = self.leader.as_ref().map_or(Time::MAX, |leader| leader.deadline());
-        self.pace.on_node_clock(self.raft.deadline()?.min(leader))
+        self.clock.on_node_clock(self.raft.deadline()?.min(leader))
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         self.raft.digest(hasher);
-        (self.member, self.applied, self.is_resting()).hash(&mut hasher);
+        (self.member, self.applied, self.is_quiescent()).hash(&mut hasher);
         if let Some(leader) = &self.leader {
             leader.digest(hasher);
         }

@@ -79,7 +79,7 @@ impl Default for Settings {
 
 impl Settings {
     /// The first rule that these settings violate.
-    pub(crate) fn mistake(&self) -> Option<&'static str> {
+    pub(crate) fn violated_rule(&self) -> Option<&'static str> {
         let elections = self.heartbeat.saturating_mul(4)..=Duration::from_secs(3_600);
         let rules = [
             ((1..=PARTS_MAX).contains(&self.layout.first_parts()), "layout must have 1 to 16384 shards"),

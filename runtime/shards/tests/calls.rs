@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Accounts below 100 and those from there on are in different parts.
-fn two_parts(nodes: u64) -> Cluster {
+fn two_shards(nodes: u64) -> Cluster {
     let mut cluster = Cluster::new(nodes, Layout::Ranges);
     cluster.call(1, Command::split::<Bank>(&100)).unwrap();
     cluster.settle(1);
@@ -36,7 +36,7 @@ fn any_node_takes_any_key() {
 
 #[test]
 fn a_rejected_transaction_changes_nothing() {
-    let mut cluster = two_parts(3);
+    let mut cluster = two_shards(3);
     for other in [2, 200] {
         let result = cluster.call(2, Command::transact::<Bank>([(1, 5), (other, -5)]));
         assert_eq!(result, Err(Error::Rejected { index: 1, reason: "overdrawn".to_owned() }));
@@ -46,7 +46,7 @@ fn a_rejected_transaction_changes_nothing() {
 
 #[test]
 fn transactions_that_want_the_same_keys_all_succeed() {
-    let mut cluster = two_parts(3);
+    let mut cluster = two_shards(3);
     cluster.call(1, Command::transact::<Bank>([(1, 1_000), (200, 1_000)])).unwrap();
     let command = |nth| if nth % 2 == 0 { transfer(1, 200, 2) } else { transfer(200, 1, 1) };
     let pairs: u32 = if is_full() { 100 } else { 20 };
@@ -63,7 +63,7 @@ fn a_transaction_survives_the_loss_of_either_leader_at_any_moment() {
     for (part, micros) in
         (0..60).step_by(if is_full() { 1 } else { 7 }).map(|nth| (usize::from(nth % 2 == 0), nth * 400))
     {
-        let mut cluster = two_parts(3);
+        let mut cluster = two_shards(3);
         cluster.write(1, 1, 10).unwrap();
         let leader = cluster.status(1).parts[part].leader.unwrap();
         let tag = cluster.submit(leader % 3 + 1, transfer(1, 200, 3));

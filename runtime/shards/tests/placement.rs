@@ -24,7 +24,7 @@ fn leaders_spread_again_when_a_node_is_lost_and_when_it_returns() {
 }
 
 #[test]
-fn a_node_that_stops_hands_over_within_an_election_timeout() {
+fn a_node_that_stops_transfers_leadership_within_an_election_timeout() {
     let mut cluster = Cluster::new(3, Layout::Hash(60));
     cluster.lab.node_mut(NodeId(1)).unwrap().hand_over();
     assert!(!cluster.node(1).has_handed_over());
@@ -44,7 +44,7 @@ fn a_node_that_stops_gets_nothing_back_across_a_broken_link() {
 }
 
 #[test]
-fn a_part_works_after_a_restart_although_most_other_nodes_stay_down() {
+fn a_shard_works_after_a_restart_although_most_other_nodes_stay_down() {
     let splits = (0..8).step_by(if is_full() { 1 } else { 5 });
     for (layout, splits) in [(Layout::Hash(2), 0)].into_iter().chain(splits.map(|it| (Layout::Ranges, it))) {
         let mut cluster = Cluster::new(5, layout);
@@ -104,7 +104,7 @@ fn all_nodes_can_be_replaced_and_stopped_at_once() {
 }
 
 #[test]
-fn a_node_that_is_lost_while_parts_move_to_it_can_be_removed() {
+fn a_node_that_is_lost_while_shards_move_to_it_can_be_removed() {
     for millis in (0..2_000).step_by(if is_full() { 50 } else { 450 }) {
         let mut cluster = Cluster::new(3, Layout::Hash(8));
         cluster.call(1, Command::transact::<Bank>((0..30).map(|account| (account, 1)))).unwrap();
@@ -160,7 +160,7 @@ fn impossible_changes_are_rejected_with_their_cause() {
 }
 
 #[test]
-fn parts_without_a_majority_do_not_hold_up_the_repair_of_others() {
+fn shards_without_a_majority_do_not_hold_up_the_repair_of_others() {
     let mut cluster = Cluster::new(5, Layout::Hash(64));
     let before = cluster.status(1).parts;
     for lost in [4, 5].map(NodeId) {

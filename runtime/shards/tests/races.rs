@@ -68,7 +68,7 @@ pub(crate) fn a_write_that_is_repeated_after_a_split_is_applied_once() {
 }
 
 #[test]
-pub(crate) fn a_split_goes_on_from_a_copy_that_writes_other_bytes() {
+pub(crate) fn a_split_goes_on_from_a_replica_that_writes_other_bytes() {
     let mut cluster = Cluster::new(0, Layout::Ranges);
     for id in (1..=3).map(NodeId) {
         let mut config = Config::new::<Lists>(id, (1..=3).map(NodeId));
@@ -113,7 +113,7 @@ pub(crate) fn a_leader_with_an_old_table_does_not_resume_an_abandoned_move() {
 }
 
 #[test]
-pub(crate) fn resting_copies_notice_that_they_are_alone() {
+pub(crate) fn quiescent_replicas_notice_that_they_are_alone() {
     let (mut cluster, ..) = one_range();
     cluster.lab.lose(|_, _, _| true);
     cluster.run(5_000);
@@ -121,7 +121,7 @@ pub(crate) fn resting_copies_notice_that_they_are_alone() {
 }
 
 #[test]
-pub(crate) fn a_follower_that_has_missed_a_commit_does_not_rest() {
+pub(crate) fn a_follower_that_has_missed_a_commit_does_not_quiesce() {
     let (mut cluster, leader, follower) = one_range();
     cluster.submit(leader, Command::write::<Bank>(1, 5));
     cluster.run(1);

@@ -54,7 +54,7 @@ fn a_panic_ends_the_node_with_its_message() {
 }
 
 #[test]
-fn wrong_settings_are_refused_before_the_folder_is_made() {
+fn invalid_settings_are_rejected_before_the_directory_is_created() {
     let folder = tempfile::tempdir().unwrap();
     let mut config = Config::new("bank", 1, folder.path().join("data"), [(1, "127.0.0.1:0")]).unwrap();
     config.settings.layout = Layout::Hash(0);

@@ -21,7 +21,7 @@ fn halves(count: u64) -> [(Range<u64>, bool); 2] {
 }
 
 #[test]
-fn calls_are_strictly_serializable_and_all_comes_to_rest() {
+fn calls_are_strictly_serializable_and_all_groups_quiesce() {
     for (seeds, expects_checkpoints) in halves(scaled(400)) {
         let cluster = Cluster { expects_checkpoints, has_lasting_faults: false };
         let tally = sweep(&cluster, seeds, plan).unwrap_or_else(|failure| panic!("{failure}"));

@@ -251,7 +251,7 @@ impl Logs {
     /// Whether every quorum of the shard includes one of the nodes. Several sets of voters may have committed
     /// entries during a move, so that takes all of them.
     fn has_all_committed(&self, content: &Content, placement: &Placement) -> bool {
-        let missing = placement.copies().filter(|copy| !self.nodes.contains(&copy.node)).count();
+        let missing = placement.replicas().filter(|copy| !self.nodes.contains(&copy.node)).count();
         let tolerated = if placement.outgoing.is_some() { 0 } else { placement.target.len() / 2 };
         missing <= tolerated && content.target.generation <= placement.generation
     }

@@ -43,7 +43,7 @@ impl StateMachine for Directory {
     type Reply = u64;
 
     fn apply(&mut self, (_, edit): Self::Command) -> u64 {
-        if self.0.is_news(&edit) {
+        if self.0.is_new(&edit) {
             Arc::make_mut(&mut self.0).edit(edit);
         }
         self.0.version
@@ -122,7 +122,7 @@ impl Table {
 
     /// Leaders retransmit their edits, and some arrive after the next change has started. Those have no
     /// effect.
-    fn is_news(&self, edit: &Edit) -> bool {
+    fn is_new(&self, edit: &Edit) -> bool {
         match edit {
             Edit::Add(..) | Edit::Silent(_) => true,
             Edit::Remove(node) => !self.is_leaving(*node),
@@ -242,7 +242,7 @@ impl Table {
 
     fn mark_drained(&mut self) {
         for node in self.nodes_in(Stage::Leaving).collect::<Vec<_>>() {
-            if self.parts.values().all(|part| part.copy_on(node).is_none()) {
+            if self.parts.values().all(|part| part.replica_on(node).is_none()) {
                 self.nodes.entry(node).and_modify(|listed| listed.stage = Stage::Drained);
             }
         }

@@ -64,7 +64,7 @@ impl Table {
             add(Operation::Add(node.0), Needs::receiving([node], reaches));
         }
         for node in self.nodes_in(Stage::Leaving).chain(self.nodes_in(Stage::Drained)) {
-            let off_it = moves.iter().filter(|(_, _, part)| part.copy_on(node).is_some());
+            let off_it = moves.iter().filter(|(_, _, part)| part.replica_on(node).is_some());
             add(
                 Operation::Remove(node.0),
                 off_it.fold(Needs::default(), |all, (_, needs, _)| all.and(needs)),
@@ -103,9 +103,9 @@ impl Needs {
     /// A move needs its new replicas, and majorities of the old ones and of the target.
     fn moving(part: &Placement, reaches: &dyn Fn(NodeId) -> bool) -> Self {
         let is_new = |generation| part.outgoing.is_some() && generation == part.generation;
-        let (new, old): (Vec<_>, Vec<_>) = part.copies().partition(|copy| is_new(copy.generation));
-        Self::receiving(new.iter().map(|copy| copy.node), reaches)
-            .and(&Self::quorum(&old.iter().map(|copy| copy.node).collect::<Vec<_>>(), reaches))
+        let (new, old): (Vec<_>, Vec<_>) = part.replicas().partition(|replica| is_new(replica.generation));
+        Self::receiving(new.iter().map(|replica| replica.node), reaches)
+            .and(&Self::quorum(&old.iter().map(|replica| replica.node).collect::<Vec<_>>(), reaches))
             .and(&Self::quorum(&part.nodes().collect::<Vec<_>>(), reaches))
     }
 

@@ -30,8 +30,8 @@ impl Table {
 
     /// The edit that lists the unreachable nodes, if they have changed while moves are pending or about to be
     /// planned.
-    pub(crate) fn note_silent(&self, is_silent: impl Fn(&NodeId) -> bool) -> Option<Edit> {
-        let silent = self.nodes.keys().copied().filter(is_silent).collect();
+    pub(crate) fn note_unreachable(&self, is_unreachable: impl Fn(&NodeId) -> bool) -> Option<Edit> {
+        let silent = self.nodes.keys().copied().filter(is_unreachable).collect();
         ((self.needs_plan || !self.planned.is_empty()) && silent != self.silent)
             .then_some(Edit::Silent(silent))
     }

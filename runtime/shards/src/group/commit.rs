@@ -83,7 +83,7 @@ impl Group {
     }
 
     /// Lets the participants forget this idle shard's transactions. Returns whether there were any.
-    pub(super) fn say_over(&mut self, out: &mut Out) -> bool {
+    pub(super) fn announce_ended(&mut self, out: &mut Out) -> bool {
         let id = self.id;
         let Some(transactions) = self.work().and_then(|work| work.transactions.as_mut()) else {
             return false;
@@ -95,7 +95,7 @@ impl Group {
         !participants.is_empty()
     }
 
-    pub(super) fn on_over(&mut self, from: GroupId, below: u64, out: &mut Out) -> Result<(), Unreadable> {
+    pub(super) fn on_ended(&mut self, from: GroupId, below: u64, out: &mut Out) -> Result<(), Unreadable> {
         if let Some(transactions) = self.transactions()? {
             transactions.commit.forget(NodeId(from.into()), below, &mut transactions.out);
         }
@@ -120,7 +120,7 @@ impl Group {
         verdict: Verdict,
         out: &mut Out,
     ) -> Result<(), Unreadable> {
-        let now = self.pace.now();
+        let now = self.clock.now();
         if let Some(work) = self.work().filter(|_| verdict == Verdict::Granted) {
             work.lock_times.on_granted(txn, now);
         }
@@ -153,7 +153,7 @@ impl Group {
 
     fn run(&mut self, input: InputOf<Commit>, out: &mut Out) -> Result<(), Unreadable> {
         // Responses wait until all effects of a step are carried out, so that records keep their order.
-        let (now, mut inputs) = (self.pace.now(), VecDeque::from([input]));
+        let (now, mut inputs) = (self.clock.now(), VecDeque::from([input]));
         while let (Some(input), Some(transactions)) = (inputs.pop_front(), self.transactions()?) {
             transactions.commit.step(now, input, &mut transactions.out);
             for effect in transactions.out.drain().collect::<Vec<_>>() {
@@ -222,7 +222,7 @@ impl Group {
             // Otherwise a shard that is down would make the others remember all later transactions.
             let mut commit = commit::Builder::new(config)
                 .cooperative_termination(false)
-                .start(self.content.commits.clone(), self.pace.now())
+                .start(self.content.commits.clone(), self.clock.now())
                 .map_err(|why| Unreadable::because(format!("two-phase commit cannot be recovered: {why}")))?;
             commit.forget_at_once();
             *transactions = Some(Box::new(Transactions {

@@ -16,8 +16,8 @@ impl Group {
         self.reads += 1;
         let tag = Tag(self.reads);
         let Some(leader) = &mut self.leader else { return };
-        self.pace.resume();
-        if self.raft.read(self.pace.now(), tag).is_ok() {
+        self.clock.resume();
+        if self.raft.read(self.clock.now(), tag).is_ok() {
             leader.work.exports.insert(tag, export);
         }
     }

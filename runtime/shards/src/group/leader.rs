@@ -14,7 +14,7 @@ use super::{
     Event, Group, Out,
     call_set::CallSet,
     commit::Transactions,
-    duties::Schedule,
+    reconcile::Schedule,
     waiters::{LockTimes, Waiters},
 };
 use crate::{
@@ -117,13 +117,13 @@ impl Group {
             return Ok(());
         }
         work.has_served = true;
-        self.pace.resume();
+        self.clock.resume();
         match request {
             Request::Read(read) => self.confirm(read, out),
             Request::Write(share) => self.propose(&Entry::Write(share)),
             Request::Transact(shares) => self.coordinate(&shares, out)?,
             Request::Commit(from, message) => self.on_commit_message(from, message, out)?,
-            Request::Over(from, below) => self.on_over(from, below, out)?,
+            Request::Over(from, below) => self.on_ended(from, below, out)?,
             Request::Report(edit) if self.id == DIRECTORY => self.propose(&Entry::Edit(edit)),
             Request::Fetch(fetch) if self.content.range.has(&fetch.at) => self.cut_or_reserve(fetch, out)?,
             Request::Fetch(fetch) => {
@@ -149,7 +149,7 @@ impl Group {
     pub(super) fn append_proposed(&mut self) {
         let Some(leader) = self.leader.as_mut().filter(|_| !self.raft.is_handing_over()) else { return };
         while let Some(entry) = leader.work.proposed.front() {
-            if self.raft.propose(self.pace.now(), Tag(0), entry.clone()).is_err() {
+            if self.raft.propose(self.clock.now(), Tag(0), entry.clone()).is_err() {
                 return; // the log is full
             }
             leader.work.proposed.pop_front();
@@ -179,7 +179,7 @@ impl Group {
             }
             Applied::Recorded => self.on_recorded(out)?,
             Applied::Unlocked(txn) => self.on_unlocked(txn, out)?,
-            Applied::Loaded => self.load_duty().into_iter().for_each(|duty| self.perform(duty, out)),
+            Applied::Loaded => self.reconcile_load().into_iter().for_each(|action| self.perform(action, out)),
         }
         Ok(())
     }
@@ -190,7 +190,7 @@ impl Group {
         let tag = Tag(self.reads);
         let Some(work) = self.work() else { return };
         work.reads.insert(tag, read);
-        if self.raft.read(self.pace.now(), tag).is_err() {
+        if self.raft.read(self.clock.now(), tag).is_err() {
             self.on_read_ended(tag, false, out);
         }
     }

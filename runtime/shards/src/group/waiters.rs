@@ -116,7 +116,7 @@ impl Group {
         let Some(work) = self.leader.as_ref().map(|leader| &leader.work) else { return false };
         let keys: BTreeSet<_> = share.keys().collect();
         let split_reserves = |split: &PendingSplit| {
-            self.pace.now() < split.expires_at
+            self.clock.now() < split.expires_at
                 && keys.last().is_some_and(|last| **last >= split.first_key)
                 && !self.content.locks.holders_from(&split.first_key).any(|txn| self.is_stale(txn))
         };
@@ -151,14 +151,14 @@ impl Group {
     /// Whether a lock is older than an election timeout, or than this term.
     fn is_stale(&self, txn: Txn) -> bool {
         let granted_at = self.leader.as_ref().and_then(|leader| leader.work.lock_times.granted_at.get(&txn));
-        granted_at.is_none_or(|at| self.pace.now().since(*at) >= self.view.config.settings.election_timeout)
+        granted_at.is_none_or(|at| self.clock.now().since(*at) >= self.view.config.settings.election_timeout)
     }
 
     /// A cut closes the new range until all its locks are released, which can take as long as another shard is
     /// down. So it is proposed only when no key there is locked, or about to be.
     pub(super) fn cut_or_reserve(&mut self, fetch: Fetch, out: &mut Out) -> Result<(), Unreadable> {
         let Fetch { new, at, .. } = fetch;
-        let expires_at = self.pace.now() + self.view.config.settings.election_timeout;
+        let expires_at = self.clock.now() + self.view.config.settings.election_timeout;
         let is_locked = self.content.locks.has_any_from(&at);
         let Some(work) = self.work() else { return Ok(()) };
         if is_locked || work.transactions.as_ref().is_some_and(|it| it.are_locking_from(&at)) {

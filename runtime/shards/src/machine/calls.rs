@@ -10,7 +10,7 @@ use std::{
 
 use quorate_machine::{NodeId, OutboxOf, Rng, Tag, Time};
 
-use super::{Event, Node, Reply, command::Call, timers::Timers, turns::Turns, view::View};
+use super::{Event, Node, Reply, command::Call, retry_queue::RetryQueue, timers::Timers, view::View};
 use crate::{
     Error, Settings,
     directory::Table,
@@ -31,7 +31,7 @@ pub(super) struct Calls {
     waiting: QueueMap<u64, Waiting>,
     timers: Timers,
     /// Two queues, indexed by [`Waiting::queue`].
-    turns: [Turns; 2],
+    retry_queues: [RetryQueue; 2],
     rng: Rng,
     /// The load of all pending calls, and of those that are stalled.
     pending: Load,
@@ -51,7 +51,7 @@ struct Waiting {
     call: Call,
     attempts: u32,
     /// Whether it was asked to retry, and has not done so yet.
-    is_refused: bool,
+    is_rejected: bool,
     /// Whether a leader has reported that it needs a stale lock.
     needs_stale_lock: bool,
     /// Whether it needed a stale lock or an unavailable shard when it was last due.
@@ -71,7 +71,7 @@ impl Calls {
             next: 0,
             waiting: QueueMap::default(),
             timers: Timers::default(),
-            turns: Default::default(),
+            retry_queues: Default::default(),
             rng,
             pending: Load::default(),
             stalled: Load::default(),
@@ -114,7 +114,7 @@ impl Calls {
             tag,
             call,
             attempts: 0,
-            is_refused: false,
+            is_rejected: false,
             needs_stale_lock: false,
             is_stalled: false,
             bytes,
@@ -159,8 +159,8 @@ impl Calls {
                 (false, false) | (true, true) => {}
             }
             waiting.is_stalled = is_stalled;
-            let turns = &self.turns[waiting.queue()];
-            if !is_unavailable && waiting.is_refused && turns.must_wait(number, &waiting.call) {
+            let queue = &self.retry_queues[waiting.queue()];
+            if !is_unavailable && waiting.is_rejected && queue.must_wait(number, &waiting.call) {
                 waiting.due_at = waiting.ends_at;
                 self.timers.add(waiting.due_at, number);
                 continue;
@@ -173,8 +173,8 @@ impl Calls {
             waiting.due_at = waiting.ends_at.min(now + pause);
             self.timers.add(waiting.due_at, number);
             // Without a response, a shard may be down, and other calls must not wait for that.
-            if !mem::take(&mut waiting.is_refused) || is_unavailable {
-                self.end_turn(now, number);
+            if !mem::take(&mut waiting.is_rejected) || is_unavailable {
+                self.leave_retry_queue(now, number);
             }
             if request.is_some() {
                 return request;
@@ -204,8 +204,8 @@ impl Calls {
             // A random backoff keeps conflicting transactions from colliding again.
             Answer::Outcome(..) | Answer::Again => {
                 let pause = view.config.settings.heartbeat / 64 * (1 << waiting.attempts.min(8));
-                waiting.is_refused = true;
-                self.turns[waiting.queue()].join(call.number, &waiting.call);
+                waiting.is_rejected = true;
+                self.retry_queues[waiting.queue()].join(call.number, &waiting.call);
                 let at = now + self.rng.span(pause / 4..pause);
                 self.hasten(at, call.number);
             }
@@ -217,17 +217,17 @@ impl Calls {
         if self.waiting.get(number).is_some_and(|it| it.needs_stale_lock) {
             return;
         }
-        self.end_turn(now, number);
+        self.leave_retry_queue(now, number);
         let Some(waiting) = self.waiting.get_mut(number) else { return };
         waiting.needs_stale_lock = true;
-        if waiting.is_refused {
-            self.turns[waiting.queue()].join(number, &waiting.call);
+        if waiting.is_rejected {
+            self.retry_queues[waiting.queue()].join(number, &waiting.call);
             self.hasten(now, number);
         }
     }
 
     fn remove(&mut self, now: Time, number: u64) -> Option<Waiting> {
-        self.end_turn(now, number);
+        self.leave_retry_queue(now, number);
         let waiting = self.waiting.remove(number)?;
         self.pending.subtract(waiting.bytes);
         if waiting.is_stalled {
@@ -236,19 +236,19 @@ impl Calls {
         Some(waiting)
     }
 
-    fn end_turn(&mut self, now: Time, number: u64) {
-        if self.turns.iter().all(Turns::is_empty) {
+    fn leave_retry_queue(&mut self, now: Time, number: u64) {
+        if self.retry_queues.iter().all(RetryQueue::is_empty) {
             return;
         }
         let Some(waiting) = self.waiting.get(number) else { return };
-        for next in self.turns[waiting.queue()].leave(number, &waiting.call) {
+        for next in self.retry_queues[waiting.queue()].leave(number, &waiting.call) {
             self.hasten(now, next);
         }
     }
 
     /// Moves the retry of a call that was asked to retry forward to this time.
     fn hasten(&mut self, at: Time, number: u64) {
-        if let Some(waiting) = self.waiting.get_mut(number).filter(|it| it.is_refused && at < it.due_at) {
+        if let Some(waiting) = self.waiting.get_mut(number).filter(|it| it.is_rejected && at < it.due_at) {
             self.timers.cancel(mem::replace(&mut waiting.due_at, at), number);
             self.timers.add(at, number);
         }
@@ -269,7 +269,7 @@ impl Calls {
     }
 
     pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.start, self.next, &self.turns).hash(&mut hasher);
+        (self.start, self.next, &self.retry_queues).hash(&mut hasher);
         for (number, Waiting { call, attempts, outcomes, .. }) in self.waiting.iter() {
             (number, call, attempts, outcomes).hash(&mut hasher);
         }
@@ -298,7 +298,7 @@ fn needs_unavailable_shard(group: GroupId, request: &Request, view: &View) -> bo
         view.table.parts.get(&group).is_some_and(|shard| {
             // During a move, the voters may still be fewer than the target.
             let before = if shard.outgoing.is_some() { shard.founders.len() } else { usize::MAX };
-            2 * shard.copies().filter(|copy| view.reaches(copy.node)).count()
+            2 * shard.replicas().filter(|replica| view.reaches(replica.node)).count()
                 <= shard.target.len().min(before)
         })
     };

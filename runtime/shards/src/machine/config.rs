@@ -62,7 +62,7 @@ impl Config {
             return Err(RecoverError::Config("the highest id of a node is 4294967295"));
         }
         (self.empty)().snapshot().map_err(|why| RecoverError::State(why.to_string()))?;
-        self.settings.mistake().map_or(Ok(()), |rule| Err(RecoverError::Config(rule)))
+        self.settings.violated_rule().map_or(Ok(()), |rule| Err(RecoverError::Config(rule)))
     }
 
     /// The size limits are not configurable, so that every node accepts what any other has written.

@@ -25,7 +25,7 @@ pub(super) struct Peers {
     /// Such a node reports itself as stopping, so that it leads nothing.
     pub(super) has_slow_disk: bool,
     /// The responsive nodes.
-    heard: BTreeMap<NodeId, Heard>,
+    received: BTreeMap<NodeId, Received>,
     /// How often each known node has started, according to its heartbeats.
     starts: BTreeMap<NodeId, u64>,
     /// The nodes that have restarted recently, and when.
@@ -35,7 +35,7 @@ pub(super) struct Peers {
 
 /// A node's latest heartbeat.
 #[derive(Clone)]
-struct Heard {
+struct Received {
     at: Time,
     heartbeat: Heartbeat,
 }
@@ -53,7 +53,7 @@ impl Peers {
             own,
             is_stopping: false,
             has_slow_disk: false,
-            heard: BTreeMap::new(),
+            received: BTreeMap::new(),
             starts: BTreeMap::new(),
             restarted: BTreeMap::new(),
             unsent: BTreeMap::new(),
@@ -72,20 +72,20 @@ impl Peers {
 
     /// The nodes to which messages travel in both directions.
     fn links(&self) -> impl Iterator<Item = (NodeId, &Heartbeat)> {
-        let heard = self.heard.iter().map(|(node, heard)| (*node, &heard.heartbeat));
-        heard.filter(|(_, heartbeat)| heartbeat.hears.contains(&self.own))
+        let received = self.received.iter().map(|(node, received)| (*node, &received.heartbeat));
+        received.filter(|(_, heartbeat)| heartbeat.hears.contains(&self.own))
     }
 
     pub(super) fn oldest_calls(&self) -> impl Iterator<Item = CallId> {
-        self.heard.values().filter_map(|heard| heard.heartbeat.oldest)
+        self.received.values().filter_map(|received| received.heartbeat.oldest)
     }
 
     pub(super) fn has_unsent(&self) -> bool {
         !self.unsent.is_empty()
     }
 
-    pub(super) fn hear(&mut self, now: Time, from: NodeId, heartbeat: Heartbeat) {
-        if self.heard.len() >= 2 * NODES_MAX && !self.heard.contains_key(&from) {
+    pub(super) fn on_heartbeat(&mut self, now: Time, from: NodeId, heartbeat: Heartbeat) {
+        if self.received.len() >= 2 * NODES_MAX && !self.received.contains_key(&from) {
             return;
         }
         // A node names no request until its start is on disk.
@@ -96,7 +96,7 @@ impl Peers {
         if let Some(start) = start.max(self.starts.get(&from).copied()) {
             self.starts.insert(from, start);
         }
-        self.heard.insert(from, Heard { at: now, heartbeat });
+        self.received.insert(from, Received { at: now, heartbeat });
     }
 
     /// A node in a crash loop may never be unresponsive for long, but it loses all its leaderships at each
@@ -106,7 +106,7 @@ impl Peers {
     }
 
     pub(super) fn expire(&mut self, now: Time, election_timeout: Duration) {
-        self.heard.retain(|_, heard| now.since(heard.at) < election_timeout);
+        self.received.retain(|_, received| now.since(received.at) < election_timeout);
         self.restarted.retain(|_, at| now.since(*at) < election_timeout * PROBATION_TIMEOUTS);
     }
 
@@ -120,7 +120,7 @@ impl Peers {
     ) {
         self.starts.retain(|node, _| known.contains(node));
         let (hears, links) =
-            (self.heard.keys().copied().collect(), self.links().map(|(node, _)| node).collect());
+            (self.received.keys().copied().collect(), self.links().map(|(node, _)| node).collect());
         // Only a node's report about itself is relayed, so that it ends when that node restarts.
         let stopping = self.links().filter(|(node, it)| it.stopping.contains(node)).map(|(node, _)| node);
         let stopping = stopping.chain((self.is_stopping || self.has_slow_disk).then_some(self.own)).collect();
@@ -149,7 +149,7 @@ impl Peers {
     }
 
     fn next_hop(&self, to: NodeId) -> NodeId {
-        if self.heard.get(&to).is_some_and(|heard| heard.heartbeat.hears.contains(&self.own)) {
+        if self.received.get(&to).is_some_and(|received| received.heartbeat.hears.contains(&self.own)) {
             return to;
         }
         self.links().find(|(_, heartbeat)| heartbeat.links.contains(&to)).map_or(to, |(node, _)| node)

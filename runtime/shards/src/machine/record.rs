@@ -35,7 +35,7 @@ pub(super) enum Stored {
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct Image {
     pub(super) starts: u64,
-    pub(super) copies: BTreeMap<GroupId, Replica>,
+    pub(super) replicas: BTreeMap<GroupId, Replica>,
     /// The generation of the latest deleted replica of each group.
     pub(super) deleted: BTreeMap<GroupId, u32>,
 }
@@ -51,16 +51,16 @@ impl Image {
     pub(super) fn absorb(&mut self, Record(record): Record) -> Result<(), RecoverError> {
         match record {
             Stored::Raft(group, record) => {
-                let replica = self.copies.get_mut(&group).ok_or(RecoverError::NoPart(group))?;
+                let replica = self.replicas.get_mut(&group).ok_or(RecoverError::NoPart(group))?;
                 Raft::absorb(&mut replica.log, record)?;
             }
             Stored::Started(starts) => self.starts = starts,
             Stored::Created { group, generation, founders } => {
-                self.copies
+                self.replicas
                     .insert(group, Replica { generation, founders, log: quorate_raft::Image::default() });
             }
             Stored::Deleted { group, generation } => {
-                self.copies.remove(&group);
+                self.replicas.remove(&group);
                 self.deleted.insert(group, generation);
             }
         }

@@ -47,7 +47,7 @@ pub fn restore<S: Part>(
     };
     while let Some(Shard { id, state, end }) = backup.next_shard::<S>()? {
         Arc::make_mut(&mut table.ranges).extend(end.clone().map(|end| (end, id + 1)));
-        if let Some(placement) = table.parts.get(&id).filter(|it| it.copy_on(config.id).is_some()) {
+        if let Some(placement) = table.parts.get(&id).filter(|it| it.replica_on(config.id).is_some()) {
             write_group(id, placement.founders.clone(), Box::new(state) as Box<dyn State>, end)?;
         }
     }
@@ -94,6 +94,6 @@ fn records(
 impl Image {
     /// The Raft log of each replica.
     pub(crate) fn into_logs(self) -> impl Iterator<Item = (GroupId, quorate_raft::Image)> {
-        self.copies.into_iter().map(|(group, replica)| (group, replica.log))
+        self.replicas.into_iter().map(|(group, replica)| (group, replica.log))
     }
 }

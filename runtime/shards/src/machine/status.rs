@@ -73,7 +73,7 @@ impl Node {
                 leader: copy.and_then(Group::led_by).map(|node| node.0),
                 applied: copy.map(|copy| copy.applied.0),
                 bytes: copy.map(Group::bytes),
-                is_resting: copy.is_some_and(Group::is_resting),
+                is_resting: copy.is_some_and(Group::is_quiescent),
                 has_locks: copy.is_some_and(|copy| !copy.content.locks.is_empty()),
             }
         });

@@ -1,6 +1,6 @@
 //! Simulated clusters, for `sim.rs` and the mutants.
 
-mod judge;
+mod invariants;
 pub(crate) mod lasting;
 pub(crate) mod lists;
 mod marks;
@@ -82,7 +82,7 @@ impl Subject for Cluster {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut invariants = judge::invariants();
+        let mut invariants = invariants::invariants();
         if self.has_lasting_faults {
             invariants.extend(lasting::invariants());
         }
@@ -90,7 +90,7 @@ impl Subject for Cluster {
     }
 
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
-        judge::values_at_rest(view)?;
+        invariants::quiescent_values(view)?;
         if self.has_lasting_faults { lasting::stored_bytes_are_bounded(view) } else { Ok(()) }
     }
 

@@ -23,14 +23,14 @@ impl Node {
             return;
         };
         let old = Arc::clone(&self.view.table);
-        self.show(Arc::clone(&table), self.view.health.clone(), out);
+        self.update_view(Arc::clone(&table), self.view.health.clone(), out);
         for (group, part) in table.parts.changed_since(&old.parts) {
             self.place(*group, part, out);
         }
     }
 
     /// Gives a new view to the groups that it affects.
-    pub(super) fn show(&mut self, table: Arc<Table>, health: Health, out: &mut OutboxOf<Self>) {
+    pub(super) fn update_view(&mut self, table: Arc<Table>, health: Health, out: &mut OutboxOf<Self>) {
         let view = View::new(Arc::clone(&self.view.config), table, health);
         let affected = view.affected_since(&self.view).unwrap_or_else(|| self.group_ids());
         self.view = view;
@@ -46,8 +46,8 @@ impl Node {
     /// After a restart, the table can be older than the replicas. It must neither delete a replica that it
     /// does not list yet, nor recreate a deleted one.
     fn place(&mut self, group: GroupId, part: &Placement, out: &mut OutboxOf<Self>) {
-        let wanted = part.copy_on(self.id).map(|copy| copy.generation);
-        if let Some(generation) = self.groups.get(&group).map(|copy| copy.member.generation) {
+        let wanted = part.replica_on(self.id).map(|replica| replica.generation);
+        if let Some(generation) = self.groups.get(&group).map(|replica| replica.member.generation) {
             if wanted == Some(generation) || part.generation < generation {
                 return;
             }
@@ -70,7 +70,7 @@ impl Node {
     ) {
         match self.open(group, generation, founders.clone(), quorate_raft::Image::default()) {
             Ok(()) => out.note(Record(Stored::Created { group, generation, founders })),
-            Err(why) => self.break_down(group, why.into(), out),
+            Err(why) => self.fail(group, why.into(), out),
         }
     }
 

@@ -8,9 +8,9 @@ use crate::small_bytes::SmallBytes;
 
 /// The keys of the queued transactions, each with the number of its call.
 #[derive(Clone, Default, Hash)]
-pub(super) struct Turns(BTreeSet<(SmallBytes, u64)>);
+pub(super) struct RetryQueue(BTreeSet<(SmallBytes, u64)>);
 
-impl Turns {
+impl RetryQueue {
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -49,7 +49,7 @@ fn a_leader_that_restarts_unnoticed_is_elected_again() {
 }
 
 #[test]
-fn thousands_of_groups_that_cannot_rest_send_no_more_than_two_thousand() {
+fn thousands_of_groups_that_cannot_quiesce_send_no_more_than_two_thousand() {
     let most = if is_full() { 6_000 } else { 4_000 };
     let [few, many] = [2_000, most].map(|parts| {
         let mut cluster = Cluster::unstarted(2, |settings| settings.layout = Layout::Hash(parts));

@@ -19,7 +19,7 @@ use super::{
 type Rule = Box<dyn Invariant<Cluster>>;
 
 pub(super) fn invariants() -> Vec<Rule> {
-    vec![no_node_breaks(), copies_agree(), copies_are_created_once(), Box::new(StrictlySerializable)]
+    vec![no_node_breaks(), replicas_agree(), replicas_are_created_once(), Box::new(StrictlySerializable)]
 }
 
 /// This includes the assertions in `Lists::apply`.
@@ -31,7 +31,7 @@ fn no_node_breaks() -> Rule {
     })
 }
 
-fn copies_agree() -> Rule {
+fn replicas_agree() -> Rule {
     let mut seen = BTreeMap::new();
     invariant::<Cluster>("same state at the same index", move |view, step| {
         let process = view.node(step.node).and_then(|node| node.machine());
@@ -49,7 +49,7 @@ fn copies_agree() -> Rule {
 }
 
 /// A replica that restarts with an empty log could vote twice.
-fn copies_are_created_once() -> Rule {
+fn replicas_are_created_once() -> Rule {
     let (mut unsynced, mut synced) = (Vec::<(NodeId, String)>::new(), Vec::new());
     invariant::<Cluster>("a copy is created once", move |view, step| {
         let has_started = step.kind == StepKind::Started;
@@ -91,7 +91,7 @@ impl Invariant<Cluster> for StrictlySerializable {
                 Kind::Info => history.info(entry.process.0).unwrap(),
             };
         }
-        if let Ok(values) = values_at_rest(view) {
+        if let Ok(values) = quiescent_values(view) {
             view.history().entries().iter().try_for_each(|entry| is_whole_or_absent(&entry.op, &values))?;
             let read = |key| ListOp::Read(key, values.get(&key).cloned().unwrap_or_default());
             history.invoke(u64::MAX, (0..KEYS).map(read).collect()).unwrap();
@@ -116,7 +116,7 @@ fn is_whole_or_absent(ops: &Ops, values: &Values) -> Result<(), String> {
 
 /// All lists, if every request has ended and the members agree that every shard is in place, unlocked and
 /// quiescent.
-pub(super) fn values_at_rest(view: &View<'_, Cluster>) -> Result<Values, String> {
+pub(super) fn quiescent_values(view: &View<'_, Cluster>) -> Result<Values, String> {
     let running = |id: &u64| Some(&view.node(NodeId(*id))?.machine()?.node);
     let members_of = |node: &Node| {
         let ids = node.status().nodes;
@@ -130,7 +130,7 @@ pub(super) fn values_at_rest(view: &View<'_, Cluster>) -> Result<Values, String>
         all().find_map(members_of).ok_or_else(|| format!("not settled: {:?}", all().collect::<Vec<_>>()))?;
     let (mut values, first) = (Values::new(), members[0].1);
     for part in first.status().parts {
-        for (key, list) in part_at_rest(&part, &members)? {
+        for (key, list) in quiescent_shard(&part, &members)? {
             if first.part_of(key) != Some(part.id) {
                 return Err(format!("key {key} is in {part:?}"));
             }
@@ -146,7 +146,7 @@ pub(super) fn values_at_rest(view: &View<'_, Cluster>) -> Result<Values, String>
     waiting.map_or(Ok(values), |(node, wish)| Err(format!("{wish:?} waits on {node}")))
 }
 
-fn part_at_rest<'a>(part: &PartStatus, members: &[(u64, &'a Node)]) -> Result<&'a Values, String> {
+fn quiescent_shard<'a>(part: &PartStatus, members: &[(u64, &'a Node)]) -> Result<&'a Values, String> {
     let copy_on =
         |node: &Node| node.status().parts.into_iter().find(|it| it.id == part.id && it.applied.is_some());
     let copies: Vec<_> = members.iter().filter_map(|(id, node)| Some((*id, copy_on(node)?))).collect();

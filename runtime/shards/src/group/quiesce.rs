@@ -20,17 +20,17 @@ const IDLE_HEARTBEATS: u8 = 3;
 
 /// The clock of a group.
 #[derive(Clone)]
-pub(super) struct Pace {
+pub(super) struct Clock {
     now: Time,
     /// The node's time that corresponds to `now`.
     node_now: Time,
-    is_resting: bool,
+    is_quiescent: bool,
     idle_heartbeats: u8,
 }
 
-impl Pace {
+impl Clock {
     pub(super) const fn new(now: Time) -> Self {
-        Self { now, node_now: now, is_resting: false, idle_heartbeats: 0 }
+        Self { now, node_now: now, is_quiescent: false, idle_heartbeats: 0 }
     }
 
     pub(super) const fn now(&self) -> Time {
@@ -38,11 +38,11 @@ impl Pace {
     }
 
     pub(super) fn on_node_clock(&self, at: Time) -> Option<Time> {
-        (!self.is_resting).then(|| self.node_now + at.since(self.now))
+        (!self.is_quiescent).then(|| self.node_now + at.since(self.now))
     }
 
     pub(super) fn advance(&mut self, node_now: Time) {
-        if !self.is_resting {
+        if !self.is_quiescent {
             self.skip(node_now.since(self.node_now));
         }
         self.node_now = node_now;
@@ -53,28 +53,28 @@ impl Pace {
     }
 
     pub(super) const fn halt(&mut self) {
-        self.is_resting = true;
+        self.is_quiescent = true;
     }
 
     pub(super) const fn resume(&mut self) {
-        (self.is_resting, self.idle_heartbeats) = (false, 0);
+        (self.is_quiescent, self.idle_heartbeats) = (false, 0);
     }
 }
 
 impl Group {
-    pub(crate) const fn is_resting(&self) -> bool {
-        self.pace.is_resting
+    pub(crate) const fn is_quiescent(&self) -> bool {
+        self.clock.is_quiescent
     }
 
-    /// Called at each heartbeat of a leader that has no duty.
-    pub(super) fn rest_if_idle(&mut self, out: &mut Out) {
-        let is_idle = self.is_idle() && (self.pace.idle_heartbeats == 0 || !self.say_over(out));
+    /// Called at each heartbeat of a leader that has nothing to reconcile.
+    pub(super) fn quiesce_if_idle(&mut self, out: &mut Out) {
+        let is_idle = self.is_idle() && (self.clock.idle_heartbeats == 0 || !self.announce_ended(out));
         let Some(leader) = self.leader.as_mut().filter(|_| is_idle) else {
-            self.pace.resume();
+            self.clock.resume();
             return;
         };
-        self.pace.idle_heartbeats += 1;
-        if self.pace.idle_heartbeats < IDLE_HEARTBEATS {
+        self.clock.idle_heartbeats += 1;
+        if self.clock.idle_heartbeats < IDLE_HEARTBEATS {
             return;
         }
         // The commit index reaches the disk only with the next entry. So the directory appends one, and a
@@ -86,7 +86,7 @@ impl Group {
         for other in self.others() {
             out.send(other.in_raft(), Message::Rest(self.raft.status().last));
         }
-        self.pace.halt();
+        self.clock.halt();
         self.shrink();
     }
 
@@ -96,15 +96,15 @@ impl Group {
             && self.applied == self.raft.status().last.index
             && self.raft.are_members_settled()
             && !self.raft.is_handing_over()
-            && self.have_all_copied()
+            && self.are_all_caught_up()
             && self.raft.members().voters().has_quorum(|id| self.view.reaches(Member::from_raft(id).node))
     }
 
-    pub(super) fn on_rest(&mut self, last: LogId) {
+    pub(super) fn on_quiesce(&mut self, last: LogId) {
         let status = self.raft.status();
         let has_all = (status.term, status.last, self.applied) == (last.term, last, last.index);
         if has_all && status.role == Role::Follower && self.reaches_leader() && !self.has_leader_restarted() {
-            self.pace.halt();
+            self.clock.halt();
             self.shrink();
         }
     }
@@ -113,23 +113,23 @@ impl Group {
     pub(super) fn resume_for(&mut self, message: &quorate_raft::Message) {
         let is_heartbeat = matches!(&message.body, Body::Append { entries, .. } if entries.is_empty());
         if !is_heartbeat && !matches!(message.body, Body::Appended { .. }) {
-            self.pace.resume();
+            self.clock.resume();
         }
     }
 
     pub(super) fn on_view(&mut self, view: Arc<View>) {
         self.view = view;
-        if !self.is_resting() {
+        if !self.is_quiescent() {
             return;
         }
         if !self.reaches_leader() {
             // The leader's node has already been unresponsive for this long.
-            self.pace.skip(self.view.config.settings.election_timeout);
-            self.pace.resume();
+            self.clock.skip(self.view.config.settings.election_timeout);
+            self.clock.resume();
         } else if self.has_leader_restarted()
-            || (self.leader.is_some() && (!self.is_idle() || !self.duties().is_empty()))
+            || (self.leader.is_some() && (!self.is_idle() || !self.actions().is_empty()))
         {
-            self.pace.resume();
+            self.clock.resume();
         }
     }
 
