@@ -154,9 +154,9 @@ fn exploration_finds_the_shortest_counterexample() {
         ("VoteNotPersisted", prompt, "checkpoint equals the fold", 5),
         ("VoteBeforeDurable", prompt, "one leader per term", 10),
         ("VoteBeforeDurable", slow, "one leader per term", 7),
-        ("AckBeforeDurable", prompt, "committed for ever", 15),
-        ("AckBeforeDurable", slow, "committed for ever", 13),
-        ("LeaderCountsItselfEarly", slow, "committed for ever", 15),
+        ("AckBeforeDurable", prompt, "committed forever", 15),
+        ("AckBeforeDurable", slow, "committed forever", 13),
+        ("LeaderCountsItselfEarly", slow, "committed forever", 15),
     ];
     for (mutant, text, invariant, actions) in found {
         plant(mutant);

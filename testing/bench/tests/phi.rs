@@ -59,7 +59,7 @@ fn phi_accrual_failure_detector_forgets_that_its_window_is_full() {
             );
         }
     }
-    // It suspects a perfect node at every heartbeat, for ever.
+    // It suspects a perfect node at every heartbeat, forever.
     let detector = pekko(none);
     let mut dead = vec![];
     for beat in 1..=4_000 {

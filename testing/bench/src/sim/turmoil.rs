@@ -67,7 +67,7 @@ struct Host {
 }
 
 impl Host {
-    /// Serves for ever; the writer only until its clients are done.
+    /// Serves forever; the writer only until its clients are done.
     async fn serve(race: Race, id: NodeId, tally: Rc<Tally>) -> turmoil::Result {
         let socket = UdpSocket::bind(("0.0.0.0", PORT)).await?;
         let peers = (1..=u64::from(race.nodes)).map(|id| (turmoil::lookup(name(id)), PORT).into()).collect();

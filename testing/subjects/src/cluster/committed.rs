@@ -86,7 +86,7 @@ impl<R: CommitRule> Committed<R> {
 
 impl<R: CommitRule> Invariant<Cluster> for Committed<R> {
     fn name(&self) -> &'static str {
-        "committed for ever"
+        "committed forever"
     }
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {

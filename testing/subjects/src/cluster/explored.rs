@@ -55,7 +55,7 @@ fn state_machine_safety(
     entry: &Entry,
     seen: &mut Seen,
 ) -> Result<(), Breach> {
-    let broken = |why| Err(Breach::new("committed for ever", why));
+    let broken = |why| Err(Breach::new("committed forever", why));
     let known = seen.delivered.entry(index).or_insert_with(|| entry.clone());
     if known != entry {
         return broken(format!("{index:?} is {known:?}, and {entry:?} at {node}"));
