@@ -1,7 +1,7 @@
 //! `quorate member`: membership changes and an operator's other commands in a running cluster.
 
 mod cluster;
-mod steer;
+mod operator;
 mod view;
 
 use std::{process::ExitCode, time::Duration};
@@ -133,9 +133,9 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
             show(&view, &nodes)?;
             return Ok(ExitCode::SUCCESS);
         }
-        Action::OkToStop { id, nodes } => return steer::ok_to_stop(id, &nodes).await,
-        Action::Transfer { id, nodes } => return steer::transfer(id, &nodes).await,
-        Action::Compact { id, nodes } => return steer::compact(id, &nodes).await,
+        Action::OkToStop { id, nodes } => return operator::ok_to_stop(id, &nodes).await,
+        Action::Transfer { id, nodes } => return operator::transfer(id, &nodes).await,
+        Action::Compact { id, nodes } => return operator::compact(id, &nodes).await,
         Action::Add { id, address, nodes } => {
             (Change { words: vec!["ADD".into(), text(id), address], adds: Some(id), removes: None }, nodes)
         }

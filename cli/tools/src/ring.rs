@@ -3,13 +3,13 @@
 mod algorithm;
 mod balance;
 mod compare;
-mod copies;
 mod limits;
 mod measure;
 mod nodes;
 mod picture;
 mod place;
 mod plan;
+mod replicas;
 mod table;
 
 use std::process::ExitCode;

@@ -13,18 +13,18 @@ mod specified;
 #[cfg(feature = "formats")]
 mod database;
 #[cfg(feature = "formats")]
-mod mistake;
-#[cfg(feature = "formats")]
 mod objects;
 #[cfg(feature = "formats")]
 mod transactions;
+#[cfg(feature = "formats")]
+mod violation;
 
 #[cfg(feature = "formats")]
 pub use self::{
     database::Isolation,
-    mistake::plant,
     objects::{Objects, objects},
     transactions::{TransactionKind, Transactions, transactions},
+    violation::plant,
 };
 pub use self::{
     rng::Rng,

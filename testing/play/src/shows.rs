@@ -12,7 +12,7 @@ mod saga;
 mod store;
 mod three_phase;
 
-use crate::{film::Film, scene::Scene, show::Show, stage::play};
+use crate::{film::Film, scene::Scene, show::Show, simulator::play};
 
 /// A protocol by its name in a scene.
 pub(crate) struct Protocol {

@@ -9,9 +9,9 @@ use quorate_hashring::{
 };
 
 use super::{
-    copies::Copies,
     limits,
     measure::{Share, shares},
+    replicas::Replicas,
 };
 use crate::problem::Problem;
 
@@ -125,8 +125,8 @@ impl Table {
     }
 
     /// Builds the table of these nodes. Slots also store `copies`.
-    pub(super) fn build(&self, nodes: &[Node], copies: Option<&Copies>) -> Result<Built, Problem> {
-        self.settings.with_copies(copies).build(self.algorithm, nodes)
+    pub(super) fn build(&self, nodes: &[Node], copies: Option<&Replicas>) -> Result<Built, Problem> {
+        self.settings.with_replicas(copies).build(self.algorithm, nodes)
     }
 
     /// Builds the tables before and after a change.
@@ -134,12 +134,12 @@ impl Table {
         &self,
         before: &[Node],
         after: &[Node],
-        copies: &Copies,
+        copies: &Replicas,
     ) -> Result<(Built, Built), Problem> {
         if self.algorithm == Algorithm::Ring {
             limits::check_changed(before, after, self.settings.tokens.get(), copies.count)?;
         }
-        self.settings.with_copies(Some(copies)).change(self.algorithm, before, after)
+        self.settings.with_replicas(Some(copies)).change(self.algorithm, before, after)
     }
 }
 
@@ -179,7 +179,7 @@ impl Settings {
         Self { tokens, seed: self.seed.wrapping_add(round.into()), ..self.clone() }
     }
 
-    fn with_copies(&self, copies: Option<&Copies>) -> Self {
+    fn with_replicas(&self, copies: Option<&Replicas>) -> Self {
         Self { copies: copies.map(|copies| (copies.count, copies.apart())), ..self.clone() }
     }
 

@@ -10,7 +10,7 @@ use clap::Args;
 use quorate_hashring::{NodeIx, Place, Spread};
 use serde::Serialize;
 
-use super::{algorithm::Table, copies::Copies, nodes};
+use super::{algorithm::Table, nodes, replicas::Replicas};
 use crate::{problem::Problem, terminal, text};
 
 /// Print the node of each key, or the nodes of its replicas
@@ -19,7 +19,7 @@ pub(super) struct Options {
     #[command(flatten)]
     table: Table,
     #[command(flatten)]
-    copies: Copies,
+    copies: Replicas,
     /// Name of a node that is down; other nodes stand in for it
     #[arg(long, value_name = "NODE")]
     down: Vec<String>,

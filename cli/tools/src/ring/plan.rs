@@ -11,9 +11,9 @@ use serde::Serialize;
 
 use super::{
     algorithm::{Built, Table},
-    copies::Copies,
     limits, measure, nodes,
     picture::percent,
+    replicas::Replicas,
 };
 use crate::{
     columns::{Align, aligned},
@@ -28,7 +28,7 @@ pub(super) struct Options {
     #[command(flatten)]
     table: Table,
     #[command(flatten)]
-    copies: Copies,
+    copies: Replicas,
     /// Maximum number of concurrent transfers from a node, and to a node
     #[arg(long, value_name = "N", default_value_t = 1)]
     per_node: u32,

@@ -11,7 +11,7 @@ use quorate_sim::{
 
 use super::{
     Cluster, Protocol,
-    aim::{any, change, within, write},
+    adaptive::{any, change, within, write},
     api::{Command, Event, Role},
     events,
 };

@@ -2,7 +2,7 @@
 //! Multi-Paxos have the same commands and events, so each compiles this directory with the types in its own
 //! `api` module.
 
-pub(super) mod aim;
+pub(super) mod adaptive;
 mod catch_up;
 pub(super) mod committed;
 mod cost;
@@ -67,8 +67,8 @@ pub(super) trait Protocol: Subject {
     fn prepare(&self, _: &mut Plan) {}
 
     /// Where a node is in a membership change or a leadership transfer. Faults are aimed at each new stage.
-    fn stage(&self, _: &Log) -> aim::Stage {
-        aim::Stage::default()
+    fn stage(&self, _: &Log) -> adaptive::Stage {
+        adaptive::Stage::default()
     }
 
     /// If this leader has begun a membership change and not ended it: the new voters, and the nodes that must

@@ -24,7 +24,7 @@ use quorate_quorum::Voters;
 use quorate_sim::{Invariant, Plan, View};
 
 pub use self::cluster::Service;
-use self::cluster::{Protocol, aim::Stage};
+use self::cluster::{Protocol, adaptive::Stage};
 pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
 
 /// The interface of the replicated log, for the files that several clusters share.

@@ -22,7 +22,7 @@ use quorate_sim::{Invariant, Plan, View};
 
 use self::{
     api::{Event, Image},
-    cluster::{Protocol, aim::Stage},
+    cluster::{Protocol, adaptive::Stage},
 };
 pub use self::{
     cluster::Service,

@@ -5,7 +5,7 @@ use quorate_hashring::Rule;
 
 /// The replication factor, and rules for failure domains.
 #[derive(Debug, Args)]
-pub(super) struct Copies {
+pub(super) struct Replicas {
     /// Replication factor: the number of replicas of each key, on different nodes
     #[arg(long = "copies", value_name = "N", default_value_t = 1)]
     pub(super) count: u16,
@@ -17,7 +17,7 @@ pub(super) struct Copies {
     strict: Vec<usize>,
 }
 
-impl Copies {
+impl Replicas {
     pub(super) fn rule(&self) -> Rule {
         let rule = self.even.iter().fold(Rule::copies(self.count), |rule, &level| rule.even(level));
         self.strict.iter().fold(rule, |rule, &level| rule.strict(level))

@@ -20,7 +20,7 @@ const SYNC: Duration = Duration::from_millis(5);
 /// A recording ends after this many messages.
 const MESSAGES_MAX: usize = 50_000;
 
-struct Stage<S: Show> {
+struct Simulator<S: Show> {
     show: S,
     world: World<S::Machine>,
     /// Each machine as it was after its latest step.
@@ -33,17 +33,17 @@ struct Stage<S: Show> {
 
 /// Simulates the scene for this protocol.
 pub(crate) fn play<S: Show>(scene: &Scene) -> Film {
-    let mut stage = Stage::<S>::new(scene);
+    let mut simulator = Simulator::<S>::new(scene);
     for (at, action) in scene.actions.iter().filter(|(at, _)| *at <= scene.until) {
-        stage.advance(Time::ZERO + *at);
-        stage.act(action);
+        simulator.advance(Time::ZERO + *at);
+        simulator.act(action);
     }
-    stage.advance(Time::ZERO + scene.until);
-    let figure = stage.show.figure(&stage.world.ids, Time::ZERO + scene.until);
-    Film { nodes: stage.tracks.into_values().collect(), figure, ..stage.world.film }
+    simulator.advance(Time::ZERO + scene.until);
+    let figure = simulator.show.figure(&simulator.world.ids, Time::ZERO + scene.until);
+    Film { nodes: simulator.tracks.into_values().collect(), figure, ..simulator.world.film }
 }
 
-impl<S: Show> Stage<S> {
+impl<S: Show> Simulator<S> {
     fn new(scene: &Scene) -> Self {
         let ids: Vec<NodeId> = (1..=scene.nodes).map(NodeId).collect();
         let seed = scene.seed;
@@ -51,7 +51,7 @@ impl<S: Show> Stage<S> {
         lab.resolve(S::contact);
         lab.delay(move |from, to, _| distance(seed, from, to));
         let film = Film { title: S::TITLE, promise: S::PROMISE, calls: S::CALLS, ..Film::default() };
-        let mut stage = Self {
+        let mut simulator = Self {
             show: S::default(),
             world: World { lab, ids: ids.clone(), cut: BTreeSet::new(), film },
             seen: BTreeMap::new(),
@@ -59,15 +59,15 @@ impl<S: Show> Stage<S> {
             seed,
             sent: mpsc::channel(),
         };
-        stage.lay_links();
+        simulator.lay_links();
         if S::config(NodeId(1), &ids).is_none() {
-            stage.say("This protocol needs more nodes.".to_owned());
+            simulator.say("This protocol needs more nodes.".to_owned());
         }
         for id in ids {
-            stage.world.lab.delay_disk(id, SYNC);
-            stage.start(id);
+            simulator.world.lab.delay_disk(id, SYNC);
+            simulator.start(id);
         }
-        stage
+        simulator
     }
 
     /// Records each message when it is sent, and drops those on cut links.
