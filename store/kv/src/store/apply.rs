@@ -71,8 +71,11 @@ impl Store {
     }
 
     fn set(&mut self, set: Set, memory_bytes_max: u64) -> Result<Reply, Refused> {
-        let slot = Slot::of(&set.key);
-        let before = self.get(&slot).cloned();
+        let slot = Slot::new(set.key);
+        let depends_on_before = set.condition != Condition::Always
+            || set.expiry == Expiry::Keep
+            || set.answer == SetAnswer::Previous;
+        let before = if depends_on_before { self.get(&slot).cloned() } else { None };
         let holds = match set.condition {
             Condition::Always => true,
             Condition::Absent => before.is_none(),
@@ -189,11 +192,14 @@ impl Store {
     }
 
     fn put(&mut self, slot: Slot, item: Item, memory_bytes_max: u64) -> Result<(), Refused> {
-        let before = self.items.get(&slot).map(|before| cost(&slot, before));
-        if before.is_none() && !self.is_live(&item) {
-            return Ok(()); // nothing changes, so it needs no memory
+        // What the item replaces matters only near the limit, so most writes save this lookup.
+        if self.check_room(cost(&slot, &item), memory_bytes_max).is_err() {
+            let before = self.items.get(&slot).map(|before| cost(&slot, before));
+            if before.is_none() && !self.is_live(&item) {
+                return Ok(()); // nothing changes, so it needs no memory
+            }
+            self.check_room(cost(&slot, &item).saturating_sub(before.unwrap_or(0)), memory_bytes_max)?;
         }
-        self.check_room(cost(&slot, &item).saturating_sub(before.unwrap_or(0)), memory_bytes_max)?;
         self.place(slot, item);
         Ok(())
     }
@@ -202,7 +208,7 @@ impl Store {
     fn place(&mut self, slot: Slot, item: Item) {
         if self.is_live(&item) {
             self.insert(slot, item);
-        } else {
+        } else if self.items.contains_key(&slot) {
             self.remove(&slot);
         }
     }
