@@ -1,6 +1,7 @@
 //! The server for clients: connections, requests and replies in RESP over TCP.
 
 mod access;
+mod batching;
 mod connection;
 mod descriptors;
 mod desk;
@@ -253,13 +254,12 @@ impl Shared {
     /// by this node alone, if its state includes what was seen.
     async fn ask(&self, group: Group, reads_here: Option<Seen>) -> Result<Vec<Reply>, Cow<'static, str>> {
         let may_have_happened = matches!(group, Group::Writes(_));
-        let command = group.into_command(wall::stamp_ms(self.handle.settled_wall_clock().await));
+        let at_ms = wall::stamp_ms(self.handle.settled_wall_clock().await);
         let (outcome, answered) = oneshot::channel();
-        let entered = self.handle.enter(move |desk, commands| match (command, reads_here) {
-            (Command::Read { queries, .. }, Some(seen)) => {
-                desk.assign(Task::Read { seen, queries }, outcome);
-            }
-            (command, _) => desk.submit(command, outcome, commands),
+        let entered = self.handle.enter(move |desk, commands| match (group, reads_here) {
+            (Group::Writes(operations), _) => desk.write(operations, outcome),
+            (Group::Reads(queries), Some(seen)) => desk.assign(Task::Read { seen, queries }, outcome),
+            (Group::Reads(queries), None) => desk.submit(Command::Read { at_ms, queries }, outcome, commands),
         });
         let entered = entered.await;
         if entered.is_err() {

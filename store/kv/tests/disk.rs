@@ -10,7 +10,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::server::{any_port, connect, expect, page, start};
+use crate::server::{any_port, connect, expect, page, send_concurrently, start};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -79,6 +79,10 @@ pub(crate) async fn a_node_with_a_full_disk_reads_and_deletes_and_can_be_started
     assert!(page(&node, "/metrics").await.contains("\nquorate_disk_full 1\n"));
     // What makes the store no larger.
     expect(&mut client, b"SET lock mine IFEQ mine PX 600000\r\nINCR count\r\n", b"+OK\r\n:2\r\n").await;
+    // Another client's rejected write does not affect that.
+    let mut both = send_concurrently(&node, &["SET new 1\r\n", "INCR count\r\n"].map(String::from)).await;
+    expect(&mut both[0], b"", b"-OOM the disk").await;
+    expect(&mut both[1], b"", b":3\r\n").await;
     node.stop().await.unwrap();
 
     let (node, _unused) = begin().await;

@@ -68,6 +68,40 @@ pub(crate) async fn page(node: &Node, path: &str) -> String {
     page
 }
 
+/// Connects a client for each request, and sends the requests so that the node, which runs on this thread,
+/// receives them in the same turn.
+pub(crate) async fn send_concurrently(node: &Node, requests: &[String]) -> Vec<TcpStream> {
+    let mut clients = Vec::new();
+    for _ in requests {
+        let mut client = connect(node).await;
+        expect(&mut client, b"PING\r\n", b"+PONG\r\n").await;
+        clients.push(client);
+    }
+    for (client, request) in clients.iter().zip(requests) {
+        assert_eq!(client.try_write(request.as_bytes()).unwrap(), request.len());
+    }
+    clients
+}
+
+#[tokio::test]
+pub(crate) async fn concurrent_writes_share_log_entries_and_each_client_gets_its_own_replies() {
+    let (node, _folder) = start(|config| {
+        config.clients.command_bytes_max = 1_000;
+        config.core.raft.proposal_bytes_max = 2_000;
+    })
+    .await;
+    let pipeline = |client: usize| format!("INCRBY {client:080} {client}\r\n").repeat(client % 3 + 1);
+    let requests: Vec<String> = (0..60).map(pipeline).collect();
+    for (client, stream) in send_concurrently(&node, &requests).await.iter_mut().enumerate() {
+        for sum in (1..=client % 3 + 1).map(|times| times * client) {
+            expect(stream, b"", format!(":{sum}\r\n").as_bytes()).await;
+        }
+    }
+    let counters = node.handle().inspect(|core, _| core.counters()).await.unwrap();
+    assert!(counters.operations == 120 && counters.entries < 30, "{counters:?}");
+    node.stop().await.unwrap();
+}
+
 #[tokio::test]
 async fn the_first_client_after_a_full_house_is_served() {
     let (node, _folder) = start(|config| {

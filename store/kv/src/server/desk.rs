@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_host::{Application, Commands, Roster};
-use quorate_machine::{NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Input, Machine as _, NodeId, OutboxOf, Tag, Time};
 use quorate_raft::{Index, Role, Term};
 use quorate_replica::{Change, Member, Seen};
 use quorate_wire::Postcard;
@@ -11,9 +11,13 @@ use tokio::sync::{oneshot, watch};
 
 use crate::{
     core::{Command, Core, Event, Failure, Steer},
+    operation::Operation,
     query::Query,
     reply::Reply,
-    server::disk::Disk,
+    server::{
+        batching::{self, Callers, Writes},
+        disk::Disk,
+    },
     store::Usage,
     transaction::Transaction,
     wall,
@@ -30,8 +34,10 @@ pub(crate) type Outcome = Result<Vec<Reply>, Failure>;
 /// The [`Application`] around a [`Core`]. It sends each outcome to the connection that waits for it.
 #[derive(Debug)]
 pub struct Desk {
-    waiting: BTreeMap<Tag, oneshot::Sender<Outcome>>,
+    waiting: BTreeMap<Tag, Callers>,
     last_tag: u64,
+    /// The writes that have arrived in this turn.
+    writes: Vec<(Vec<Operation>, oneshot::Sender<Outcome>)>,
     /// What the machine has to do besides commands, in the next turn.
     tasks: Vec<(Tag, Task)>,
     role: watch::Sender<RoleView>,
@@ -111,6 +117,7 @@ impl Desk {
             Self {
                 waiting,
                 last_tag: 0,
+                writes: Vec::new(),
                 tasks: Vec::new(),
                 role,
                 gauges,
@@ -144,15 +151,32 @@ impl Desk {
         commands: &mut Commands<Command>,
     ) {
         let tag = self.next_tag();
-        self.waiting.insert(tag, outcome);
+        self.waiting.insert(tag, Callers::one(outcome));
         commands.submit(tag, command);
     }
 
     /// The same for a request that is not a command.
     pub(crate) fn assign(&mut self, task: Task, outcome: oneshot::Sender<Outcome>) {
         let tag = self.next_tag();
-        self.waiting.insert(tag, outcome);
+        self.waiting.insert(tag, Callers::one(outcome));
         self.tasks.push((tag, task));
+    }
+
+    /// The same for writes. They are submitted at the end of the turn, together with those of other clients.
+    pub(crate) fn write(&mut self, operations: Vec<Operation>, outcome: oneshot::Sender<Outcome>) {
+        self.writes.push((operations, outcome));
+    }
+
+    fn submit_writes(&mut self, now: Time, at_ms: u64, core: &mut Core, out: &mut OutboxOf<Core>) {
+        for Writes { operations, callers, .. } in batching::combine(self.writes.drain(..), core) {
+            let tag = self.next_tag();
+            self.waiting.insert(tag, callers);
+            core.step(now, Input::Submit { tag, command: Command::Write { at_ms, operations } }, out);
+        }
+        // Raft sends new entries when it is woken. Waiting for the next turn would add latency.
+        if core.deadline().is_some_and(|deadline| deadline <= now) {
+            core.step(now, Input::Wake, out);
+        }
     }
 
     const fn next_tag(&mut self) -> Tag {
@@ -168,9 +192,8 @@ impl Desk {
     }
 
     fn hand_over(&mut self, tag: Tag, outcome: Outcome) {
-        if let Some(waiting) = self.waiting.remove(&tag) {
-            // The client may have gone.
-            let _ = waiting.send(outcome);
+        if let Some(callers) = self.waiting.remove(&tag) {
+            callers.respond(outcome);
         }
     }
 
@@ -260,6 +283,9 @@ impl Application for Desk {
         out: &mut OutboxOf<Core>,
         commands: &mut Commands<Command>,
     ) {
+        if !self.writes.is_empty() {
+            self.submit_writes(now, wall::stamp_ms(commands.wall_clock()), core, out);
+        }
         for (tag, task) in self.tasks.drain(..) {
             let at_ms = wall::stamp_ms(commands.wall_clock());
             match task {

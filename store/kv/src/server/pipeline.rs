@@ -5,7 +5,6 @@ use bytes::Bytes;
 use super::{limits::Limits, members, request::Decoded, session};
 use crate::{
     command::{self, CommandError, Conditional, Local, Request},
-    core::Command,
     operation::Operation,
     query::Query,
     reply::Reply,
@@ -233,12 +232,5 @@ impl Group {
         }
         let parts = operations.chunk_by(|one, next| !one.writes_value() && !next.writes_value());
         parts.map(|part| Self::Writes(part.to_vec())).collect()
-    }
-
-    pub(super) fn into_command(self, at_ms: u64) -> Command {
-        match self {
-            Self::Reads(queries) => Command::Read { at_ms, queries },
-            Self::Writes(operations) => Command::Write { at_ms, operations },
-        }
     }
 }

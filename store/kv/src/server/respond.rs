@@ -25,8 +25,8 @@ impl<W: AsyncWrite + Unpin> Output<W> {
 
     /// Writes a reply. Nested replies use an explicit stack, so they can be of any depth.
     pub(super) async fn write(&mut self, reply: Reply) -> io::Result<()> {
-        let mut stack = vec![reply];
-        while let Some(reply) = stack.pop() {
+        let (mut first, mut stack) = (Some(reply), Vec::new());
+        while let Some(reply) = first.take().or_else(|| stack.pop()) {
             match reply {
                 Reply::Simple(line) => self.write_line('+', line).await?,
                 // The error line may contain text of the client.
