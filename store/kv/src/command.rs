@@ -2,8 +2,8 @@
 
 mod conditional;
 mod docs;
-mod ends;
 mod error;
+mod expiry;
 mod keys;
 mod local;
 mod manual;

@@ -6,7 +6,6 @@
 //!
 #![doc = include_str!("../README.md")]
 
-mod alone;
 pub mod command;
 pub mod core;
 pub mod dump;
@@ -22,9 +21,10 @@ mod query;
 mod reply;
 pub mod rescue;
 pub mod server;
+mod single_node;
 mod store;
 mod transaction;
-mod wall;
+mod wall_clock;
 
 // Types of the public interface, so that users depend on this crate alone.
 pub use quorate_host::Identity;

@@ -17,15 +17,15 @@ use tokio::{
 };
 
 use crate::{
-    alone,
     core::{self, Command},
     health::Health,
     rescue::RescueError,
     server::{
-        Desk, Disk, Entrance, Gauges, Known, Limits, LimitsError, Password, Progress, RoleView, Server, Task,
+        Desk, Disk, Endpoint, Gauges, Known, Limits, LimitsError, Password, Progress, RoleView, Server, Task,
     },
+    single_node,
     store::Usage,
-    wall,
+    wall_clock,
 };
 
 /// The configuration of a node.
@@ -139,7 +139,7 @@ pub struct Network {
 
 impl Network {
     /// Beyond loopback, clients need TLS and a password.
-    fn entrance(&self, address: SocketAddr) -> Result<Entrance, StartError> {
+    fn endpoint(&self, address: SocketAddr) -> Result<Endpoint, StartError> {
         let tls = self.client_certificate.as_ref().map(quorate_tls::Server::open).transpose()?;
         let password = self.client_password.clone();
         let listener = match (&tls, &password) {
@@ -148,7 +148,7 @@ impl Network {
             _ if address.ip().is_loopback() => Listener::bind(address)?,
             _ => return Err(StartError::HalfProtected { address }),
         };
-        Ok(Entrance { listener, tls, password })
+        Ok(Endpoint { listener, tls, password })
     }
 }
 
@@ -258,7 +258,7 @@ impl Node {
         let own = config.identity.node;
         let peer = network.listen.or_else(|| config.peers.get(&own).copied());
         let peer = peer.ok_or(StartError::NoOwnAddress { node: own.0 })?;
-        let clients = network.entrance(config.client)?;
+        let clients = network.endpoint(config.client)?;
         let peers = network.nodes.listen(peer)?;
         let is_public = network.public_metrics;
         let metrics =
@@ -266,7 +266,7 @@ impl Node {
         let (peer, metrics_address) = (peers.address(), metrics.as_ref().map(Listener::address));
 
         let members = config.core.raft.voters.clone();
-        alone::begin_if_left(&config)?;
+        single_node::begin_if_left(&config)?;
         // If the directory cannot be read, the host says why when it opens it.
         if let Ok(Some(founders)) = Folder::founders(&config.data) {
             config.core.raft.voters = Voters::majority(founders)?;
@@ -332,7 +332,7 @@ impl Node {
         let server = tokio::spawn(server.run(stopped));
         let mut node =
             Self { client, peer, metrics: metrics_address, handle, role, stop, host, server, exporter };
-        node.tell_time().await?;
+        node.report_time().await?;
         Ok(node)
     }
 
@@ -396,11 +396,11 @@ impl Node {
     }
 
     /// Keys expire by the leader's clock, so report the time even if the leader has no clients.
-    async fn tell_time(&mut self) -> Result<(), EndError> {
-        let (told, heard) = oneshot::channel();
-        let command = Command::Clock { at_ms: wall::stamp_ms(self.handle.wall_clock()) };
-        let entered = self.handle.enter(move |desk, commands| desk.submit(command, told, commands)).await;
-        if entered.is_err() || heard.await.is_err() {
+    async fn report_time(&mut self) -> Result<(), EndError> {
+        let (outcome, answered) = oneshot::channel();
+        let command = Command::Clock { at_ms: wall_clock::stamp_ms(self.handle.wall_clock()) };
+        let entered = self.handle.enter(move |desk, commands| desk.submit(command, outcome, commands)).await;
+        if entered.is_err() || answered.await.is_err() {
             return Err(self.ended().await);
         }
         Ok(())

@@ -1,6 +1,7 @@
 //! The server for clients: connections, requests and replies in RESP over TCP.
 
 mod access;
+mod admin;
 mod batching;
 mod connection;
 mod descriptors;
@@ -10,16 +11,15 @@ mod info;
 mod inline;
 mod limits;
 mod members;
+mod memory_budget;
 mod password;
 mod pipeline;
 mod plan;
 mod request;
 mod respond;
 mod role;
-mod room;
 mod scripts;
 mod session;
-mod steer;
 mod transaction;
 mod watched;
 
@@ -55,11 +55,11 @@ pub(crate) use self::{
     disk::Disk,
     members::Known,
 };
-use self::{pipeline::Group, room::Room, scripts::Scripts};
+use self::{memory_budget::MemoryBudget, pipeline::Group, scripts::Scripts};
 use crate::{
     core::{Command, Failure},
     reply::Reply,
-    wall,
+    wall_clock,
 };
 
 /// The error line of a node that is stopping. The command had no effect.
@@ -68,11 +68,11 @@ const STOPPED: &str = "ERR this node is stopping; the command had no effect";
 /// How long the TLS handshake of a client may take.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 /// The TCP keepalive time, as in Redis.
-const SILENCE_MAX: Duration = Duration::from_secs(300);
+const KEEPALIVE_TIME: Duration = Duration::from_secs(300);
 
 /// Where clients connect, and what they need for it.
 #[derive(Debug)]
-pub(crate) struct Entrance {
+pub(crate) struct Endpoint {
     pub(crate) listener: Listener,
     pub(crate) tls: Option<quorate_tls::Server>,
     pub(crate) password: Option<Password>,
@@ -100,7 +100,7 @@ struct Shared {
     address: SocketAddr,
     started: Instant,
     counters: Counters,
-    room: Arc<Room>,
+    budget: Arc<MemoryBudget>,
     scripts: Scripts,
 }
 
@@ -130,7 +130,7 @@ impl Counters {
 
 impl Server {
     pub(crate) fn new(
-        entrance: Entrance,
+        endpoint: Endpoint,
         handle: Handle<Desk>,
         known: Known,
         mut limits: Limits,
@@ -138,12 +138,12 @@ impl Server {
         batch_bytes_max: usize,
         drain_max: Duration,
     ) -> std::io::Result<Self> {
-        let Entrance { listener, tls, password } = entrance;
+        let Endpoint { listener, tls, password } = endpoint;
         let address = listener.address();
         let listener = listener.into_tokio()?;
         let counters = Counters::default();
         limits.connections_max = descriptors::clients_max(limits.connections_max, peers_max);
-        let room = Arc::new(Room::new(limits.command_bytes_max));
+        let budget = Arc::new(MemoryBudget::new(limits.command_bytes_max));
         let started = Instant::now();
         let shared = Shared {
             handle,
@@ -155,7 +155,7 @@ impl Server {
             address,
             started,
             counters,
-            room,
+            budget,
             scripts: Scripts::default(),
         };
         Ok(Self { listener, shared: Arc::new(shared), drain_max })
@@ -184,7 +184,7 @@ impl Server {
                 () = until_true(&mut stopped) => break,
                 Some(_) = connections.join_next() => {}
                 accepted = self.listener.accept() => match accepted {
-                    Ok((stream, _)) => self.welcome(stream, &mut connections, &stop).await,
+                    Ok((stream, _)) => self.accept(stream, &mut connections, &stop).await,
                     // No file descriptors are left, so an immediate retry would spin.
                     Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
                 },
@@ -201,7 +201,7 @@ impl Server {
         }
     }
 
-    async fn welcome(
+    async fn accept(
         &self,
         mut stream: TcpStream,
         connections: &mut JoinSet<()>,
@@ -236,7 +236,7 @@ impl Shared {
         // Replies are sent in batches already, so Nagle's algorithm would only delay them. Both settings are
         // only for speed.
         let _ = socket.set_nodelay(true);
-        let _ = SockRef::from(&socket).set_tcp_keepalive(&TcpKeepalive::new().with_time(SILENCE_MAX));
+        let _ = SockRef::from(&socket).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_TIME));
         let Some(tls) = &self.tls else { return Some(Stream::Plain(socket)) };
         tokio::select! {
             accepted = timeout(HANDSHAKE_MAX, tls.accept(socket)) => match accepted.ok()? {
@@ -254,7 +254,7 @@ impl Shared {
     /// by this node alone, if its state includes what was seen.
     async fn ask(&self, group: Group, reads_here: Option<Seen>) -> Result<Vec<Reply>, Cow<'static, str>> {
         let may_have_happened = matches!(group, Group::Writes(_));
-        let at_ms = wall::stamp_ms(self.handle.settled_wall_clock().await);
+        let at_ms = wall_clock::stamp_ms(self.handle.settled_wall_clock().await);
         let (outcome, answered) = oneshot::channel();
         let entered = self.handle.enter(move |desk, commands| match (group, reads_here) {
             (Group::Writes(operations), _) => desk.write(operations, outcome),

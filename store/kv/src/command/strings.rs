@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use super::{
     CommandError, Request,
-    ends::{Chosen, Ends, positive_end},
+    expiry::{Chosen, ExpiryOptions, positive_end},
 };
 use crate::{
     number,
@@ -36,7 +36,7 @@ pub(super) fn set(rest: &[Bytes]) -> Parsed {
 pub(super) fn set_if(rest: &[Bytes]) -> Result<(Set, Option<Bytes>), CommandError> {
     let [key, value, options @ ..] = rest else { return Err(CommandError::Arity { command: "set" }) };
     let mut set = plain(key, value);
-    let (mut condition, mut token, mut ends) = (None, None, Ends::default());
+    let (mut condition, mut token, mut expiry) = (None, None, ExpiryOptions::default());
     let mut options = options.iter();
     while let Some(option) = options.next() {
         match option.to_ascii_uppercase().as_slice() {
@@ -44,15 +44,15 @@ pub(super) fn set_if(rest: &[Bytes]) -> Result<(Set, Option<Bytes>), CommandErro
             b"XX" => once(&mut condition, Condition::Present)?,
             b"IFEQ" => token = Some(options.next().cloned().ok_or(CommandError::Syntax)?),
             b"GET" => set.answer = SetAnswer::Previous,
-            b"KEEPTTL" => ends.word()?,
-            option => ends.time(option, &mut options)?,
+            b"KEEPTTL" => expiry.word()?,
+            option => expiry.time(option, &mut options)?,
         }
     }
     if condition.is_some() && token.is_some() {
         return Err(CommandError::Syntax);
     }
     set.condition = condition.unwrap_or_default();
-    set.expiry = match ends.chosen("set")? {
+    set.expiry = match expiry.chosen("set")? {
         Chosen::Nothing => Expiry::Never,
         Chosen::Word => Expiry::Keep,
         Chosen::Ends(end) => Expiry::Ends(end),
@@ -105,14 +105,14 @@ pub(super) fn getdel(rest: &[Bytes]) -> Parsed {
 /// value](super::returns_value) before it.
 pub(super) fn getex(rest: &[Bytes]) -> Parsed {
     let [key, options @ ..] = rest else { return Err(CommandError::Arity { command: "getex" }) };
-    let (key, mut ends, mut options) = (key.clone(), Ends::default(), options.iter());
+    let (key, mut expiry, mut options) = (key.clone(), ExpiryOptions::default(), options.iter());
     while let Some(option) = options.next() {
         match option.to_ascii_uppercase().as_slice() {
-            b"PERSIST" => ends.word()?,
-            option => ends.time(option, &mut options)?,
+            b"PERSIST" => expiry.word()?,
+            option => expiry.time(option, &mut options)?,
         }
     }
-    Ok(match ends.chosen("getex")? {
+    Ok(match expiry.chosen("getex")? {
         Chosen::Nothing => Request::Read(Query::Get { key }),
         Chosen::Word => Request::Write(Operation::Persist { key }),
         Chosen::Ends(end) => Request::Write(Operation::Expire { key, end, when: ExpireWhen::default() }),

@@ -5,12 +5,12 @@ use bytes::Bytes;
 use quorate_machine::{Input, NodeId, OutboxOf, Tag, Time};
 use quorate_replica::{Change, Command};
 
-use super::{Core, Event, Room};
+use super::{Core, Event, FreeSpace};
 use crate::reply::Reply;
 
 /// An operator's command that changes no membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Steer {
+pub(crate) enum Admin {
     Transfer(Option<NodeId>),
     OkToStop(NodeId),
     Compact,
@@ -39,16 +39,16 @@ impl Core {
     }
 
     /// Ends like [`change`](Self::change), or with an error as its only reply.
-    pub(crate) fn steer(&mut self, now: Time, tag: Tag, steer: Steer, out: &mut OutboxOf<Self>) {
-        let command = match steer {
-            Steer::Transfer(to) => Command::TransferLeadership(to),
-            Steer::OkToStop(node) => Command::OkToStop(node),
+    pub(crate) fn administer(&mut self, now: Time, tag: Tag, admin: Admin, out: &mut OutboxOf<Self>) {
+        let command = match admin {
+            Admin::Transfer(to) => Command::TransferLeadership(to),
+            Admin::OkToStop(node) => Command::OkToStop(node),
             // A checkpoint that does not fit would stop the node.
-            Steer::Compact if self.room == Room::Little => {
+            Admin::Compact if self.free_space == FreeSpace::Little => {
                 let replies = vec![Reply::error("ERR the disk has too little free space for a snapshot")];
                 return out.emit(Event::Answered { tag, replies });
             }
-            Steer::Compact => Command::Compact,
+            Admin::Compact => Command::Compact,
         };
         self.submit(now, tag, command, out);
     }
@@ -57,7 +57,7 @@ impl Core {
         &mut self,
         now: Time,
         tag: Tag,
-        command: Command<super::Write, super::Questions>,
+        command: Command<super::Write, super::Reads>,
         out: &mut OutboxOf<Self>,
     ) {
         let now = self.clock.advance(now);
@@ -71,15 +71,15 @@ mod tests {
     use quorate_machine::{Durable as _, Effect, NodeId, OutboxOf, Tag, Time};
     use quorate_quorum::Voters;
 
-    use super::{Core, Event, Reply, Room, Steer};
+    use super::{Admin, Core, Event, FreeSpace, Reply};
 
     #[test]
     fn a_compaction_needs_disk_space() {
         let raft = quorate_raft::Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
         let (config, mut out) = (crate::core::Config::new(raft), OutboxOf::<Core>::new());
         let mut core = Core::recover(config, quorate_raft::Image::default(), 1, Time::ZERO).unwrap();
-        core.limit(Room::Little);
-        core.steer(Time::ZERO, Tag(1), Steer::Compact, &mut out);
+        core.limit(FreeSpace::Little);
+        core.administer(Time::ZERO, Tag(1), Admin::Compact, &mut out);
         let Some(Effect::Emit(Event::Answered { replies, .. })) = out.drain().next() else {
             panic!("no answer")
         };

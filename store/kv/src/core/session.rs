@@ -3,7 +3,7 @@
 use quorate_machine::{OutboxOf, Tag, Time};
 use quorate_replica::{Query as _, Seen};
 
-use super::{Command, Core, Event, state::Questions};
+use super::{Command, Core, Event, state::Reads};
 use crate::{query::Query, reply::Reply};
 
 impl Core {
@@ -34,7 +34,7 @@ impl Core {
         match self.replica.state_with(seen).filter(|_| is_possible) {
             Some(store) => {
                 let ahead_ms = self.expiry.ahead_ms(now, at_ms);
-                let replies = Questions { at_ms, ahead_ms, queries }.answer(store);
+                let replies = Reads { at_ms, ahead_ms, queries }.answer(store);
                 *self.queries += replies.len() as u64;
                 out.emit(Event::Answered { tag, replies });
             }

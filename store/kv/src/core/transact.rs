@@ -26,8 +26,8 @@ impl Core {
         if !self.replica.is_broken() {
             self.expiry.anchor(now, at_ms);
         }
-        let is_refused = |step: &Step| matches!(step, Step::Write(operation) if self.refuses(operation));
-        if transaction.steps.iter().any(is_refused) {
+        let is_rejected = |step: &Step| matches!(step, Step::Write(operation) if self.rejects(operation));
+        if transaction.steps.iter().any(is_rejected) {
             let replies = vec![Reply::error(lines::DISK_FULL); transaction.steps.len()];
             return out.emit(Event::Answered { tag, replies: vec![Reply::Array(replies)] });
         }

@@ -33,7 +33,7 @@ impl Access {
     /// Returns the reply to a command that must not run, or is answered by it.
     pub(super) fn check(&mut self, words: &[Bytes]) -> Option<Reply> {
         let password = self.password.as_ref()?;
-        if members::is_meant(words) {
+        if members::is_admin_command(words) {
             return (!self.granted).then_some(Reply::error(PASSWORD_FIRST));
         }
         let spec = command::find(words.first()?).filter(|spec| spec.arity.allows(words.len()))?;
@@ -44,10 +44,10 @@ impl Access {
             ("auth" | "quit", _) => None,
             ("hello", _) if command::parse(words).is_err() => None,
             ("hello", rest) => {
-                let refused = credentials(rest)
+                let rejection = credentials(rest)
                     .map(|(user, given)| answer(&mut self.granted, password, user, given))
                     .filter(|reply| *reply != Reply::OK);
-                refused.or_else(|| (!self.granted).then_some(Reply::error(PASSWORD_BEFORE_HELLO)))
+                rejection.or_else(|| (!self.granted).then_some(Reply::error(PASSWORD_BEFORE_HELLO)))
             }
             ("reset", _) => {
                 self.granted = false;

@@ -19,12 +19,12 @@ use super::{
     Shared,
     access::Access,
     info, members,
+    memory_budget::Reservation,
     pipeline::{Group, Pipeline, Work},
     plan::{self, Plan, Question, Source},
     request::{Decoded, Decoder, ProtocolError},
     respond::Output,
     role::Replication,
-    room::Part,
     session::Session,
     transaction::{self, Transaction},
     until_true,
@@ -35,16 +35,16 @@ use crate::{
     number,
     query::{Query, Scan},
     reply::{Reply, lines},
-    wall,
+    wall_clock,
 };
 
-/// The error line when the [memory budget](super::room) is exhausted, after which the connection closes.
-const NO_ROOM: &str =
+/// The error line when the [memory budget](super::memory_budget) is exhausted, after which the connection closes.
+const BUDGET_EXHAUSTED: &str =
     "ERR the commands of all clients take too much memory; these had no effect, send them again later";
 /// The most bytes that are read from or written to a socket at once.
 const BUFFER_BYTES: usize = 16 << 10;
 /// How long a rejected client may keep sending.
-const FAREWELL_MAX: Duration = Duration::from_secs(5);
+const DRAIN_MAX: Duration = Duration::from_secs(5);
 
 pub(super) struct Connection {
     id: u64,
@@ -54,7 +54,7 @@ pub(super) struct Connection {
     session: Session,
     input: Input,
     output: Output<WriteHalf<Stream>>,
-    room: Part,
+    memory: Reservation,
     shared: Arc<Shared>,
 }
 
@@ -75,9 +75,9 @@ impl Connection {
         let transaction = Transaction::new(shared.batch_bytes_max);
         let input = Input { socket, buffer: BytesMut::new(), decoder, access, transaction };
         let output = Output::new(BUFFER_BYTES, output);
-        let room = Part::of(Arc::clone(&shared.room));
+        let memory = Reservation::of(Arc::clone(&shared.budget));
         let (watched, session) = (Watched::default(), Session::default());
-        Self { id, name: None, closing: false, watched, session, input, output, room, shared }
+        Self { id, name: None, closing: false, watched, session, input, output, memory, shared }
     }
 
     /// Serves until the client leaves or sends something that is not RESP, or the server stops.
@@ -85,15 +85,15 @@ impl Connection {
     /// Executes all commands that have arrived before it reads more. So a client that sends too fast only
     /// fills its own socket.
     pub(super) async fn serve(mut self, mut stop: watch::Receiver<bool>) -> io::Result<()> {
-        let refused = self.serve_requests(&mut stop).await?;
-        let must_hear = refused.is_some();
-        if let Some(reason) = refused {
+        let rejection = self.serve_requests(&mut stop).await?;
+        let is_rejected = rejection.is_some();
+        if let Some(reason) = rejection {
             self.respond(reason).await?;
         }
         self.output.flush().await?;
         self.output.shutdown().await?;
-        if must_hear {
-            see_off(self.into_socket(), &mut stop).await;
+        if is_rejected {
+            drain(self.into_socket(), &mut stop).await;
         }
         Ok(())
     }
@@ -102,15 +102,15 @@ impl Connection {
     async fn serve_requests(&mut self, stop: &mut watch::Receiver<bool>) -> io::Result<Option<Reply>> {
         while !self.closing {
             let (pipeline, error) = self.input.decode(&self.shared);
-            if !self.room.resize(self.input.bytes() + self.watched.bytes() + pipeline.bytes()) {
-                return Ok(Some(Reply::error(NO_ROOM)));
+            if !self.memory.resize(self.input.bytes() + self.watched.bytes() + pipeline.bytes()) {
+                return Ok(Some(Reply::error(BUDGET_EXHAUSTED)));
             }
             if let Some(error) = error {
-                self.carry_out(pipeline).await?;
+                self.execute(pipeline).await?;
                 return Ok(Some(Reply::Error(error.to_string().into())));
             }
             if !pipeline.is_empty() {
-                self.carry_out(pipeline).await?;
+                self.execute(pipeline).await?;
                 continue;
             }
             self.output.flush().await?;
@@ -127,14 +127,14 @@ impl Connection {
         self.input.socket
     }
 
-    async fn carry_out(&mut self, pipeline: Pipeline) -> io::Result<()> {
+    async fn execute(&mut self, pipeline: Pipeline) -> io::Result<()> {
         self.shared.counters.commands.fetch_add(pipeline.commands(), Ordering::Relaxed);
         for work in pipeline.into_work() {
             match work {
                 Work::Answer(reply) => self.respond(reply).await?,
                 Work::Local(local) => self.respond_to(local).await?,
                 Work::Session(step) => {
-                    let reply = self.session.carry_out(step, &self.shared).await;
+                    let reply = self.session.execute(step, &self.shared).await;
                     self.respond(reply).await?;
                 }
                 Work::Members(request) => {
@@ -160,7 +160,7 @@ impl Connection {
                     self.watched = Watched::default();
                     self.respond(reply).await?;
                 }
-                Work::Transaction(requests) => self.execute(requests).await?,
+                Work::Transaction(requests) => self.execute_transaction(requests).await?,
             }
             if self.closing {
                 break; // ignore commands after QUIT
@@ -173,7 +173,7 @@ impl Connection {
     async fn ask(&mut self, group: Group) -> io::Result<()> {
         let parts = group.divide();
         let mut replies = self.replies(group).await;
-        if !parts.is_empty() && replies.iter().all(is_refused_by_disk) {
+        if !parts.is_empty() && replies.iter().all(is_disk_full_error) {
             replies.clear();
             for part in parts {
                 replies.extend(self.replies(part).await);
@@ -192,7 +192,7 @@ impl Connection {
     }
 
     /// Carries out a transaction. If the machine fails, EXEC has its error line as the only reply.
-    async fn execute(&mut self, requests: Vec<Request>) -> io::Result<()> {
+    async fn execute_transaction(&mut self, requests: Vec<Request>) -> io::Result<()> {
         let watched = core::mem::take(&mut self.watched).into_versions();
         let Ok(Plan { question, sources }) = Plan::new(requests, watched, self.shared.batch_bytes_max) else {
             return self.respond(transaction::aborted("it does not fit into one log entry")).await;
@@ -322,7 +322,7 @@ impl Input {
     /// The complete requests in the buffer, and the error after them.
     fn decode(&mut self, shared: &Shared) -> (Pipeline, Option<ProtocolError>) {
         let mut pipeline = Pipeline::new(shared.batch_bytes_max);
-        while pipeline.has_room(&shared.limits) {
+        while pipeline.has_capacity(&shared.limits) {
             match self.decoder.next(&mut self.buffer, self.access.is_granted()) {
                 Ok(Some(mut request)) => {
                     if self.access.is_granted() {
@@ -365,11 +365,11 @@ impl Input {
 
 /// Discards what a rejected client still sends, until it leaves. If the socket were closed before that, the
 /// system would reset the connection, and the client would not get the error.
-async fn see_off(mut socket: ReadHalf<Stream>, stop: &mut watch::Receiver<bool>) {
+async fn drain(mut socket: ReadHalf<Stream>, stop: &mut watch::Receiver<bool>) {
     let mut ignored = vec![0; BUFFER_BYTES];
     let leaves = async { while socket.read(&mut ignored).await.is_ok_and(|read| read > 0) {} };
     tokio::select! {
-        _ = timeout(FAREWELL_MAX, leaves) => {}
+        _ = timeout(DRAIN_MAX, leaves) => {}
         () = until_true(stop) => {}
     }
 }
@@ -381,12 +381,12 @@ fn scanned(replies: Vec<Reply>) -> Option<(u64, Vec<Reply>)> {
     Some((number::unsigned(&cursor)?, keys))
 }
 
-fn is_refused_by_disk(reply: &Reply) -> bool {
+fn is_disk_full_error(reply: &Reply) -> bool {
     matches!(reply, Reply::Error(line) if line == lines::DISK_FULL)
 }
 
 fn time() -> Reply {
-    let now = wall::since_epoch();
+    let now = wall_clock::since_epoch();
     let parts = [now.as_secs().to_string(), now.subsec_micros().to_string()];
     Reply::Array(parts.map(Reply::bulk).into())
 }

@@ -10,7 +10,7 @@ use quorate_wire::Postcard;
 use tokio::sync::{oneshot, watch};
 
 use crate::{
-    core::{Command, Core, Event, Failure, Steer},
+    core::{Admin, Command, Core, Event, Failure},
     operation::Operation,
     query::Query,
     reply::Reply,
@@ -20,7 +20,7 @@ use crate::{
     },
     store::Usage,
     transaction::Transaction,
-    wall,
+    wall_clock,
 };
 
 /// A store that was never larger than this holds too little in its snapshot to replace that early.
@@ -46,7 +46,7 @@ pub struct Desk {
     /// When `progress` is updated next.
     sample_at: Time,
     /// The log index of the last membership that was reported, and whether it was settled.
-    told: Option<(Index, bool)>,
+    reported_members: Option<(Index, bool)>,
     roster: Roster,
     disk: Option<Disk>,
     /// Whether the log says that the store has outgrown `raft.log_bytes_max`.
@@ -92,7 +92,7 @@ pub(crate) struct Progress {
 pub(crate) enum Task {
     Change(Change),
     HandOver,
-    Steer(Steer),
+    Admin(Admin),
     Transact(Transaction),
     /// A read that this node can answer alone, if its state includes what was seen.
     Read {
@@ -123,7 +123,7 @@ impl Desk {
                 gauges,
                 progress: watch::Sender::default(),
                 sample_at: Time::ZERO,
-                told: None,
+                reported_members: None,
                 roster,
                 disk,
                 has_warned: false,
@@ -186,12 +186,12 @@ impl Desk {
 
     /// Reports the time. A new leader uses the last report, and the host did not know its peers' clocks at
     /// the start.
-    fn tell_time(&mut self, commands: &mut Commands<Command>) {
-        let at_ms = wall::stamp_ms(commands.wall_clock());
+    fn report_time(&mut self, commands: &mut Commands<Command>) {
+        let at_ms = wall_clock::stamp_ms(commands.wall_clock());
         commands.submit(self.next_tag(), Command::Clock { at_ms });
     }
 
-    fn hand_over(&mut self, tag: Tag, outcome: Outcome) {
+    fn respond(&mut self, tag: Tag, outcome: Outcome) {
         if let Some(callers) = self.waiting.remove(&tag) {
             callers.respond(outcome);
         }
@@ -227,7 +227,7 @@ impl Desk {
     /// Connects to new members, and disconnects from removed ones.
     fn follow_members(&mut self, now: Time, core: &Core, commands: &mut Commands<Command>) {
         let (members, are_settled) = (core.raft().members(), core.raft().are_members_settled());
-        if self.told.replace((members.at(), are_settled)) == Some((members.at(), are_settled)) {
+        if self.reported_members.replace((members.at(), are_settled)) == Some((members.at(), are_settled)) {
             return;
         }
         let (own, ids) = (core.raft().status().id, members.target());
@@ -254,8 +254,8 @@ impl Application for Desk {
 
     fn on_event(&mut self, _: Time, event: Event, commands: &mut Commands<Command>) {
         match event {
-            Event::Answered { tag, replies } => self.hand_over(tag, Ok(replies)),
-            Event::Failed { tag, failure } => self.hand_over(tag, Err(failure)),
+            Event::Answered { tag, replies } => self.respond(tag, Ok(replies)),
+            Event::Failed { tag, failure } => self.respond(tag, Err(failure)),
             Event::Role { role, term, leader } => {
                 let is_new = self.role.send_if_modified(|view| {
                     let next = RoleView { role, term, leader, ..*view };
@@ -266,7 +266,7 @@ impl Application for Desk {
                     tracing::info!(?role, %term, ?leader, "role");
                 }
                 if role == Role::Leader {
-                    self.tell_time(commands);
+                    self.report_time(commands);
                 }
             }
             Event::Broken { error } => {
@@ -284,14 +284,14 @@ impl Application for Desk {
         commands: &mut Commands<Command>,
     ) {
         if !self.writes.is_empty() {
-            self.submit_writes(now, wall::stamp_ms(commands.wall_clock()), core, out);
+            self.submit_writes(now, wall_clock::stamp_ms(commands.wall_clock()), core, out);
         }
         for (tag, task) in self.tasks.drain(..) {
-            let at_ms = wall::stamp_ms(commands.wall_clock());
+            let at_ms = wall_clock::stamp_ms(commands.wall_clock());
             match task {
                 Task::Change(change) => core.change(now, tag, change, out),
                 Task::HandOver => core.hand_over(now, tag, out),
-                Task::Steer(steer) => core.steer(now, tag, steer, out),
+                Task::Admin(command) => core.administer(now, tag, command, out),
                 Task::Transact(transaction) => core.transact(now, tag, at_ms, transaction, out),
                 Task::Read { seen, queries } => core.read_at_least(now, tag, seen, at_ms, queries, out),
             }

@@ -12,15 +12,15 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use crate::{
     NodeConfig,
-    core::{Core, Room},
+    core::{Core, FreeSpace},
     platform,
 };
 
 /// The shortest pause between two looks at the disk.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const MEASURE_EVERY: Duration = Duration::from_millis(20);
 /// How long a measured capacity is trusted if it seems to have shrunk. While the system deletes a file, its
 /// space is neither in the directory nor free.
-const ROOM_COUNTS: Duration = Duration::from_secs(5);
+const CAPACITY_VALID_FOR: Duration = Duration::from_secs(5);
 
 /// The disk with a node's data directory.
 #[derive(Debug)]
@@ -35,9 +35,9 @@ pub(crate) struct Disk {
     /// The measurement in progress.
     measuring: Option<oneshot::Receiver<io::Result<Space>>>,
     /// What the directory has and could still get, and when that was.
-    room: Option<(Time, u64)>,
+    capacity: Option<(Time, u64)>,
     /// Which writes the space allows.
-    left: Room,
+    left: FreeSpace,
 }
 
 /// What is on the disk, in bytes.
@@ -60,8 +60,8 @@ impl Disk {
             file_bytes,
             looked: None,
             measuring: None,
-            room: None,
-            left: Room::Enough,
+            capacity: None,
+            left: FreeSpace::Enough,
         }
     }
 
@@ -70,28 +70,28 @@ impl Disk {
     pub(crate) fn watch(&mut self, now: Time, core: &mut Core) {
         // If the system reports no size, the node stops when the disk is full.
         let Some(space) = self.measure(now) else { return };
-        let is_first = self.room.is_none();
-        let room = self.room(now, space);
-        if is_first && room < self.log_bytes_max {
+        let is_first = self.capacity.is_none();
+        let capacity = self.capacity(now, space);
+        if is_first && capacity < self.log_bytes_max {
             let needed = self.log_bytes_max;
             tracing::warn!(
-                room,
+                room = capacity,
                 needed,
                 "the disk is small: lower --log-bytes-max, --snapshot-log-bytes-min and --checkpoint-bytes-min"
             );
         }
         let store_bytes = core.store().usage().snapshot_bytes();
         let checkpoint_bytes = store_bytes.saturating_add(core.raft().status().log_bytes as u64);
-        let left = if space.free < checkpoint_bytes.saturating_add(self.file_bytes.min(room / 8)) {
-            Room::Little
-        } else if store_bytes > self.store_bytes_max(room) {
-            Room::SameSize
+        let left = if space.free < checkpoint_bytes.saturating_add(self.file_bytes.min(capacity / 8)) {
+            FreeSpace::Little
+        } else if store_bytes > self.store_bytes_max(capacity) {
+            FreeSpace::SameSize
         } else {
-            Room::Enough
+            FreeSpace::Enough
         };
-        if (left == Room::Enough) != (self.left == Room::Enough) {
+        if (left == FreeSpace::Enough) != (self.left == FreeSpace::Enough) {
             let Space { free, used } = space;
-            let change = if left == Room::Enough {
+            let change = if left == FreeSpace::Enough {
                 "the disk has free space again"
             } else {
                 "the disk is full: writes that add data are rejected"
@@ -114,7 +114,7 @@ impl Disk {
             Some(Ok(space)) => space.ok(),
             Some(Err(TryRecvError::Closed)) | None => None,
         };
-        self.measuring = (now.since(looked) >= LOOK_EVERY).then(|| {
+        self.measuring = (now.since(looked) >= MEASURE_EVERY).then(|| {
             self.looked = Some(now);
             let (folder, (sender, receiver)) = (self.folder.clone(), oneshot::channel());
             tokio::task::spawn_blocking(move || sender.send(Space::of(&folder)));
@@ -123,18 +123,18 @@ impl Disk {
         measured
     }
 
-    fn room(&mut self, now: Time, space: Space) -> u64 {
-        let room = space.free.saturating_add(space.used);
-        let counts = |(at, bytes): &(Time, u64)| *bytes > room && now.since(*at) < ROOM_COUNTS;
-        self.room.insert(self.room.filter(counts).unwrap_or((now, room))).1
+    fn capacity(&mut self, now: Time, space: Space) -> u64 {
+        let capacity = space.free.saturating_add(space.used);
+        let counts = |(at, bytes): &(Time, u64)| *bytes > capacity && now.since(*at) < CAPACITY_VALID_FOR;
+        self.capacity.insert(self.capacity.filter(counts).unwrap_or((now, capacity))).1
     }
 
     /// The store is on the disk up to five times, when this node was far behind and gets a snapshot from the
     /// leader: in the latest checkpoint, twice in the journal since then, as the old log and as the new
     /// snapshot, and twice in the next checkpoint, with the old snapshot. On a small disk, three quarters
     /// have to do for the log.
-    fn store_bytes_max(&self, room: u64) -> u64 {
-        (room - self.log_bytes_max.min(room / 4 * 3)) / 5
+    fn store_bytes_max(&self, capacity: u64) -> u64 {
+        (capacity - self.log_bytes_max.min(capacity / 4 * 3)) / 5
     }
 }
 

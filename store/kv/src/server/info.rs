@@ -12,7 +12,7 @@ use crate::{
     glob,
     reply::Reply,
     store::Usage,
-    wall,
+    wall_clock,
 };
 
 /// The version of Redis whose behaviour is copied.
@@ -115,7 +115,7 @@ fn server(text: &mut String, shared: &Shared, _: &Snapshot) -> core::fmt::Result
     write!(text, "redis_version:{REDIS_VERSION}\r\nquorate_version:{}\r\n", env!("CARGO_PKG_VERSION"))?;
     write!(text, "redis_mode:standalone\r\nprocess_id:{}\r\n", std::process::id())?;
     write!(text, "tcp_port:{}\r\n", shared.address.port())?;
-    write!(text, "server_time_usec:{}\r\n", wall::since_epoch().as_micros())?;
+    write!(text, "server_time_usec:{}\r\n", wall_clock::since_epoch().as_micros())?;
     write!(text, "uptime_in_seconds:{}\r\n", shared.started.elapsed().as_secs())
 }
 

@@ -11,9 +11,9 @@ use quorate_raft::{Members, Role};
 use quorate_replica::{Change, Member, MemberRole};
 use tokio::sync::oneshot;
 
-use super::{STOPPED, Shared, desk::Task, steer};
+use super::{STOPPED, Shared, admin, desk::Task};
 use crate::{
-    core::{Core, Steer},
+    core::{Admin, Core},
     number,
     reply::Reply,
 };
@@ -35,11 +35,11 @@ pub(super) enum Request {
     Add(NodeId, Address),
     Remove(NodeId),
     Replace(NodeId, NodeId, Address),
-    Steer(Steer),
+    Admin(Admin),
 }
 
 /// Whether this is the command, whatever its arguments.
-pub(super) fn is_meant(words: &[Bytes]) -> bool {
+pub(super) fn is_admin_command(words: &[Bytes]) -> bool {
     words.first().is_some_and(|name| name.eq_ignore_ascii_case(b"QUORATE"))
 }
 
@@ -48,10 +48,10 @@ pub(super) fn parse(words: &[Bytes]) -> Result<Request, Reply> {
     let [_, subcommand, rest @ ..] = words else { return Err(Reply::error(USAGE)) };
     let action = rest.first().map(|word| word.to_ascii_uppercase()).unwrap_or_default();
     match (subcommand.to_ascii_uppercase().as_slice(), action.as_slice(), rest) {
-        (b"TRANSFER", _, []) => Ok(Request::Steer(Steer::Transfer(None))),
-        (b"TRANSFER", _, [id]) => Ok(Request::Steer(Steer::Transfer(Some(node(id)?)))),
-        (b"OK-TO-STOP", _, [id]) => Ok(Request::Steer(Steer::OkToStop(node(id)?))),
-        (b"COMPACT", _, []) => Ok(Request::Steer(Steer::Compact)),
+        (b"TRANSFER", _, []) => Ok(Request::Admin(Admin::Transfer(None))),
+        (b"TRANSFER", _, [id]) => Ok(Request::Admin(Admin::Transfer(Some(node(id)?)))),
+        (b"OK-TO-STOP", _, [id]) => Ok(Request::Admin(Admin::OkToStop(node(id)?))),
+        (b"COMPACT", _, []) => Ok(Request::Admin(Admin::Compact)),
         (b"MEMBERS", _, []) => Ok(Request::List),
         (b"MEMBERS", b"ADD", [_, id, at]) => Ok(Request::Add(node(id)?, address(at)?)),
         (b"MEMBERS", b"REMOVE", [_, id]) => Ok(Request::Remove(node(id)?)),
@@ -81,7 +81,7 @@ pub(super) async fn answer(shared: &Shared, request: Request) -> Reply {
         Request::Add(id, address) => change(shared, Some((id, address)), None).await,
         Request::Remove(id) => change(shared, None, Some(id)).await,
         Request::Replace(id, new, address) => change(shared, Some((new, address)), Some(id)).await,
-        Request::Steer(command) => steer::answer(shared, command).await,
+        Request::Admin(command) => admin::answer(shared, command).await,
     }
 }
 
@@ -156,7 +156,7 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
 
 /// A node's peer address. Initial members may not have announced theirs in the log.
 pub(super) fn address_of(id: NodeId, members: &Members, known: &BTreeMap<NodeId, Address>) -> String {
-    let told = members.addresses().get(&id).filter(|address| !address.is_empty());
+    let announced = members.addresses().get(&id).filter(|address| !address.is_empty());
     let listed = || known.get(&id).map(ToString::to_string).unwrap_or_default();
-    told.map_or_else(listed, |address| String::from_utf8_lossy(address).into_owned())
+    announced.map_or_else(listed, |address| String::from_utf8_lossy(address).into_owned())
 }

@@ -79,7 +79,7 @@ impl Pipeline {
         }
     }
 
-    pub(super) fn has_room(&self, limits: &Limits) -> bool {
+    pub(super) fn has_capacity(&self, limits: &Limits) -> bool {
         self.commands < limits.pipeline_commands_max && self.bytes <= limits.pipeline_bytes_max
     }
 
@@ -122,10 +122,10 @@ impl Pipeline {
                 self.work.push(step.map_or(Work::Local(local), Work::Session));
             }
             Err(CommandError::Conditional) => {
-                let refused = |error: CommandError| Work::Answer(Reply::Error(error.to_string().into()));
-                self.work.push(Conditional::parse(&request.words).map_or_else(refused, Work::Compare));
+                let rejection = |error: CommandError| Work::Answer(Reply::Error(error.to_string().into()));
+                self.work.push(Conditional::parse(&request.words).map_or_else(rejection, Work::Compare));
             }
-            Err(_) if members::is_meant(&request.words) => {
+            Err(_) if members::is_admin_command(&request.words) => {
                 self.work.push(members::parse(&request.words).map_or_else(Work::Answer, Work::Members));
             }
             Err(error) => self.work.push(Work::Answer(Reply::Error(error.to_string().into()))),

@@ -49,9 +49,9 @@ pub(super) enum ProtocolError {
     #[error("ERR Protocol error: too big bulk count string")]
     LengthTooLong,
     #[error("ERR Protocol error: unauthenticated multibulk length")]
-    StrangersWordCount,
+    UnauthenticatedWordCount,
     #[error("ERR Protocol error: unauthenticated bulk length")]
-    StrangersWordLength,
+    UnauthenticatedWordLength,
     /// Redis has no such error, because it does not limit the length of a whole command.
     #[error("ERR Protocol error: a command is longer than {0} bytes")]
     CommandTooLong(usize),
@@ -66,8 +66,8 @@ const LINE_BYTES_MAX: usize = 64 << 10;
 /// The most words in a request.
 const WORDS_MAX: i64 = i32::MAX as i64;
 /// The most words, and the longest one, of a client that has not shown the password.
-const STRANGERS_WORDS_MAX: u64 = 10;
-const STRANGERS_WORD_BYTES_MAX: usize = 16 << 10;
+const UNAUTHENTICATED_WORDS_MAX: u64 = 10;
+const UNAUTHENTICATED_WORD_BYTES_MAX: usize = 16 << 10;
 /// What the length of a request and of each word includes besides the bytes. This is more than their encoding
 /// adds.
 const REQUEST_BYTES: usize = 32;
@@ -137,8 +137,8 @@ impl Decoder {
             return Err(invalid);
         }
         self.missing = u64::try_from(count).ok().filter(|count| *count > 0);
-        if !self.has_access && self.missing > Some(STRANGERS_WORDS_MAX) {
-            return Err(ProtocolError::StrangersWordCount);
+        if !self.has_access && self.missing > Some(UNAUTHENTICATED_WORDS_MAX) {
+            return Err(ProtocolError::UnauthenticatedWordCount);
         }
         Ok(true)
     }
@@ -167,8 +167,8 @@ impl Decoder {
         let (too_long, invalid) = (ProtocolError::LengthTooLong, ProtocolError::WordLength);
         let Some(length) = take_number(buffer, too_long, invalid)? else { return Ok(None) };
         let length = usize::try_from(length).map_err(|_| invalid)?;
-        if !self.has_access && length > STRANGERS_WORD_BYTES_MAX {
-            return Err(ProtocolError::StrangersWordLength);
+        if !self.has_access && length > UNAUTHENTICATED_WORD_BYTES_MAX {
+            return Err(ProtocolError::UnauthenticatedWordLength);
         }
         self.charge(length)?;
         self.length = Some(length);

@@ -44,7 +44,7 @@ impl Session {
         self.reads_here.then_some(self.seen)
     }
 
-    pub(super) async fn carry_out(&mut self, step: Step, shared: &Shared) -> Reply {
+    pub(super) async fn execute(&mut self, step: Step, shared: &Shared) -> Reply {
         match step {
             Step::ReadHere(here) => self.reads_here = here,
             Step::Add(seen) => self.seen = self.seen.merge(seen),

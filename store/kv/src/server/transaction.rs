@@ -14,7 +14,7 @@ const NESTED: &str = "ERR MULTI calls can not be nested";
 const WATCH_TOO_LATE: &str = "ERR WATCH inside MULTI is not allowed";
 const NOT_ALLOWED: &str = "ERR Command not allowed inside a transaction";
 const TOO_LONG: &str = "ERR the transaction does not fit into one log entry";
-const REFUSED_BEFORE: &str = "EXECABORT Transaction discarded because of previous errors.";
+const REJECTED_BEFORE: &str = "EXECABORT Transaction discarded because of previous errors.";
 
 /// The transaction of one client, if it has begun one.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ struct Open {
     /// The length of these requests as they were sent.
     bytes: usize,
     /// A command was rejected, so EXEC must not run the others.
-    refused: bool,
+    rejected: bool,
 }
 
 impl Transaction {
@@ -83,7 +83,7 @@ impl Transaction {
             }
             // Only the connection can answer them, and most would change it in the middle of a reply.
             (b"AUTH" | b"HELLO" | b"READONLY" | b"READWRITE" | b"ROLE" | b"QUORATE.SEEN", _) => {
-                Work::Answer(open.refuse(NOT_ALLOWED.into()))
+                Work::Answer(open.reject(NOT_ALLOWED.into()))
             }
             _ => Work::Answer(open.queue(request, self.batch_bytes_max)),
         };
@@ -95,8 +95,8 @@ impl Transaction {
         if !rest.is_empty() {
             return Work::Unwatch(aborted("wrong number of arguments for 'exec' command"));
         }
-        if open.refused {
-            return Work::Unwatch(Reply::error(REFUSED_BEFORE));
+        if open.rejected {
+            return Work::Unwatch(Reply::error(REJECTED_BEFORE));
         }
         Work::Transaction(open.requests)
     }
@@ -114,20 +114,20 @@ fn copied(words: &[Bytes]) -> Vec<Bytes> {
 
 impl Open {
     fn queue(&mut self, request: &Decoded, bytes_max: usize) -> Reply {
-        if self.refused {
+        if self.rejected {
             // Nothing will run, so only find out whether this command is wrong, too.
             return command::parse(&request.words).map_or_else(|error| self.on_error(&error), |_| queued());
         }
         if self.bytes + request.bytes > bytes_max {
-            return self.refuse(TOO_LONG.into());
+            return self.reject(TOO_LONG.into());
         }
         let words = copied(&request.words);
         match command::parse(&words) {
             // These look at all keys, in many steps.
             Ok(Request::Read(Query::Keys { .. } | Query::Scan(_) | Query::Dump)) => {
-                self.refuse(NOT_ALLOWED.into())
+                self.reject(NOT_ALLOWED.into())
             }
-            Ok(Request::Write(_)) if command::returns_value(&words) => self.refuse(NOT_ALLOWED.into()),
+            Ok(Request::Write(_)) if command::returns_value(&words) => self.reject(NOT_ALLOWED.into()),
             Ok(parsed) => self.push(parsed, request.bytes),
             Err(error) => self.on_error(&error),
         }
@@ -151,14 +151,14 @@ impl Open {
                 | CommandError::Conditional
         );
         if unknown {
-            return self.refuse(line);
+            return self.reject(line);
         }
         let bytes = line.len();
         self.push(Request::Local(Local::Answer(Reply::Error(line.into()))), bytes)
     }
 
-    fn refuse(&mut self, line: String) -> Reply {
-        *self = Self { refused: true, ..Self::default() };
+    fn reject(&mut self, line: String) -> Reply {
+        *self = Self { rejected: true, ..Self::default() };
         Reply::Error(line.into())
     }
 }

@@ -12,7 +12,7 @@ use crate::{
 const VALUE_BYTES_MAX: usize = 512 << 20;
 
 /// The error line of an operation that changed nothing.
-type Refused = &'static str;
+type Rejection = &'static str;
 
 impl Store {
     /// Applies a committed batch, and returns the reply to each of its operations.
@@ -70,7 +70,7 @@ impl Store {
         outcome.unwrap_or_else(Reply::error)
     }
 
-    fn set(&mut self, set: Set, memory_bytes_max: u64) -> Result<Reply, Refused> {
+    fn set(&mut self, set: Set, memory_bytes_max: u64) -> Result<Reply, Rejection> {
         let slot = Slot::new(set.key);
         let depends_on_before = set.condition != Condition::Always
             || set.expiry == Expiry::Keep
@@ -102,7 +102,7 @@ impl Store {
         Reply::count(removed)
     }
 
-    fn increment(&mut self, key: &Bytes, by: i64, memory_bytes_max: u64) -> Result<Reply, Refused> {
+    fn increment(&mut self, key: &Bytes, by: i64, memory_bytes_max: u64) -> Result<Reply, Rejection> {
         let slot = Slot::of(key);
         let before = self.get(&slot);
         let number = match before {
@@ -115,7 +115,7 @@ impl Store {
         Ok(Reply::Integer(sum))
     }
 
-    fn append(&mut self, key: &Bytes, tail: &Bytes, memory_bytes_max: u64) -> Result<Reply, Refused> {
+    fn append(&mut self, key: &Bytes, tail: &Bytes, memory_bytes_max: u64) -> Result<Reply, Rejection> {
         let slot = Slot::of(key);
         let (length, ends_at_ms) =
             self.get(&slot).map_or((0, None), |item| (item.value.len(), item.ends_at_ms));
@@ -125,7 +125,7 @@ impl Store {
         }
         let item_bytes = if self.get(&slot).is_none() { super::ITEM_BYTES + key.len() as u64 } else { 0 };
         let growth = tail.len() as u64 + item_bytes;
-        self.check_room(growth, memory_bytes_max)?;
+        self.check_memory(growth, memory_bytes_max)?;
         // Take the item out, so that its buffer can grow in place unless a pending reply shares it.
         let before = self.take_out(&slot).filter(|item| self.is_live(item));
         let value = before.map_or_else(Bytes::new, |item| item.value);
@@ -144,12 +144,12 @@ impl Store {
         pairs: Vec<(Bytes, Bytes)>,
         if_none_exists: bool,
         memory_bytes_max: u64,
-    ) -> Result<Reply, Refused> {
+    ) -> Result<Reply, Rejection> {
         if if_none_exists && pairs.iter().any(|(key, _)| self.get(&Slot::of(key)).is_some()) {
             return Ok(Reply::flag(false));
         }
         let growth = pairs.iter().map(|(key, value)| self.growth(key, value)).sum();
-        self.check_room(growth, memory_bytes_max)?;
+        self.check_memory(growth, memory_bytes_max)?;
         for (key, value) in pairs {
             self.insert(Slot::of(&key), Item::new(value, None));
         }
@@ -191,14 +191,14 @@ impl Store {
         self.is_live(&item).then_some(item)
     }
 
-    fn put(&mut self, slot: Slot, item: Item, memory_bytes_max: u64) -> Result<(), Refused> {
+    fn put(&mut self, slot: Slot, item: Item, memory_bytes_max: u64) -> Result<(), Rejection> {
         // What the item replaces matters only near the limit, so most writes save this lookup.
-        if self.check_room(cost(&slot, &item), memory_bytes_max).is_err() {
+        if self.check_memory(cost(&slot, &item), memory_bytes_max).is_err() {
             let before = self.items.get(&slot).map(|before| cost(&slot, before));
             if before.is_none() && !self.is_live(&item) {
                 return Ok(()); // nothing changes, so it needs no memory
             }
-            self.check_room(cost(&slot, &item).saturating_sub(before.unwrap_or(0)), memory_bytes_max)?;
+            self.check_memory(cost(&slot, &item).saturating_sub(before.unwrap_or(0)), memory_bytes_max)?;
         }
         self.place(slot, item);
         Ok(())
@@ -219,7 +219,7 @@ impl Store {
         cost(&slot, &Item::new(value.clone(), None)).saturating_sub(before)
     }
 
-    const fn check_room(&self, growth: u64, memory_bytes_max: u64) -> Result<(), Refused> {
+    const fn check_memory(&self, growth: u64, memory_bytes_max: u64) -> Result<(), Rejection> {
         if growth > 0 && self.bytes.saturating_add(growth) > memory_bytes_max {
             return Err(lines::OUT_OF_MEMORY);
         }

@@ -3,12 +3,12 @@
 use tokio::sync::oneshot;
 
 use super::{STOPPED, Shared, desk::Task};
-use crate::{core::Steer, reply::Reply};
+use crate::{core::Admin, reply::Reply};
 
 /// Replies once the command has its outcome.
-pub(super) async fn answer(shared: &Shared, steer: Steer) -> Reply {
+pub(super) async fn answer(shared: &Shared, command: Admin) -> Reply {
     let (outcome, answered) = oneshot::channel();
-    if shared.handle.enter(move |desk, _| desk.assign(Task::Steer(steer), outcome)).await.is_err() {
+    if shared.handle.enter(move |desk, _| desk.assign(Task::Admin(command), outcome)).await.is_err() {
         return Reply::error(STOPPED);
     }
     let rejection = match answered.await {
@@ -18,7 +18,9 @@ pub(super) async fn answer(shared: &Shared, steer: Steer) -> Reply {
     };
     match rejection {
         Some(rejection) => rejection,
-        None if steer == Steer::Compact && shared.handle.checkpoint().await.is_err() => Reply::error(STOPPED),
+        None if command == Admin::Compact && shared.handle.checkpoint().await.is_err() => {
+            Reply::error(STOPPED)
+        }
         None => Reply::OK,
     }
 }

@@ -7,7 +7,7 @@ use crate::operation::End;
 
 /// The options so far. The time is parsed last, because Redis reports a wrong option before a wrong number.
 #[derive(Default)]
-pub(super) struct Ends<'a> {
+pub(super) struct ExpiryOptions<'a> {
     kind: Option<Kind>,
     time: Option<&'a Bytes>,
 }
@@ -29,7 +29,7 @@ pub(super) enum Chosen {
     Ends(End),
 }
 
-impl<'a> Ends<'a> {
+impl<'a> ExpiryOptions<'a> {
     /// Takes the option without a time.
     pub(super) fn word(&mut self) -> Result<(), CommandError> {
         self.choose(Kind::Word)

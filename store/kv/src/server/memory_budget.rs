@@ -12,27 +12,27 @@ const COMMANDS: usize = 256;
 
 /// The memory that all clients share.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct MemoryBudget {
     bytes_max: usize,
     taken: AtomicUsize,
 }
 
-/// The part of one client. It is released when the client leaves.
+/// The memory of one client. It is released when the client leaves.
 #[derive(Debug)]
-pub(super) struct Part {
-    room: Arc<Room>,
+pub(super) struct Reservation {
+    budget: Arc<MemoryBudget>,
     bytes: usize,
 }
 
-impl Room {
+impl MemoryBudget {
     pub(super) const fn new(command_bytes_max: usize) -> Self {
         Self { bytes_max: command_bytes_max.saturating_mul(COMMANDS), taken: AtomicUsize::new(0) }
     }
 }
 
-impl Part {
-    pub(super) const fn of(room: Arc<Room>) -> Self {
-        Self { room, bytes: 0 }
+impl Reservation {
+    pub(super) const fn of(budget: Arc<MemoryBudget>) -> Self {
+        Self { budget, bytes: 0 }
     }
 
     /// Sets the memory that the client uses now. Returns whether there is enough.
@@ -40,16 +40,16 @@ impl Part {
         let bytes = if bytes <= FREE_BYTES { 0 } else { bytes };
         let before = std::mem::replace(&mut self.bytes, bytes);
         if bytes <= before {
-            self.room.taken.fetch_sub(before - bytes, Ordering::Relaxed);
+            self.budget.taken.fetch_sub(before - bytes, Ordering::Relaxed);
             return true;
         }
         let more = bytes - before;
-        self.room.taken.fetch_add(more, Ordering::Relaxed) + more <= self.room.bytes_max
+        self.budget.taken.fetch_add(more, Ordering::Relaxed) + more <= self.budget.bytes_max
     }
 }
 
-impl Drop for Part {
+impl Drop for Reservation {
     fn drop(&mut self) {
-        self.room.taken.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.budget.taken.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
