@@ -257,7 +257,7 @@ impl Shared {
         let at_ms = wall_clock::stamp_ms(self.handle.settled_wall_clock().await);
         let (outcome, answered) = oneshot::channel();
         let entered = self.handle.enter(move |desk, commands| match (group, reads_here) {
-            (Group::Writes(operations), _) => desk.write(operations, outcome),
+            (Group::Writes(operations), _) => desk.write(at_ms, operations, outcome, commands),
             (Group::Reads(queries), Some(seen)) => desk.assign(Task::Read { seen, queries }, outcome),
             (Group::Reads(queries), None) => desk.submit(Command::Read { at_ms, queries }, outcome, commands),
         });

@@ -103,6 +103,45 @@ pub(crate) async fn concurrent_writes_share_log_entries_and_each_client_gets_its
 }
 
 #[tokio::test]
+pub(crate) async fn concurrent_writes_are_not_too_large_for_a_small_log() {
+    let (node, _folder) = start(|config| {
+        (config.core.raft.log_bytes_max, config.core.snapshot_log_bytes_min) = (8_000, 2_000);
+        config.host.turn_max = Duration::from_secs(60);
+    })
+    .await;
+    for mut client in send_concurrently(&node, &vec![format!("SET k {:0500}\r\n", 0); 30]).await {
+        let mut reply = [0; 5];
+        client.read_exact(&mut reply).await.unwrap();
+        assert!(matches!(&reply, b"+OK\r\n" | b"-BUSY"), "{}", String::from_utf8_lossy(&reply));
+    }
+    node.stop().await.unwrap();
+}
+
+/// The number of log entries for these pipelines of `SET`, if they arrive in one turn.
+async fn entries_for(pipelines: &[String]) -> u64 {
+    let (node, _folder) = start(|config| config.host.turn_max = Duration::from_secs(60)).await;
+    for (client, pipeline) in send_concurrently(&node, pipelines).await.iter_mut().zip(pipelines) {
+        expect(client, b"", "+OK\r\n".repeat(pipeline.lines().count()).as_bytes()).await;
+    }
+    let entries = node.handle().inspect(|core, _| core.counters().entries).await.unwrap();
+    node.stop().await.unwrap();
+    entries
+}
+
+/// The time budget of a turn applies only to writes that are submitted one by one.
+#[tokio::test]
+pub(crate) async fn only_a_part_of_a_large_burst_is_deferred_to_the_end_of_the_turn() {
+    let entries = entries_for(&vec![format!("SET k {:08000}\r\n", 0); 100]).await;
+    assert!(entries > 60, "{entries}");
+}
+
+#[tokio::test]
+async fn a_shared_log_entry_adds_no_more_expiring_keys_than_an_entry_removes() {
+    let entries = entries_for(&vec!["SET k v EX 1000\r\n".repeat(143); 7]).await;
+    assert!(entries > 1, "1,001 writes are in one entry");
+}
+
+#[tokio::test]
 async fn the_first_client_after_a_full_house_is_served() {
     let (node, _folder) = start(|config| {
         config.clients.connections_max = 2;

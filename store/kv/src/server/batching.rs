@@ -6,8 +6,11 @@ use tokio::sync::oneshot;
 use super::desk::Outcome;
 use crate::{core::Core, operation::Operation};
 
-/// An entry is applied in one step, so combined ones stay small.
-const COMBINED_BYTES_MAX: usize = 64 << 10;
+/// An entry is applied in one step, so combined ones stay small. They also cannot add more expiring keys
+/// than the 1,000 that an entry removes.
+const COMBINED_BYTES_MAX: usize = 32 << 10;
+/// The most that is deferred to the end of a turn, where the host's time budget for a turn does not apply.
+pub(super) const DEFERRED_BYTES_MAX: usize = 256 << 10;
 
 /// The operations of one log entry, and the clients that wait for them.
 #[derive(Debug)]
@@ -32,10 +35,10 @@ pub(super) fn combine(
     core: &Core,
 ) -> Vec<Writes> {
     // On a full disk, the core rejects a whole entry if one of its operations needs space.
-    let bytes_max = if core.is_disk_full() { 0 } else { core.batch_bytes_max().min(COMBINED_BYTES_MAX) };
+    let bytes_max = if core.is_disk_full() { 0 } else { core.combined_bytes_max().min(COMBINED_BYTES_MAX) };
     let (mut entries, mut last_replies) = (Vec::<Writes>::new(), 0);
     for (mut operations, caller) in writes {
-        let (bytes, replies) = (operations.iter().map(Operation::bytes_bound).sum(), operations.len());
+        let (bytes, replies) = (bytes_bound(&operations), operations.len());
         match entries.last_mut().filter(|entry| entry.bytes + bytes <= bytes_max) {
             Some(entry) => {
                 let previous = core::mem::replace(&mut entry.callers.last, caller);
@@ -48,6 +51,10 @@ pub(super) fn combine(
         last_replies = replies;
     }
     entries
+}
+
+pub(super) fn bytes_bound(operations: &[Operation]) -> usize {
+    operations.iter().map(Operation::bytes_bound).sum()
 }
 
 impl Callers {

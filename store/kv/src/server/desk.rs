@@ -15,7 +15,7 @@ use crate::{
     query::Query,
     reply::Reply,
     server::{
-        batching::{self, Callers, Writes},
+        batching::{self, Callers, DEFERRED_BYTES_MAX, Writes},
         disk::Disk,
     },
     store::Usage,
@@ -36,8 +36,10 @@ pub(crate) type Outcome = Result<Vec<Reply>, Failure>;
 pub struct Desk {
     waiting: BTreeMap<Tag, Callers>,
     last_tag: u64,
-    /// The writes that have arrived in this turn.
+    /// The writes that are deferred to the end of this turn.
     writes: Vec<(Vec<Operation>, oneshot::Sender<Outcome>)>,
+    /// Their size.
+    writes_bytes: usize,
     /// What the machine has to do besides commands, in the next turn.
     tasks: Vec<(Tag, Task)>,
     role: watch::Sender<RoleView>,
@@ -118,6 +120,7 @@ impl Desk {
                 waiting,
                 last_tag: 0,
                 writes: Vec::new(),
+                writes_bytes: 0,
                 tasks: Vec::new(),
                 role,
                 gauges,
@@ -162,12 +165,25 @@ impl Desk {
         self.tasks.push((tag, task));
     }
 
-    /// The same for writes. They are submitted at the end of the turn, together with those of other clients.
-    pub(crate) fn write(&mut self, operations: Vec<Operation>, outcome: oneshot::Sender<Outcome>) {
+    /// The same for writes. Up to a limit, they are submitted at the end of the turn, together with those of
+    /// other clients.
+    pub(crate) fn write(
+        &mut self,
+        at_ms: u64,
+        operations: Vec<Operation>,
+        outcome: oneshot::Sender<Outcome>,
+        commands: &mut Commands<Command>,
+    ) {
+        let bytes = self.writes_bytes + batching::bytes_bound(&operations);
+        if bytes > DEFERRED_BYTES_MAX {
+            return self.submit(Command::Write { at_ms, operations }, outcome, commands);
+        }
+        self.writes_bytes = bytes;
         self.writes.push((operations, outcome));
     }
 
     fn submit_writes(&mut self, now: Time, at_ms: u64, core: &mut Core, out: &mut OutboxOf<Core>) {
+        self.writes_bytes = 0;
         for Writes { operations, callers, .. } in batching::combine(self.writes.drain(..), core) {
             let tag = self.next_tag();
             self.waiting.insert(tag, callers);
