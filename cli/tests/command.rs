@@ -1,12 +1,10 @@
 //! Tests the commands of a user against real nodes.
 
-use std::{
-    io::Write as _,
-    net::TcpListener,
-    process::{Output, Stdio},
-};
+use std::{net::TcpListener, process::Output};
 
-use crate::common::{Client, Nodes, Running, eventually, free_ports, output, quorate, stderr, stdout};
+use crate::common::{
+    Client, Nodes, Process, eventually, free_ports, output, output_for, quorate, stderr, stdout,
+};
 
 /// A call with the addresses of all nodes.
 fn told(nodes: &Nodes, command: &str, more: &[&str]) -> Output {
@@ -52,12 +50,8 @@ fn client_goes_on_to_a_node_that_can_be_reached() {
 #[test]
 fn client_reads_commands_from_a_pipe() {
     let nodes = Nodes::start(1);
-    let mut client = quorate(&["client", "--client", &nodes.address(1)]);
-    let mut client =
-        client.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let lines = b"SET k \"two words\"\n\nGET k\nMGET k none\nNOSUCH\nexit\nGET never\n";
-    client.stdin.take().unwrap().write_all(lines).unwrap();
-    let output = client.wait_with_output().unwrap();
+    let lines = "SET k \"two words\"\n\nGET k\nMGET k none\nNOSUCH\nexit\nGET never";
+    let output = output_for(&["client", "--client", &nodes.address(1)], lines);
     let text = stdout(&output);
     assert!(text.starts_with("OK\ntwo words\ntwo words\n\nERR unknown command"), "{text}");
     assert_eq!(text.lines().count(), 5);
@@ -147,7 +141,7 @@ fn bench_survives_the_leader() {
     let options = nodes.client_options();
     let mut arguments = vec!["bench", "--seconds", "3600", "--clients", "6"];
     arguments.extend(options.iter().map(String::as_str));
-    let _bench = Running::start(quorate(&arguments));
+    let _bench = Process::start(quorate(&arguments));
     let applied = |nodes: &Nodes, id| nodes.info(id, "applied_operations")?.parse::<u64>().ok();
     eventually("the bench to begin", || applied(&nodes, 1).filter(|applied| *applied > 20));
     let leader = nodes.leader();
@@ -158,11 +152,11 @@ fn bench_survives_the_leader() {
 }
 
 /// `quorate cluster`, with the port of its first node.
-pub(crate) fn cluster(folder: &std::path::Path, port: u16) -> Running {
+pub(crate) fn cluster(folder: &std::path::Path, port: u16) -> Process {
     let (data, port) = (folder.join("data"), port.to_string());
     let command = quorate(&["cluster", "--port", &port, "--data", data.to_str().unwrap()]);
-    let running = Running::start(command);
-    running.wait_until_it_says("is the leader in term");
+    let running = Process::start(command);
+    running.wait_for("is the leader in term");
     running
 }
 
@@ -175,7 +169,7 @@ fn nodes_do_not_outlive_their_cluster() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
     let mut running = cluster(folder.path(), port);
     set(port, "a");
-    running.child.kill().unwrap();
+    running.kill();
     eventually("the end of all nodes", || (0..3).all(|nth| Client::open(port + nth).is_none()).then_some(()));
 }
 

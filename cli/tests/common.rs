@@ -8,9 +8,6 @@
     reason = "these tests wait for real processes, and fail loudly"
 )]
 
-mod platform;
-mod running;
-
 use core::{cell::Cell, fmt::Write as _};
 use std::{
     io::{BufRead as _, BufReader, Read as _, Write as _},
@@ -18,14 +15,13 @@ use std::{
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
     sync::atomic::{AtomicU32, Ordering},
-    time::{Duration, Instant},
 };
 
+pub use quorate_sim::harness::{Process, TIMEOUT, eventually};
 use tempfile::TempDir;
 
-pub use self::{platform::*, running::Running};
-
-pub const PATIENCE: Duration = Duration::from_secs(60);
+/// How the message about a missing file or directory begins.
+pub const NOT_FOUND: &str = if cfg!(windows) { "The system cannot find the" } else { "No such file" };
 
 /// A call of `quorate`.
 pub fn quorate(arguments: &[&str]) -> Command {
@@ -41,7 +37,14 @@ pub fn output(arguments: &[&str]) -> Output {
 
 /// The output of a command that ends by itself.
 pub fn output_of(command: Command) -> Output {
-    Running::start(command).wait_with_output()
+    Process::start(command).wait_with_output()
+}
+
+/// The output of a call of `quorate` that reads these lines from a pipe.
+pub fn output_for(arguments: &[&str], lines: &str) -> Output {
+    let process = Process::interactive(quorate(arguments).stderr(Stdio::piped()));
+    process.send(lines);
+    process.wait_with_output()
 }
 
 pub fn stdout(output: &Output) -> String {
@@ -52,17 +55,13 @@ pub fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// Polls until `condition` returns a value. That takes CPU time, so tests wait for a line of output where
-/// there is one.
-pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(found) = condition() {
-            return found;
-        }
-        assert!(start.elapsed() < PATIENCE, "waited in vain: {what}");
-        std::thread::yield_now();
-    }
+/// Waits until the latest role line of a node names one of these nodes as the leader.
+pub fn wait_for_a_leader_among(node: &Process, nodes: &[u16]) {
+    node.wait_until("a leader", |output| {
+        let leader =
+            output.lines().rfind(|line| line.starts_with("role ")).and_then(|line| line.rsplit('=').next());
+        leader.and_then(|leader| leader.parse().ok()).is_some_and(|leader| nodes.contains(&leader))
+    });
 }
 
 /// The first of `count` free ports, at most ten. The ports 100 and 200 above are free, too.
@@ -93,7 +92,7 @@ pub struct Nodes {
     pub folder: TempDir,
     pub port: u16,
     count: u16,
-    running: Vec<Option<Running>>,
+    running: Vec<Option<Process>>,
 }
 
 impl Nodes {
@@ -136,12 +135,12 @@ impl Nodes {
         for other in self.ids() {
             command.args(["--peer".to_owned(), format!("{other}=127.0.0.1:{}", self.port + 100 + other - 1)]);
         }
-        let running = Running::start(command);
-        running.wait_until_it_says("ready node=");
+        let running = Process::start(command);
+        running.wait_for("ready node=");
         *self.slot(id) = Some(running);
     }
 
-    pub fn running(&mut self, id: u16) -> &mut Running {
+    pub fn running(&mut self, id: u16) -> &mut Process {
         self.slot(id).as_mut().unwrap()
     }
 
@@ -150,7 +149,7 @@ impl Nodes {
         *self.slot(id) = None;
     }
 
-    fn slot(&mut self, id: u16) -> &mut Option<Running> {
+    fn slot(&mut self, id: u16) -> &mut Option<Process> {
         self.running.get_mut(usize::from(id) - 1).unwrap()
     }
 
@@ -158,7 +157,7 @@ impl Nodes {
     pub fn leader(&mut self) -> u16 {
         let alive: Vec<u16> = self.ids().filter(|id| self.slot(*id).is_some()).collect();
         for node in self.running.iter().flatten() {
-            node.wait_for_a_leader_among(&alive);
+            wait_for_a_leader_among(node, &alive);
         }
         eventually("a leader", || {
             let believed: Vec<u16> =
@@ -189,7 +188,7 @@ pub struct Client {
 impl Client {
     pub fn open(port: u16) -> Option<Self> {
         let stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
-        stream.set_read_timeout(Some(PATIENCE)).ok()?;
+        stream.set_read_timeout(Some(TIMEOUT)).ok()?;
         stream.set_nodelay(true).ok()?;
         Some(Self { stream: BufReader::new(stream) })
     }
@@ -224,4 +223,10 @@ pub fn content(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut files: Vec<_> = entries.map(|path| (path.clone(), std::fs::read(&path).unwrap())).collect();
     files.sort();
     files
+}
+
+/// The permission bits of a file.
+#[cfg(unix)]
+pub fn mode(file: &Path) -> u32 {
+    std::os::unix::fs::MetadataExt::mode(&std::fs::metadata(file).unwrap()) & 0o777
 }

@@ -6,7 +6,7 @@ use std::{
     process::Output,
 };
 
-use crate::common::{Client, Nodes, Running, free_ports, output, output_of, quorate, stderr, stdout};
+use crate::common::{Client, Nodes, Process, free_ports, output, output_of, quorate, stderr, stdout};
 
 /// The text with CRLF: in UTF-8 with a byte order mark, and in both kinds of UTF-16, with and without one.
 fn encodings(text: &str) -> Vec<Vec<u8>> {
@@ -35,8 +35,8 @@ fn server_and_client_find_the_same_password_and_no_other() {
     let (client, peer, path) = (port.to_string(), format!("1={}", port + 100), file.to_str().unwrap());
     let mut command = quorate(&["serve", "--id", "1", "--client", &client, "--peer", &peer]);
     command.args(["--client-password-file", path, "--data"]).arg(folder.path().join("n1"));
-    let node = Running::start(command);
-    node.wait_until_it_says("role=leader");
+    let node = Process::start(command);
+    node.wait_for("role=leader");
 
     for bytes in [text.into()].into_iter().chain(encodings(text)) {
         fs::write(&file, &bytes).unwrap();
@@ -49,8 +49,8 @@ fn server_and_client_find_the_same_password_and_no_other() {
         assert_eq!(stdout(&ping), "PONG\n", "{bytes:?}: {}", stderr(&ping));
         assert!(stderr(&ping).contains("line 3 is blank"), "{}", stderr(&ping));
     }
-    node.wait_until_it_says("line 1 is a comment");
-    assert!(!node.said().contains("cret"), "{}", node.said());
+    node.wait_for("line 1 is a comment");
+    assert!(!node.output().contains("cret"), "{}", node.output());
 
     fs::write(&file, "# none yet\n").unwrap();
     let ping = output(&["client", "--client", &client, "--password-file", path, "PING"]);

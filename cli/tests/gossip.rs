@@ -1,20 +1,15 @@
 //! Tests `quorate gossip` with members that leave, are killed, and send control characters.
 
-use std::{
-    io::{BufRead as _, BufReader, Lines, Write as _},
-    net::UdpSocket,
-    process::{Child, ChildStdin, ChildStdout, Stdio},
-};
+use std::net::UdpSocket;
 
+use quorate_sim::ports::free_udp_addresses;
 use serde_json::{Value, json};
 
-use crate::common::{NOT_FOUND, output, quorate, stderr};
+use crate::common::{NOT_FOUND, Process, output, quorate, stderr};
 
 /// A member that prints JSON and reads commands from the test. It ends with its test.
 struct Member {
-    process: Child,
-    typed: ChildStdin,
-    lines: Lines<BufReader<ChildStdout>>,
+    process: Process,
     address: String,
 }
 
@@ -27,60 +22,44 @@ impl Member {
         let id = id.to_string();
         let mut command = quorate(&["gossip", "--json", "--interval", "200ms", "--id", &id]);
         command.args(join.iter().flat_map(|other| ["--join", other])).args(flags);
-        let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let lines = BufReader::new(process.stdout.take().unwrap()).lines();
-        let typed = process.stdin.take().unwrap();
-        let mut member = Self { process, typed, lines, address: String::new() };
+        let mut member = Self { process: Process::interactive(&mut command), address: String::new() };
         let ready = member.next("ready");
         ready["address"].as_str().unwrap().clone_into(&mut member.address);
         member
     }
 
     /// The next event of this kind.
-    fn next(&mut self, kind: &str) -> Value {
-        let events = self.lines.by_ref().map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
+    fn next(&self, kind: &str) -> Value {
+        let events = self.process.lines().map(|line| serde_json::from_str::<Value>(&line).unwrap());
         let mut events = events.filter(|event| event["event"] == kind);
         events.next().unwrap_or_else(|| panic!("the member has ended before {kind:?}"))
-    }
-
-    fn type_line(&mut self, line: &str) {
-        writeln!(self.typed, "{line}").unwrap();
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        // The process may have ended already.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 
 #[test]
 fn members_see_who_comes_and_goes_and_what_is_said() {
-    let mut first = Member::start(1, &[]);
+    let first = Member::start(1, &[]);
     let mut second = Member::start(2, &[&first.address]);
     assert_eq!(first.next("up"), json!({ "event": "up", "id": 2, "address": second.address }));
     assert_eq!(second.next("up"), json!({ "event": "up", "id": 1, "address": first.address }));
 
-    second.type_line("set motd \"all is well\"");
+    second.process.send("set motd \"all is well\"");
     assert_eq!(first.next("set"), json!({ "event": "set", "id": 2, "key": "motd", "value": "all is well" }));
-    second.type_line("unset motd");
+    second.process.send("unset motd");
     assert_eq!(first.next("set"), json!({ "event": "set", "id": 2, "key": "motd", "value": null }));
-    second.type_line("tell clear \"\\x1b[2J\"");
+    second.process.send("tell clear \"\\x1b[2J\"");
     assert_eq!(first.next("told"), json!({ "event": "told", "id": 2, "message": "clear \u{1b}[2J" }));
 
-    let mut third = Member::start(3, &[&first.address]);
+    // The others keep sending to the port of a killed member, so no other test may get it.
+    let [address] = free_udp_addresses();
+    let mut third = Member::with_flags(3, &[&first.address], &["--listen", &address]);
     assert_eq!(first.next("up")["id"], 3);
-    third.process.kill().unwrap();
-    third.process.wait().unwrap();
-    // Other members still send to this port, so no other test may get it.
-    let _kept = UdpSocket::bind(&third.address).unwrap();
+    third.process.kill();
     let gone = first.next("gone");
     assert_eq!((&gone["id"], &gone["why"]), (&3.into(), &"silent".into()));
 
-    second.type_line("leave");
-    assert!(second.process.wait().unwrap().success());
+    second.process.send("leave");
+    assert!(second.process.wait().success());
     assert_eq!(first.next("gone"), json!({ "event": "gone", "id": 2, "why": "left" }));
 }
 
@@ -92,8 +71,8 @@ fn members_meet_during_a_secret_rotation() {
         std::fs::write(&file, format!("{name}\n")).unwrap();
         file.to_str().unwrap().to_owned()
     });
-    let mut first = Member::with_flags(1, &[], &["--secret-file", &old, "--accept-secret-file", &new]);
-    let mut second =
+    let first = Member::with_flags(1, &[], &["--secret-file", &old, "--accept-secret-file", &new]);
+    let second =
         Member::with_flags(2, &[&first.address], &["--secret-file", &new, "--accept-secret-file", &old]);
     assert_eq!((&first.next("up")["id"], &second.next("up")["id"]), (&2.into(), &1.into()));
 }
@@ -102,7 +81,7 @@ fn members_meet_during_a_secret_rotation() {
 fn others_send_to_the_advertised_address() {
     let advertised = UdpSocket::bind("127.0.0.1:0").unwrap();
     let address = advertised.local_addr().unwrap().to_string();
-    let mut first = Member::start(1, &[]);
+    let first = Member::start(1, &[]);
     let _second = Member::with_flags(2, &[&first.address], &["--advertise", &address]);
     assert_eq!(first.next("up"), json!({ "event": "up", "id": 2, "address": address }));
     assert_eq!(advertised.recv_from(&mut [0; 1_400]).unwrap().1.to_string(), first.address);

@@ -8,14 +8,14 @@ use std::{
 
 use tempfile::TempDir;
 
-use crate::common::{Running, eventually, output_of, stderr, stdout};
+use crate::common::{Process, eventually, output_of, stderr, stdout};
 
 /// Three machines, which are removed with this value.
 struct Machines {
     /// What the names of all namespaces begin with.
     name: String,
     folder: TempDir,
-    nodes: Vec<Running>,
+    nodes: Vec<Process>,
 }
 
 const IDS: [u8; 3] = [1, 2, 3];
@@ -123,10 +123,10 @@ impl Machines {
                     client(id)
                 ),
             );
-            self.nodes.push(Running::start(command));
+            self.nodes.push(Process::start(command));
         }
         for node in &self.nodes {
-            node.wait_until_it_says("ready node=");
+            node.wait_for("ready node=");
         }
     }
 

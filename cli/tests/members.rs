@@ -19,13 +19,15 @@ use std::{
 use quorate_sim::depth::is_full;
 use tempfile::TempDir;
 
-use crate::common::{Client, Nodes, Running, eventually, free_ports, output, quorate, stderr, stdout};
+use crate::common::{
+    Client, Nodes, Process, eventually, free_ports, output, quorate, stderr, stdout, wait_for_a_leader_among,
+};
 
 /// Nodes that may come and go.
 struct Cluster {
     folder: TempDir,
     port: u16,
-    running: BTreeMap<u16, Running>,
+    running: BTreeMap<u16, Process>,
     /// The ports of all members for clients.
     clients: Arc<Mutex<Vec<u16>>>,
 }
@@ -40,7 +42,7 @@ impl Cluster {
             cluster.run(*id, &ids, false);
         }
         cluster.use_clients(&ids);
-        cluster.running.values().for_each(|node| node.wait_for_a_leader_among(&ids));
+        cluster.running.values().for_each(|node| wait_for_a_leader_among(node, &ids));
         cluster
     }
 
@@ -52,8 +54,8 @@ impl Cluster {
         for peer in members.iter().filter(|peer| **peer != id).chain([&id]) {
             command.args(["--peer".to_owned(), format!("{peer}={}", self.peer(*peer))]);
         }
-        let running = Running::start(command);
-        running.wait_until_it_says("ready node=");
+        let running = Process::start(command);
+        running.wait_for("ready node=");
         self.running.insert(id, running);
     }
 
@@ -83,11 +85,11 @@ impl Cluster {
     }
 
     /// Begins to replace a member by a node that does not run yet.
-    fn begin_to_replace(&self, old: u16, new: u16) -> Running {
+    fn begin_to_replace(&self, old: u16, new: u16) -> Process {
         let arguments = self.arguments(&format!("replace {old} {new} {}", self.peer(new)));
         let command = quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
-        let running = Running::start(command);
-        running.wait_until_it_says(&format!("node {new} does not respond"));
+        let running = Process::start(command);
+        running.wait_for(&format!("node {new} does not respond"));
         running
     }
 
@@ -99,7 +101,7 @@ impl Cluster {
     }
 
     fn said(&self, id: u16, words: &str) {
-        self.running[&id].wait_until_it_says(words);
+        self.running[&id].wait_for(words);
     }
 
     /// Asks a node to stop, as an operator would.
@@ -217,14 +219,14 @@ fn all_members_are_replaced_under_load() {
                 cluster.run(new, &members, true);
                 cluster.running.remove(&new);
                 cluster.run(new, &members, true);
-                assert!(replacing.wait().success(), "{}", replacing.said());
+                assert!(replacing.wait().success(), "{}", replacing.output());
             }
             3 => {
                 let mut replacing = cluster.begin_to_replace(old, new);
                 let leader = cluster.leader();
                 cluster.running.remove(&leader);
                 cluster.run(new, &members, true);
-                assert!(replacing.wait().success(), "{}", replacing.said());
+                assert!(replacing.wait().success(), "{}", replacing.output());
                 cluster.run(leader, &members, leader > 5);
             }
             _ => {
@@ -287,7 +289,7 @@ fn a_member_is_added_and_removed() {
         cluster
             .running
             .values()
-            .any(|node| node.said().contains("refused n4: the connecting node is not a member"))
+            .any(|node| node.output().contains("refused n4: the connecting node is not a member"))
             .then_some(())
     });
     cluster.stop(4);
@@ -308,14 +310,14 @@ fn a_member_is_added_and_removed() {
 #[test]
 fn a_change_goes_on_after_ctrl_c() {
     let cluster = Cluster::start(1, 2);
-    let mut adding = Running::start({
+    let mut adding = Process::start({
         let arguments = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
         quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>())
     });
-    adding.wait_until_it_says("node 2 does not respond");
-    adding.signal(crate::common::Signal::INT);
+    adding.wait_for("node 2 does not respond");
+    adding.signal("INT");
     assert_eq!(adding.wait().code(), Some(130));
-    assert!(adding.said().contains("`quorate member remove 2` cancels it"), "{}", adding.said());
+    assert!(adding.output().contains("`quorate member remove 2` cancels it"), "{}", adding.output());
     assert!(stdout(&cluster.member("list")).contains("joining"));
     let undone = cluster.member("remove 2");
     assert!(undone.status.success(), "{}", stderr(&undone));
@@ -350,7 +352,7 @@ fn the_last_node_begins_a_cluster_of_its_own() {
     cluster.use_clients(&[1]);
     let mixed = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
     let mixed = quorate(&mixed.iter().map(String::as_str).collect::<Vec<_>>());
-    let _mixed = Running::start(mixed);
+    let _mixed = Process::start(mixed);
     cluster.said(2, "rejecting all messages of a peer that belongs to another cluster");
 }
 

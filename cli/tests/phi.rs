@@ -1,16 +1,11 @@
 //! Tests `quorate phi` on files of heartbeats and on killed processes.
 
-use std::{
-    fs,
-    io::{BufRead as _, BufReader, Write as _},
-    net::UdpSocket,
-    process::{Child, Stdio},
-};
+use std::{fs, net::UdpSocket};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::common::{NOT_FOUND, output, quorate, stderr, stdout};
+use super::common::{NOT_FOUND, Process, output, output_for, quorate, stderr, stdout};
 
 /// The output of a successful call.
 fn said(arguments: &[&str]) -> String {
@@ -79,25 +74,9 @@ fn crossings_are_told_to_the_instant_and_the_account_is_kept() {
 
 #[test]
 fn phi_is_told_over_time() {
-    let mut piped = quorate(&[
-        "phi",
-        "read",
-        "--model",
-        "timeout",
-        "--timeout",
-        "1s",
-        "--levels",
-        "9",
-        "--every",
-        "500ms",
-        "-",
-    ])
-    .stdin(Stdio::piped())
-    .stdout(Stdio::piped())
-    .spawn()
-    .unwrap();
-    piped.stdin.take().unwrap().write_all(b"10\n11\n12 end\n").unwrap();
-    let told = stdout(&piped.wait_with_output().unwrap());
+    let arguments =
+        ["phi", "read", "--model", "timeout", "--timeout", "1s", "--levels", "9", "--every", "500ms", "-"];
+    let told = stdout(&output_for(&arguments, "10\n11\n12 end"));
     let phis: Vec<_> = told.lines().filter_map(|line| line.trim().split_once("  φ ")).collect();
     assert_eq!(phis, [("10.500", "0.500"), ("11.000", "1.000"), ("11.500", "0.500"), ("12.000", "1.000")]);
     assert!(!told.contains("the last suspicion counts"), "{told}");
@@ -129,42 +108,19 @@ fn every_model_watches_the_same_heartbeats() {
     assert!(table.starts_with("500 heartbeats in ") && table.contains("\nnormal "), "{table}");
 }
 
-/// A process that answers until it is dropped.
-struct Answering {
-    process: Child,
-    address: String,
-}
-
-impl Answering {
-    fn start(at: &str) -> Self {
-        let mut process = quorate(&["phi", "answer", at]).stdout(Stdio::piped()).spawn().unwrap();
-        let mut line = String::new();
-        BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let address = line.split_once(' ').unwrap().0.to_owned();
-        Self { process, address }
-    }
-}
-
-impl Drop for Answering {
-    fn drop(&mut self) {
-        self.process.kill().unwrap();
-        self.process.wait().unwrap();
-    }
-}
-
 /// The server is trusted until it is killed. Then φ reaches each threshold once, in order.
 #[test]
 fn a_killed_process_is_noticed() {
     for transport in ["tcp", "udp"] {
-        let answering = Answering::start(&format!("{transport}:127.0.0.1:0"));
+        let answering = Process::start(quorate(&["phi", "answer", &format!("{transport}:127.0.0.1:0")]));
+        let ready = answering.line();
         let levels = ["--model", "exponential", "--interval", "20ms", "--levels", "5,8,40"];
-        let arguments = [&["phi", "ping", "--json", &answering.address], &levels[..]].concat();
-        let mut ping =
-            quorate(&[&arguments[..], &["--every", "20ms"]].concat()).stdout(Stdio::piped()).spawn().unwrap();
+        let arguments = [&["phi", "ping", "--json", ready.split_once(' ').unwrap().0], &levels[..]].concat();
+        let ping = Process::start(quorate(&[&arguments[..], &["--every", "20ms"]].concat()));
         let mut answering = Some(answering);
         let (mut reached, mut samples) = (Vec::new(), 0);
-        for line in BufReader::new(ping.stdout.take().unwrap()).lines() {
-            let line: Value = serde_json::from_str(&line.unwrap()).unwrap();
+        for line in ping.lines() {
+            let line: Value = serde_json::from_str(&line).unwrap();
             samples += usize::from(line.get("phi").is_some());
             if samples == 25 {
                 drop(answering.take());
@@ -176,8 +132,6 @@ fn a_killed_process_is_noticed() {
                 break;
             }
         }
-        ping.kill().unwrap();
-        ping.wait().unwrap();
         let last: Vec<_> = reached.iter().rev().take(3).rev().copied().collect();
         assert_eq!(last, [5.0, 8.0, 40.0], "{transport}: {reached:?}");
     }

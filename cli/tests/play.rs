@@ -8,20 +8,20 @@ use std::{
 
 use quorate_subjects::visit;
 
-use crate::common::{PATIENCE, Running, output, quorate, stderr, stdout};
+use crate::common::{Process, TIMEOUT, output, quorate, stderr, stdout};
 
 /// The server and its address, without `http://`.
-fn start() -> (Running, String) {
-    let server = Running::start(quorate(&["play", "--port", "0"]));
-    server.wait_until_it_says("/\n");
-    let address = server.said().trim().trim_start_matches("http://").trim_end_matches('/').to_owned();
+fn start() -> (Process, String) {
+    let server = Process::start(quorate(&["play", "--port", "0"]));
+    server.wait_for("/\n");
+    let address = server.output().trim().trim_start_matches("http://").trim_end_matches('/').to_owned();
     (server, address)
 }
 
 /// The whole response.
 fn request(address: &str, first: &str, headers: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let length = body.len();
     write!(
         stream,

@@ -1,11 +1,11 @@
 //! Tests `quorate ring` on lists of nodes.
 
-use std::{fs, io::Write as _, process::Stdio};
+use std::fs;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::common::{output, quorate, stderr, stdout};
+use super::common::{output, output_for, stderr, stdout};
 
 const FOUR: &str = "cache-1 weight=2 in=north/r1 # the large one\ncache-2 in=north/r2\ncache-3 in=south/r1\ncache-4 in=south/r2\n";
 
@@ -49,10 +49,7 @@ fn keys_are_placed_whatever_the_order_and_the_form_of_the_list() {
     assert_eq!(said(&["place", &turned, "user:1", "user:2", "user:3"]), placed);
     assert_eq!(said(&["place", &toml, "user:1", "user:2", "user:3"]), placed);
 
-    let mut piped =
-        quorate(&["ring", "place", &text]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    piped.stdin.take().unwrap().write_all(b"user:1\nuser:2\nuser:3\n").unwrap();
-    assert_eq!(stdout(&piped.wait_with_output().unwrap()), placed);
+    assert_eq!(stdout(&output_for(&["ring", "place", &text], "user:1\nuser:2\nuser:3")), placed);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::{
     process::Output,
 };
 
-use crate::common::{Client, Nodes, Running, content, eventually, free_ports, output, quorate, stderr};
+use crate::common::{Client, Nodes, Process, content, eventually, free_ports, output, quorate, stderr};
 use tempfile::TempDir;
 
 /// A cluster of one node, which fails at its start.
@@ -51,10 +51,10 @@ fn a_node_without_a_majority_says_once_what_is_missing() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
     let arguments = alone(&folder.path().join("n1"), port);
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let node = Running::start(quorate(&arguments));
+    let node = Process::start(quorate(&arguments));
     let missing = "this node has no leader, and cannot connect to node 2, node 3\n";
-    node.wait_until_it_says(missing);
-    let said = node.said();
+    node.wait_for(missing);
+    let said = node.output();
     assert_eq!(said.matches("role node=1").count(), 1, "{said}");
     assert!(!said.contains('\x1b'), "colours in a file: {said:?}");
 
@@ -90,9 +90,9 @@ fn an_emptied_store_gives_its_memory_back_while_it_is_idle() {
         &peer,
     ]);
     command.args(["--snapshot-log-bytes-min", "8M", "--log-bytes-max", "16M"]);
-    let node = Running::start(command);
-    node.wait_until_it_says("role=leader");
-    let statistics = format!("/proc/{}/statm", node.child.id());
+    let node = Process::start(command);
+    node.wait_for("role=leader");
+    let statistics = format!("/proc/{}/statm", node.id());
     let pages =
         || fs::read_to_string(&statistics).unwrap().split(' ').nth(1).unwrap().parse::<u64>().unwrap();
 
@@ -114,8 +114,8 @@ fn a_store_that_outgrows_its_log_is_warned_of_once() {
     let (client, peer) = (port.to_string(), format!("1={}", port + 100));
     let mut command = quorate(&["serve", "--id", "1", "--client", &client, "--peer", &peer, "--data"]);
     command.arg(folder.path().join("n1")).args(["--snapshot-log-bytes-min", "1M", "--log-bytes-max", "4M"]);
-    let node = Running::start(command);
-    node.wait_until_it_says("role=leader");
+    let node = Process::start(command);
+    node.wait_for("role=leader");
     let (mut client, value) = (Client::open(port).unwrap(), "x".repeat(200_000));
     for (keys, warnings) in [(0..8, 0), (8..60, 1)] {
         for key in keys {
@@ -165,8 +165,8 @@ fn metrics_are_served_beyond_loopback_only_on_request() {
     let (client, peer) = (port.to_string(), format!("1={}", port + 100));
     let mut command = quorate(&["serve", "--id", "1", "--data", data, "--client", &client, "--peer", &peer]);
     command.args(["--metrics", &everywhere, "--public-metrics"]);
-    let node = Running::start(command);
-    node.wait_until_it_says("role=leader");
+    let node = Process::start(command);
+    node.wait_for("role=leader");
     let mut page = String::new();
     let mut stream = TcpStream::connect(("127.0.0.1", port + 200)).unwrap();
     stream.write_all(b"GET /health HTTP/1.1\r\n\r\n").unwrap();
@@ -193,8 +193,8 @@ fn a_node_that_is_not_a_member_is_told_so() {
         "--peer",
         &own,
     ]);
-    let stranger = Running::start(command);
-    stranger.wait_until_it_says("refused: the connecting node is not a member: add it");
+    let stranger = Process::start(command);
+    stranger.wait_for("refused: the connecting node is not a member: add it");
 }
 
 #[test]
@@ -259,8 +259,8 @@ fn other_members_are_refused_and_the_data_is_kept() {
     let port = free_ports(1);
     let (client, peer) = (port.to_string(), format!("1={}", port + 100));
     let command = quorate(&["serve", "--id", "1", "--data", &data, "--client", &client, "--peer", &peer]);
-    let node = Running::start(command);
-    node.wait_until_it_says("role=leader");
+    let node = Process::start(command);
+    node.wait_for("role=leader");
     assert_eq!(Client::open(port).unwrap().call(&["GET", "a"]).as_deref(), Some("1"));
 }
 

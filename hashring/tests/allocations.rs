@@ -4,12 +4,12 @@
 
 use std::{alloc::System, hint::black_box, num::NonZeroU32, process::ExitCode};
 
-use libtest_mimic::{Arguments, Trial};
 use quorate_hashring::{
     Anchor, Elastic as _, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes,
     Place, PlaceExt as _, Ring, RingDialect, SlotSpec, Slots, Weight,
 };
 use quorate_sim::depth;
+use quorate_sim::harness::{run_tests, test};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]
@@ -28,22 +28,14 @@ fn main() -> ExitCode {
         tokens_beyond_the_memory_are_rejected();
         return ExitCode::SUCCESS;
     }
-    let mut tests = vec![
-        trial("lookups_do_not_allocate", lookups_do_not_allocate),
-        trial("rings_are_as_large_as_they_say", rings_are_as_large_as_they_say),
-        trial("adding_nodes_does_not_copy_the_ring", adding_nodes_does_not_copy_the_ring),
+    let tests = [
+        test("lookups_do_not_allocate", lookups_do_not_allocate),
+        test("rings_are_as_large_as_they_say", rings_are_as_large_as_they_say),
+        test("adding_nodes_does_not_copy_the_ring", adding_nodes_does_not_copy_the_ring),
         #[cfg(target_os = "linux")]
-        trial("tokens_beyond_the_memory_are_rejected", run_with_little_memory),
+        test("tokens_beyond_the_memory_are_rejected", run_with_little_memory),
     ];
-    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
-    libtest_mimic::run(&Arguments { test_threads: Some(1), ..arguments }, tests).exit_code()
-}
-
-fn trial(name: &str, test: fn()) -> Trial {
-    Trial::test(name, move || {
-        test();
-        Ok(())
-    })
+    run_tests!(tests, test_threads: Some(1))
 }
 
 const LIMITED: &str = "--with-little-memory";

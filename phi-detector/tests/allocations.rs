@@ -4,7 +4,6 @@
 
 use std::{alloc::System, process::ExitCode, time::Duration};
 
-use libtest_mimic::{Arguments, Trial};
 use quorate_machine::{Effect, Input, Machine, NodeId, OutboxOf, Rng, Tag, Time};
 use quorate_phi_detector::{
     Detector, Stamp, Threshold,
@@ -13,6 +12,7 @@ use quorate_phi_detector::{
     monitor::{Command, Config, Duty, Message, Monitor},
 };
 use quorate_sim::depth;
+use quorate_sim::harness::{run_tests, test};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]
@@ -39,22 +39,14 @@ fn thresholds() -> Vec<Threshold> {
 }
 
 fn main() -> ExitCode {
-    let mut tests = vec![
-        trial("a_detector_reserves_nothing", a_detector_reserves_nothing),
-        trial("a_monitor_reserves_once", || println!("{} heartbeats", a_monitor_reserves_nothing(0))),
-        trial("a_monitor_with_reserved_memory_reserves_nothing", || {
+    let tests = [
+        test("a_detector_reserves_nothing", a_detector_reserves_nothing),
+        test("a_monitor_reserves_once", || println!("{} heartbeats", a_monitor_reserves_nothing(0))),
+        test("a_monitor_with_reserved_memory_reserves_nothing", || {
             println!("{} heartbeats", a_monitor_reserves_nothing(usize::try_from(PEERS).unwrap_or(0)));
         }),
     ];
-    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
-    libtest_mimic::run(&Arguments { test_threads: Some(1), ..arguments }, tests).exit_code()
-}
-
-fn trial(name: &str, test: fn()) -> Trial {
-    Trial::test(name, move || {
-        test();
-        Ok(())
-    })
+    run_tests!(tests, test_threads: Some(1))
 }
 
 fn a_detector_reserves_nothing() {

@@ -1,76 +1,53 @@
 //! Runs the example `raft_udp` as processes, which are this program again.
-#![allow(clippy::disallowed_methods, clippy::panic, clippy::unwrap_used, reason = "a test with processes")]
+#![allow(clippy::unwrap_used, reason = "a test with processes")]
 
 #[path = "../examples/raft_udp.rs"]
 mod udp;
 
 use std::{
-    env, fs,
-    io::{BufRead, BufReader, Write},
+    fs,
     net::UdpSocket,
     path::Path,
-    process::{Child, Command, Output, Stdio},
-    sync::mpsc::{self, Receiver},
-    thread,
-    time::Duration,
+    process::{Command, ExitCode, Output},
 };
 
-use libtest_mimic::{Arguments, Trial};
 use quorate_raft::{Body, LogId, Message, NodeId, Term};
-use quorate_sim::ports::free_udp_addresses;
+use quorate_sim::{
+    harness::{Process, TIMEOUT, child, run_if_child, run_tests, test},
+    ports::free_udp_addresses,
+};
 
-const AS_EXAMPLE: &str = "QUORATE_RUN_EXAMPLE";
-/// Only so that a failure does not hang.
-const TIMEOUT: Duration = Duration::from_secs(120);
-
-fn main() -> Result<(), Box<dyn std::error::Error>> {
-    if env::var_os(AS_EXAMPLE).is_some() {
-        return udp::main();
-    }
-    let tests: [(&str, fn()); 3] = [
-        ("the_sum_survives_kills_snapshots_and_a_replaced_member", the_sum_survives),
-        ("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", corrupt_wals),
-        ("a_message_for_another_id_is_dropped", reused_address),
-    ];
-    let trials = tests.map(|(name, test)| {
-        Trial::test(name, move || {
-            test();
-            Ok(())
-        })
-    });
-    let mut trials = Vec::from(trials);
-    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut trials, Trial::name));
-    libtest_mimic::run(&arguments, trials).exit()
+fn main() -> ExitCode {
+    run_if_child("example", |_| udp::main());
+    run_tests!([
+        test("the_sum_survives_kills_snapshots_and_a_replaced_member", the_sum_survives),
+        test("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", corrupt_wals),
+        test("a_message_for_another_id_is_dropped", reused_address),
+    ])
 }
 
 fn example(directory: &Path, args: &[&str]) -> Command {
-    let mut command = Command::new(env::current_exe().unwrap());
-    command.env(AS_EXAMPLE, "1").args(args).current_dir(directory);
+    let mut command = child("example");
+    command.args(args).current_dir(directory);
     command
 }
 
-/// Killed when it is dropped.
 struct Node {
-    child: Child,
-    lines: Receiver<String>,
+    process: Process,
     /// The latest line about the membership.
     voters: String,
 }
 
 impl Node {
     fn start(directory: &Path, args: &[&str]) -> Self {
-        let mut child =
-            example(directory, args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (output, (sender, lines)) = (BufReader::new(child.stdout.take().unwrap()), mpsc::channel());
-        thread::spawn(move || output.lines().try_for_each(|line| sender.send(line.ok()?).ok()));
-        Self { child, lines, voters: String::new() }
+        Self { process: Process::interactive(&mut example(directory, args)), voters: String::new() }
     }
 
     /// Types a command and returns its outcome.
     fn ask(&mut self, command: &str) -> String {
-        writeln!(self.child.stdin.as_ref().unwrap(), "{command}").unwrap();
+        self.process.send(command);
         loop {
-            let line = self.lines.recv_timeout(TIMEOUT).unwrap();
+            let line = self.process.line();
             if !line.starts_with("voters") {
                 return line;
             }
@@ -96,13 +73,6 @@ impl Node {
         }
         let is_done = (0..100_000).any(|_| !self.ask("read").is_empty() && self.voters == voters);
         assert!(is_done, "after `{command}`: {}", self.voters);
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -5,8 +5,8 @@
 
 use std::{alloc::System, hint::black_box, process::ExitCode};
 
-use libtest_mimic::{Arguments, Trial};
 use quorate_machine::Rng;
+use quorate_sim::harness::{run_tests, test};
 use quorate_vclock::{
     CausalContext, CausalMessage, Dot, Siblings, VClock,
     itc::{self, Stamp},
@@ -26,19 +26,11 @@ fn reserved<T>(run: impl FnOnce() -> T) -> usize {
 }
 
 fn main() -> ExitCode {
-    let mut tests = vec![
-        trial("clocks_of_known_actors_reserve_nothing", clocks_of_known_actors_reserve_nothing),
-        trial("bytes_reserve_in_proportion", bytes_reserve_in_proportion),
+    let tests = [
+        test("clocks_of_known_actors_reserve_nothing", clocks_of_known_actors_reserve_nothing),
+        test("bytes_reserve_in_proportion", bytes_reserve_in_proportion),
     ];
-    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
-    libtest_mimic::run(&Arguments { test_threads: Some(1), ..arguments }, tests).exit_code()
-}
-
-fn trial(name: &str, test: fn()) -> Trial {
-    Trial::test(name, move || {
-        test();
-        Ok(())
-    })
+    run_tests!(tests, test_threads: Some(1))
 }
 
 fn clocks_of_known_actors_reserve_nothing() {

@@ -10,7 +10,7 @@ use std::{
 };
 
 use crate::{
-    common::{Client, PATIENCE, Running, Signal, eventually, free_ports, quorate},
+    common::{Client, Process, TIMEOUT, eventually, free_ports, quorate},
     serve::alone,
 };
 
@@ -34,12 +34,12 @@ fn outputs_that_nobody_reads_hold_up_neither_the_node_nor_its_stop() {
     let mut command = quorate(&arguments);
     let ((_unread_output, output), (_unread_errors, errors)) = (full_output(), full_output());
     command.args(["--log", "debug"]).stdout(output).stderr(errors);
-    let mut node = Running::of(command.spawn().unwrap());
+    let mut node = Process::spawn(&mut command);
     eventually("a write", || {
         let answer = Client::open(port)?.call(&["SET", "a", "1"])?;
         (answer == "OK").then_some(())
     });
-    node.signal(Signal::TERM);
+    node.signal("TERM");
     assert_eq!(node.wait().code(), Some(0));
 }
 
@@ -49,12 +49,12 @@ fn a_cluster_whose_output_nobody_reads_can_be_stopped() {
     let mut command = quorate(&["cluster", "--port", &port.to_string()]);
     let ((_unread_output, output), (_unread_errors, errors)) = (full_output(), full_output());
     command.args(["--data".as_ref(), folder.path().as_os_str()]).stdout(output).stderr(errors);
-    let mut cluster = Running::of(command.spawn().unwrap());
+    let mut cluster = Process::spawn(&mut command);
     eventually("a write", || {
         let answer = Client::open(port)?.call(&["SET", "a", "1"])?;
         (answer == "OK").then_some(())
     });
-    cluster.signal(Signal::TERM);
+    cluster.signal("TERM");
     assert_eq!(cluster.wait().code(), Some(0));
 }
 
@@ -77,17 +77,17 @@ fn systemd_is_notified_at_an_abstract_socket() {
 
 fn assert_notifies(systemd: &UnixDatagram, socket: &str) {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
-    systemd.set_read_timeout(Some(PATIENCE)).unwrap();
+    systemd.set_read_timeout(Some(TIMEOUT)).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     command.args(alone(&folder.path().join("n1"), port)).env("NOTIFY_SOCKET", socket);
-    let mut node = Running::start(command);
+    let mut node = Process::start(command);
     let told = || {
         let mut text = [0; 64];
         let length = systemd.recv(&mut text).unwrap();
         String::from_utf8_lossy(&text[..length]).into_owned()
     };
     assert_eq!(told(), "READY=1");
-    node.signal(Signal::TERM);
+    node.signal("TERM");
     assert_eq!(told(), "STOPPING=1");
     assert!(node.wait().success());
 }

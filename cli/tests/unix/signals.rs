@@ -2,24 +2,24 @@
 
 use std::process::Command;
 
-use rustix::process::{Pid, getpgid, kill_process};
+use rustix::process::{Pid, Signal, getpgid, kill_process};
 use tempfile::TempDir;
 
 use crate::{
     command::{cluster, set},
-    common::{Client, Nodes, Running, Signal, free_ports, quorate, stdout},
+    common::{Client, Nodes, Process, free_ports, quorate, stdout},
     made::make,
     serve::alone,
 };
 
 #[test]
 fn sigterm_ctrl_c_and_the_end_of_a_terminal_stop_it_cleanly() {
-    for signal in [Signal::TERM, Signal::INT, Signal::HUP] {
+    for signal in ["TERM", "INT", "HUP"] {
         let mut nodes = Nodes::start(1);
         assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
         nodes.running(1).signal(signal);
         assert_eq!(nodes.running(1).wait().code(), Some(0));
-        assert!(nodes.running(1).said().ends_with("stopped node=1\n"));
+        assert!(nodes.running(1).output().ends_with("stopped node=1\n"));
         nodes.restart(1);
         nodes.leader();
         assert_eq!(nodes.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
@@ -33,17 +33,17 @@ fn an_ignored_sighup_stays_ignored() {
     let mut command = Command::new("sh");
     command.args(["-c", "trap '' HUP; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_quorate")]);
     command.args(alone(&folder.path().join("n1"), port));
-    let mut node = Running::start(command);
-    node.wait_until_it_says("ready node=1");
-    node.signal(Signal::HUP);
+    let mut node = Process::start(command);
+    node.wait_for("ready node=1");
+    node.signal("HUP");
     assert_eq!(Client::open(port).unwrap().call(&["PING"]).as_deref(), Some("PONG"));
     // A second request to stop would end it with an error.
-    node.signal(Signal::TERM);
-    assert_eq!(node.wait().code(), Some(0), "{}", node.said());
+    node.signal("TERM");
+    assert_eq!(node.wait().code(), Some(0), "{}", node.output());
 }
 
-fn pids(cluster: &Running) -> Vec<String> {
-    let said = cluster.said();
+fn pids(cluster: &Process) -> Vec<String> {
+    let said = cluster.output();
     let pids = said.lines().filter(|line| line.starts_with("node "));
     pids.filter_map(|line| Some(line.split_once("pid ")?.1.split(' ').next()?.to_owned())).collect()
 }
@@ -58,13 +58,13 @@ fn cluster_runs_tells_and_stops() {
     let killed = Pid::from_raw(killed.first().unwrap().parse().unwrap()).unwrap();
     assert_eq!(getpgid(Some(killed)), Ok(killed), "Ctrl-C in a terminal would reach the node, too");
     kill_process(killed, Signal::KILL).unwrap();
-    running.wait_until_it_says("node 1 was killed (signal 9). To start it again:");
-    running.wait_until_it_says(" serve --id 1 --data ");
+    running.wait_for("node 1 was killed (signal 9). To start it again:");
+    running.wait_for(" serve --id 1 --data ");
     set(port + 1, "without it");
 
-    running.signal(Signal::INT);
+    running.signal("INT");
     assert_eq!(running.wait().code(), Some(0));
-    assert!(running.said().ends_with("all nodes have stopped\n"), "{}", running.said());
+    assert!(running.output().ends_with("all nodes have stopped\n"), "{}", running.output());
 
     // The next run continues with the data.
     let _running = cluster(folder.path(), port);
@@ -74,9 +74,9 @@ fn cluster_runs_tells_and_stops() {
 #[test]
 fn sim_tells_on_ctrl_c_what_it_has_covered() {
     let sim =
-        Running::start(quorate(&["sim", "raft", "--seeds", "100000000", "--nodes", "1", "--mix", "calm"]));
-    sim.wait_until_it_says("100,000,000 plans");
-    sim.signal(Signal::INT);
+        Process::start(quorate(&["sim", "raft", "--seeds", "100000000", "--nodes", "1", "--mix", "calm"]));
+    sim.wait_for("100,000,000 plans");
+    sim.signal("INT");
     let told = sim.wait_with_output();
     assert_eq!(told.status.code(), Some(130));
     assert!(stdout(&told).ends_with("interrupted: no invariant was violated so far\n"), "{}", stdout(&told));
@@ -99,10 +99,9 @@ fn ctrl_c_ends_a_long_search_with_what_is_known() {
         &hard,
     ]);
     make(&["--model", "register", &easy]);
-    let check = Running::start(quorate(&["check", "--steps", "1000000000000", &easy, &hard, &easy]));
-    check
-        .wait_until_it_says("this search is taking a while: Ctrl-C stops it and prints the results so far\n");
-    check.signal(Signal::INT);
+    let check = Process::start(quorate(&["check", "--steps", "1000000000000", &easy, &hard, &easy]));
+    check.wait_for("this search is taking a while: Ctrl-C stops it and prints the results so far\n");
+    check.signal("INT");
     let told = check.wait_with_output();
     assert_eq!((stdout(&told), told.status.code()), (format!("{easy}\ttrue\n{hard}\tunknown\n"), Some(2)));
 }

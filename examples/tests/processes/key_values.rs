@@ -1,13 +1,13 @@
 //! The example `redb_kv`, with nodes that are killed.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
-use quorate_sim::ports::free_addresses;
-
-use crate::{
-    process::{KEY_VALUES, Process},
-    redb_kv,
+use quorate_sim::{
+    harness::{Process, child},
+    ports::free_addresses,
 };
+
+use crate::redb_kv;
 
 /// Rate limits of snapshot streams, in bytes per second. With the first, a stream of this test would take a
 /// quarter of an hour.
@@ -16,8 +16,10 @@ const FAST: u64 = 1 << 30;
 /// How many increments are typed at once.
 const INCREMENTS: u64 = 20;
 
-/// Runs a node with a short log, so that a new node needs a snapshot stream.
-pub(crate) fn run(rate: &str, arguments: &[&str]) {
+/// Runs a node with a short log, so that a new node needs a snapshot stream. The arguments are the rate limit
+/// of its streams, and those of the example.
+pub(crate) fn run_node(arguments: &[&str]) {
+    let (rate, arguments) = arguments.split_first().unwrap();
     let ended = redb_kv::run(arguments, |config, state| {
         config.replica.raft.snapshot_part_bytes_max = 64 << 10;
         state.with_trailing_log_bytes(64 << 10).with_stream_bytes_per_second(rate.parse().unwrap())
@@ -30,64 +32,65 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     let cluster = Cluster::new(directory.path());
     // A member that lags during the load needs a stream, so the rate limit is lowered only once all have the
     // rows.
-    let mut nodes = [0, 1, 2].map(|place| cluster.start("new", place, FAST));
-    assert_eq!(ask(&mut nodes[0], "load row 1"), "ok");
-    for node in &mut nodes {
-        assert_eq!(ask(node, "put name Ada"), "ok");
+    let nodes = [0, 1, 2].map(|place| cluster.start("new", place, FAST));
+    assert_eq!(nodes[0].ask("load row 1"), "ok");
+    for node in &nodes {
+        assert_eq!(node.ask("put name Ada"), "ok");
     }
     drop(nodes);
     let mut nodes = Vec::from([0, 1, 2].map(|place| cluster.start("new", place, SLOW)));
-    assert!(ask(&mut nodes[2], "increment name").starts_with("error: the value is not a number"));
+    assert!(nodes[2].ask("increment name").starts_with("error: the value is not a number"));
 
     // The leader is killed while a follower writes and retries.
     let mut count = 0;
     for _ in 0..kills.div_ceil(3) {
         #[allow(clippy::maybe_infinite_iter, reason = "the test has a time limit")]
-        let leader = (0..3).cycle().find(|place| metric(&mut nodes[*place], "quorate_leads") == 1).unwrap();
+        let leader = (0..3).cycle().find(|place| metric(&nodes[*place], "quorate_leads") == 1).unwrap();
         let writer = (leader + 1) % 3;
-        type_increments(&mut nodes[writer]);
+        type_increments(&nodes[writer]);
         expect_counts(&nodes[writer], &mut count, 3);
         drop(nodes.remove(leader));
         nodes.insert(leader, cluster.start("new", leader, SLOW));
         expect_counts(&nodes[writer], &mut count, INCREMENTS - 3);
-        assert_eq!(ask(&mut nodes[leader], "get count"), count.to_string());
+        assert_eq!(nodes[leader].ask("get count"), count.to_string());
     }
 
     // A fourth node joins under writes. In mid-stream it is killed, and then all others are.
-    let (mut joining, add) = (cluster.start("join", 3, SLOW), format!("add 4 {}", cluster.addresses[3]));
-    nodes[1].type_line(&add);
-    while metric(&mut joining, "quorate_stream_bytes_received_total") == 0 {
-        if let Ok(answer) = nodes[1].lines.try_recv() {
+    let (joining, add) = (cluster.start("join", 3, SLOW), format!("add 4 {}", cluster.addresses[3]));
+    nodes[1].send(&add);
+    while metric(&joining, "quorate_stream_bytes_received_total") == 0 {
+        if let Some(answer) = nodes[1].line_within(Duration::ZERO) {
             assert_ne!(answer, "ok", "node 4 has joined without a stream");
-            nodes[1].type_line(&add);
+            nodes[1].send(&add);
         }
-        nodes[0].type_line("increment count");
+        nodes[0].send("increment count");
         expect_counts(&nodes[0], &mut count, 1);
     }
-    assert_eq!(metric(&mut joining, "quorate_streams_installed_total"), 0);
-    type_increments(&mut nodes[0]);
+    assert_eq!(metric(&joining, "quorate_streams_installed_total"), 0);
+    type_increments(&nodes[0]);
     drop(joining);
-    count += nodes.remove(0).kill().len() as u64;
+    nodes[0].kill();
+    count += nodes[0].lines().count() as u64;
     drop(nodes);
 
     let mut nodes = Vec::from([0, 1, 2].map(|place| cluster.start("new", place, FAST)));
-    let found = ask(&mut nodes[0], "increment count").parse::<u64>().unwrap() - 1;
+    let found = nodes[0].ask("increment count").parse::<u64>().unwrap() - 1;
     // One increment may have been applied and not yet acknowledged.
     assert!([count, count + 1].contains(&found), "{count} increments were acknowledged, {found} applied");
     count = found + 1;
-    type_increments(&mut nodes[0]);
+    type_increments(&nodes[0]);
     nodes.push(cluster.start("join", 3, FAST));
     expect_counts(&nodes[0], &mut count, INCREMENTS);
-    assert_eq!(ask(&mut nodes[3], "get count"), count.to_string());
-    assert_ne!(metric(&mut nodes[3], "quorate_streams_installed_total"), 0);
-    let checksum = ask(&mut nodes[0], "checksum");
+    assert_eq!(nodes[3].ask("get count"), count.to_string());
+    assert_ne!(metric(&nodes[3], "quorate_streams_installed_total"), 0);
+    let checksum = nodes[0].ask("checksum");
     assert!(checksum.starts_with("252 rows"), "{checksum}");
-    for node in &mut nodes {
-        assert_eq!(ask(node, "checksum"), checksum);
+    for node in &nodes {
+        assert_eq!(node.ask("checksum"), checksum);
     }
 
     let backup = directory.path().join("backup");
-    assert_eq!(ask(&mut nodes[3], &format!("backup {}", backup.display())), "ok");
+    assert_eq!(nodes[3].ask(&format!("backup {}", backup.display())), "ok");
     drop(nodes);
     a_new_cluster_starts_from(&backup, &checksum, count);
     println!("redb_kv: {count} increments were each applied once, and all replicas have {checksum}.");
@@ -99,15 +102,15 @@ fn a_new_cluster_starts_from(backup: &Path, checksum: &str, mut count: u64) {
     let (cluster, restore) = (Cluster::new(directory.path()), format!("restore={}", backup.display()));
     // The first node is killed and restarted right after its restore.
     drop(cluster.start(&restore, 0, FAST));
-    let mut nodes =
+    let nodes =
         [("new", 0), (&restore, 1), (&restore, 2)].map(|(mode, place)| cluster.start(mode, place, FAST));
-    for node in &mut nodes {
-        assert_eq!(ask(node, "checksum"), checksum);
+    for node in &nodes {
+        assert_eq!(node.ask("checksum"), checksum);
     }
     // With two nodes, both have each acknowledged write in their WAL. redb has not synced the latest ones.
-    let [mut survivor, second, third] = nodes;
+    let [survivor, second, third] = nodes;
     drop(third);
-    type_increments(&mut survivor);
+    type_increments(&survivor);
     expect_counts(&survivor, &mut count, INCREMENTS);
     drop((survivor, second));
 
@@ -115,8 +118,8 @@ fn a_new_cluster_starts_from(backup: &Path, checksum: &str, mut count: u64) {
     cluster.start(&format!("rescue={}", rescued.display()), 0, FAST).finish();
     let directory = tempfile::tempdir().unwrap();
     let (cluster, restore) = (Cluster::new(directory.path()), format!("restore={}", rescued.display()));
-    let mut nodes = [0, 1].map(|place| cluster.start(&restore, place, FAST));
-    assert_eq!(ask(&mut nodes[1], "get count"), count.to_string());
+    let nodes = [0, 1].map(|place| cluster.start(&restore, place, FAST));
+    assert_eq!(nodes[1].ask("get count"), count.to_string());
 }
 
 /// Three initial members, and a node that joins them.
@@ -134,32 +137,28 @@ impl<'a> Cluster<'a> {
     fn start(&self, mode: &str, place: usize, rate: u64) -> Process {
         let (id, rate) = ((place + 1).to_string(), rate.to_string());
         let listed = (1..).zip(&self.addresses[..=place.max(2)]);
-        let listed: Vec<_> = listed.map(|(id, address)| format!("{id}={address}")).collect();
-        let mut args = vec![KEY_VALUES, &rate, mode, &id, &id];
-        args.extend(listed.iter().map(String::as_str));
-        Process::start(self.directory, &args).0
+        let listed = listed.map(|(id, address)| format!("{id}={address}"));
+        Process::server(
+            child("key values").args([&rate, mode, &id, &id]).args(listed).current_dir(self.directory),
+        )
+        .0
     }
 }
 
-fn ask(node: &mut Process, line: &str) -> String {
-    node.type_line(line);
-    node.lines.recv().unwrap()
-}
-
-fn metric(node: &mut Process, name: &str) -> u64 {
-    node.type_line("metrics");
-    let lines: Vec<_> = node.lines.iter().take_while(|line| !line.is_empty()).collect();
+fn metric(node: &Process, name: &str) -> u64 {
+    node.send("metrics");
+    let lines: Vec<_> = node.lines().take_while(|line| !line.is_empty()).collect();
     lines.iter().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok()).unwrap()
 }
 
-fn type_increments(node: &mut Process) {
-    (0..INCREMENTS).for_each(|_| node.type_line("increment count"));
+fn type_increments(node: &Process) {
+    (0..INCREMENTS).for_each(|_| node.send("increment count"));
 }
 
 /// A lost increment would repeat a count, and one that is applied twice would skip one.
 fn expect_counts(node: &Process, count: &mut u64, answers: u64) {
     for _ in 0..answers {
         *count += 1;
-        assert_eq!(node.lines.recv().unwrap(), count.to_string());
+        assert_eq!(node.line(), count.to_string());
     }
 }

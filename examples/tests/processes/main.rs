@@ -15,7 +15,6 @@ mod key_values;
 #[path = "../../postgres.rs"]
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod postgres;
-mod process;
 #[path = "../../redb_kv/main.rs"]
 #[allow(dead_code, reason = "its main has the default settings")]
 mod redb_kv;
@@ -38,46 +37,41 @@ use std::{
     time::Duration,
 };
 
-use libtest_mimic::{Arguments, Trial};
-use quorate_sim::depth::is_full;
+use quorate_sim::{
+    depth::is_full,
+    harness::{run_if_child, run_tests, test},
+};
 
 fn main() -> ExitCode {
-    if process::run_if_asked() {
-        return ExitCode::SUCCESS;
-    }
-    let mut tests = vec![
-        test("key_values::every_write_is_applied_once", key_values::every_write_is_applied_once),
+    run_if_child("key values", key_values::run_node);
+    run_if_child("transfers", transfers::run_node);
+    run_if_child("trips", trips::run_orchestrator);
+    run_if_child("service", trips::run_service);
+    run_if_child("warehouse", warehouse::run_node);
+    run_tests!([
+        test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
         // Needs PostgreSQL.
-        test("transfers::no_money_is_lost_in_postgresql", transfers::no_money_is_lost)
-            .with_ignored_flag(true),
-        test("trips::every_trip_is_booked_or_undone", trips::every_trip_is_booked_or_undone),
-        test(
-            "warehouse::survives_kills_and_rejects_bad_requests",
-            warehouse::survives_kills_and_rejects_bad_requests,
-        ),
-    ];
-    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
-    libtest_mimic::run(&arguments, tests).exit_code()
+        test("transfers::no_money_is_lost_in_postgresql", || run(transfers::no_money_is_lost)).ignored(),
+        test("trips::every_trip_is_booked_or_undone", || run(trips::every_trip_is_booked_or_undone)),
+        test("warehouse::survives_kills_and_rejects_bad_requests", || {
+            run(warehouse::survives_kills_and_rejects_bad_requests);
+        }),
+    ])
 }
 
 /// Runs a scenario with the number of kills. It fails if the scenario hangs.
-fn test(name: &str, scenario: fn(u32)) -> Trial {
-    Trial::test(name, move || {
-        let default = if is_full() { 5 } else { 2 };
-        let kills =
-            env::var("QUORATE_KILLS").map_or(default, |kills| kills.parse().expect("a number of kills"));
-        let limit = Duration::from_secs(300 + 20 * u64::from(kills));
-        let (running, ended) = mpsc::channel::<()>();
-        let thread = thread::spawn(move || {
-            let _running = running; // dropped at the end, also after a panic
-            scenario(kills);
-        });
-        if ended.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
-            return Err(format!(
-                "after {limit:?} the processes still wait, for example for an account that stays locked"
-            )
-            .into());
-        }
-        thread.join().map_err(|panic| resume_unwind(panic))
-    })
+fn run(scenario: fn(u32)) {
+    let default = if is_full() { 5 } else { 2 };
+    let kills = env::var("QUORATE_KILLS").map_or(default, |kills| kills.parse().expect("a number of kills"));
+    let limit = Duration::from_secs(300 + 20 * u64::from(kills));
+    let (running, ended) = mpsc::channel::<()>();
+    let thread = thread::spawn(move || {
+        let _running = running; // dropped at the end, also after a panic
+        scenario(kills);
+    });
+    assert!(
+        ended.recv_timeout(limit) != Err(RecvTimeoutError::Timeout),
+        "after {limit:?} the processes still wait, for example for an account that stays locked"
+    );
+    thread.join().unwrap_or_else(|panic| resume_unwind(panic));
 }

@@ -1,16 +1,27 @@
 use std::path::Path;
 
-use quorate_machine::Rng;
-use quorate_sim::ports::free_addresses;
+use quorate_machine::{NodeId, Rng};
+use quorate_sim::{
+    harness::{Process, child},
+    ports::free_addresses,
+};
 
 use crate::{
     database::{self, Database},
-    process::{Process, TRANSFERS},
+    postgres,
 };
 
 /// How many accounts each database has, and what is on each.
 const ACCOUNTS: i64 = 20;
 const BALANCE: i64 = 100_000;
+
+/// The arguments are its id, the addresses of all three nodes, and perhaps a database.
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run_node(arguments: &[&str]) {
+    let [id, a, b, c, database @ ..] = arguments else { panic!("{arguments:?}") };
+    let addresses = [a, b, c].map(|address| address.parse().unwrap());
+    postgres::run(NodeId(id.parse().unwrap()), addresses, database.first().copied()).await.unwrap();
+}
 
 /// Moves money from the accounts of one database to those of another, while the coordinator is killed many
 /// times, and each participant a few times. A killed participant is first restarted from the wrong directory.
@@ -33,27 +44,27 @@ pub(crate) fn no_money_is_lost(kills: u32) {
     let (mut rng, mut transfers, mut left_prepared) = (Rng::new(1), Transfers::default(), 0);
     for nth in 0..kills {
         let mut coordinator = nodes.start(1);
-        transfers.insist(&mut coordinator, 1);
-        let typed = transfers.type_some(&mut coordinator);
+        transfers.insist(&coordinator, 1);
+        let typed = transfers.type_some(&coordinator);
         (0..rng.below(typed)).for_each(|_| transfers.read_next(&coordinator));
         // Every other time a participant goes down, too.
         let down = usize::try_from(nth / 2 % 2).unwrap();
         let participant = participants[down].take_if(|_| nth % 2 == 1);
-        let last_lines = coordinator.kill();
+        coordinator.kill();
         if participant.map(drop).is_some() {
             let wrong = tempfile::tempdir().unwrap();
             let stranger = nodes.start_in(wrong.path(), 2 + down);
-            stranger.lines.recv().expect("it has cleaned up its database");
+            stranger.lines().next().expect("it has cleaned up its database");
         }
-        for line in last_lines {
+        for line in coordinator.lines() {
             transfers.read(&line);
         }
         left_prepared += databases.iter().map(prepared).sum::<i64>();
         participants[down].get_or_insert_with(|| nodes.start(2 + down));
     }
-    let mut coordinator = nodes.start(1);
+    let coordinator = nodes.start(1);
     // Nothing stays locked.
-    transfers.insist(&mut coordinator, ACCOUNTS);
+    transfers.insist(&coordinator, ACCOUNTS);
     while databases.iter().any(|database| prepared(database) > 0) {}
     coordinator.finish();
 
@@ -89,16 +100,16 @@ struct Transfers {
 
 impl Transfers {
     /// Begins a transfer from each account at once, and returns how many these are. One cannot succeed.
-    fn type_some(&mut self, coordinator: &mut Process) -> u64 {
+    fn type_some(&mut self, coordinator: &Process) -> u64 {
         let owners = (1..=ACCOUNTS).map(|owner| owner.to_string()).chain(["poor".to_owned()]);
-        let count = owners.map(|owner| coordinator.type_line(&format!("{owner} {owner} 1"))).count();
+        let count = owners.map(|owner| coordinator.send(format!("{owner} {owner} 1"))).count();
         self.typed += i64::try_from(count).unwrap();
         count.try_into().unwrap()
     }
 
     /// Begins transfers from all accounts again and again, until so many of them are done at once. Others
     /// fail while an account is locked.
-    fn insist(&mut self, coordinator: &mut Process, wanted: i64) {
+    fn insist(&mut self, coordinator: &Process, wanted: i64) {
         let mut done_before = i64::MAX;
         while self.done.saturating_sub(done_before) < wanted {
             done_before = self.done;
@@ -107,7 +118,7 @@ impl Transfers {
     }
 
     fn read_next(&mut self, coordinator: &Process) {
-        self.read(&coordinator.lines.recv().expect("the coordinator runs"));
+        self.read(&coordinator.line());
     }
 
     fn read(&mut self, line: &str) {
@@ -134,10 +145,10 @@ impl<'a> Nodes<'a> {
     }
 
     fn start_in(&self, folder: &Path, id: usize) -> Process {
-        let id_text = id.to_string();
-        let mut args = vec![TRANSFERS, &id_text];
-        args.extend(self.addresses.iter().map(String::as_str));
-        args.extend(id.checked_sub(2).map(|place| self.databases[place].as_str()));
-        Process::start(folder, &args).0
+        let database = id.checked_sub(2).map(|place| &self.databases[place]);
+        Process::server(
+            child("transfers").arg(id.to_string()).args(&self.addresses).args(database).current_dir(folder),
+        )
+        .0
     }
 }

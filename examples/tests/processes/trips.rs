@@ -5,33 +5,49 @@ use std::{
 
 use hyper::{Method, StatusCode};
 use quorate_machine::Rng;
+use quorate_sim::harness::{Process, child};
+use tokio::net::TcpListener;
 
-use crate::{
-    process::{Process, SERVICE, TRIPS},
-    trip,
-};
+use crate::trip;
 
 /// How many trips begin before each kill.
 const TRIPS_PER_KILL: u64 = 8;
 
+/// The arguments are the addresses of the services.
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run_orchestrator(addresses: &[&str]) {
+    trip::book_trips([0, 1, 2].map(|nth| addresses[nth].parse().unwrap())).await.unwrap();
+}
+
+/// The argument is the name of the service. It chooses an address, and prints it.
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run_service(arguments: &[&str]) {
+    let name = trip::SERVICES.into_iter().find(|service| *service == arguments[0]).unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    println!("{}", listener.local_addr().unwrap());
+    trip::serve(name, listener).await.unwrap();
+}
+
 /// Books trips, while the process that does so is killed many times.
 pub(crate) fn every_trip_is_booked_or_undone(kills: u32) {
     let folder = tempfile::tempdir().unwrap();
-    let services = trip::SERVICES.map(|name| Process::start(folder.path(), &[SERVICE, name]));
+    let services =
+        trip::SERVICES.map(|name| Process::server(child("service").arg(name).current_dir(&folder)));
     let addresses = services.each_ref().map(|(_, address)| address.as_str());
     for address in addresses {
         acts_once_and_never_after_an_undo(address.parse().unwrap());
     }
-    let start = || Process::start(folder.path(), &[&[TRIPS], &addresses[..]].concat()).0;
+    let start = || Process::server(child("trips").args(addresses).current_dir(&folder)).0;
     let (mut rng, mut ends) = (Rng::new(1), BTreeMap::new());
     for _ in 0..kills {
         let mut process = start();
-        (0..TRIPS_PER_KILL).for_each(|nth| process.type_line(&format!("traveller {nth}")));
+        (0..TRIPS_PER_KILL).for_each(|nth| process.send(format!("traveller {nth}")));
         // It says that each begins and how it ends.
         for _ in 0..rng.below(2 * TRIPS_PER_KILL) {
-            read(&process.lines.recv().expect("the process runs"), &mut ends);
+            read(&process.line(), &mut ends);
         }
-        process.kill().iter().for_each(|line| read(line, &mut ends));
+        process.kill();
+        process.lines().for_each(|line| read(&line, &mut ends));
     }
     start().finish().iter().for_each(|line| read(line, &mut ends));
 

@@ -8,19 +8,24 @@ use std::{
     thread,
 };
 
+use quorate_sim::{
+    harness::{Process, child},
+    ports::free_addresses,
+};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use quorate_sim::ports::free_addresses;
-
-use crate::{
-    process::{Process, SQLITE},
-    sqlite::SECRET_FILE,
-};
+use crate::sqlite::{self, SECRET_FILE};
 
 const WRITERS: u64 = 3;
 const WRITES_EACH: u64 = 30;
 const WRITES: u64 = WRITERS * WRITES_EACH;
+
+/// With so short a log, a node that joins needs a snapshot.
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run_node(arguments: &[&str]) {
+    sqlite::run(arguments, 1024).await.unwrap();
+}
 
 pub(crate) fn survives_kills_and_rejects_bad_requests(_kills: u32) {
     let cluster = Cluster::new();
@@ -159,9 +164,10 @@ impl Cluster {
 
     fn start(&self, mode: &str, id: usize) -> Process {
         let nodes = (1..=id.max(3)).map(|node| format!("{node}={}", self.addresses[node - 1]));
-        let arguments: Vec<_> =
-            [SQLITE.into(), mode.into(), id.to_string()].into_iter().chain(nodes).collect();
-        Process::start(self.directory.path(), &arguments.iter().map(String::as_str).collect::<Vec<_>>()).0
+        Process::server(
+            child("warehouse").args([mode, &id.to_string()]).args(nodes).current_dir(&self.directory),
+        )
+        .0
     }
 
     fn write(&self, node: usize, command: &Value) -> (u16, Value) {

@@ -4,9 +4,10 @@
 
 use std::{
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
 };
 
+use quorate_sim::harness::Process;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader},
     net::UnixStream,
@@ -46,21 +47,16 @@ fn without_time(line: &str, reply: String) -> String {
 
 /// A server on a socket in a directory of its own. It ends with the test.
 struct Redis {
-    process: Child,
+    _process: Process,
     folder: tempfile::TempDir,
 }
 
 impl Redis {
     fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let process = Command::new("redis-server")
-            .args(["--port", "0", "--save", "", "--unixsocket"])
-            .arg(socket(folder.path()))
-            .current_dir(folder.path())
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("this test needs redis-server");
-        Self { process, folder }
+        let mut command = Command::new("redis-server");
+        command.args(["--port", "0", "--save", "", "--unixsocket"]).arg(socket(folder.path()));
+        Self { _process: Process::spawn(command.current_dir(&folder).stdout(Stdio::null())), folder }
     }
 
     /// Connects as soon as the server listens.
@@ -76,13 +72,6 @@ impl Redis {
 
 fn socket(folder: &Path) -> std::path::PathBuf {
     folder.join("redis.sock")
-}
-
-impl Drop for Redis {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
 }
 
 async fn ask<S: AsyncRead + AsyncWrite + Unpin>(server: &mut BufReader<S>, line: &str) -> String {

@@ -2,34 +2,24 @@
 
 use std::{
     collections::BTreeMap,
-    env,
-    io::{BufRead, BufReader},
-    net::UdpSocket,
-    process::{Child, Command, Stdio},
-    sync::mpsc::{self, Receiver, Sender},
-    thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use crate::member::MEMBER;
-
-const MEMBERS: u64 = 8;
-/// A test that gets no report for this long has hung.
-const PATIENCE: Duration = Duration::from_secs(120);
+use quorate_sim::{
+    harness::{Process, TIMEOUT, child},
+    ports::free_udp_addresses,
+};
 
 /// Eight members that know each other.
+#[derive(Default)]
 pub(crate) struct Group {
-    processes: BTreeMap<u64, Child>,
+    processes: BTreeMap<u64, Process>,
     seen: BTreeMap<u64, Seen>,
-    reports: Receiver<(u64, String)>,
-    /// Ports of killed members. The others still send there, so no other process may get them.
-    kept: Vec<UdpSocket>,
 }
 
 /// What a member has reported.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
-    address: String,
     /// The members that are gone, in order.
     pub(crate) gone: Vec<u64>,
     /// How many others are up.
@@ -42,43 +32,27 @@ pub(crate) struct Seen {
 
 impl Group {
     pub(crate) fn start() -> Self {
-        let (reports_in, reports) = mpsc::channel();
-        let mut group = Self { processes: BTreeMap::new(), seen: BTreeMap::new(), reports, kept: Vec::new() };
-        group.start_member(1, &[], &reports_in);
-        group.wait_for("the first member listens", |_, seen| !seen.address.is_empty());
-        let first = group.seen[&1].address.clone();
-        (2..=MEMBERS).for_each(|id| group.start_member(id, &[&first], &reports_in));
+        // The others keep sending to the port of a killed member, so no other test may get it.
+        let (mut group, addresses) = (Self::default(), free_udp_addresses::<8>());
+        for (id, address) in (1..).zip(&addresses) {
+            let join = (id > 1).then_some(&addresses[0]);
+            let process = Process::interactive(child("member").args([&id.to_string(), address]).args(join));
+            assert_eq!(process.line(), "ready");
+            group.processes.insert(id, process);
+            group.seen.insert(id, Seen::default());
+        }
         group.wait_for_agreement();
         group
     }
 
-    fn start_member(&mut self, id: u64, join: &[&str], reports: &Sender<(u64, String)>) {
-        let mut command = Command::new(env::current_exe().unwrap());
-        command.args([MEMBER, &id.to_string()]).args(join);
-        let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (output, reports) = (process.stdout.take().unwrap(), reports.clone());
-        thread::spawn(move || {
-            for line in BufReader::new(output).lines().map_while(Result::ok) {
-                let _ = reports.send((id, line)); // fails once the test is over
-            }
-        });
-        self.processes.insert(id, process);
-        self.seen.insert(id, Seen::default());
-    }
-
     /// Kills a member with SIGKILL.
     pub(crate) fn kill(&mut self, id: u64) {
-        let process = self.processes.get_mut(&id).unwrap();
-        process.kill().unwrap();
-        process.wait().unwrap();
-        self.kept.push(UdpSocket::bind(&self.seen[&id].address).unwrap());
+        self.processes.remove(&id).unwrap().kill();
     }
 
     #[cfg(unix)]
-    pub(crate) fn signal(&self, whom: impl Fn(u64) -> bool, signal: rustix::process::Signal) {
-        for (_, process) in self.processes.iter().filter(|(id, _)| whom(**id)) {
-            rustix::process::kill_process(rustix::process::Pid::from_child(process), signal).unwrap();
-        }
+    pub(crate) fn signal(&self, whom: impl Fn(u64) -> bool, signal: &str) {
+        self.processes.iter().filter(|(id, _)| whom(**id)).for_each(|(_, process)| process.signal(signal));
     }
 
     pub(crate) const fn seen(&self) -> &BTreeMap<u64, Seen> {
@@ -99,19 +73,22 @@ impl Group {
     }
 
     fn wait(&mut self, what: &str, is_true: impl Fn(&BTreeMap<u64, Seen>) -> bool) {
+        let start = Instant::now();
         while !is_true(&self.seen) {
-            let report = self.reports.recv_timeout(PATIENCE);
-            let (id, line) = report.unwrap_or_else(|_| panic!("{what}: not yet, but {:#?}", self.seen));
-            self.seen.get_mut(&id).unwrap().hear(&line);
+            assert!(start.elapsed() < TIMEOUT, "{what}: not yet, but {:#?}", self.seen);
+            for (id, process) in &self.processes {
+                while let Some(line) = process.line_within(Duration::from_millis(5)) {
+                    self.seen.get_mut(id).unwrap().update(&line);
+                }
+            }
         }
     }
 }
 
 impl Seen {
-    fn hear(&mut self, report: &str) {
+    fn update(&mut self, report: &str) {
         let words: Vec<&str> = report.split(' ').collect();
         match words[..] {
-            ["listens", address] => address.clone_into(&mut self.address),
             ["gone", id] => self.gone.push(id.parse().unwrap()),
             ["view", live, remembered, sum] => {
                 self.live = live.parse().unwrap();
@@ -120,12 +97,5 @@ impl Seen {
             }
             _ => panic!("unknown report: {report}"),
         }
-    }
-}
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        self.processes.values_mut().for_each(|process| drop(process.kill()));
-        self.processes.values_mut().for_each(|process| drop(process.wait()));
     }
 }

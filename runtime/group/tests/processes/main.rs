@@ -2,11 +2,11 @@
 //!
 //! The members run this same program, so it has its own `main`.
 #![allow(
-    clippy::disallowed_methods,
+    clippy::disallowed_types,
     clippy::panic,
     clippy::print_stdout,
     clippy::unwrap_used,
-    reason = "a test with processes and threads, which fails by panicking"
+    reason = "a test with processes, which fails by panicking"
 )]
 
 mod group;
@@ -14,27 +14,16 @@ mod member;
 
 use std::process::ExitCode;
 
-use libtest_mimic::{Arguments, Trial};
+use quorate_sim::harness::{run_if_child, run_tests, test};
 
 fn main() -> ExitCode {
-    if member::run_if_asked() {
-        return ExitCode::SUCCESS;
-    }
-    let mut tests = vec![
+    run_if_child("member", member::run);
+    run_tests!([
         test("a_killed_member_is_reported_by_all_others", a_killed_member_is_reported_by_all_others),
         // Only Unix has signals that suspend a process.
         #[cfg(unix)]
         test("members_that_were_forgotten_return", members_that_were_forgotten_return),
-    ];
-    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
-    libtest_mimic::run(&arguments, tests).exit_code()
-}
-
-fn test(name: &str, scenario: fn()) -> Trial {
-    Trial::test(name, move || {
-        scenario();
-        Ok(())
-    })
+    ])
 }
 
 fn a_killed_member_is_reported_by_all_others() {
@@ -52,10 +41,10 @@ fn a_killed_member_is_reported_by_all_others() {
 fn members_that_were_forgotten_return() {
     let mut group = group::Group::start();
     let is_stopped = |id: u64| id % 2 == 0;
-    group.signal(is_stopped, rustix::process::Signal::STOP);
+    group.signal(is_stopped, "STOP");
     group.wait_for("half of the group is forgotten", |id, seen| {
         is_stopped(id) || (seen.live, seen.remembered) == (3, 0)
     });
-    group.signal(is_stopped, rustix::process::Signal::CONT);
+    group.signal(is_stopped, "CONT");
     group.wait_for_agreement();
 }

@@ -14,7 +14,7 @@ use quorate_sim::depth::is_full;
 
 pub(crate) use self::{
     client::Kind,
-    node::{Counter, run_if_asked},
+    node::{Counter, run_node},
 };
 use self::{
     client::{Client, Outcomes, add_numbers},

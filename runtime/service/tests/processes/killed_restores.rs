@@ -1,22 +1,20 @@
 //! A process that restores a backup is killed at each of its writes and syncs in turn.
 
-use std::{any::type_name, env, fs, path::Path, process::Command};
+use std::{any::type_name, fs, path::Path, process::Command};
 
 use quorate_service::{BackupError, Config, Node, StartError, block_on};
+use quorate_sim::harness::{child, run_if_child};
 
 use crate::{
     kinds::{Kind, quick, retry},
     tally::{Counts, Tally},
 };
 
-/// The first argument of the process that is killed is the type of its state. The second is a directory.
-pub(crate) fn restore_if_asked<K: Kind>() -> bool {
-    let [_, state, directory] = &env::args().collect::<Vec<_>>()[..] else { return false };
-    let is_asked = state == type_name::<K>();
-    if is_asked {
-        block_on(restore::<K>(directory.as_ref()).unwrap().stop()).unwrap();
-    }
-    is_asked
+/// The role of the process that is killed is the type of its state. Its argument is a directory.
+pub(crate) fn restore_if_child<K: Kind>() {
+    run_if_child(type_name::<K>(), |arguments| {
+        block_on(restore::<K>(arguments[0].as_ref()).unwrap().stop()).unwrap();
+    });
 }
 
 pub(crate) fn a_restore_can_be_retried_after_each_step<K: Kind>() {
@@ -69,15 +67,10 @@ fn rescue<K: Kind>() -> (Vec<u8>, u64, u64) {
 /// Runs the restore in a process that is killed when one of its threads makes this system call for the `nth`
 /// time.
 fn is_killed<K: Kind>(directory: &Path, call: &str, nth: u32) -> bool {
-    let mut strace = Command::new("strace");
-    strace.args([
-        "-f",
-        "-e",
-        &format!("trace={call}"),
-        "-e",
-        &format!("inject={call}:signal=KILL:when={nth}"),
-    ]);
-    strace.arg(env::current_exe().unwrap()).arg(type_name::<K>()).arg(directory);
+    let (mut strace, child) = (Command::new("strace"), child(type_name::<K>()));
+    strace.arg("-f").arg(format!("-etrace={call}")).arg(format!("-einject={call}:signal=KILL:when={nth}"));
+    strace.arg(child.get_program()).arg(directory);
+    strace.envs(child.get_envs().filter_map(|(name, value)| Some((name, value?))));
     let output = strace.output().expect("strace");
     assert!(
         output.status.success() || String::from_utf8_lossy(&output.stderr).contains("killed by SIGKILL"),

@@ -24,37 +24,30 @@ mod seats_example;
 #[path = "../tally.rs"]
 mod tally;
 
-use std::{
-    io::{self, Read as _},
-    process::{self, ExitCode},
-    thread,
-};
+use std::process::ExitCode;
 
-use libtest_mimic::{Arguments, Trial};
 use quorate_service::{Persistent, Sessions};
+use quorate_sim::harness::{run_if_child, run_tests, test};
 
 use crate::{
     counter::Kind,
-    killed_restores::{a_restore_can_be_retried_after_each_step, restore_if_asked},
+    killed_restores::{a_restore_can_be_retried_after_each_step, restore_if_child},
 };
 
 type InMemory = Sessions<kinds::InMemory>;
 type InDatabase = Persistent<tally::Tally>;
 
 fn main() -> ExitCode {
-    restore::crash_if_asked();
-    if counter::run_if_asked() || seats::run_if_asked() {
-        return ExitCode::SUCCESS;
-    }
-    if restore_if_asked::<InMemory>() || restore_if_asked::<InDatabase>() {
-        return ExitCode::SUCCESS;
-    }
-    let mut tests = vec![
+    run_if_child("counter", counter::run_node);
+    run_if_child("crash", restore::crash);
+    run_if_child("seats", seats::run_node);
+    restore_if_child::<InMemory>();
+    restore_if_child::<InDatabase>();
+    run_tests!([
         // These two need strace.
-        test("killed_restores::in_memory", a_restore_can_be_retried_after_each_step::<InMemory>)
-            .with_ignored_flag(true),
+        test("killed_restores::in_memory", a_restore_can_be_retried_after_each_step::<InMemory>).ignored(),
         test("killed_restores::in_a_database", a_restore_can_be_retried_after_each_step::<InDatabase>)
-            .with_ignored_flag(true),
+            .ignored(),
         test("counter::additions_survive_killed_leaders", || {
             counter::additions_survive_killed_leaders(Kind::Plain);
         }),
@@ -67,23 +60,5 @@ fn main() -> ExitCode {
         ),
         test("seats::bookings_survive_killed_nodes", seats::bookings_survive_killed_nodes),
         test("seats::bookings_survive_a_rolling_restart", seats::bookings_survive_a_rolling_restart),
-    ];
-    let arguments = Arguments::from_iter(quorate_sim::filters::apply(&mut tests, Trial::name));
-    libtest_mimic::run(&arguments, tests).exit_code()
-}
-
-fn test(name: &str, scenario: fn()) -> Trial {
-    Trial::test(name, move || {
-        scenario();
-        Ok(())
-    })
-}
-
-/// Makes this process exit when its standard input closes. The test holds the other end, so no node outlives
-/// it.
-fn exit_with_the_test() {
-    thread::spawn(|| {
-        let _ = io::stdin().read_to_end(&mut Vec::new());
-        process::exit(0);
-    });
+    ])
 }

@@ -1,20 +1,14 @@
 //! A process that dies in `Node::start_from`, after it has written the backup.
 
-use std::{
-    env,
-    fs::File,
-    path::Path,
-    process::{self, Command},
-};
+use std::{fs::File, path::Path, process};
 
 use quorate_service::{
     Backup, Config, Node, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, block_on,
 };
+use quorate_sim::harness::child;
 
 use crate::counter::Counter;
 
-/// The first argument of that process. The second is a directory.
-const CRASH: &str = "crash-in-a-restore";
 const CRASHED: i32 = 77;
 
 /// Exits without any cleanup when it is asked for a snapshot, which a node does once before it starts.
@@ -41,15 +35,11 @@ fn config(data: &Path) -> Config {
     config
 }
 
-/// Crashes if the arguments say so.
-pub(crate) fn crash_if_asked() {
-    if let [_, first, folder] = &env::args().collect::<Vec<_>>()[..] {
-        if first == CRASH {
-            let folder = Path::new(folder);
-            let backup = Backup::read_from(File::open(folder.join("backup")).unwrap()).unwrap();
-            panic!("{:?}", Node::start_from(&backup, config(&folder.join("new")), Crashing));
-        }
-    }
+/// The program of that process. Its argument is a directory.
+pub(crate) fn crash(arguments: &[&str]) {
+    let folder = Path::new(arguments[0]);
+    let backup = Backup::read_from(File::open(folder.join("backup")).unwrap()).unwrap();
+    panic!("{:?}", Node::start_from(&backup, config(&folder.join("new")), Crashing));
 }
 
 pub(crate) fn a_restore_can_be_retried_after_a_crash() {
@@ -60,7 +50,7 @@ pub(crate) fn a_restore_can_be_retried_after_a_crash() {
     block_on(old.stop()).unwrap();
     backup.write_to(File::create(folder.path().join("backup")).unwrap()).unwrap();
 
-    let crashed = Command::new(env::current_exe().unwrap()).arg(CRASH).arg(folder.path()).status().unwrap();
+    let crashed = child("crash").arg(folder.path()).status().unwrap();
     assert_eq!(crashed.code(), Some(CRASHED));
     let data = folder.path().join("new");
     assert!(data.join("journal-0").exists(), "the process has died too early");

@@ -2,23 +2,41 @@
 //! restarted: nothing that was acknowledged is lost, and a retried request acts once.
 
 mod client;
-mod process;
 
 use std::{
     collections::BTreeMap,
+    path::Path,
     sync::mpsc,
     thread::{self, JoinHandle},
 };
 
-use quorate_sim::{depth::is_full, ports::free_addresses};
+use quorate_sim::{
+    depth::is_full,
+    harness::{Process, child},
+    ports::free_addresses,
+};
 use serde_json::Value;
 use tempfile::TempDir;
 
-pub(crate) use self::process::run_if_asked;
-use self::{client::Client, process::Process};
+use self::client::Client;
 
 const NODES: usize = 3;
 const CLIENTS: usize = 6;
+
+/// The arguments are those of the example.
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run_node(arguments: &[&str]) {
+    crate::seats_example::run(&arguments.iter().map(|&it| it.to_owned()).collect::<Vec<_>>()).await.unwrap();
+}
+
+/// Starts a node, and waits until it accepts clients.
+fn start_node(id: usize, folder: &Path, http: &str, nodes: &[String]) -> Process {
+    let id = id.to_string();
+    let (process, line) =
+        Process::server(child("seats").arg(&id).arg(folder.join(&id)).arg(http).args(nodes));
+    assert!(line.starts_with("Node"), "{line}");
+    process
+}
 
 /// The nodes, and clients that book and free seats of their own without a pause.
 struct Service {
@@ -36,7 +54,7 @@ impl Service {
         let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses::<{ 2 * NODES }>());
         let (peers, http) = (addresses[..NODES].to_vec(), addresses[NODES..].to_vec());
         let processes =
-            (0..NODES).map(|nth| Process::start(nth + 1, folder.path(), &http[nth], &peers)).collect();
+            (0..NODES).map(|nth| start_node(nth + 1, folder.path(), &http[nth], &peers)).collect();
         let (changed_in, changed) = mpsc::channel();
         let client = |nth| {
             let (client, changed) = (Client::new(&http, nth % NODES), changed_in.clone());
@@ -46,7 +64,7 @@ impl Service {
     }
 
     fn restart(&mut self, id: usize) {
-        self.processes[id - 1] = Process::start(id, self.folder.path(), &self.http[id - 1], &self.peers);
+        self.processes[id - 1] = start_node(id, self.folder.path(), &self.http[id - 1], &self.peers);
     }
 
     /// Waits until some more changes are acknowledged.

@@ -1,19 +1,14 @@
 //! Five processes keep serving while one is in a crash loop, one is frozen, and both at the same time.
 
 use std::{
-    io::{BufRead as _, BufReader, Lines, Write as _},
-    path::Path,
-    process::{Child, ChildStdout, Command, Stdio},
     sync::mpsc::{self, TryRecvError},
     thread,
-    time::Duration,
 };
 
-use quorate_shards::{Backup, Config, Layout, PartStatus, Shards, Status, block_on};
-use quorate_sim::{depth::is_full, ports::free_addresses};
-use rustix::process::{Pid, Signal, kill_process};
+use quorate_shards::{Backup, PartStatus, Shards, Status, block_on};
+use quorate_sim::{depth::is_full, harness::Process, ports::free_addresses};
 
-use crate::bank::Bank;
+use crate::{bank::Bank, config, start_node};
 
 /// The test uses the lower half of the accounts. The upper half is for the background load, whose locks may
 /// be held for as long as another of its shards is unavailable.
@@ -22,74 +17,47 @@ const FUNDS: i64 = 1_000_000;
 const FROZEN: u64 = 4;
 const CRASHING: u64 = 5;
 
-struct Process {
-    child: Child,
-    output: Lines<BufReader<ChildStdout>>,
-}
-
-impl Process {
-    fn start(id: u64, data: &Path, addresses: &[String]) -> Self {
-        let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["--one-of-five", &id.to_string()]).arg(data.join(id.to_string())).args(addresses);
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        Self { output: BufReader::new(child.stdout.take().unwrap()).lines(), child }
-    }
-
-    #[track_caller]
-    fn ask(&mut self, request: &str) -> i64 {
-        writeln!(self.child.stdin.as_mut().unwrap(), "{request}").unwrap();
-        self.output.next().expect("the node has failed").unwrap().parse().unwrap()
-    }
-
-    fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(&self.child), signal).unwrap();
-    }
-}
-
-/// A frozen process would not exit at the end of its input.
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.child.kill(); // fails if it has exited
-        self.child.wait().unwrap();
-    }
+#[track_caller]
+fn ask(node: &Process, request: &str) -> i64 {
+    node.ask(request).parse().unwrap()
 }
 
 pub(crate) fn a_broken_minority_stops_no_healthy_shard() {
     let data = tempfile::tempdir().unwrap();
     let addresses = free_addresses::<5>();
-    let start = |id| Process::start(id, data.path(), &addresses);
-    let [one, two, three, mut frozen, mut crashing] = [1, 2, 3, FROZEN, CRASHING].map(start);
-    let mut healthy = [one, two, three];
+    let start = |id| start_node("one of five", id, data.path(), &addresses);
+    let [one, two, three, frozen, mut crashing] = [1, 2, 3, FROZEN, CRASHING].map(start);
+    let healthy = [one, two, three];
     let total = FUNDS * i64::try_from(ACCOUNTS).unwrap();
-    assert_eq!(healthy[0].ask("fund"), total);
+    assert_eq!(ask(&healthy[0], "fund"), total);
     let mut received = 0;
     // Each of these fails if any call does.
-    let mut serve = |healthy: &mut [Process; 3], request| {
-        for node in healthy.iter_mut().take(if is_full() { 3 } else { 1 }) {
-            received += node.ask(request);
+    let mut serve = |request| {
+        for node in healthy.iter().take(if is_full() { 3 } else { 1 }) {
+            received += ask(node, request);
         }
     };
 
-    crashing.ask("lead quiescent shards");
+    ask(&crashing, "lead quiescent shards");
     crashing = during_crash_loop(crashing, &start, || {
-        serve(&mut healthy, "use all shards");
-        healthy[1].ask("start load");
-        assert_eq!(healthy[2].ask("sum"), total);
+        serve("use all shards");
+        ask(&healthy[1], "start load");
+        assert_eq!(ask(&healthy[2], "sum"), total);
     });
 
-    frozen.ask("lead shards");
-    frozen.ask("start load");
-    crashing.ask("connect");
-    frozen.signal(Signal::STOP);
-    serve(&mut healthy, "use all shards");
-    assert_eq!(healthy[2].ask("sum"), total);
+    ask(&frozen, "lead shards");
+    ask(&frozen, "start load");
+    ask(&crashing, "connect");
+    frozen.signal("STOP");
+    serve("use all shards");
+    assert_eq!(ask(&healthy[2], "sum"), total);
 
-    crashing = during_crash_loop(crashing, &start, || serve(&mut healthy, "use healthy shards"));
+    crashing = during_crash_loop(crashing, &start, || serve("use healthy shards"));
 
-    frozen.signal(Signal::CONT);
-    assert_eq!(frozen.ask("sum"), total);
-    assert_eq!(crashing.ask("read the first account"), FUNDS + received);
-    assert_eq!(crashing.ask("sum of a backup"), total);
+    frozen.signal("CONT");
+    assert_eq!(ask(&frozen, "sum"), total);
+    assert_eq!(ask(&crashing, "read the first account"), FUNDS + received);
+    assert_eq!(ask(&crashing, "sum of a backup"), total);
 }
 
 /// Each run of the node lasts until it has exchanged heartbeats, so its peers keep seeing it alive.
@@ -103,8 +71,8 @@ fn during_crash_loop(
         let (working, work_ended) = mpsc::channel::<()>();
         let crashes = scope.spawn(move || {
             for run in 1.. {
-                let mut node = start(CRASHING);
-                node.ask("connect");
+                let node = start(CRASHING);
+                ask(&node, "connect");
                 if run > 2 && work_ended.try_recv() == Err(TryRecvError::Disconnected) {
                     return node;
                 }
@@ -118,10 +86,8 @@ fn during_crash_loop(
 }
 
 /// Answers each line of its input with a number. Exits at the end of the input, and if a call fails.
-pub(crate) fn node(id: u64, data: &str, addresses: &[String]) {
-    let mut config = Config::new("bank", id, data, (1..).zip(addresses.iter().map(String::as_str))).unwrap();
-    config.settings.layout = Layout::Hash(10);
-    config.settings.call_timeout = Duration::from_secs(120);
+pub(crate) fn node(arguments: &[&str]) {
+    let (id, config) = config(arguments, 10);
     let node = Shards::<Bank>::start(config).unwrap();
     let sum = |amount| block_on(node.transact((0..ACCOUNTS).map(|it| (it, amount)))).unwrap().iter().sum();
     let led = |status: &Status| -> Vec<_> {

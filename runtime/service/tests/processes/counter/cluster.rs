@@ -1,15 +1,16 @@
 //! Starts and kills the processes of the nodes.
 
 use std::{
-    env, fs,
-    io::{BufRead, BufReader},
+    fs,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
 };
 
-use quorate_sim::ports::free_addresses;
+use quorate_sim::{
+    harness::{Process, child},
+    ports::free_addresses,
+};
 
-use super::{client::Client, node::NODE};
+use super::client::Client;
 
 pub(crate) const NODES: u64 = 3;
 
@@ -48,9 +49,10 @@ impl Cluster {
 
     /// Starts a node and waits until it accepts clients.
     fn start_process(&self, id: u64) -> Process {
-        // While a node is down, its port is free, and another program may use it for a moment.
-        let started = (0..20).find_map(|_| Process::start(id, self.folder.path(), &self.addresses));
-        started.expect("a node that starts")
+        let (process, line) =
+            Process::server(child("counter").arg(id.to_string()).arg(self.folder()).args(&self.addresses));
+        assert_eq!(line, "ready");
+        process
     }
 }
 
@@ -61,33 +63,4 @@ fn index(id: impl TryInto<usize, Error: std::fmt::Debug>) -> usize {
 /// The file with the address at which a running node accepts clients.
 pub(crate) fn address_file(folder: &Path, id: u64) -> PathBuf {
     folder.join(format!("{id}.address"))
-}
-
-/// A process that is killed when this value is dropped.
-struct Process(Child);
-
-impl Process {
-    fn start(id: u64, folder: &Path, addresses: &[String]) -> Option<Self> {
-        let mut command = Command::new(env::current_exe().unwrap());
-        command.arg(NODE).arg(id.to_string()).arg(folder).args(addresses);
-        let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let mut process = Self(child);
-        let mut line = String::new();
-        BufReader::new(process.0.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        (line == "ready\n").then_some(process)
-    }
-
-    /// Kills the process with SIGKILL, and waits until it is gone.
-    fn kill(&mut self) {
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // Fails if the process has exited.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }

@@ -1,7 +1,7 @@
 //! The program of a node: a replicated counter that answers clients over TCP.
 
 use std::{
-    env, fs,
+    fs,
     io::{BufRead, BufReader, Write},
     net::{TcpListener, TcpStream},
     path::Path,
@@ -14,10 +14,6 @@ use quorate_service::{
 };
 
 use super::cluster::address_file;
-
-/// The first argument of a process that is to run a node. The others are its id, the directory, and the
-/// addresses of all nodes.
-pub(crate) const NODE: &str = "run-a-node";
 
 pub(crate) struct Counter(pub(crate) i64);
 
@@ -39,20 +35,11 @@ impl StateMachine for Counter {
     }
 }
 
-/// Runs a node if the arguments say so, until the process is killed. Otherwise returns `false`.
-pub(crate) fn run_if_asked() -> bool {
-    let args: Vec<String> = env::args().collect();
-    match &args[..] {
-        [_, first, id, folder, addresses @ ..] if first == NODE => {
-            run(id.parse().unwrap(), folder.as_ref(), addresses);
-            true
-        }
-        _ => false,
-    }
-}
-
-fn run(id: u64, folder: &Path, addresses: &[String]) {
-    let nodes = (1..).zip(addresses.iter().map(String::as_str));
+/// The arguments are its id, the directory, and the addresses of all nodes.
+pub(crate) fn run_node(arguments: &[&str]) {
+    let [id, folder, addresses @ ..] = arguments else { panic!("{arguments:?}") };
+    let (id, folder): (u64, _) = (id.parse().unwrap(), Path::new(folder));
+    let nodes = (1..).zip(addresses.iter().copied());
     let mut config = Config::new("processes", id, folder.join(id.to_string()), nodes).unwrap();
     // Small enough that restarted nodes find snapshots.
     config.replica.snapshot_log_bytes_min = 5_000;
@@ -63,7 +50,6 @@ fn run(id: u64, folder: &Path, addresses: &[String]) {
     fs::write(&unfinished, clients.local_addr().unwrap().to_string()).unwrap();
     fs::rename(unfinished, address_file(folder, id)).unwrap();
     println!("ready");
-    crate::exit_with_the_test();
     for stream in clients.incoming() {
         let node = node.clone();
         thread::spawn(move || serve(&node, stream.unwrap()));

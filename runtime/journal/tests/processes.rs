@@ -1,0 +1,87 @@
+//! Runs the example in three processes and kills them with SIGKILL, one after another, while lines are being
+//! added. No line that a node has printed is lost, and all nodes print the same.
+//!
+//! The processes run this same program, so it has its own `main`.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+#[path = "../examples/udp.rs"]
+#[allow(dead_code, reason = "its main has fixed addresses")]
+mod udp;
+
+use std::{path::Path, process::ExitCode, time::Duration};
+
+use quorate_machine::NodeId;
+use quorate_sim::{
+    harness::{Process, child, run_if_child, run_tests, test},
+    ports::free_udp_addresses,
+};
+
+fn main() -> ExitCode {
+    run_if_child("node", |arguments| {
+        let (id, addresses) = arguments.split_first().unwrap();
+        let nodes = (1..).map(NodeId).zip(addresses.iter().map(|address| address.parse().unwrap()));
+        udp::run(NodeId(id.parse().unwrap()), &nodes.collect())
+    });
+    run_tests!([test("no_printed_line_is_lost", no_printed_line_is_lost)])
+}
+
+fn no_printed_line_is_lost() {
+    let folder = tempfile::tempdir().unwrap();
+    let addresses = free_udp_addresses::<3>();
+    let mut nodes = [1, 2, 3].map(|id| Node::start(id, folder.path(), &addresses));
+    let mut lines = (1..).map(|number| format!("line {number}"));
+    for victim in [0, 1, 2, 0, 1, 2] {
+        let witness = (victim + 1) % nodes.len();
+        for line in lines.by_ref().take(20) {
+            nodes[witness].process.send(&line);
+        }
+        nodes[victim].insist(&lines.next().unwrap());
+        let printed = nodes[victim].kill();
+
+        let last = lines.next().unwrap();
+        nodes[witness].insist(&last);
+        nodes[victim] = Node::start(victim + 1, folder.path(), &addresses);
+        nodes[victim].wait_for(&last);
+        assert!(nodes[victim].printed.starts_with(&printed), "node {} has lost a line", victim + 1);
+        let both = nodes[victim].printed.iter().zip(&nodes[witness].printed);
+        both.for_each(|(one, other)| assert_eq!(one, other, "the nodes disagree"));
+    }
+}
+
+struct Node {
+    process: Process,
+    /// The lines that were read from it.
+    printed: Vec<String>,
+}
+
+impl Node {
+    /// Starts a node, and waits until it runs.
+    fn start(id: usize, folder: &Path, addresses: &[String]) -> Self {
+        let (process, _) =
+            Process::server(child("node").arg(id.to_string()).args(addresses).current_dir(folder));
+        Self { process, printed: Vec::new() }
+    }
+
+    /// Types a line until the node prints it. A line may be lost with the leader.
+    fn insist(&mut self, line: &str) {
+        self.process.send(line);
+        while self.printed.last().is_none_or(|printed| printed != line) {
+            match self.process.line_within(Duration::from_secs(1)) {
+                Some(printed) => self.printed.push(printed),
+                None => self.process.send(line),
+            }
+        }
+    }
+
+    fn wait_for(&mut self, line: &str) {
+        while self.printed.last().is_none_or(|printed| printed != line) {
+            self.printed.push(self.process.line());
+        }
+    }
+
+    /// Kills the process with SIGKILL, and returns all that it has printed.
+    fn kill(&mut self) -> Vec<String> {
+        self.process.kill();
+        self.printed.drain(..).chain(self.process.lines()).collect()
+    }
+}
