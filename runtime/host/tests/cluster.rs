@@ -1,168 +1,152 @@
 //! Up to three hosts in one process, connected over loopback.
 
-use crate::common::{Cluster, run, soon, until};
+use crate::common::{Cluster, soon, until};
 use quorate_machine::Tag;
 
-#[test]
-fn three_hosts_commit_writes() {
-    run(async {
-        let mut cluster = Cluster::new(3);
-        let mut nodes: Vec<_> = (1..=3).map(|node| cluster.start(node)).collect();
-        for value in 1..=100 {
-            assert_eq!(nodes[0].write(value).await.number, value);
-        }
-        for node in nodes {
-            assert!(node.metrics.journal_syncs() > 0);
-            node.stop().await;
-        }
-    });
-}
-
-#[test]
-fn committed_writes_survive_a_restart_of_all_hosts() {
-    run(async {
-        let mut cluster = Cluster::new(3);
-        let mut nodes: Vec<_> = (1..=3).map(|node| cluster.start(node)).collect();
-        for value in 1..=10 {
-            nodes[0].write(value).await;
-        }
-        for node in nodes {
-            node.stop().await;
-        }
-        let mut nodes: Vec<_> = (1..=3).map(|node| cluster.start(node)).collect();
-        assert_eq!((nodes[0].recovery.incarnation, nodes[0].recovery.records), (2, 10));
-        assert_eq!(nodes[0].write(11).await.number, 11);
-        for node in nodes {
-            node.stop().await;
-        }
-    });
-}
-
-#[test]
-fn writes_need_only_a_majority_and_a_lost_peer_is_connected_again() {
-    run(async {
-        let mut cluster = Cluster::new(3);
-        drop(cluster.listener(3));
-        let mut writer = cluster.start(1);
-        let second = cluster.start(2);
-        writer.write(1).await;
-        until("a failed dial", || writer.metrics.dials_failed() > 1).await;
-        second.stop().await;
-
-        // The third node has been down until now, and is needed for a majority.
-        let third = cluster.start(3);
-        writer.write(2).await;
-        until("a connection lost", || writer.metrics.connections_lost() > 0).await;
-        let records = third.handle.inspect(|_, recorder| recorder.received).await.unwrap();
-        assert_eq!(records, 0, "only the writer hears events");
-
-        // The writer connects again to the node that was stopped.
-        let made = writer.metrics.connections_made();
-        let second = cluster.start(2);
-        until("a connection made again", || writer.metrics.connections_made() > made).await;
-        third.stop().await;
-        writer.write(3).await;
-        writer.stop().await;
-        second.stop().await;
-    });
-}
-
-#[test]
-fn messages_for_a_dead_peer_are_limited_and_dropped_ones_are_counted() {
-    run(async {
-        let mut cluster = Cluster::new(2);
-        cluster.limits.peer_queue_messages_max = 1;
-        cluster.limits.backoff_min = std::time::Duration::from_secs(60);
-        cluster.limits.backoff_max = std::time::Duration::from_secs(60);
-        drop(cluster.listener(2));
-        let writer = cluster.start(1);
-        until("a failed dial", || writer.metrics.dials_failed() == 1).await;
-        writer.handle.submit(Tag(1), 1).await.unwrap();
-        until("a full queue", || writer.metrics.dropped_queue_full() >= 3).await;
-        assert_eq!(writer.metrics.messages_sent(), 0);
-        writer.stop().await;
-    });
-}
-
-#[test]
-fn a_stopping_host_finishes_submitted_commands_and_accepts_no_more() {
-    run(async {
-        let mut cluster = Cluster::new(1);
-        let mut node = cluster.start(1);
-        node.handle
-            .enter(|recorder, commands| {
-                recorder.pending = true;
-                commands.submit(Tag(5), 5);
-            })
-            .await
-            .unwrap();
-        let handle = node.handle.clone();
-        handle.stop();
-        let event = soon("the answer", node.events.recv()).await.unwrap();
-        assert!(matches!(event, crate::common::Event::Written { tag: Tag(5), .. }), "{event:?}");
+#[tokio::test]
+async fn three_hosts_commit_writes() {
+    let mut cluster = Cluster::new(3);
+    let mut nodes: Vec<_> = (1..=3).map(|node| cluster.start(node)).collect();
+    for value in 1..=100 {
+        assert_eq!(nodes[0].write(value).await.number, value);
+    }
+    for node in nodes {
+        assert!(node.metrics.journal_syncs() > 0);
         node.stop().await;
-        assert!(handle.submit(Tag(6), 6).await.is_err());
-        assert_eq!(cluster.start(1).recovery.records, 1);
-    });
+    }
 }
 
-#[test]
-fn a_stopping_host_takes_answers_until_nothing_is_pending() {
-    run(async {
-        let mut cluster = Cluster::new(1);
-        let mut node = cluster.start(1);
-        let handle = node.handle.clone();
-        handle.enter(|recorder, _| recorder.pending = true).await.unwrap();
-        handle.stop();
-        while handle.enter(|_, _| {}).await.is_ok() {}
-        handle.answer(Tag(5), 5).unwrap();
-        let event = soon("the answer", node.events.recv()).await.unwrap();
-        assert!(matches!(event, crate::common::Event::Written { tag: Tag(5), .. }), "{event:?}");
+#[tokio::test]
+async fn committed_writes_survive_a_restart_of_all_hosts() {
+    let mut cluster = Cluster::new(3);
+    let mut nodes: Vec<_> = (1..=3).map(|node| cluster.start(node)).collect();
+    for value in 1..=10 {
+        nodes[0].write(value).await;
+    }
+    for node in nodes {
         node.stop().await;
-        assert!(handle.answer(Tag(6), 6).is_err());
-    });
-}
-
-#[test]
-fn a_stopping_host_ends_after_drain_max() {
-    run(async {
-        let mut cluster = Cluster::new(2);
-        cluster.limits.drain_max = std::time::Duration::from_millis(50);
-        let node = cluster.start(1);
-        // This gets no answer, since the second node is down.
-        node.handle
-            .enter(|recorder, commands| {
-                recorder.pending = true;
-                commands.submit(Tag(5), 5);
-            })
-            .await
-            .unwrap();
+    }
+    let mut nodes: Vec<_> = (1..=3).map(|node| cluster.start(node)).collect();
+    assert_eq!((nodes[0].recovery.incarnation, nodes[0].recovery.records), (2, 10));
+    assert_eq!(nodes[0].write(11).await.number, 11);
+    for node in nodes {
         node.stop().await;
-    });
+    }
 }
 
-#[test]
-fn commands_wait_for_a_slow_disk_and_none_is_lost() {
-    run(async {
-        let mut cluster = Cluster::new(1);
-        cluster.limits.journal_queue_bytes_max = 1;
-        cluster.limits.commands_max = 2;
-        let mut node = cluster.start(1);
-        let handle = node.handle.clone();
-        let submitting = tokio::spawn(async move {
-            for value in 0..500 {
-                handle.submit(Tag(value), value).await.unwrap();
-            }
+#[tokio::test]
+async fn writes_need_only_a_majority_and_a_lost_peer_is_connected_again() {
+    let mut cluster = Cluster::new(3);
+    drop(cluster.listener(3));
+    let mut writer = cluster.start(1);
+    let second = cluster.start(2);
+    writer.write(1).await;
+    until("a failed dial", || writer.metrics.dials_failed() > 1).await;
+    second.stop().await;
+
+    // The third node has been down until now, and is needed for a majority.
+    let third = cluster.start(3);
+    writer.write(2).await;
+    until("a connection lost", || writer.metrics.connections_lost() > 0).await;
+    let records = third.handle.inspect(|_, recorder| recorder.received).await.unwrap();
+    assert_eq!(records, 0, "only the writer hears events");
+
+    // The writer connects again to the node that was stopped.
+    let made = writer.metrics.connections_made();
+    let second = cluster.start(2);
+    until("a connection made again", || writer.metrics.connections_made() > made).await;
+    third.stop().await;
+    writer.write(3).await;
+    writer.stop().await;
+    second.stop().await;
+}
+
+#[tokio::test]
+async fn messages_for_a_dead_peer_are_limited_and_dropped_ones_are_counted() {
+    let mut cluster = Cluster::new(2);
+    cluster.limits.peer_queue_messages_max = 1;
+    cluster.limits.backoff_min = std::time::Duration::from_secs(60);
+    cluster.limits.backoff_max = std::time::Duration::from_secs(60);
+    drop(cluster.listener(2));
+    let writer = cluster.start(1);
+    until("a failed dial", || writer.metrics.dials_failed() == 1).await;
+    writer.handle.submit(Tag(1), 1).await.unwrap();
+    until("a full queue", || writer.metrics.dropped_queue_full() >= 3).await;
+    assert_eq!(writer.metrics.messages_sent(), 0);
+    writer.stop().await;
+}
+
+#[tokio::test]
+async fn a_stopping_host_finishes_submitted_commands_and_accepts_no_more() {
+    let mut cluster = Cluster::new(1);
+    let mut node = cluster.start(1);
+    node.handle
+        .enter(|recorder, commands| {
+            recorder.pending = true;
+            commands.submit(Tag(5), 5);
+        })
+        .await
+        .unwrap();
+    let handle = node.handle.clone();
+    handle.stop();
+    let event = soon("the answer", node.events.recv()).await.unwrap();
+    assert!(matches!(event, crate::common::Event::Written { tag: Tag(5), .. }), "{event:?}");
+    node.stop().await;
+    assert!(handle.submit(Tag(6), 6).await.is_err());
+    assert_eq!(cluster.start(1).recovery.records, 1);
+}
+
+#[tokio::test]
+async fn a_stopping_host_takes_answers_until_nothing_is_pending() {
+    let mut cluster = Cluster::new(1);
+    let mut node = cluster.start(1);
+    let handle = node.handle.clone();
+    handle.enter(|recorder, _| recorder.pending = true).await.unwrap();
+    handle.stop();
+    while handle.enter(|_, _| {}).await.is_ok() {}
+    handle.answer(Tag(5), 5).unwrap();
+    let event = soon("the answer", node.events.recv()).await.unwrap();
+    assert!(matches!(event, crate::common::Event::Written { tag: Tag(5), .. }), "{event:?}");
+    node.stop().await;
+    assert!(handle.answer(Tag(6), 6).is_err());
+}
+
+#[tokio::test]
+async fn a_stopping_host_ends_after_drain_max() {
+    let mut cluster = Cluster::new(2);
+    cluster.limits.drain_max = std::time::Duration::from_millis(50);
+    let node = cluster.start(1);
+    // This gets no answer, since the second node is down.
+    node.handle
+        .enter(|recorder, commands| {
+            recorder.pending = true;
+            commands.submit(Tag(5), 5);
+        })
+        .await
+        .unwrap();
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn commands_wait_for_a_slow_disk_and_none_is_lost() {
+    let mut cluster = Cluster::new(1);
+    cluster.limits.journal_queue_bytes_max = 1;
+    cluster.limits.commands_max = 2;
+    let mut node = cluster.start(1);
+    let handle = node.handle.clone();
+    let submitting = tokio::spawn(async move {
+        for value in 0..500 {
+            handle.submit(Tag(value), value).await.unwrap();
+        }
+    });
+    let mut answered = Vec::new();
+    while answered.len() < 500 {
+        answered.push(match soon("an answer", node.events.recv()).await.unwrap() {
+            crate::common::Event::Written { tag, .. } | crate::common::Event::Refused { tag, .. } => tag,
         });
-        let mut answered = Vec::new();
-        while answered.len() < 500 {
-            answered.push(match soon("an answer", node.events.recv()).await.unwrap() {
-                crate::common::Event::Written { tag, .. } | crate::common::Event::Refused { tag, .. } => tag,
-            });
-        }
-        submitting.await.unwrap();
-        answered.sort();
-        assert!(answered.iter().copied().eq((0..500).map(Tag)), "an answer is missing, or came twice");
-        node.stop().await;
-    });
+    }
+    submitting.await.unwrap();
+    answered.sort();
+    assert!(answered.iter().copied().eq((0..500).map(Tag)), "an answer is missing, or came twice");
+    node.stop().await;
 }

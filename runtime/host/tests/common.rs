@@ -237,8 +237,3 @@ impl Node {
         soon("the end", self.running).await.unwrap().unwrap();
     }
 }
-
-/// Runs an async test on one thread, as the command does.
-pub fn run(test: impl Future<Output = ()>) {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(test);
-}

@@ -20,73 +20,65 @@ use tokio::{
 };
 
 use crate::{
-    common::{Cluster, run, soon, until},
+    common::{Cluster, soon, until},
     network::capture_introduction,
 };
 
-#[test]
-pub(crate) fn a_peer_must_introduce_itself_as_it_was_authenticated() {
-    run(async {
-        let cluster = Cluster::new(3);
-        let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
-        let (mut near, far) = duplex(1_024);
-        near.write_all(&capture_introduction(&cluster).await).await.unwrap(); // of node 2
-        node.handle.accept(Connection::authenticated_as(3, far)).unwrap();
-        let accepted = || node.metrics.connections_accepted() > 0;
-        until("an answer", || node.metrics.refused_certificate() == 1 || accepted()).await;
-        assert!(!accepted(), "node 3 has acted as node 2");
-        node.stop().await;
-    });
+#[tokio::test]
+pub(crate) async fn a_peer_must_introduce_itself_as_it_was_authenticated() {
+    let cluster = Cluster::new(3);
+    let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+    let (mut near, far) = duplex(1_024);
+    near.write_all(&capture_introduction(&cluster).await).await.unwrap(); // of node 2
+    node.handle.accept(Connection::authenticated_as(3, far)).unwrap();
+    let accepted = || node.metrics.connections_accepted() > 0;
+    until("an answer", || node.metrics.refused_certificate() == 1 || accepted()).await;
+    assert!(!accepted(), "node 3 has acted as node 2");
+    node.stop().await;
 }
 
-#[test]
-pub(crate) fn nothing_is_sent_to_another_node_than_was_dialed() {
-    run(async {
-        let (far_ends, mut streams) = mpsc::unbounded_channel();
-        let dialer = Dialer::new(move |_, _| {
-            let (near, far) = duplex(1_024);
-            let _ = far_ends.send(far);
-            ready(Ok(Connection::authenticated_as(9, near)))
-        });
-        let cluster = Cluster::new(2);
-        let node = cluster.open_with_dialer(1, dialer).unwrap().start();
-        let mut stream = soon("a connection", streams.recv()).await.unwrap();
-        assert_eq!(soon("its end", stream.read(&mut [0])).await.unwrap(), 0);
-        node.stop().await;
+#[tokio::test]
+pub(crate) async fn nothing_is_sent_to_another_node_than_was_dialed() {
+    let (far_ends, mut streams) = mpsc::unbounded_channel();
+    let dialer = Dialer::new(move |_, _| {
+        let (near, far) = duplex(1_024);
+        let _ = far_ends.send(far);
+        ready(Ok(Connection::authenticated_as(9, near)))
     });
+    let cluster = Cluster::new(2);
+    let node = cluster.open_with_dialer(1, dialer).unwrap().start();
+    let mut stream = soon("a connection", streams.recv()).await.unwrap();
+    assert_eq!(soon("its end", stream.read(&mut [0])).await.unwrap(), 0);
+    node.stop().await;
 }
 
 /// A stream in memory has no keepalive, like many that are tunnelled.
-#[test]
-fn a_connection_on_which_nothing_arrives_is_closed() {
-    run(async {
-        let cluster = Cluster::new(2);
-        let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
-        let (mut near, far) = duplex(1_024);
-        near.write_all(&capture_introduction(&cluster).await).await.unwrap();
-        node.handle.accept(Connection::authenticated_as(2, far)).unwrap();
-        soon("the end", near.read_to_end(&mut Vec::new())).await.unwrap();
-        assert_eq!(node.metrics.connections_accepted(), 1);
-        node.stop().await;
-    });
+#[tokio::test]
+async fn a_connection_on_which_nothing_arrives_is_closed() {
+    let cluster = Cluster::new(2);
+    let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+    let (mut near, far) = duplex(1_024);
+    near.write_all(&capture_introduction(&cluster).await).await.unwrap();
+    node.handle.accept(Connection::authenticated_as(2, far)).unwrap();
+    soon("the end", near.read_to_end(&mut Vec::new())).await.unwrap();
+    assert_eq!(node.metrics.connections_accepted(), 1);
+    node.stop().await;
 }
 
 /// Unlike a socket, a stream with flow control may not even take the reply to the introduction.
-#[test]
-fn a_connection_that_is_stuck_in_the_handshake_is_closed() {
-    run(async {
-        let mut cluster = Cluster::new(2);
-        let introduction = capture_introduction(&cluster).await; // of node 2
-        cluster.limits.handshake_max = Duration::from_millis(50);
-        let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
-        for accepted_or_rejected in [2, 3] {
-            let ((mut near, far), (_unread, full)) = (duplex(1_024), duplex(1));
-            near.write_all(&introduction).await.unwrap();
-            node.handle.accept(Connection::authenticated_as(accepted_or_rejected, join(far, full))).unwrap();
-            assert_eq!(soon("the end", near.read(&mut [0])).await.unwrap(), 0);
-        }
-        node.stop().await;
-    });
+#[tokio::test]
+async fn a_connection_that_is_stuck_in_the_handshake_is_closed() {
+    let mut cluster = Cluster::new(2);
+    let introduction = capture_introduction(&cluster).await; // of node 2
+    cluster.limits.handshake_max = Duration::from_millis(50);
+    let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+    for accepted_or_rejected in [2, 3] {
+        let ((mut near, far), (_unread, full)) = (duplex(1_024), duplex(1));
+        near.write_all(&introduction).await.unwrap();
+        node.handle.accept(Connection::authenticated_as(accepted_or_rejected, join(far, full))).unwrap();
+        assert_eq!(soon("the end", near.read(&mut [0])).await.unwrap(), 0);
+    }
+    node.stop().await;
 }
 
 #[test]
@@ -99,46 +91,42 @@ fn waiting_connections_are_limited() {
 }
 
 /// A flush need not deliver anything: QUIC discards what is unsent when its connection is dropped.
-#[test]
-fn a_rejected_connection_is_shut_down_and_kept_until_the_peer_closes_it() {
-    run(async {
-        let mut cluster = Cluster::new(2);
-        let introduction = capture_introduction(&cluster).await; // of node 2
-        cluster.limits.handshake_max = Duration::from_secs(3_600);
-        let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
-        let ((mut near, far), probe) = (duplex(1_024), Arc::<Probe>::default());
-        near.write_all(&introduction).await.unwrap();
-        node.handle.accept(Connection::authenticated_as(3, Probed(far, Arc::clone(&probe)))).unwrap();
-        assert_ne!(soon("the reason", near.read_to_end(&mut Vec::new())).await.unwrap(), 0);
-        assert!(probe.is_shut_down.load(Relaxed));
-        assert_eq!(Arc::strong_count(&probe), 2, "the stream was dropped");
-        drop(near);
-        until("the stream is dropped", || Arc::strong_count(&probe) == 1).await;
-        node.stop().await;
-    });
+#[tokio::test]
+async fn a_rejected_connection_is_shut_down_and_kept_until_the_peer_closes_it() {
+    let mut cluster = Cluster::new(2);
+    let introduction = capture_introduction(&cluster).await; // of node 2
+    cluster.limits.handshake_max = Duration::from_secs(3_600);
+    let node = cluster.open_with_dialer(1, Dialer::new(|_, _| pending())).unwrap().start();
+    let ((mut near, far), probe) = (duplex(1_024), Arc::<Probe>::default());
+    near.write_all(&introduction).await.unwrap();
+    node.handle.accept(Connection::authenticated_as(3, Probed(far, Arc::clone(&probe)))).unwrap();
+    assert_ne!(soon("the reason", near.read_to_end(&mut Vec::new())).await.unwrap(), 0);
+    assert!(probe.is_shut_down.load(Relaxed));
+    assert_eq!(Arc::strong_count(&probe), 2, "the stream was dropped");
+    drop(near);
+    until("the stream is dropped", || Arc::strong_count(&probe) == 1).await;
+    node.stop().await;
 }
 
-#[test]
-fn a_node_reconnects_after_a_panic_in_a_dialed_stream() {
-    run(async {
-        let (cluster, probe) = (Cluster::new(2), Arc::<Probe>::default());
-        let receiver = cluster.open_with_dialer(2, Dialer::new(|_, _| pending())).unwrap().start();
-        let (handle, shared) = (receiver.handle.clone(), Arc::clone(&probe));
-        let dialer = Dialer::new(move |peer, _| {
-            let (near, far) = duplex(1_024);
-            handle.accept(Connection::authenticated_as(1, far)).unwrap();
-            ready(Ok(Connection::authenticated_as(peer, Probed(near, Arc::clone(&shared)))))
-        });
-        let node = cluster.open_with_dialer(1, dialer).unwrap().start();
-        node.handle.submit(Tag(1), 1).await.unwrap(); // it is resent, since no response arrives
-        for (made, call) in (1..).zip(["read", "write", "flush"]) {
-            until("a connection", || node.metrics.connections_made() >= made).await;
-            *probe.panics_in.lock().unwrap() = vec![call, "drop"];
-        }
-        until("a connection", || node.metrics.connections_made() >= 4).await;
-        node.stop().await;
-        receiver.stop().await;
+#[tokio::test]
+async fn a_node_reconnects_after_a_panic_in_a_dialed_stream() {
+    let (cluster, probe) = (Cluster::new(2), Arc::<Probe>::default());
+    let receiver = cluster.open_with_dialer(2, Dialer::new(|_, _| pending())).unwrap().start();
+    let (handle, shared) = (receiver.handle.clone(), Arc::clone(&probe));
+    let dialer = Dialer::new(move |peer, _| {
+        let (near, far) = duplex(1_024);
+        handle.accept(Connection::authenticated_as(1, far)).unwrap();
+        ready(Ok(Connection::authenticated_as(peer, Probed(near, Arc::clone(&shared)))))
     });
+    let node = cluster.open_with_dialer(1, dialer).unwrap().start();
+    node.handle.submit(Tag(1), 1).await.unwrap(); // it is resent, since no response arrives
+    for (made, call) in (1..).zip(["read", "write", "flush"]) {
+        until("a connection", || node.metrics.connections_made() >= made).await;
+        *probe.panics_in.lock().unwrap() = vec![call, "drop"];
+    }
+    until("a connection", || node.metrics.connections_made() >= 4).await;
+    node.stop().await;
+    receiver.stop().await;
 }
 
 #[derive(Default)]

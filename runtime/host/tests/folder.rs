@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::common::{Cluster, run};
+use crate::common::Cluster;
 use quorate_host::{ConfigError, FolderError, OpenError};
 use quorate_machine::NodeId;
 
@@ -14,16 +14,14 @@ fn refused(cluster: &mut Cluster, node: u64) -> FolderError {
     }
 }
 
-#[test]
-fn a_directory_is_locked_until_its_host_is_dropped() {
-    run(async {
-        let mut cluster = Cluster::new(1);
-        let first = cluster.open(1).unwrap();
-        cluster.addresses.insert(NodeId(1), crate::common::loopback());
-        assert!(matches!(refused(&mut cluster, 1), FolderError::Locked { .. }));
-        drop(first);
-        assert!(cluster.open(1).is_ok());
-    });
+#[tokio::test]
+async fn a_directory_is_locked_until_its_host_is_dropped() {
+    let mut cluster = Cluster::new(1);
+    let first = cluster.open(1).unwrap();
+    cluster.addresses.insert(NodeId(1), crate::common::loopback());
+    assert!(matches!(refused(&mut cluster, 1), FolderError::Locked { .. }));
+    drop(first);
+    assert!(cluster.open(1).is_ok());
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use crate::common::{Cluster, Node, Opened, run, until};
+use crate::common::{Cluster, Node, Opened, until};
 use quorate_host::{Address, Folder, FolderError, Network, OpenError};
 use quorate_machine::{NodeId, Tag};
 
@@ -21,138 +21,127 @@ async fn connect(node: &Node, peer: u64, address: SocketAddr) {
     node.handle.enter(connect).await.unwrap();
 }
 
-#[test]
-fn a_peer_can_be_added_moved_and_removed_while_the_host_runs() {
-    run(async {
-        let mut cluster = Cluster::new(2);
-        let mut first = open_alone(&mut cluster, 1, [1, 2]).start();
-        let second = cluster.start(2);
-        until("a refused stranger", || first.metrics.refused_stranger() > 0).await;
-        first.handle.submit(Tag(0), 0).await.unwrap();
-        until("a message to nobody", || first.metrics.dropped_unknown_peer() > 0).await;
+#[tokio::test]
+async fn a_peer_can_be_added_moved_and_removed_while_the_host_runs() {
+    let mut cluster = Cluster::new(2);
+    let mut first = open_alone(&mut cluster, 1, [1, 2]).start();
+    let second = cluster.start(2);
+    until("a refused stranger", || first.metrics.refused_stranger() > 0).await;
+    first.handle.submit(Tag(0), 0).await.unwrap();
+    until("a message to nobody", || first.metrics.dropped_unknown_peer() > 0).await;
 
-        connect(&first, 2, cluster.addresses[&NodeId(2)]).await;
-        first.events.recv().await.unwrap();
-        assert_eq!(first.write(1).await.number, 2);
-        connect(&first, 2, cluster.addresses[&NodeId(2)]).await;
-        assert_eq!((first.write(2).await.number, first.metrics.connections_made()), (3, 1));
+    connect(&first, 2, cluster.addresses[&NodeId(2)]).await;
+    first.events.recv().await.unwrap();
+    assert_eq!(first.write(1).await.number, 2);
+    connect(&first, 2, cluster.addresses[&NodeId(2)]).await;
+    assert_eq!((first.write(2).await.number, first.metrics.connections_made()), (3, 1));
 
-        second.stop().await;
-        let moved = quorate_host::Listener::bind(crate::common::loopback()).unwrap();
-        let address = moved.address();
-        let second = cluster.open_with(cluster.config(2), moved).unwrap().start();
-        connect(&first, 2, address).await;
-        assert_eq!(first.write(3).await.number, 4);
+    second.stop().await;
+    let moved = quorate_host::Listener::bind(crate::common::loopback()).unwrap();
+    let address = moved.address();
+    let second = cluster.open_with(cluster.config(2), moved).unwrap().start();
+    connect(&first, 2, address).await;
+    assert_eq!(first.write(3).await.number, 4);
 
-        let (refused, closed) = (first.metrics.refused_stranger(), first.metrics.connections_closed());
-        first.handle.enter(|_, commands| commands.disconnect(NodeId(2))).await.unwrap();
-        until("a closed connection", || first.metrics.connections_closed() > closed).await;
-        until("a refused member", || first.metrics.refused_stranger() > refused).await;
-        until("the second node to notice", || second.metrics.connections_closed() > 0).await;
-        first.stop().await;
-        second.stop().await;
-    });
+    let (refused, closed) = (first.metrics.refused_stranger(), first.metrics.connections_closed());
+    first.handle.enter(|_, commands| commands.disconnect(NodeId(2))).await.unwrap();
+    until("a closed connection", || first.metrics.connections_closed() > closed).await;
+    until("a refused member", || first.metrics.refused_stranger() > refused).await;
+    until("the second node to notice", || second.metrics.connections_closed() > 0).await;
+    first.stop().await;
+    second.stop().await;
 }
 
 /// The third node was down when the first one joined, so only the second one knows both.
-#[test]
-fn a_member_that_a_peer_knows_is_accepted() {
-    run(async {
-        let mut cluster = Cluster::new(3);
-        let address = |node| cluster.addresses[&NodeId(node)];
-        let addresses = [address(1), address(2), address(3)];
-        let mut first = open_alone(&mut cluster, 1, [1, 2, 3]).start();
-        let second = open_alone(&mut cluster, 2, [1, 2, 3]).start();
-        let third = open_alone(&mut cluster, 3, [1, 2, 3]).start();
-        connect(&third, 2, addresses[1]).await;
-        connect(&first, 3, addresses[2]).await;
-        until("a refused stranger", || third.metrics.refused_stranger() > 0).await;
-        connect(&second, 3, addresses[2]).await;
-        assert_eq!((second.metrics.connections_made(), third.metrics.messages_received()), (0, 0));
-        connect(&second, 1, addresses[0]).await;
-        assert_eq!(first.write(1).await.number, 1);
-        assert!(third.metrics.messages_received() > 0);
+#[tokio::test]
+async fn a_member_that_a_peer_knows_is_accepted() {
+    let mut cluster = Cluster::new(3);
+    let address = |node| cluster.addresses[&NodeId(node)];
+    let addresses = [address(1), address(2), address(3)];
+    let mut first = open_alone(&mut cluster, 1, [1, 2, 3]).start();
+    let second = open_alone(&mut cluster, 2, [1, 2, 3]).start();
+    let third = open_alone(&mut cluster, 3, [1, 2, 3]).start();
+    connect(&third, 2, addresses[1]).await;
+    connect(&first, 3, addresses[2]).await;
+    until("a refused stranger", || third.metrics.refused_stranger() > 0).await;
+    connect(&second, 3, addresses[2]).await;
+    assert_eq!((second.metrics.connections_made(), third.metrics.messages_received()), (0, 0));
+    connect(&second, 1, addresses[0]).await;
+    assert_eq!(first.write(1).await.number, 1);
+    assert!(third.metrics.messages_received() > 0);
 
-        // An old list says nothing about a member that is newer.
-        third.handle.enter(|_, commands| commands.disconnect_others([NodeId(2)])).await.unwrap();
-        let received = third.metrics.messages_received();
-        assert_eq!(first.write(2).await.number, 2);
-        until("another message", || third.metrics.messages_received() > received).await;
+    // An old list says nothing about a member that is newer.
+    third.handle.enter(|_, commands| commands.disconnect_others([NodeId(2)])).await.unwrap();
+    let received = third.metrics.messages_received();
+    assert_eq!(first.write(2).await.number, 2);
+    until("another message", || third.metrics.messages_received() > received).await;
 
-        // The application's own information takes precedence.
-        third.handle.enter(|_, commands| commands.disconnect(NodeId(1))).await.unwrap();
-        let refused = third.metrics.refused_stranger();
-        until("a refused member", || third.metrics.refused_stranger() > refused + 1).await;
-        for node in [first, second, third] {
-            node.stop().await;
-        }
-    });
+    // The application's own information takes precedence.
+    third.handle.enter(|_, commands| commands.disconnect(NodeId(1))).await.unwrap();
+    let refused = third.metrics.refused_stranger();
+    until("a refused member", || third.metrics.refused_stranger() > refused + 1).await;
+    for node in [first, second, third] {
+        node.stop().await;
+    }
 }
 
 /// The first node knows the second only through the third, and stays connected to it when the third is
 /// removed.
-#[test]
-fn a_member_that_a_removed_peer_has_advertised_stays() {
-    run(async {
-        let mut cluster = Cluster::new(3);
-        let addresses = cluster.addresses.clone();
-        let mut first = open_alone(&mut cluster, 1, [1, 2, 3]).start();
-        let [second, third] = [2, 3].map(|node| open_alone(&mut cluster, node, [1, 2, 3]).start());
-        let expect = |_: &mut _, commands: &mut quorate_host::Commands<u64>| {
-            commands.connect_any(NodeId(2), []);
-        };
-        first.handle.enter(expect).await.unwrap();
-        connect(&second, 1, addresses[&NodeId(1)]).await;
-        until("the second node's connection", || second.metrics.connections_made() > 0).await;
-        assert_eq!(first.metrics.connections_made(), 0);
-        connect(&third, 2, addresses[&NodeId(2)]).await;
-        connect(&third, 1, addresses[&NodeId(1)]).await;
-        connect(&first, 3, addresses[&NodeId(3)]).await;
-        // The host applies the update at its next turn.
-        while first.metrics.connections_made() < 2 {
-            first.write(1).await;
-        }
+#[tokio::test]
+async fn a_member_that_a_removed_peer_has_advertised_stays() {
+    let mut cluster = Cluster::new(3);
+    let addresses = cluster.addresses.clone();
+    let mut first = open_alone(&mut cluster, 1, [1, 2, 3]).start();
+    let [second, third] = [2, 3].map(|node| open_alone(&mut cluster, node, [1, 2, 3]).start());
+    let expect = |_: &mut _, commands: &mut quorate_host::Commands<u64>| {
+        commands.connect_any(NodeId(2), []);
+    };
+    first.handle.enter(expect).await.unwrap();
+    connect(&second, 1, addresses[&NodeId(1)]).await;
+    until("the second node's connection", || second.metrics.connections_made() > 0).await;
+    assert_eq!(first.metrics.connections_made(), 0);
+    connect(&third, 2, addresses[&NodeId(2)]).await;
+    connect(&third, 1, addresses[&NodeId(1)]).await;
+    connect(&first, 3, addresses[&NodeId(3)]).await;
+    // The host applies the update at its next turn.
+    while first.metrics.connections_made() < 2 {
+        first.write(1).await;
+    }
 
-        first.handle.enter(|_, commands| commands.disconnect(NodeId(3))).await.unwrap();
-        third.stop().await;
-        first.write(2).await;
-        first.stop().await;
-        second.stop().await;
-    });
+    first.handle.enter(|_, commands| commands.disconnect(NodeId(3))).await.unwrap();
+    third.stop().await;
+    first.write(2).await;
+    first.stop().await;
+    second.stop().await;
 }
 
-#[test]
-fn a_peer_is_found_at_any_of_its_addresses() {
-    run(async {
-        let mut cluster = Cluster::new(3);
-        let addresses = [3, 2].map(|node| cluster.addresses[&NodeId(node)].into());
-        let mut first = open_alone(&mut cluster, 1, [1, 2, 3]).start();
-        // Another node has the first address now.
-        let (second, third) = (cluster.start(2), cluster.start(3));
-        let connect = |_: &mut _, commands: &mut quorate_host::Commands<u64>| {
-            commands.connect_any(NodeId(2), addresses);
-        };
-        first.handle.enter(connect).await.unwrap();
-        assert_eq!(first.write(1).await.number, 1);
-        for node in [first, second, third] {
-            node.stop().await;
-        }
-    });
+#[tokio::test]
+async fn a_peer_is_found_at_any_of_its_addresses() {
+    let mut cluster = Cluster::new(3);
+    let addresses = [3, 2].map(|node| cluster.addresses[&NodeId(node)].into());
+    let mut first = open_alone(&mut cluster, 1, [1, 2, 3]).start();
+    // Another node has the first address now.
+    let (second, third) = (cluster.start(2), cluster.start(3));
+    let connect = |_: &mut _, commands: &mut quorate_host::Commands<u64>| {
+        commands.connect_any(NodeId(2), addresses);
+    };
+    first.handle.enter(connect).await.unwrap();
+    assert_eq!(first.write(1).await.number, 1);
+    for node in [first, second, third] {
+        node.stop().await;
+    }
 }
 
-#[test]
-fn an_application_connects_to_the_members_that_its_machine_knows() {
-    run(async {
-        let mut cluster = Cluster::new(2);
-        let second = cluster.start(2);
-        cluster.known_at_start =
-            cluster.addresses.iter().map(|(node, at)| (*node, Address::from(*at))).collect();
-        let mut first = open_alone(&mut cluster, 1, [1, 2]).start();
-        assert_eq!(first.write(1).await.number, 1);
-        assert_eq!(first.metrics.dropped_unknown_peer() + first.metrics.refused_stranger(), 0);
-        first.stop().await;
-        second.stop().await;
-    });
+#[tokio::test]
+async fn an_application_connects_to_the_members_that_its_machine_knows() {
+    let mut cluster = Cluster::new(2);
+    let second = cluster.start(2);
+    cluster.known_at_start = cluster.addresses.iter().map(|(node, at)| (*node, Address::from(*at))).collect();
+    let mut first = open_alone(&mut cluster, 1, [1, 2]).start();
+    assert_eq!(first.write(1).await.number, 1);
+    assert_eq!(first.metrics.dropped_unknown_peer() + first.metrics.refused_stranger(), 0);
+    first.stop().await;
+    second.stop().await;
 }
 
 #[test]
@@ -177,19 +166,17 @@ fn the_directory_keeps_the_initial_members_while_the_peers_change() {
     assert_eq!(Folder::founders(&cluster.data(4)).unwrap(), Some([].into()));
 }
 
-#[test]
-fn names_of_hosts_are_looked_up() {
-    run(async {
-        let mut cluster = Cluster::new(2);
-        let second = cluster.start(2);
-        let port = cluster.addresses[&NodeId(2)].port();
-        let name: Address = format!("localhost:{port}").parse().unwrap();
-        let config = quorate_host::Config { peers: [].into(), ..cluster.config(1) };
-        let listener = cluster.listener(1);
-        let network = Network::new([(NodeId(2), name)]);
-        let mut first = cluster.open_on(&network, config, listener).unwrap().start();
-        assert_eq!(first.write(1).await.number, 1);
-        first.stop().await;
-        second.stop().await;
-    });
+#[tokio::test]
+async fn names_of_hosts_are_looked_up() {
+    let mut cluster = Cluster::new(2);
+    let second = cluster.start(2);
+    let port = cluster.addresses[&NodeId(2)].port();
+    let name: Address = format!("localhost:{port}").parse().unwrap();
+    let config = quorate_host::Config { peers: [].into(), ..cluster.config(1) };
+    let listener = cluster.listener(1);
+    let network = Network::new([(NodeId(2), name)]);
+    let mut first = cluster.open_on(&network, config, listener).unwrap().start();
+    assert_eq!(first.write(1).await.number, 1);
+    first.stop().await;
+    second.stop().await;
 }

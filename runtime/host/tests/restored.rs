@@ -5,7 +5,7 @@ use std::fs;
 use quorate_host::{Folder, Listener, begin_from};
 use quorate_machine::{NodeId, Tag};
 
-use crate::common::{Cluster, Node, loopback, run, soon, until};
+use crate::common::{Cluster, Node, loopback, soon, until};
 
 /// Gives a node a new data directory.
 fn restore(cluster: &Cluster, node: u64) {
@@ -30,81 +30,75 @@ async fn rejects(node: &Node) -> bool {
     !has_failed()
 }
 
-#[test]
-pub(crate) fn a_leftover_node_neither_stops_nor_displaces_its_successors() {
-    run(async {
-        let mut cluster = Cluster::new(2);
-        let (mut writer, second) = (start_restored(&mut cluster, 1), start_restored(&mut cluster, 2));
-        writer.write(1).await;
-        writer.stop().await;
-        second.stop().await;
+#[tokio::test]
+pub(crate) async fn a_leftover_node_neither_stops_nor_displaces_its_successors() {
+    let mut cluster = Cluster::new(2);
+    let (mut writer, second) = (start_restored(&mut cluster, 1), start_restored(&mut cluster, 2));
+    writer.write(1).await;
+    writer.stop().await;
+    second.stop().await;
 
-        // The first writer continues at another address, with a higher incarnation than its successor will
-        // have.
-        let mut config = cluster.config(1);
-        config.data = cluster.folder.path().join("leftover");
-        fs::rename(cluster.data(1), &config.data).unwrap();
-        let leftover = cluster.open_with(config, Listener::bind(loopback()).unwrap()).unwrap().start();
-        let second = start_restored(&mut cluster, 2);
-        leftover.handle.submit(Tag(2), 2).await.unwrap();
-        assert!(rejects(&second).await);
+    // The first writer continues at another address, with a higher incarnation than its successor will
+    // have.
+    let mut config = cluster.config(1);
+    config.data = cluster.folder.path().join("leftover");
+    fs::rename(cluster.data(1), &config.data).unwrap();
+    let leftover = cluster.open_with(config, Listener::bind(loopback()).unwrap()).unwrap().start();
+    let second = start_restored(&mut cluster, 2);
+    leftover.handle.submit(Tag(2), 2).await.unwrap();
+    assert!(rejects(&second).await);
 
-        let mut writer = start_restored(&mut cluster, 1);
-        assert_eq!(writer.write(3).await.number, 1);
-        assert_eq!(second.metrics.connections_closed(), 0);
-        writer.stop().await;
-        second.stop().await;
-    });
+    let mut writer = start_restored(&mut cluster, 1);
+    assert_eq!(writer.write(3).await.number, 1);
+    assert_eq!(second.metrics.connections_closed(), 0);
+    writer.stop().await;
+    second.stop().await;
 }
 
 /// The third node did not run in the first restore, and meets one of its nodes before the writer of the
 /// second one.
-#[test]
-pub(crate) fn a_node_is_a_member_of_only_one_of_two_restores() {
-    run(async {
-        let mut cluster = Cluster::new(3);
-        let (mut writer, leftover) = (start_restored(&mut cluster, 1), start_restored(&mut cluster, 2));
-        writer.write(1).await;
-        writer.stop().await;
-        let third = start_restored(&mut cluster, 3);
-        until("the two to meet", || third.handle.has_met(NodeId(2))).await;
-        leftover.stop().await;
-        third.stop().await;
+#[tokio::test]
+pub(crate) async fn a_node_is_a_member_of_only_one_of_two_restores() {
+    let mut cluster = Cluster::new(3);
+    let (mut writer, leftover) = (start_restored(&mut cluster, 1), start_restored(&mut cluster, 2));
+    writer.write(1).await;
+    writer.stop().await;
+    let third = start_restored(&mut cluster, 3);
+    until("the two to meet", || third.handle.has_met(NodeId(2))).await;
+    leftover.stop().await;
+    third.stop().await;
 
-        let third = cluster.start(3);
-        let writer = start_restored(&mut cluster, 1);
-        writer.handle.submit(Tag(2), 2).await.unwrap();
-        assert!(rejects(&third).await);
-        third.stop().await;
-    });
+    let third = cluster.start(3);
+    let writer = start_restored(&mut cluster, 1);
+    writer.handle.submit(Tag(2), 2).await.unwrap();
+    assert!(rejects(&third).await);
+    third.stop().await;
 }
 
 /// The writer is down while the third node runs for the first time, loses its directory, and is restored
 /// again. Together, the two lack what the second node and the lost directory have acknowledged.
-#[test]
-pub(crate) fn a_node_that_was_restored_again_forms_no_majority_with_a_lagging_member() {
-    run(async {
-        let mut cluster = Cluster::new(3);
-        let (mut writer, second) = (start_restored(&mut cluster, 1), start_restored(&mut cluster, 2));
-        writer.write(1).await;
-        writer.stop().await;
-        let third = start_restored(&mut cluster, 3);
-        until("the two to meet", || second.handle.has_met(NodeId(3))).await;
-        third.stop().await;
-        let third = start_restored(&mut cluster, 3);
-        until("a notice of the second node", || third.metrics.bytes_received() > 0).await;
-        second.stop().await;
+#[tokio::test]
+pub(crate) async fn a_node_that_was_restored_again_forms_no_majority_with_a_lagging_member() {
+    let mut cluster = Cluster::new(3);
+    let (mut writer, second) = (start_restored(&mut cluster, 1), start_restored(&mut cluster, 2));
+    writer.write(1).await;
+    writer.stop().await;
+    let third = start_restored(&mut cluster, 3);
+    until("the two to meet", || second.handle.has_met(NodeId(3))).await;
+    third.stop().await;
+    let third = start_restored(&mut cluster, 3);
+    until("a notice of the second node", || third.metrics.bytes_received() > 0).await;
+    second.stop().await;
 
-        let mut writer = cluster.start(1);
-        writer.handle.submit(Tag(2), 2).await.unwrap();
-        assert!(rejects(&third).await);
-        until("a notice of the third node", || writer.metrics.bytes_received() > 0).await;
-        third.stop().await;
+    let mut writer = cluster.start(1);
+    writer.handle.submit(Tag(2), 2).await.unwrap();
+    assert!(rejects(&third).await);
+    until("a notice of the third node", || writer.metrics.bytes_received() > 0).await;
+    third.stop().await;
 
-        // The writer has not stored the new directory, so the two healthy members still agree.
-        let second = cluster.start(2);
-        soon("the write", writer.events.recv()).await.unwrap();
-        writer.stop().await;
-        second.stop().await;
-    });
+    // The writer has not stored the new directory, so the two healthy members still agree.
+    let second = cluster.start(2);
+    soon("the write", writer.events.recv()).await.unwrap();
+    writer.stop().await;
+    second.stop().await;
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use crate::{
-    common::{CLUSTER, Cluster, loopback, run, soon, until},
+    common::{CLUSTER, Cluster, loopback, soon, until},
     network::capture_introduction,
 };
 use quorate_host::{AddressError, CertificateFiles, Identity, Listener, Network, OpenError, TlsError};
@@ -34,53 +34,49 @@ fn issue(cluster: &Cluster, authority: &Authority, node: u64) -> CertificateFile
     files
 }
 
-#[test]
-fn hosts_with_certificates_commit_writes() {
-    run(async {
-        let (mut cluster, authority) = (Cluster::new(3), Authority::new(&new_key().unwrap()).unwrap());
-        let mut nodes = Vec::new();
-        for node in 1..=3 {
-            let network = Network::default().with_certificates(issue(&cluster, &authority, node));
-            let listener = cluster.listener(node);
-            nodes.push(cluster.open_on(&network, cluster.config(node), listener).unwrap().start());
-        }
-        for value in 1..=100 {
-            assert_eq!(nodes[0].write(value).await.number, value);
-        }
-        for node in nodes {
-            node.stop().await;
-        }
-    });
+#[tokio::test]
+async fn hosts_with_certificates_commit_writes() {
+    let (mut cluster, authority) = (Cluster::new(3), Authority::new(&new_key().unwrap()).unwrap());
+    let mut nodes = Vec::new();
+    for node in 1..=3 {
+        let network = Network::default().with_certificates(issue(&cluster, &authority, node));
+        let listener = cluster.listener(node);
+        nodes.push(cluster.open_on(&network, cluster.config(node), listener).unwrap().start());
+    }
+    for value in 1..=100 {
+        assert_eq!(nodes[0].write(value).await.number, value);
+    }
+    for node in nodes {
+        node.stop().await;
+    }
 }
 
-#[test]
-pub(crate) fn a_node_is_rejected_with_the_certificate_of_another_or_without_any() {
-    run(async {
-        let (mut cluster, authority) = (Cluster::new(3), Authority::new(&new_key().unwrap()).unwrap());
-        let network = Network::default().with_certificates(issue(&cluster, &authority, 1));
-        let listener = cluster.listener(1);
-        let node = cluster.open_on(&network, cluster.config(1), listener).unwrap().start();
-        let address = cluster.addresses[&NodeId(1)];
+#[tokio::test]
+pub(crate) async fn a_node_is_rejected_with_the_certificate_of_another_or_without_any() {
+    let (mut cluster, authority) = (Cluster::new(3), Authority::new(&new_key().unwrap()).unwrap());
+    let network = Network::default().with_certificates(issue(&cluster, &authority, 1));
+    let listener = cluster.listener(1);
+    let node = cluster.open_on(&network, cluster.config(1), listener).unwrap().start();
+    let address = cluster.addresses[&NodeId(1)];
 
-        let introduction = capture_introduction(&cluster).await; // of node 2
-        let third = Mutual::open(&issue(&cluster, &authority, 3), &name(3)).unwrap();
-        let socket = TcpStream::connect(address).await.unwrap();
-        let mut stream = third.connect(&name(1), socket).await.unwrap();
-        stream.write_all(&introduction).await.unwrap();
-        stream.flush().await.unwrap();
-        let accepted = || node.metrics.connections_accepted() > 0;
-        until("an answer", || node.metrics.refused_certificate() == 1 || accepted()).await;
-        assert!(!accepted(), "the certificate of node 3 was taken for that of node 2");
-        let mut rest = Vec::new();
-        let _ = soon("the end", stream.read_to_end(&mut rest)).await;
+    let introduction = capture_introduction(&cluster).await; // of node 2
+    let third = Mutual::open(&issue(&cluster, &authority, 3), &name(3)).unwrap();
+    let socket = TcpStream::connect(address).await.unwrap();
+    let mut stream = third.connect(&name(1), socket).await.unwrap();
+    stream.write_all(&introduction).await.unwrap();
+    stream.flush().await.unwrap();
+    let accepted = || node.metrics.connections_accepted() > 0;
+    until("an answer", || node.metrics.refused_certificate() == 1 || accepted()).await;
+    assert!(!accepted(), "the certificate of node 3 was taken for that of node 2");
+    let mut rest = Vec::new();
+    let _ = soon("the end", stream.read_to_end(&mut rest)).await;
 
-        let malformed = node.metrics.refused_malformed();
-        let unsecured = cluster.start(2);
-        until("a refused node without TLS", || node.metrics.refused_malformed() > malformed).await;
-        assert_eq!(node.metrics.connections_accepted(), 0);
-        unsecured.stop().await;
-        node.stop().await;
-    });
+    let malformed = node.metrics.refused_malformed();
+    let unsecured = cluster.start(2);
+    until("a refused node without TLS", || node.metrics.refused_malformed() > malformed).await;
+    assert_eq!(node.metrics.connections_accepted(), 0);
+    unsecured.stop().await;
+    node.stop().await;
 }
 
 #[test]
@@ -102,11 +98,9 @@ pub(crate) fn addresses_beyond_loopback_need_certificates() {
     cluster.open_on(&remote.with_certificates(issue(&cluster, &authority, 1)), config, everywhere()).unwrap();
 }
 
-#[test]
-fn metrics_are_not_served_beyond_loopback() {
-    run(async {
-        let everywhere = Listener::bind_any(([0, 0, 0, 0], 0).into()).unwrap();
-        let error = quorate_host::serve_metrics(everywhere, String::new).await.unwrap_err();
-        assert!(error.to_string().contains("is not a loopback address"), "{error}");
-    });
+#[tokio::test]
+async fn metrics_are_not_served_beyond_loopback() {
+    let everywhere = Listener::bind_any(([0, 0, 0, 0], 0).into()).unwrap();
+    let error = quorate_host::serve_metrics(everywhere, String::new).await.unwrap_err();
+    assert!(error.to_string().contains("is not a loopback address"), "{error}");
 }
