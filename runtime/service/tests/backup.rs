@@ -4,30 +4,23 @@ use std::{fs, path::Path};
 
 use quorate_service::{Backup, BackupError, Config, Node, StartError, block_on};
 
-use crate::node::{Counter, cluster};
+use crate::{
+    common::{cluster, start_all, stop_all},
+    kinds::Counter,
+};
 
-fn start(configs: &[Config], backup: Option<&Backup>) -> Vec<Node<Counter>> {
-    let start = |config: &Config| match backup {
-        Some(backup) => Node::start_from(backup, config.clone(), Counter(0)).unwrap(),
-        None => Node::start(config.clone(), Counter(0)).unwrap(),
-    };
-    configs.iter().map(start).collect()
-}
-
-fn stop(nodes: Vec<Node<Counter>>) {
-    for node in nodes {
-        block_on(node.stop()).unwrap();
-    }
+fn restore_all(configs: &[Config], backup: &Backup) -> Vec<Node<Counter>> {
+    configs.iter().map(|config| Node::start_from(backup, config.clone(), Counter(0)).unwrap()).collect()
 }
 
 /// Backs up a running cluster whose sum is 12.
 fn twelve(folder: &Path) -> Backup {
-    let nodes = start(&cluster(folder, 3), None);
+    let nodes = start_all(&cluster(folder, 3));
     assert_eq!(block_on(nodes[0].write(5)), Ok(5));
     assert_eq!(block_on(nodes[1].write(7)), Ok(12));
     let backup = block_on(nodes[2].backup()).unwrap();
     assert_eq!(block_on(nodes[2].write(1)), Ok(13));
-    stop(nodes);
+    stop_all(&nodes);
     backup
 }
 
@@ -36,17 +29,17 @@ fn a_cluster_continues_from_the_backup_of_another_one() {
     let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let backup = twelve(old.path());
     let configs = cluster(new.path(), 3);
-    let nodes = start(&configs, Some(&backup));
+    let nodes = restore_all(&configs, &backup);
     assert_eq!(block_on(nodes[0].write(1)), Ok(13));
-    stop(nodes);
-    let nodes = start(&configs, None);
+    stop_all(&nodes);
+    let nodes = start_all(&configs);
     for node in &nodes {
         assert_eq!(block_on(node.read(|counter| counter.0)), Ok(13));
     }
-    stop(nodes);
+    stop_all(&nodes);
     let again = Node::start_from(&backup, configs[0].clone(), Counter(0));
     assert!(matches!(again, Err(StartError::Backup(BackupError::NotNew { .. }))));
-    assert_eq!(block_on(start(&configs, None)[0].read(|counter| counter.0)), Ok(13), "nothing has changed");
+    assert_eq!(block_on(start_all(&configs)[0].read(|counter| counter.0)), Ok(13), "nothing has changed");
 }
 
 #[test]
@@ -72,9 +65,9 @@ fn nodes_that_begin_from_something_else_are_no_members() {
     let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let backup = twelve(old.path());
     let configs = cluster(new.path(), 3);
-    let empty = start(&configs[2..], None);
-    let mut nodes = start(&configs[..1], Some(&backup));
-    nodes.extend(start(&configs[1..2], Some(&backup)));
+    let empty = start_all(&configs[2..]);
+    let mut nodes = restore_all(&configs[..1], &backup);
+    nodes.extend(restore_all(&configs[1..2], &backup));
     assert_eq!(block_on(nodes[0].write(1)), Ok(13));
     assert_eq!(block_on(nodes[1].read(|counter| counter.0)), Ok(13));
     assert_eq!(block_on(empty[0].read_stale(|counter| counter.0)), Ok(0));
@@ -85,12 +78,12 @@ fn an_interrupted_start_from_a_backup_is_not_treated_as_a_new_node() {
     let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let backup = twelve(old.path());
     let config = cluster(new.path(), 1).remove(0);
-    stop(start(std::slice::from_ref(&config), None));
+    stop_all(&start_all(std::slice::from_ref(&config)));
     let data = fs::read_dir(new.path()).unwrap().next().unwrap().unwrap().path();
     fs::write(data.join("TEMPORARY-BACKUP"), "").unwrap();
     let refused = Node::start(config.clone(), Counter(0));
     assert!(matches!(refused, Err(StartError::Backup(BackupError::Interrupted { .. }))));
-    let nodes = start(&[config], Some(&backup));
+    let nodes = restore_all(&[config], &backup);
     assert_eq!(block_on(nodes[0].read(|counter| counter.0)), Ok(12));
 }
 
@@ -102,20 +95,20 @@ fn a_new_cluster_begins_with_what_one_node_has_left() {
     for config in &mut configs {
         config.replica.snapshot_log_bytes_min = 500;
     }
-    let nodes = start(&configs, None);
+    let nodes = start_all(&configs);
     for (sum, node) in (1..=100).zip(nodes.iter().cycle()) {
         assert_eq!(block_on(node.write(1)), Ok(sum));
     }
     assert_eq!(block_on(nodes[2].read(|counter| counter.0)), Ok(100));
-    stop(nodes);
+    stop_all(&nodes);
     let missing = Backup::rescue(&cluster(&old.path().join("mistyped"), 1)[0], Counter(0));
     assert!(matches!(missing, Err(BackupError::NoNode { .. })));
     let rescued = Backup::rescue(&configs[2], Counter(0)).unwrap();
     assert!(rescued.last().1 > 100, "{:?}", rescued.last());
-    let nodes = start(&cluster(new.path(), 1), Some(&rescued));
+    let nodes = restore_all(&cluster(new.path(), 1), &rescued);
     assert_eq!(block_on(nodes[0].write(1)), Ok(101));
     assert_eq!(
-        block_on(start(&configs, None)[0].read(|counter| counter.0)),
+        block_on(start_all(&configs)[0].read(|counter| counter.0)),
         Ok(100),
         "the old nodes are as before"
     );

@@ -15,7 +15,7 @@ use quorate_service::{
 use quorate_sim::ports::free_addresses;
 use serde::{Deserialize, Serialize};
 
-use crate::node::name;
+use crate::common::name;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Bug {

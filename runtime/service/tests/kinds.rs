@@ -1,4 +1,5 @@
-//! One interface to the sessions, backups and rescues of both kinds of state machine.
+//! State machines in memory, and one interface to the sessions, backups and rescues of both kinds of
+//! state machine.
 
 use std::time::Duration;
 
@@ -8,6 +9,28 @@ use quorate_service::{
 };
 
 use crate::tally::{Counts, Tally};
+
+#[derive(Debug)]
+pub(crate) struct Counter(pub(crate) i64);
+
+impl StateMachine for Counter {
+    type Command = i64;
+    type Reply = i64;
+
+    fn apply(&mut self, number: i64) -> i64 {
+        assert_ne!(number, 666, "a mistake in the state machine");
+        self.0 += number;
+        self.0
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
 
 /// The service of [`Tally`], with its state in memory.
 #[derive(Default)]

@@ -5,7 +5,10 @@ use std::{fs, path::Path, thread, time::Duration};
 use quorate_service::{Config, Error, MemberRole, Node, Role, block_on};
 use quorate_sim::ports::free_addresses;
 
-use crate::node::{Counter, cluster, name};
+use crate::{
+    common::{cluster, name, stop_all},
+    kinds::Counter,
+};
 
 /// Node 1 bootstraps a cluster at the first address, and any other node joins it at the second.
 fn start(folder: &Path, addresses: &[String; 2], id: u64, data: &str) -> Node<Counter> {
@@ -88,9 +91,7 @@ fn a_promotion_waits_for_a_learner_that_is_down_but_a_reused_id_fails() {
     an_id_can_be_added_again_only_with_its_data_directory();
     let learner = start(2, "2");
     assert_eq!(promotion.join().unwrap(), Ok(()));
-    for node in [learner, leader] {
-        block_on(node.stop()).unwrap();
-    }
+    stop_all(&[learner, leader]);
 }
 
 fn an_id_can_be_added_again_only_with_its_data_directory() {
@@ -110,9 +111,7 @@ fn an_id_can_be_added_again_only_with_its_data_directory() {
 
     let old = start(2, "old");
     block_on(old.watch().wait_for(|view| view.members == [1, 2] && !view.are_members_changing)).unwrap();
-    for node in [old, leader] {
-        block_on(node.stop()).unwrap();
-    }
+    stop_all(&[old, leader]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::{fs, sync::Mutex};
 
 use quorate_service::{Error, Node, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, block_on};
 
-use crate::node::cluster;
+use crate::common::cluster;
 
 struct Text(String);
 

@@ -19,8 +19,8 @@ use quorate_wire::journal::HEADER_BYTES;
 use tempfile::TempDir;
 
 use crate::{
+    common::name,
     kinds::{InMemory, Kind, Rescued, quick, retry},
-    node::name,
     tally::{Counts, Tally},
 };
 

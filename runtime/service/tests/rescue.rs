@@ -8,7 +8,7 @@ use std::{
 
 use quorate_service::{Backup, BackupError, Config, Node, block_on};
 
-use crate::node::{Counter, cluster};
+use crate::{common::cluster, kinds::Counter};
 
 /// A node that has stopped after writes of 5 and 7.
 fn stopped(folder: &Path) -> (Config, PathBuf) {

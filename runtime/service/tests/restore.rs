@@ -6,7 +6,10 @@ use quorate_service::{
     Backup, BackupError, Config, Error, Node, Request, Response, Session, Sessions, StartError, block_on,
 };
 
-use crate::node::{Counter, cluster};
+use crate::{
+    common::{cluster, stop_all},
+    kinds::Counter,
+};
 
 type Counters = Node<Sessions<Counter>>;
 
@@ -107,9 +110,7 @@ fn a_node_that_joins_a_restored_cluster_keeps_its_clients_apart_too() {
     let mut leftover = Session { node: founder.clone(), id: fresh.id, number: 0, attempts_max: 1 };
     assert_eq!(block_on(leftover.write(1)), Ok(13));
     assert_eq!(block_on(fresh.write(100)), Ok(113));
-    for node in [joined, founder] {
-        block_on(node.stop()).unwrap();
-    }
+    stop_all(&[joined, founder]);
 }
 
 /// Nodes of an earlier release may be restored from the same file, and apply the same log.
@@ -195,9 +196,7 @@ fn a_node_of_a_first_restore_does_not_stop_those_of_a_second_one() {
         block_on(open(node).write(1)).unwrap();
         block_on(node.read(|_| ())).unwrap();
     }
-    for node in &first {
-        block_on(node.stop()).unwrap();
-    }
+    stop_all(&first);
     // After this restart, its incarnation is higher than that of its successor.
     let leftover = Node::start(configs[2].clone(), counter()).unwrap();
 
@@ -209,7 +208,5 @@ fn a_node_of_a_first_restore_does_not_stop_those_of_a_second_one() {
 
     let successor = restore_again(2);
     assert_eq!(sum(&successor), Ok(112));
-    for node in second.iter().chain([&successor]) {
-        block_on(node.stop()).unwrap();
-    }
+    stop_all(second.iter().chain([&successor]));
 }

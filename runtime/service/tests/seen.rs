@@ -1,16 +1,13 @@
 //! Clients that move between nodes and read locally, with a token.
 
-use quorate_service::{Error, Node, Seen, block_on};
+use quorate_service::{Error, Seen, block_on};
 
-use crate::node::{Counter, cluster};
+use crate::common::{cluster, start_all, stop_all};
 
 #[test]
 fn a_client_finds_what_it_has_seen_on_every_node() {
     let folder = tempfile::tempdir().unwrap();
-    let nodes: Vec<_> = cluster(folder.path(), 3)
-        .into_iter()
-        .map(|config| Node::start(config, Counter(0)).unwrap())
-        .collect();
+    let nodes = start_all(&cluster(folder.path(), 3));
     let mut seen = Seen::default();
     for (number, node) in (1..=30).zip(nodes.iter().cycle()) {
         let sum = block_on(node.write(number)).unwrap();
@@ -23,9 +20,7 @@ fn a_client_finds_what_it_has_seen_on_every_node() {
     // Alone, a node still answers those who have seen no more than it has. The others would have to ask the
     // leader.
     let (last, others) = nodes.split_first().unwrap();
-    for node in others {
-        block_on(node.stop()).unwrap();
-    }
+    stop_all(others);
     assert_eq!(block_on(last.read_at_least(seen, |counter| counter.0)), Ok(465));
     let ahead = "sffff".parse().unwrap();
     assert_eq!(block_on(last.read_at_least(ahead, |counter| counter.0)), Err(Error::NoLeader));

@@ -11,7 +11,7 @@ use quorate_service::{
     Config, Error, Node, SnapshotReader, SnapshotWriter, StateMachine, Status, Unreadable, block_on,
 };
 
-use crate::node::cluster;
+use crate::common::cluster;
 
 /// A sum. Adding 0 blocks until the test releases it.
 struct Slow {

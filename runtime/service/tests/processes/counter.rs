@@ -12,10 +12,7 @@ use std::{
 
 use quorate_sim::depth::is_full;
 
-pub(crate) use self::{
-    client::Kind,
-    node::{Counter, run_node},
-};
+pub(crate) use self::{client::Kind, node::run_node};
 use self::{
     client::{Client, Outcomes, add_numbers},
     cluster::{Cluster, NODES},

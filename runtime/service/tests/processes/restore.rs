@@ -7,7 +7,7 @@ use quorate_service::{
 };
 use quorate_sim::harness::child;
 
-use crate::counter::Counter;
+use crate::kinds::Counter;
 
 const CRASHED: i32 = 77;
 

@@ -8,32 +8,10 @@ use std::{
     thread,
 };
 
-use quorate_service::{
-    Config, Error, Node, Request, Response, Session, Sessions, SnapshotReader, SnapshotWriter, StateMachine,
-    Unreadable, block_on,
-};
+use quorate_service::{Config, Error, Node, Request, Response, Session, Sessions, block_on};
 
 use super::cluster::address_file;
-
-pub(crate) struct Counter(pub(crate) i64);
-
-impl StateMachine for Counter {
-    type Command = i64;
-    type Reply = i64;
-
-    fn apply(&mut self, number: i64) -> i64 {
-        self.0 += number;
-        self.0
-    }
-
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
-    }
-
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
-    }
-}
+use crate::kinds::Counter;
 
 /// The arguments are its id, the directory, and the addresses of all nodes.
 pub(crate) fn run_node(arguments: &[&str]) {

@@ -1,0 +1,79 @@
+//! Configurations of clusters in one process, and their starts and stops.
+
+use std::{
+    fs,
+    path::Path,
+    time::{Duration, SystemTime},
+};
+
+use quorate_service::{Address, CertificateFiles, Config, Node, Replicated, block_on};
+use quorate_sim::ports::free_addresses;
+use quorate_tls::{Authority, new_key};
+use tempfile::TempDir;
+
+use crate::kinds::Counter;
+
+/// A name for the cluster in this directory. Tests reuse each other's addresses, so their clusters need
+/// different names.
+pub(crate) fn name(folder: &Path) -> String {
+    folder.file_name().unwrap().to_string_lossy().trim_start_matches('.').to_owned()
+}
+
+/// The configurations of a cluster with this many nodes, at most five, at free addresses.
+pub(crate) fn cluster(folder: &Path, nodes: u64) -> Vec<Config> {
+    let addresses = &free_addresses::<5>()[..usize::try_from(nodes).unwrap()];
+    let nodes = || (1..).zip(addresses.iter().map(String::as_str));
+    nodes()
+        .map(|(id, _)| Config::new(&name(folder), id, folder.join(id.to_string()), nodes()).unwrap())
+        .collect()
+}
+
+/// The same with a certificate for each node.
+pub(crate) fn certified_cluster(folder: &Path, nodes: u64) -> Vec<Config> {
+    let (authority, until) =
+        (Authority::new(&new_key().unwrap()).unwrap(), SystemTime::now() + Duration::from_secs(3600));
+    let mut configs = cluster(folder, nodes);
+    for (id, config) in (1..).zip(&mut configs) {
+        let files = CertificateFiles::in_folder(folder.join(format!("certificates-{id}")));
+        fs::create_dir(files.key.parent().unwrap()).unwrap();
+        let (key, name) = (new_key().unwrap(), format!("{id}.{}.quorate.internal", name(folder)));
+        fs::write(&files.authority, authority.certificate(until).unwrap()).unwrap();
+        fs::write(&files.certificate, authority.sign(&key, &[name], until).unwrap()).unwrap();
+        fs::write(&files.key, key).unwrap();
+        config.certificates = Some(files);
+    }
+    configs
+}
+
+pub(crate) fn start_all(configs: &[Config]) -> Vec<Node<Counter>> {
+    configs.iter().map(|config| Node::start(config.clone(), Counter(0)).unwrap()).collect()
+}
+
+pub(crate) fn stop_all<'a, S: Replicated + 'a>(nodes: impl IntoIterator<Item = &'a Node<S>>) {
+    nodes.into_iter().for_each(|node| block_on(node.stop()).unwrap());
+}
+
+/// Directories and addresses for up to six nodes.
+pub(crate) struct Site {
+    pub(crate) directory: TempDir,
+    pub(crate) addresses: [String; 6],
+}
+
+impl Site {
+    pub(crate) fn new() -> Self {
+        Self { directory: tempfile::tempdir().unwrap(), addresses: free_addresses() }
+    }
+
+    pub(crate) fn address(&self, id: u64) -> Address {
+        self.addresses[usize::try_from(id).unwrap() - 1].parse().unwrap()
+    }
+
+    /// A node knows its own address and those of these members. It joins if it is not among them.
+    pub(crate) fn config(&self, id: u64, members: &[u64]) -> Config {
+        let nodes = (1..).zip(self.addresses.iter().map(String::as_str));
+        let nodes: Vec<_> = nodes.filter(|(node, _)| *node == id || members.contains(node)).collect();
+        let make = if members.contains(&id) { Config::new } else { Config::joining };
+        let path = self.directory.path();
+        make(&name(path), id, path.join(id.to_string()), nodes).unwrap()
+    }
+}
