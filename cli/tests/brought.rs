@@ -1,31 +1,17 @@
 //! Histories as other programs write them, checked by `quorate check`.
 
-use std::fs;
+use crate::common::{Files, output, stderr, stdout};
 
-use tempfile::TempDir;
-
-use crate::common::{output, stderr, stdout};
-
-struct Folder(TempDir);
-
-impl Folder {
-    fn new() -> Self {
-        Self(TempDir::new().unwrap())
-    }
-
-    /// Checks a file with this text. Returns the verdict, the exit code, and standard error.
-    fn check(&self, name: &str, text: impl AsRef<[u8]>, arguments: &[&str]) -> (String, Option<i32>, String) {
-        let path = self.0.path().join(name);
-        fs::write(&path, text).unwrap();
-        let told = output(&[&["check"], arguments, &[path.to_str().unwrap()]].concat());
-        let verdict = stdout(&told).trim_end().rsplit('\t').next().unwrap_or_default().to_owned();
-        (verdict, told.status.code(), stderr(&told))
-    }
+/// Checks a file with this text. Returns the verdict, the exit code, and standard error.
+fn check(name: &str, text: impl AsRef<[u8]>, arguments: &[&str]) -> (String, Option<i32>, String) {
+    let files = Files::new();
+    let told = output(&[&["check"], arguments, &[&files.write(name, text)]].concat());
+    let verdict = stdout(&told).trim_end().rsplit('\t').next().unwrap_or_default().to_owned();
+    (verdict, told.status.code(), stderr(&told))
 }
 
 #[test]
 fn histories_of_jepsen_are_judged_as_it_prints_them() {
-    let folder = Folder::new();
     let log = "2026-01-05 10:00:01,100{GMT}\tINFO\t[main] jepsen.core: Running test\n\
         2026-01-05 10:00:02,100{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:invoke\t:write\t1\n\
         2026-01-05 10:00:02,101{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:ok\t:write\t1\n";
@@ -37,53 +23,49 @@ fn histories_of_jepsen_are_judged_as_it_prints_them() {
         ("bank.edn", bank, "bank"),
         ("history.txt", drain, "unordered-queue"),
     ] {
-        let found = folder.check(name, text, &["--model", model]);
+        let found = check(name, text, &["--model", model]);
         assert_eq!(found, ("true".to_owned(), Some(0), String::new()), "{name}");
     }
     let wide: Vec<u8> = format!("\u{feff}{drain}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    assert_eq!(folder.check("wide.txt", wide, &["--model", "queue"]).0, "true");
+    assert_eq!(check("wide.txt", wide, &["--model", "queue"]).0, "true");
 }
 
 #[test]
 fn a_history_without_operations_is_unknown_and_an_empty_file_an_error() {
-    let folder = Folder::new();
     let nemesis = "{:process :nemesis, :type :info, :f :kill, :value nil}\n";
-    let (verdict, code, told) = folder.check("nemesis.edn", nemesis, &["--model", "register"]);
+    let (verdict, code, told) = check("nemesis.edn", nemesis, &["--model", "register"]);
     assert_eq!((verdict.as_str(), code), ("unknown", Some(2)));
     assert!(told.contains("nemesis.edn: there are no operations to check"), "{told}");
-    assert_eq!(folder.check("empty.edn", "", &["--model", "register"]).1, Some(3));
+    assert_eq!(check("empty.edn", "", &["--model", "register"]).1, Some(3));
 }
 
 #[test]
 fn hints_tell_what_other_checkers_accept() {
-    let folder = Folder::new();
     let read = "0 :invoke :write 3\n0 :ok :write 3\n1 :invoke :read nil\n1 :ok :read nil\n";
-    let (verdict, _, told) = folder.check("nil.txt", read, &["--model", "register"]);
+    let (verdict, _, told) = check("nil.txt", read, &["--model", "register"]);
     assert!(verdict == "false" && told.contains("Knossos accepts any such read"), "{told}");
     let stale = read.replace("1 :ok :read nil", "1 :ok :read 2");
-    assert_eq!(folder.check("stale.txt", stale, &["--model", "register"]).2, "");
+    assert_eq!(check("stale.txt", stale, &["--model", "register"]).2, "");
     let get = "{:process 0, :type :invoke, :f :get, :key \"a\"}\n{:process 0, :type :ok, :f :get, :key \"a\", :value \"\"}\n";
-    let (verdict, _, told) = folder.check("get.edn", get, &["--model", "kv"]);
+    let (verdict, _, told) = check("get.edn", get, &["--model", "kv"]);
     assert!(verdict == "false" && told.contains("--format porcupine-kv"), "{told}");
-    assert_eq!(folder.check("get.edn", get, &["--model", "kv", "--init", "\"\""]).0, "true");
+    assert_eq!(check("get.edn", get, &["--model", "kv", "--init", "\"\""]).0, "true");
 }
 
 #[test]
 fn transactions_that_cannot_be_judged_are_named_by_file_and_line() {
-    let folder = Folder::new();
     let twice =
         "{:process 0, :type :invoke, :value [[:w :x 1]]}\n{:process 0, :type :ok, :value [[:w :x 1]]}\n"
             .repeat(2);
     for level in [&[][..], &["--level", "causal"], &["--weakest"]] {
         let arguments = [&["--model", "rw-register"], level].concat();
-        let (_, code, told) = folder.check("twice.edn", &twice, &arguments);
+        let (_, code, told) = check("twice.edn", &twice, &arguments);
         assert!(code == Some(3) && told.contains("twice.edn: ") && told.contains("T1 line 3"), "{told}");
     }
 }
 
 #[test]
 fn a_history_in_which_nothing_succeeded_is_unknown() {
-    let folder = Folder::new();
     for (f, value, arguments) in [
         ("write", "1", &["--model", "cas-register"][..]),
         ("write", "1", &["--model", "causal"]),
@@ -98,12 +80,12 @@ fn a_history_in_which_nothing_succeeded_is_unknown() {
     ] {
         for outcome in ["fail", "info"] {
             let text = format!("0 :invoke :{f} {value}\n0 :{outcome} :{f} {value}\n");
-            let (verdict, code, told) = folder.check("history.txt", &text, arguments);
+            let (verdict, code, told) = check("history.txt", &text, arguments);
             assert_eq!((verdict.as_str(), code), ("unknown", Some(2)), "{arguments:?}: {told}");
             assert!(told.contains("no operation succeeded"), "{told}");
         }
     }
-    let (json, code, _) = folder.check("aborted.plume", "w(1,1,0,-1)\n", &["--weakest", "--json"]);
+    let (json, code, _) = check("aborted.plume", "w(1,1,0,-1)\n", &["--weakest", "--json"]);
     assert!(code == Some(2) && json.contains(r#""strongest":[],"holds":null"#), "{json}");
 }
 
@@ -112,7 +94,7 @@ fn what_a_correct_history_does_not_show_is_printed() {
     let text = "{:process :nemesis, :type :info, :f :kill}
         {:process 0, :type :invoke, :f :write, :val 1} {:process 0, :type :ok, :f :write, :val 1}
         {:process 0, :type :invoke, :f :read} {:process 0, :type :fail, :f :read}";
-    let (_, code, told) = Folder::new().check("gaps.edn", text, &["--model", "register"]);
+    let (_, code, told) = check("gaps.edn", text, &["--model", "register"]);
     assert_eq!(code, Some(0));
     for part in ["skipped 1 entry of nemesis", "no `read` succeeded", "all values are nil"] {
         assert!(told.contains(part), "{part} is not in {told}");
@@ -121,11 +103,10 @@ fn what_a_correct_history_does_not_show_is_printed() {
 
 #[test]
 fn logs_may_have_another_encoding_outside_their_operations() {
-    let folder = Folder::new();
     let log = b"INFO jepsen.core: \xcd\xea\n0 :invoke :write 1\n0 :ok :write 1\n\
         0 :invoke :write 2\n0 :info :write 2\tung\xfcltig\n";
-    assert_eq!(folder.check("jepsen.log", log, &["--model", "register"]).1, Some(0));
+    assert_eq!(check("jepsen.log", log, &["--model", "register"]).1, Some(0));
     let value = [&log[..], b"1 :invoke :write \"\xfc\"\n"].concat();
-    let (_, code, told) = folder.check("jepsen.log", value, &["--model", "register"]);
+    let (_, code, told) = check("jepsen.log", value, &["--model", "register"]);
     assert!(code == Some(3) && told.contains("line 6: this is not UTF-8"), "{told}");
 }

@@ -1,9 +1,8 @@
 //! Tests `quorate check` on files.
 
-use std::{fs, path::PathBuf, process::Output};
+use std::process::Output;
 
-use crate::common::{NOT_FOUND, output, stderr, stdout};
-use tempfile::TempDir;
+use crate::common::{Files, NOT_FOUND, assert_contains, output, stderr, stdout};
 
 const GOOD: &str = "\
 {:process 0, :type :invoke, :f :write, :value 1}
@@ -19,23 +18,6 @@ const STALE: &str = "\
 {:process 1, :type :ok, :f :read, :value nil}
 ";
 
-struct Files(TempDir);
-
-impl Files {
-    fn new() -> Self {
-        Self(TempDir::new().unwrap())
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
-    }
-
-    fn write(&self, name: &str, text: &str) -> String {
-        fs::write(self.path(name), text).unwrap();
-        self.path(name).to_str().unwrap().to_owned()
-    }
-}
-
 fn check(arguments: &[&str]) -> Output {
     let mut all = vec!["check"];
     all.extend(arguments);
@@ -46,7 +28,7 @@ fn check(arguments: &[&str]) -> Output {
 fn verdicts_are_lines_and_exit_codes() {
     let files = Files::new();
     let good = files.write("good.edn", GOOD);
-    let bad = files.write("bad.edn", &format!("{GOOD}{STALE}"));
+    let bad = files.write("bad.edn", format!("{GOOD}{STALE}"));
     let all = check(&["--model", "cas-register", &good, &bad]);
     assert_eq!(stdout(&all), format!("{good}\ttrue\n{bad}\tfalse\n"));
     assert_eq!(all.status.code(), Some(1));
@@ -68,14 +50,14 @@ fn what_an_object_holds_at_first_decides() {
     assert_eq!(check(&["--model", "counter", &zero]).status.code(), Some(0));
     assert_eq!(check(&["--model", "counter", "--init", "-1", &zero]).status.code(), Some(1));
     let wrong = check(&["--model", "mutex", "--init", "0", &zero]);
-    assert!(stderr(&wrong).contains("--init 0 does not fit the model"), "{}", stderr(&wrong));
+    assert_contains(&stderr(&wrong), "--init 0 does not fit the model");
     assert_eq!(stdout(&wrong), "");
 }
 
 #[test]
 fn a_violation_is_explained() {
     let files = Files::new();
-    let bad = files.write("bad.edn", &format!("{GOOD}{STALE}"));
+    let bad = files.write("bad.edn", format!("{GOOD}{STALE}"));
     for model in ["cas-register", "register"] {
         let told = check(&["--model", model, "--explain", &bad]);
         let text = stdout(&told);
@@ -132,7 +114,7 @@ fn a_file_that_is_not_understood_is_not_judged() {
     }
     let missing = check(&["--model", "cas-register", files.path("none").to_str().unwrap()]);
     assert_eq!(missing.status.code(), Some(3));
-    assert!(stderr(&missing).contains(NOT_FOUND), "{}", stderr(&missing));
+    assert_contains(&stderr(&missing), NOT_FOUND);
 }
 
 #[test]
@@ -173,15 +155,15 @@ fn registers_are_judged_by_weaker_models() {
     let files = Files::new();
     let buffers = files.write(
         "sb.edn",
-        &registers(&[(0, "w", "x", 1), (0, "r", "y", 0), (1, "w", "y", 1), (1, "r", "x", 0)]),
+        registers(&[(0, "w", "x", 1), (0, "r", "y", 0), (1, "w", "y", 1), (1, "r", "x", 0)]),
     );
     let passing = files.write(
         "mp.edn",
-        &registers(&[(0, "w", "x", 1), (0, "w", "y", 1), (1, "r", "y", 1), (1, "r", "x", 0)]),
+        registers(&[(0, "w", "x", 1), (0, "w", "y", 1), (1, "r", "y", 1), (1, "r", "x", 0)]),
     );
     let causality = files.write(
         "wrc.edn",
-        &registers(&[
+        registers(&[
             (0, "w", "x", 1),
             (1, "r", "x", 1),
             (1, "w", "y", 1),
@@ -189,8 +171,8 @@ fn registers_are_judged_by_weaker_models() {
             (2, "r", "x", 0),
         ]),
     );
-    let stale = files.write("stale.edn", &registers(&[(0, "w", "x", 1), (1, "r", "x", 0)]));
-    let good = files.write("good.edn", &registers(&[(0, "w", "x", 1), (1, "r", "x", 1)]));
+    let stale = files.write("stale.edn", registers(&[(0, "w", "x", 1), (1, "r", "x", 0)]));
+    let good = files.write("good.edn", registers(&[(0, "w", "x", 1), (1, "r", "x", 1)]));
     let judged = |model: &str, file: &str| {
         let told = check(&["--model", model, "--init", "0", "--explain", file]);
         (stdout(&told).lines().next().unwrap().split('\t').nth(1).unwrap().to_owned(), told.status.code())
@@ -235,18 +217,14 @@ fn registers_are_judged_by_weaker_models() {
 #[test]
 fn registers_with_a_value_written_twice_are_refused() {
     let files = Files::new();
-    let twice = files.write("twice.edn", &registers(&[(0, "w", "x", 1), (1, "w", "x", 1), (0, "r", "x", 1)]));
+    let twice = files.write("twice.edn", registers(&[(0, "w", "x", 1), (1, "w", "x", 1), (0, "r", "x", 1)]));
     let told = check(&["--model", "causal", &twice]);
     assert_eq!((told.status.code(), stdout(&told)), (Some(3), String::new()));
-    assert!(
-        stderr(&told).contains("line 1 and line 3 write the same value to the same key"),
-        "{}",
-        stderr(&told)
-    );
+    assert_contains(&stderr(&told), "line 1 and line 3 write the same value to the same key");
     // A model with one order of all operations does not need different values.
     assert_eq!(check(&["--model", "sequential", &twice]).status.code(), Some(0));
     let neither = check(&[&twice]);
-    assert!(stderr(&neither).contains("--model"), "{}", stderr(&neither));
+    assert_contains(&stderr(&neither), "--model");
 }
 
 #[test]
@@ -285,7 +263,7 @@ fn transactions_are_judged_by_level() {
         (["--model", "list-append", "--level", "causal", &sessions], "line 1"),
     ] {
         let refused = check(&arguments);
-        assert!(stderr(&refused).contains(why), "{}", stderr(&refused));
+        assert_contains(&stderr(&refused), why);
         assert_eq!(stdout(&refused), "");
     }
 }
@@ -300,7 +278,7 @@ fn anomalies_of_registers_are_told() {
         let invoked = txns.iter().enumerate().map(|txn| line("invoke", txn));
         invoked.chain(txns.iter().enumerate().map(|txn| line("ok", txn))).collect::<String>()
     };
-    let lost = files.write("lost.edn", &history(&["[[:r x nil] [:w x 1]]", "[[:r x nil] [:w x 2]]"]));
+    let lost = files.write("lost.edn", history(&["[[:r x nil] [:w x 1]]", "[[:r x nil] [:w x 2]]"]));
     let told = check(&["--model", "rw-register", "--explain", &lost]);
     let expected = format!(
         "{lost}\tfalse\n  not cursor-stability\n  lost-update: T0 and T1 both read and then overwrite"
@@ -309,14 +287,14 @@ fn anomalies_of_registers_are_told() {
     assert_eq!(told.status.code(), Some(1));
     // No read shows the order of these writes, but each possible order contradicts the reads.
     let blind = ["[[:w x 1] [:w y 1]]", "[[:w x 2] [:w y 2]]", "[[:r x 1] [:r y 2]]"];
-    let torn = check(&["--model", "rw-register", "--explain", &files.write("torn.edn", &history(&blind))]);
+    let torn = check(&["--model", "rw-register", "--explain", &files.write("torn.edn", history(&blind))]);
     let told = stdout(&torn);
     assert!(told.contains("\tfalse\n  not strong-session-consistent-view\n  cycle of commits:\n"), "{told}");
     let clean = ["[[:w x 1] [:w y 1]]", "[[:w x 2] [:w y 2]]", "[[:r x 2] [:r y 2]]"];
-    let clean = files.write("clean.edn", &history(&clean));
+    let clean = files.write("clean.edn", history(&clean));
     assert_eq!(check(&["--model", "rw-register", "--linearizable-keys", &clean]).status.code(), Some(0));
     let lists =
-        files.write("lists.edn", &history(&["[[:r x []] [:append y 1]]", "[[:r y []] [:append x 1]]"]));
+        files.write("lists.edn", history(&["[[:r x []] [:append y 1]]", "[[:r y []] [:append x 1]]"]));
     let weakest = check(&["--model", "list-append", "--weakest", &lists]);
     assert_eq!(stdout(&weakest), format!("{lists}\tstrong-snapshot-isolation\n"));
     for (arguments, why) in [
@@ -326,7 +304,7 @@ fn anomalies_of_registers_are_told() {
         (["--model", "bank", "--level=serializable", &lists], "--level is for"),
     ] {
         let refused = check(&arguments);
-        assert!(stderr(&refused).contains(why), "{}", stderr(&refused));
+        assert_contains(&stderr(&refused), why);
         assert_eq!(stdout(&refused), "");
     }
 }
@@ -345,7 +323,7 @@ fn banks_and_long_forks_are_judged_by_their_values() {
         entry(1, "invoke", "read", "nil"),
         entry(1, "ok", "read", "{0 2, 1 8}"),
     ];
-    let bank = files.write("bank.edn", &bank.concat());
+    let bank = files.write("bank.edn", bank.concat());
     let told = check(&["--model", "bank", "--total", "10", "--explain", &bank]);
     assert_eq!(
         stdout(&told),
@@ -357,7 +335,7 @@ fn banks_and_long_forks_are_judged_by_their_values() {
     assert_eq!(told.status.code(), Some(1));
     let overdrawn = files.write(
         "overdrawn.edn",
-        &[entry(0, "invoke", "read", "nil"), entry(0, "ok", "read", "{0 -2, 1 12}")].concat(),
+        [entry(0, "invoke", "read", "nil"), entry(0, "ok", "read", "{0 -2, 1 12}")].concat(),
     );
     assert_eq!(check(&["--model", "bank", &overdrawn]).status.code(), Some(1));
     assert_eq!(check(&["--model", "bank", "--negative-balances", &overdrawn]).status.code(), Some(0));
@@ -383,9 +361,9 @@ fn banks_and_long_forks_are_judged_by_their_values() {
         entry(3, "invoke", "read", "[[:r 1 nil] [:r 0 nil]]"),
         entry(3, "ok", "read", "[[:r 1 1] [:r 0 nil]]"),
     ];
-    let fork = files.write("fork.edn", &fork.concat());
+    let fork = files.write("fork.edn", fork.concat());
     let json = check(&["--model", "long-fork", "--json", &fork]);
     let expected = r#""level":"prefix","holds":false,"transactions":4,"violated":["prefix"],"findings":["long-fork: T2 sees 0"#;
-    assert!(stdout(&json).contains(expected), "{}", stdout(&json));
+    assert_contains(&stdout(&json), expected);
     assert_eq!(check(&["--model", "long-fork", &bank]).status.code(), Some(3));
 }

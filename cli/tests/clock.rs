@@ -3,9 +3,8 @@
 use std::{fmt::Write as _, fs};
 
 use quorate_subjects::browse;
-use tempfile::TempDir;
 
-use super::common::{NOT_FOUND, output, stderr, stdout};
+use super::common::{Files, NOT_FOUND, assert_contains, output, stderr, stdout};
 
 const PING: &str = "\
 asks
@@ -15,12 +14,6 @@ bob {\"alice\": 1, \"bob\": 1}
 hears bob
 alice {\"alice\": 2, \"bob\": 1}
 ";
-
-fn write(folder: &TempDir, name: &str, text: &str) -> String {
-    let path = folder.path().join(name);
-    fs::write(&path, text).unwrap();
-    path.to_str().unwrap().to_owned()
-}
 
 #[test]
 fn clocks_are_compared_and_the_difference_is_told() {
@@ -58,19 +51,19 @@ fn a_clock_that_cannot_be_read_is_told_with_its_column() {
     let told = output(&["clock", "compare", "{a:1}", "{a:1, b:x}"]);
     assert_eq!((told.status.code(), stdout(&told)), (Some(3), String::new()));
     assert!(stderr(&told).starts_with("error: the second clock: column 9: "), "{}", stderr(&told));
-    assert!(stderr(&told).contains("hint: write a clock as {a:1, b:2}"), "{}", stderr(&told));
+    assert_contains(&stderr(&told), "hint: write a clock as {a:1, b:2}");
 }
 
 /// An export of the simulator keeps the rules of vector clocks.
 #[test]
 fn what_machines_leave_behind_could_have_happened() {
-    let folder = TempDir::new().unwrap();
+    let folder = Files::new();
     let mut events = 0;
     for (machine, seed) in [("raft", "0"), ("kv", "2"), ("raft", "1"), ("kv", "3")]
         .into_iter()
         .take(quorate_sim::depth::scaled(4))
     {
-        let log = write(&folder, &format!("{machine}-{seed}.log"), "");
+        let log = folder.write(&format!("{machine}-{seed}.log"), "");
         let sim = output(&["sim", machine, "--seeds", "1", "--first", seed, "--export", &log]);
         assert!(sim.status.success(), "{}", stderr(&sim));
         let checked = output(&["clock", "check", "--json", &log]);
@@ -88,9 +81,9 @@ fn what_machines_leave_behind_could_have_happened() {
 
 #[test]
 fn a_broken_log_and_one_that_is_none_are_told_apart() {
-    let folder = TempDir::new().unwrap();
-    let sound = write(&folder, "sound.log", PING);
-    let skips = write(&folder, "skips.log", &PING.replace("{\"alice\": 2", "{\"alice\": 3"));
+    let folder = Files::new();
+    let sound = folder.write("sound.log", PING);
+    let skips = folder.write("skips.log", PING.replace("{\"alice\": 2", "{\"alice\": 3"));
     let told = output(&["clock", "check", &sound, &skips]);
     let expected = format!(
         "{sound}\ttrue\n  3 events at 2 hosts, 2 messages\n\
@@ -98,8 +91,8 @@ fn a_broken_log_and_one_that_is_none_are_told_apart() {
     );
     assert_eq!((told.status.code(), stdout(&told)), (Some(1), expected));
 
-    let cut = write(&folder, "cut.log", &PING.replace(", \"bob\": 1}\nhears", ", \"bob\": 1\nhears"));
-    let bytes = folder.path().join("bytes.log");
+    let cut = folder.write("cut.log", PING.replace(", \"bob\": 1}\nhears", ", \"bob\": 1\nhears"));
+    let bytes = folder.path("bytes.log");
     fs::write(&bytes, b"asks\nalice {\"alice\": 1}\n\xff\n").unwrap();
     for (file, what) in [
         (cut.as_str(), "cut.log: line 4: column 26: `}` is missing"),
@@ -109,16 +102,16 @@ fn a_broken_log_and_one_that_is_none_are_told_apart() {
         for command in ["check", "draw"] {
             let told = output(&["clock", command, file]);
             assert_eq!((told.status.code(), stdout(&told)), (Some(3), String::new()), "{file}");
-            assert!(stderr(&told).contains(what), "{}", stderr(&told));
+            assert_contains(&stderr(&told), what);
         }
     }
 }
 
 #[test]
 fn a_picture_holds_every_event_and_message() {
-    let folder = TempDir::new().unwrap();
-    let log = write(&folder, "ping.log", PING);
-    let out = folder.path().join("ping.svg");
+    let folder = Files::new();
+    let log = folder.write("ping.log", PING);
+    let out = folder.path("ping.svg");
     let drawn = output(&["clock", "draw", &log, "-o", out.to_str().unwrap()]);
     assert_eq!((drawn.status.code(), stderr(&drawn)), (Some(0), String::new()));
     let svg = fs::read_to_string(&out).unwrap();
@@ -130,28 +123,28 @@ fn a_picture_holds_every_event_and_message() {
         "<title>bob:1 hears &lt;alice&gt; &amp; &quot;answers&quot;\n{alice:1, bob:1}\nline 4</title>"
     ));
 
-    let broken = write(&folder, "broken.log", &PING.replace("{\"alice\": 2", "{\"alice\": 3"));
+    let broken = folder.write("broken.log", PING.replace("{\"alice\": 2", "{\"alice\": 3"));
     let drawn = output(&["clock", "draw", &broken]);
     assert_eq!(drawn.status.code(), Some(0));
     assert!(stderr(&drawn).contains("line 6: event 3 of alice comes where event 2 is next"));
     assert_eq!(stdout(&drawn).matches("class=\"row bad\"").count(), 1);
 
-    let two = write(&folder, "two.log", &format!("=== one ===\n{PING}=== other ===\nends\nz {{\"z\": 1}}\n"));
+    let two = folder.write("two.log", format!("=== one ===\n{PING}=== other ===\nends\nz {{\"z\": 1}}\n"));
     let drawn = output(&["clock", "draw", "--execution", "2", &two]);
-    assert!(stderr(&drawn).contains("this is execution 2 of 2"), "{}", stderr(&drawn));
+    assert_contains(&stderr(&drawn), "this is execution 2 of 2");
     assert_eq!(stdout(&drawn).matches("<circle").count(), 1);
     let drawn = output(&["clock", "draw", "--execution", "3", &two]);
     assert_eq!(drawn.status.code(), Some(3));
-    assert!(stderr(&drawn).contains("there is no execution 3"), "{}", stderr(&drawn));
+    assert_contains(&stderr(&drawn), "there is no execution 3");
 }
 
 /// The picture is a valid XML file, even if names and texts contain markup.
 #[test]
 #[ignore = "needs Chromium"]
 fn a_browser_shows_the_picture() {
-    let folder = TempDir::new().unwrap();
+    let folder = Files::new();
     let log = "]]></title><script>\u{1}\u{202e}\n</svg>&\" {\"</svg>&\\\"\": 1}\n";
-    let log = write(&folder, "hostile.log", &format!("{PING}{log}"));
+    let log = folder.write("hostile.log", format!("{PING}{log}"));
     let drawn = output(&["clock", "draw", &log]);
     assert_eq!((drawn.status.code(), stderr(&drawn)), (Some(0), String::new()));
     let mut address = String::new();

@@ -3,7 +3,8 @@
 use std::{net::TcpListener, process::Output};
 
 use crate::common::{
-    Client, Nodes, Process, eventually, free_ports, output, output_for, quorate, stderr, stdout,
+    Client, Nodes, Process, assert_contains, eventually, free_ports, output, output_for, quorate, stderr,
+    stdout,
 };
 
 /// A call with the addresses of all nodes.
@@ -26,7 +27,7 @@ fn client_prints_replies_and_fails_on_errors() {
     assert_eq!(stdout(&negative), "-5\n");
     let option = told(&nodes, "client", &["--colour", "GET", "greeting"]);
     assert_eq!(option.status.code(), Some(2));
-    assert!(stderr(&option).contains("unexpected argument '--colour'"), "{}", stderr(&option));
+    assert_contains(&stderr(&option), "unexpected argument '--colour'");
     let wrong = told(&nodes, "client", &["INCR", "greeting"]);
     assert_eq!(wrong.status.code(), Some(1));
     assert!(stdout(&wrong).starts_with("ERR value is not an integer"), "{}", stdout(&wrong));
@@ -40,11 +41,8 @@ fn client_goes_on_to_a_node_that_can_be_reached() {
     assert_eq!(stdout(&found), "PONG\n");
     let lost = output(&["client", "--client", &nobody, "PING"]);
     assert_eq!(lost.status.code(), Some(1));
-    assert!(
-        stderr(&lost).contains("connection refused") && stderr(&lost).contains("hint: "),
-        "{}",
-        stderr(&lost)
-    );
+    assert_contains(&stderr(&lost), "connection refused");
+    assert_contains(&stderr(&lost), "hint: ");
 }
 
 #[test]
@@ -181,21 +179,18 @@ fn cluster_explains_busy_ports_and_other_members() {
     let refused = output(&["cluster", "--port", &port.to_string(), "--data", data]);
     assert_eq!(refused.status.code(), Some(1));
     let needle = format!("127.0.0.1:{} is in use by another program; node 2 needs it", port + 101);
-    assert!(
-        stderr(&refused).contains(&needle) && stderr(&refused).contains("--port"),
-        "{}",
-        stderr(&refused)
-    );
+    assert_contains(&stderr(&refused), &needle);
+    assert_contains(&stderr(&refused), "--port");
     drop(busy);
 
     (1..=3).for_each(|id| std::fs::create_dir(folder.path().join(format!("n{id}"))).unwrap());
     let refused = output(&["cluster", "--nodes", "5", "--port", &port.to_string(), "--data", data]);
-    assert!(stderr(&refused).contains("use --nodes 3"), "{}", stderr(&refused));
+    assert_contains(&stderr(&refused), "use --nodes 3");
 }
 
 #[test]
 fn the_demo_ends_by_itself_with_a_verdict() {
     let demo = output(if quorate_sim::depth::is_full() { &["demo"] } else { &["demo", "--clients", "1"] });
     assert!(demo.status.success(), "{}{}", stdout(&demo), stderr(&demo));
-    assert!(stdout(&demo).contains("is linearizable"), "{}", stdout(&demo));
+    assert_contains(&stdout(&demo), "is linearizable");
 }

@@ -1,5 +1,5 @@
 //! Runs real processes on free ports, with data in temporary directories.
-#![allow(dead_code, unreachable_pub, reason = "each test file uses its own part")]
+#![allow(unreachable_pub, reason = "a module of a test program")]
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,
@@ -10,6 +10,8 @@
 
 use core::{cell::Cell, fmt::Write as _};
 use std::{
+    ffi::OsStr,
+    fs,
     io::{BufRead as _, BufReader, Read as _, Write as _},
     net::{TcpListener, TcpStream, UdpSocket},
     path::{Path, PathBuf},
@@ -24,14 +26,14 @@ use tempfile::TempDir;
 pub const NOT_FOUND: &str = if cfg!(windows) { "The system cannot find the" } else { "No such file" };
 
 /// A call of `quorate`.
-pub fn quorate(arguments: &[&str]) -> Command {
+pub fn quorate(arguments: &[impl AsRef<OsStr>]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     command.args(arguments).stdin(Stdio::null());
     command
 }
 
 /// The output of a call of `quorate` that ends by itself. If it does not, it is stopped and its test fails.
-pub fn output(arguments: &[&str]) -> Output {
+pub fn output(arguments: &[impl AsRef<OsStr>]) -> Output {
     output_of(quorate(arguments))
 }
 
@@ -53,6 +55,62 @@ pub fn stdout(output: &Output) -> String {
 
 pub fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+/// The standard output of a call of this subcommand, which must succeed.
+#[track_caller]
+pub fn success(subcommand: &str, arguments: &[&str]) -> String {
+    let output = output(&[&[subcommand], arguments].concat());
+    assert!(output.status.success(), "{arguments:?}: {}", stderr(&output));
+    stdout(&output)
+}
+
+#[track_caller]
+pub fn assert_contains(text: &str, part: &str) {
+    assert!(text.contains(part), "{part:?} is not in: {text}");
+}
+
+/// `quorate serve` for a cluster of one node, whose clients connect to this port.
+pub fn serve_single(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Command {
+    let (client, peer) = (port.to_string(), format!("1={}", port + 100));
+    let mut command = quorate(&["serve", "--id", "1", "--client", &client, "--peer", &peer, "--data"]);
+    command.arg(data.as_ref()).args(more);
+    command
+}
+
+/// Starts that node, and waits until it leads.
+pub fn start_single(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Process {
+    let node = Process::start(serve_single(data, port, more));
+    node.wait_for("role=leader");
+    node
+}
+
+/// A temporary directory with files for the command.
+pub struct Files(TempDir);
+
+impl Files {
+    pub fn new() -> Self {
+        Self(TempDir::new().unwrap())
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// The path as an argument of the command.
+    pub fn name(&self, name: &str) -> String {
+        self.path(name).to_str().unwrap().to_owned()
+    }
+
+    /// Writes a file, and returns its path.
+    pub fn write(&self, name: &str, content: impl AsRef<[u8]>) -> String {
+        fs::write(self.path(name), content).unwrap();
+        self.name(name)
+    }
+
+    pub fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap()
+    }
 }
 
 /// Waits until the latest role line of a node names one of these nodes as the leader.
@@ -219,8 +277,8 @@ impl Client {
 
 /// All files in a directory with their contents, to check that nothing has changed.
 pub fn content(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
-    let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let mut files: Vec<_> = entries.map(|path| (path.clone(), std::fs::read(&path).unwrap())).collect();
+    let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let mut files: Vec<_> = entries.map(|path| (path.clone(), fs::read(&path).unwrap())).collect();
     files.sort();
     files
 }
@@ -228,5 +286,5 @@ pub fn content(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 /// The permission bits of a file.
 #[cfg(unix)]
 pub fn mode(file: &Path) -> u32 {
-    std::os::unix::fs::MetadataExt::mode(&std::fs::metadata(file).unwrap()) & 0o777
+    std::os::unix::fs::MetadataExt::mode(&fs::metadata(file).unwrap()) & 0o777
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::common::{Nodes, content, free_ports, output, stderr, stdout};
+use crate::common::{Nodes, assert_contains, content, free_ports, output, stderr, stdout};
 
 #[test]
 fn a_dump_is_restored_into_an_empty_store_only() {
@@ -18,11 +18,8 @@ fn a_dump_is_restored_into_an_empty_store_only() {
     assert!(stdout(&dumped).starts_with("2 keys"), "{}{}", stdout(&dumped), stderr(&dumped));
     let full = dump("restore");
     assert_eq!(full.status.code(), Some(1));
-    assert!(
-        stderr(&full).contains("the store holds 2 keys") && stderr(&full).contains("FLUSHALL"),
-        "{}",
-        stderr(&full)
-    );
+    assert_contains(&stderr(&full), "the store holds 2 keys");
+    assert_contains(&stderr(&full), "FLUSHALL");
     assert_eq!(nodes.client(1).call(&["FLUSHALL"]).as_deref(), Some("OK"));
     assert!(dump("restore").status.success());
     assert_eq!(nodes.client(1).call(&["GET", "b"]), Some(long));
@@ -37,7 +34,7 @@ fn what_one_node_has_left_is_rescued_into_a_new_cluster() {
     let (data, file) = (nodes.data(1), nodes.folder.path().join("rescued.quorate"));
     let (data, file) = (data.to_str().unwrap(), file.to_str().unwrap());
     let running = output(&["rescue", data, file]);
-    assert!(stderr(&running).contains("in use by another process"), "{}", stderr(&running));
+    assert_contains(&stderr(&running), "in use by another process");
     nodes.ids().for_each(|id| nodes.kill(id));
     let rescued = output(&["rescue", data, file]);
     assert!(stdout(&rescued).starts_with("1 key"), "{}{}", stdout(&rescued), stderr(&rescued));
@@ -46,7 +43,7 @@ fn what_one_node_has_left_is_rescued_into_a_new_cluster() {
     assert!(output(&["restore", file, "--client", &new.address(1)]).status.success());
     assert_eq!(new.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
     let nobody = output(&["rescue", nodes.folder.path().join("n9").to_str().unwrap(), file]);
-    assert!(stderr(&nobody).contains("not the data directory of a node"), "{}", stderr(&nobody));
+    assert_contains(&stderr(&nobody), "not the data directory of a node");
 }
 
 #[test]
@@ -96,5 +93,5 @@ fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
     assert!(content(&data) == before, "the data directory has changed");
     assert!(rescued.status.success() && stdout(&rescued).starts_with("1 key"), "{}", stderr(&rescued));
     let warning = format!("journal-0: dropped 4 bytes from byte {intact} on");
-    assert!(stderr(&rescued).contains(&warning), "{}", stderr(&rescued));
+    assert_contains(&stderr(&rescued), &warning);
 }

@@ -6,7 +6,9 @@ use std::{
     process::Output,
 };
 
-use crate::common::{Client, Nodes, Process, free_ports, output, output_of, quorate, stderr, stdout};
+use crate::common::{
+    Client, Nodes, assert_contains, free_ports, output, output_of, quorate, start_single, stderr, stdout,
+};
 
 /// The text with CRLF: in UTF-8 with a byte order mark, and in both kinds of UTF-16, with and without one.
 fn encodings(text: &str) -> Vec<Vec<u8>> {
@@ -32,11 +34,8 @@ fn server_and_client_find_the_same_password_and_no_other() {
     let file = folder.path().join("password");
     let text = "# clients\n#\n \n#sécret\n";
     fs::write(&file, text).unwrap();
-    let (client, peer, path) = (port.to_string(), format!("1={}", port + 100), file.to_str().unwrap());
-    let mut command = quorate(&["serve", "--id", "1", "--client", &client, "--peer", &peer]);
-    command.args(["--client-password-file", path, "--data"]).arg(folder.path().join("n1"));
-    let node = Process::start(command);
-    node.wait_for("role=leader");
+    let (client, path) = (port.to_string(), file.to_str().unwrap());
+    let node = start_single(folder.path().join("n1"), port, &["--client-password-file", path]);
 
     for bytes in [text.into()].into_iter().chain(encodings(text)) {
         fs::write(&file, &bytes).unwrap();
@@ -47,14 +46,14 @@ fn server_and_client_find_the_same_password_and_no_other() {
         assert_eq!(Client::open(port).unwrap().call(&["AUTH", "#sécret"]).as_deref(), Some("OK"));
         let ping = output(&["client", "--client", &client, "--password-file", path, "PING"]);
         assert_eq!(stdout(&ping), "PONG\n", "{bytes:?}: {}", stderr(&ping));
-        assert!(stderr(&ping).contains("line 3 is blank"), "{}", stderr(&ping));
+        assert_contains(&stderr(&ping), "line 3 is blank");
     }
     node.wait_for("line 1 is a comment");
     assert!(!node.output().contains("cret"), "{}", node.output());
 
     fs::write(&file, "# none yet\n").unwrap();
     let ping = output(&["client", "--client", &client, "--password-file", path, "PING"]);
-    assert!(stderr(&ping).contains("must have a line with the password"), "{}", stderr(&ping));
+    assert_contains(&stderr(&ping), "must have a line with the password");
 }
 
 #[test]

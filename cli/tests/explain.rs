@@ -1,9 +1,8 @@
 //! Tests the explanations of `quorate check`: reasons, timelines, pages and minimized histories.
 
-use std::{fs, path::PathBuf, process::Output};
+use std::process::Output;
 
-use crate::common::{NOT_FOUND, output, stderr, stdout};
-use tempfile::TempDir;
+use crate::common::{Files, NOT_FOUND, assert_contains, output, stderr, stdout};
 
 /// A write, a pending write, and a read of the initial value.
 const STALE: &str = "\
@@ -19,31 +18,6 @@ const STALE: &str = "\
 {:process 2, :type :invoke, :f :read, :value nil}
 ";
 
-struct Folder(TempDir);
-
-impl Folder {
-    fn new() -> Self {
-        Self(TempDir::new().unwrap())
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
-    }
-
-    fn name(&self, name: &str) -> String {
-        self.path(name).to_str().unwrap().to_owned()
-    }
-
-    fn write(&self, name: &str, text: &str) -> String {
-        fs::write(self.path(name), text).unwrap();
-        self.name(name)
-    }
-
-    fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.path(name)).unwrap()
-    }
-}
-
 fn check(arguments: &[&str]) -> Output {
     let mut all = vec!["check", "--model", "cas-register"];
     all.extend(arguments);
@@ -52,7 +26,7 @@ fn check(arguments: &[&str]) -> Output {
 
 #[test]
 fn reasons_and_a_timeline_are_told() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let bad = folder.write("bad.edn", STALE);
     let told = check(&["--explain", &bad]);
     let text = stdout(&told);
@@ -74,7 +48,7 @@ fn reasons_and_a_timeline_are_told() {
 
 #[test]
 fn a_page_is_drawn() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let bad = folder.write("bad.edn", STALE);
     let out = folder.name("why.html");
     let told = check(&["--html", &out, &bad]);
@@ -88,13 +62,13 @@ fn a_page_is_drawn() {
 
 #[test]
 fn what_proves_it_is_written_in_the_format_of_the_history() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let bad = folder.write("bad.edn", STALE);
     let out = folder.name("small.edn");
     let told = check(&["--minimize", &out, &bad]);
     assert_eq!((told.status.code(), stdout(&told)), (Some(1), format!("{bad}\tfalse\n")));
     let remark = "2 of 6 operations are enough to see the violation; all of them are needed";
-    assert!(stderr(&told).contains(remark), "{}", stderr(&told));
+    assert_contains(&stderr(&told), remark);
     let expected = "\
 {:process 0, :type :invoke, :f :write, :value 1}
 {:process 0, :type :ok, :f :write, :value 1}
@@ -126,37 +100,37 @@ fn what_proves_it_is_written_in_the_format_of_the_history() {
 
 #[test]
 fn too_few_steps_to_make_it_small_are_said() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let bad = folder.write("bad.edn", STALE);
     let told = check(&["--steps", "26", "--minimize", &folder.name("small.edn"), &bad]);
     assert_eq!(told.status.code(), Some(1));
-    assert!(stderr(&told).contains("more steps might find fewer"), "{}", stderr(&told));
+    assert_contains(&stderr(&told), "more steps might find fewer");
     assert_eq!(check(&[&folder.name("small.edn")]).status.code(), Some(1));
 }
 
 #[test]
 fn nothing_is_written_where_there_is_nothing_to_tell_and_failures_are_said() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let good = folder.write("good.edn", &STALE[..STALE.find("{:process 2").unwrap()]);
     let bad = folder.write("bad.edn", STALE);
     let out = folder.name("why.html");
     let told = check(&["--html", &out, &good]);
     assert_eq!((told.status.code(), stdout(&told)), (Some(0), format!("{good}\ttrue\n")));
-    assert!(stderr(&told).contains("no violation was found"), "{}", stderr(&told));
+    assert_contains(&stderr(&told), "no violation was found");
     assert!(!folder.path("why.html").exists());
 
     let two = check(&["--html", &out, &good, &bad]);
     assert_eq!((two.status.code(), stdout(&two)), (Some(1), String::new()));
-    assert!(stderr(&two).contains("one history at a time"), "{}", stderr(&two));
+    assert_contains(&stderr(&two), "one history at a time");
 
     let nowhere = check(&["--html", &folder.name("none/why.html"), &bad]);
     assert_eq!((nowhere.status.code(), stdout(&nowhere)), (Some(3), format!("{bad}\tfalse\n")));
-    assert!(stderr(&nowhere).contains(NOT_FOUND), "{}", stderr(&nowhere));
+    assert_contains(&stderr(&nowhere), NOT_FOUND);
 }
 
 #[test]
 fn anomalies_of_transactions_are_drawn() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let txns = folder.write(
         "skew.edn",
         "{:process 0, :type :invoke, :f :txn, :value [[:append x 1] [:append y 1]]}
@@ -177,5 +151,5 @@ fn anomalies_of_transactions_are_drawn() {
     let levels =
         output(&["check", "--model", "rw-register", "--level", "serializable", "--html", &out, &txns]);
     assert_eq!(levels.status.code(), Some(1));
-    assert!(stderr(&levels).contains("--html is for"), "{}", stderr(&levels));
+    assert_contains(&stderr(&levels), "--html is for");
 }

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use crate::common::{output, stderr, stdout};
+use crate::common::{assert_contains, output, stderr, stdout};
 use quorate_consistency::spec::{CasOp, CasRet};
 use quorate_machine::{Tag, Time};
 use quorate_sim::depth::is_full;
@@ -130,6 +130,7 @@ fn what_is_not_of_porcupine_is_not_judged() {
         fs::write(&file, text).unwrap();
         let told = output(&["check", "--model", "kv", file.to_str().unwrap()]);
         assert_eq!((told.status.code(), stdout(&told)), (Some(3), String::new()), "{text}");
-        assert!(stderr(&told).contains("line 1: ") && stderr(&told).contains(why), "{}", stderr(&told));
+        assert_contains(&stderr(&told), "line 1: ");
+        assert_contains(&stderr(&told), why);
     }
 }

@@ -1,23 +1,8 @@
 //! Tests `quorate check` and `quorate history convert` on every format.
 
-use std::{fs, process::Output};
+use std::process::Output;
 
-use crate::common::{output, stderr, stdout};
-use tempfile::TempDir;
-
-struct Folder(TempDir);
-
-impl Folder {
-    fn new() -> Self {
-        Self(TempDir::new().unwrap())
-    }
-
-    fn write(&self, name: &str, bytes: impl AsRef<[u8]>) -> String {
-        let path = self.0.path().join(name);
-        fs::write(&path, bytes).unwrap();
-        path.to_str().unwrap().to_owned()
-    }
-}
+use crate::common::{Files, assert_contains, output, stderr, stdout};
 
 fn check(arguments: &[&str]) -> (String, Option<i32>) {
     let told = output(&[&["check"], arguments].concat());
@@ -36,7 +21,7 @@ const REGISTER: &str = "\
 
 #[test]
 fn a_native_file_says_what_it_is() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let good = folder.write("good.jsonl", REGISTER);
     let bad = folder.write("bad.jsonl", REGISTER.replace("\"init\": 0", "\"init\": 1"));
     let counter = folder.write("counter.jsonl", REGISTER.replace("cas-register", "counter"));
@@ -72,7 +57,7 @@ const SESSIONS: [(&str, &str); 3] = [
 
 #[test]
 fn sessions_of_transactions_are_judged_by_level_in_every_format() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let files = SESSIONS.map(|(name, text)| folder.write(name, text));
     let all: Vec<_> = files.iter().map(String::as_str).collect();
     let line = |file: &String, verdict: &str| format!("{file}\t{verdict}\n");
@@ -88,7 +73,7 @@ fn sessions_of_transactions_are_judged_by_level_in_every_format() {
     assert_eq!(check(&["--model", "register", &files[1]]), (String::new(), Some(3)));
     for (file, format) in files.iter().zip(["awdit", "plume", "dbcop"]) {
         assert_eq!(check(&["--model", "rw-register", "--format", format, file]).1, Some(1));
-        for (to, again) in ["awdit", "plume", "dbcop", "native"].map(|to| (to, folder.0.path().join(to))) {
+        for (to, again) in ["awdit", "plume", "dbcop", "native"].map(|to| (to, folder.path(to))) {
             let again = again.to_str().unwrap();
             let converted = convert(&["--to", to, "--model", "rw-register", file, again]);
             assert!(converted.status.success(), "{}", stderr(&converted));
@@ -97,18 +82,18 @@ fn sessions_of_transactions_are_judged_by_level_in_every_format() {
         }
         let refused = convert(&["--to", "edn", file]);
         assert_eq!((refused.status.code(), stdout(&refused)), (Some(1), String::new()));
-        assert!(stderr(&refused).contains("sessions without a real-time order"), "{}", stderr(&refused));
+        assert_contains(&stderr(&refused), "sessions without a real-time order");
     }
 }
 
 #[test]
 fn what_came_before_what_is_not_forgotten_by_accident() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let txn =
         |kind, value| format!("{{:process 0, :type :{kind}, :f :txn, :value [[:w 1 2] [:r 1 {value}]]}}\n");
     let file = folder.write("txns.edn", txn("invoke", "nil") + &txn("ok", "2"));
     let refused = convert(&["--to", "plume", &file]);
-    assert!(stderr(&refused).contains("cannot represent a real-time order"), "{}", stderr(&refused));
+    assert_contains(&stderr(&refused), "cannot represent a real-time order");
     let told = convert(&["--to", "plume", "--forget-time", &file]);
     assert_eq!(stdout(&told), "w(1,2,0,0)\nr(1,2,0,0)\n");
     let native = convert(&["--to", "native", "--forget-time", "--model", "list-append", &file]);
@@ -124,10 +109,10 @@ fn what_came_before_what_is_not_forgotten_by_accident() {
 
 #[test]
 fn native_holds_what_a_log_says() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let log = "INFO  jepsen.util - 0\t:invoke\t:cas\t[nil 1]\nINFO  jepsen.util - 0\t:fail\t:cas\t[nil 1]\n";
     let log = folder.write("etcd.log", log);
-    let native = folder.0.path().join("native");
+    let native = folder.path("native");
     let native = native.to_str().unwrap();
     let told = convert(&["--to", "native", "--model", "cas-register", "--init", "nil", &log, native]);
     assert_eq!((stdout(&told), stderr(&told), told.status.code()), (String::new(), String::new(), Some(0)));
@@ -153,7 +138,7 @@ fn native_holds_what_a_log_says() {
 
 #[test]
 fn independent_keys_are_objects_of_their_own() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let op = |process: u64, f: &str, asked: &str, got: &str| {
         format!(
             "{{:process {process}, :type :invoke, :f :{f}, :value {asked}}}\n{{:process {process}, :type :ok, :f :{f}, :value {got}}}\n"
@@ -175,7 +160,7 @@ fn independent_keys_are_objects_of_their_own() {
         {\"process\": 0, \"type\": \"ok\", \"f\": \"read\", \"key\": 2, \"value\": []}";
     let beside = folder.write("beside.json", beside);
     assert_eq!(check(&["--model", "set", &beside]).1, Some(0));
-    let small = folder.0.path().join("small.edn");
+    let small = folder.path("small.edn");
     let small = small.to_str().unwrap();
     assert_eq!(check(&["--model", "cas-register", "--minimize", small, &bad]).1, Some(1));
     assert_eq!(check(&["--model", "cas-register", small]).1, Some(1), "what proves it proves it");
@@ -183,7 +168,7 @@ fn independent_keys_are_objects_of_their_own() {
 
 #[test]
 fn sessions_are_judged_by_versions() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let op = |process: u64, f: &str, got: &str| {
         format!(
             "{{:process {process}, :type :invoke, :f :{f}, :key :x, :value nil}}\n{{:process {process}, :type :ok, :f :{f}, :key :x, :value {got}}}\n"
@@ -202,7 +187,7 @@ fn sessions_are_judged_by_versions() {
 
 #[test]
 fn whatever_a_file_holds_it_is_judged_whole_or_not_at_all() {
-    let folder = Folder::new();
+    let folder = Files::new();
     let entry = "{:process 0, :type :invoke, :f :read, :value nil}\n";
     for (name, bytes, line) in [
         ("utf8.edn", [entry.as_bytes(), b"{:process 1\xff}"].concat(), "line 2: this is not UTF-8"),

@@ -5,7 +5,7 @@ use std::net::UdpSocket;
 use quorate_sim::ports::free_udp_addresses;
 use serde_json::{Value, json};
 
-use crate::common::{NOT_FOUND, Process, output, quorate, stderr};
+use crate::common::{NOT_FOUND, Process, assert_contains, output, quorate, stderr};
 
 /// A member that prints JSON and reads commands from the test. It ends with its test.
 struct Member {
@@ -139,5 +139,5 @@ fn curves_are_a_table_a_picture_and_json() {
     let one: Value = serde_json::from_slice(&run.stdout).unwrap();
     assert_eq!((&one["nodes"], &one["false_deaths"]), (&5.into(), &0.into()));
     let refused = output(&["curves", "--nodes", "2"]);
-    assert!(stderr(&refused).contains("2 is not in 3..=20000"), "{}", stderr(&refused));
+    assert_contains(&stderr(&refused), "2 is not in 3..=20000");
 }

@@ -1,9 +1,6 @@
 //! Tests `quorate history` on files.
 
-use std::fs;
-
-use crate::common::{output, stderr, stdout};
-use tempfile::TempDir;
+use crate::common::{Files, assert_contains, output, stderr, stdout};
 
 const HISTORY: &str = "\
 {:process 0, :type :invoke, :f :write, :value 1}
@@ -15,16 +12,10 @@ const HISTORY: &str = "\
 {:process 2, :type :fail, :f :cas, :value [1 2]}
 ";
 
-fn write(folder: &TempDir, name: &str, text: &str) -> String {
-    let path = folder.path().join(name);
-    fs::write(&path, text).unwrap();
-    path.to_str().unwrap().to_owned()
-}
-
 #[test]
 fn what_a_history_holds_is_counted() {
-    let folder = TempDir::new().unwrap();
-    let file = write(&folder, "history.edn", HISTORY);
+    let folder = Files::new();
+    let file = folder.write("history.edn", HISTORY);
     let told = output(&["history", "stats", &file]);
     assert_eq!(told.status.code(), Some(0), "{}", stderr(&told));
     let expected = format!(
@@ -41,22 +32,18 @@ fn what_a_history_holds_is_counted() {
     assert_eq!((&line["operations"], &line["by_operation"]["read"]), (&4.into(), &2.into()));
 
     let twice =
-        write(&folder, "twice.edn", &HISTORY.replace(":process 2, :type :fail", ":process 1, :type :invoke"));
+        folder.write("twice.edn", HISTORY.replace(":process 2, :type :fail", ":process 1, :type :invoke"));
     let told = output(&["history", "stats", &twice, &file]);
     assert_eq!((told.status.code(), stdout(&told)), (Some(3), expected));
-    assert!(
-        stderr(&told).contains("twice.edn: line 7: this process already has an open operation"),
-        "{}",
-        stderr(&told)
-    );
+    assert_contains(&stderr(&told), "twice.edn: line 7: this process already has an open operation");
 }
 
 #[test]
 fn a_history_is_converted_there_and_back() {
-    let folder = TempDir::new().unwrap();
-    let file = write(&folder, "history.edn", HISTORY);
+    let folder = Files::new();
+    let file = folder.write("history.edn", HISTORY);
     for format in ["json", "etcd", "edn"] {
-        let there = folder.path().join(format);
+        let there = folder.path(format);
         let there = there.to_str().unwrap();
         assert_eq!(output(&["history", "convert", "--to", format, &file, there]).status.code(), Some(0));
         let back = output(&["history", "convert", "--format", format, "--to", "edn", there]);
@@ -66,15 +53,15 @@ fn a_history_is_converted_there_and_back() {
 
 #[test]
 fn what_a_format_cannot_hold_is_not_lost() {
-    let folder = TempDir::new().unwrap();
+    let folder = Files::new();
     let word =
-        write(&folder, "word.edn", &format!("{HISTORY}{{:process 9, :type :invoke, :f :x, :value :y}}\n"));
-    let out = folder.path().join("out");
+        folder.write("word.edn", format!("{HISTORY}{{:process 9, :type :invoke, :f :x, :value :y}}\n"));
+    let out = folder.path("out");
     let told = output(&["history", "convert", "--to", "json", &word, out.to_str().unwrap()]);
     assert_eq!(told.status.code(), Some(1));
-    assert!(stderr(&told).contains("line 8: the format cannot represent this entry"), "{}", stderr(&told));
+    assert_contains(&stderr(&told), "line 8: the format cannot represent this entry");
     assert!(!out.exists());
-    let key = write(&folder, "key.edn", "{:process 9, :type :invoke, :f :get, :value nil, :key 1}\n");
+    let key = folder.write("key.edn", "{:process 9, :type :invoke, :f :get, :value nil, :key 1}\n");
     assert_eq!(output(&["history", "convert", "--to", "etcd", &key]).status.code(), Some(1));
     let json = output(&["history", "convert", "--to", "json", &key]);
     assert_eq!(

@@ -1,23 +1,6 @@
 //! Tests the isolation levels of registers in `quorate check`.
 
-use std::fs;
-
-use crate::common::{output, stderr, stdout};
-use tempfile::TempDir;
-
-struct Files(TempDir);
-
-impl Files {
-    fn new() -> Self {
-        Self(TempDir::new().unwrap())
-    }
-
-    fn write(&self, name: &str, text: &str) -> String {
-        let path = self.0.path().join(name);
-        fs::write(&path, text).unwrap();
-        path.to_str().unwrap().to_owned()
-    }
-}
+use crate::common::{Files, assert_contains, output, stderr, stdout};
 
 fn check(arguments: &[&str]) -> (String, Option<i32>) {
     let mut all = vec!["check", "--model", "rw-register"];
@@ -47,10 +30,10 @@ const STALE: [&str; 2] = ["[[:w :x 1]]", "[[:r :x nil]]"];
 #[test]
 fn registers_are_judged_at_every_level() {
     let files = Files::new();
-    let skew = files.write("skew.edn", &jepsen(&SKEW, false));
-    let lost = files.write("lost.edn", &jepsen(&LOST, false));
-    let fork = files.write("fork.edn", &jepsen(&FORK, false));
-    let stale = files.write("stale.edn", &jepsen(&STALE, true));
+    let skew = files.write("skew.edn", jepsen(&SKEW, false));
+    let lost = files.write("lost.edn", jepsen(&LOST, false));
+    let fork = files.write("fork.edn", jepsen(&FORK, false));
+    let stale = files.write("stale.edn", jepsen(&STALE, true));
     let all = [&skew, &lost, &fork, &stale];
     for (level, held) in [
         ("causal", [true, true, true, true]),
@@ -85,7 +68,7 @@ fn read_uncommitted_allows_dirty_reads_but_no_write_cycles() {
         (["[[:r :x 2] [:w :x 1]]", "[[:r :x 1] [:w :x 2]]"], 1),
         (["[[:w :x 1]]", "[[:r :x 7]]"], 1),
     ] {
-        let file = files.write("history.edn", &jepsen(&txns, false));
+        let file = files.write("history.edn", jepsen(&txns, false));
         assert_eq!(check(&["--level", "read-uncommitted", &file]).1, Some(code), "{txns:?}");
     }
 }
@@ -93,7 +76,7 @@ fn read_uncommitted_allows_dirty_reads_but_no_write_cycles() {
 #[test]
 fn the_reason_is_told() {
     let files = Files::new();
-    let skew = files.write("skew.edn", &jepsen(&SKEW, false));
+    let skew = files.write("skew.edn", jepsen(&SKEW, false));
     let (told, _) = check(&["--level", "serializable", "--explain", &skew]);
     assert_eq!(
         told,
@@ -120,7 +103,7 @@ fn what_is_not_decided_is_unknown() {
     let files = Files::new();
     // Two orders of the writers of x remain, so the check needs a search.
     let open = ["[[:w :x 1]]", "[[:w :x 2] [:r :y nil]]", "[[:r :x 1] [:w :y 1]]", "[[:r :x 2]]"];
-    let open = files.write("open.edn", &jepsen(&open, false));
+    let open = files.write("open.edn", jepsen(&open, false));
     let (told, code) = check(&["--level", "serializable", "--steps", "0", "--explain", &open]);
     assert_eq!((told, code), (format!("{open}\tunknown\n  the step limit was reached\n"), Some(2)));
     let (told, code) = check(&["--weakest", "--steps", "0", &open]);
@@ -136,7 +119,7 @@ fn sessions_know_no_real_time() {
     let sessions = files.write("sessions.txt", "w 0 1\n=====\nr 0 1\n");
     assert_eq!(check(&["--weakest", &sessions]), (format!("{sessions}\tserializable\n"), Some(0)));
     let refused = output(&["check", "--model", "rw-register", "--level", "strict-serializable", &sessions]);
-    assert!(stderr(&refused).contains("needs a real-time order"), "{}", stderr(&refused));
+    assert_contains(&stderr(&refused), "needs a real-time order");
     assert_eq!((stdout(&refused), refused.status.code()), (String::new(), Some(3)));
     let torn = files.write("torn.txt", "w 0 1\nw 0 2\n=====\nr 0 1\n");
     assert_eq!(check(&["--weakest", &torn]), (format!("{torn}\tnone\n"), Some(1)));
@@ -145,7 +128,7 @@ fn sessions_know_no_real_time() {
 #[test]
 fn all_levels_are_of_registers_alone() {
     let files = Files::new();
-    let skew = files.write("skew.edn", &jepsen(&SKEW, false));
+    let skew = files.write("skew.edn", jepsen(&SKEW, false));
     for (arguments, why) in [
         (["--model", "queue", "--weakest", &skew], "--weakest is for registers"),
         (["--model", "rw-register", "--level=causal", "--weakest"], "cannot be used with"),
@@ -158,7 +141,7 @@ fn all_levels_are_of_registers_alone() {
         all.extend(arguments);
         all.push(&skew);
         let refused = output(&all);
-        assert!(stderr(&refused).contains(why), "{}", stderr(&refused));
+        assert_contains(&stderr(&refused), why);
         assert_eq!(stdout(&refused), "");
     }
 }

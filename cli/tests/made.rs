@@ -3,9 +3,8 @@
 use std::fs;
 
 use quorate_sim::depth::scaled;
-use tempfile::TempDir;
 
-use crate::common::{output, stderr, stdout};
+use crate::common::{Files, assert_contains, output, stderr, stdout, success};
 
 const MODELS: [&str; 13] = [
     "register",
@@ -24,21 +23,19 @@ const MODELS: [&str; 13] = [
 ];
 
 pub(crate) fn make(arguments: &[&str]) -> String {
-    let told = output(&[&["history", "gen"], arguments].concat());
-    assert!(told.status.success(), "{arguments:?}: {}", stderr(&told));
-    stdout(&told)
+    success("history", &[&["gen"], arguments].concat())
 }
 
 #[test]
 fn every_object_is_right_unless_it_shall_be_wrong() {
-    let folder = TempDir::new().unwrap();
+    let folder = Files::new();
     let (mut right, mut wrong) = (Vec::new(), Vec::new());
     for model in MODELS {
         let sizes = ["--seed", "7", "--operations", "60", "--processes", "4"];
         for (keys, bad) in [("1", false), ("3", true), ("3", false), ("1", true)].into_iter().take(scaled(4))
         {
             let name = format!("{model}-{keys}-{bad}.jsonl");
-            let out = folder.path().join(name).to_str().unwrap().to_owned();
+            let out = folder.name(&name);
             let mut more = vec!["--model", model, "--keys", keys];
             more.extend(sizes);
             more.extend(bad.then_some("--bad"));
@@ -57,10 +54,10 @@ fn every_object_is_right_unless_it_shall_be_wrong() {
 
 #[test]
 fn databases_are_as_isolated_as_is_asked_for() {
-    let folder = TempDir::new().unwrap();
+    let folder = Files::new();
     let levels = ["read-committed", "snapshot-isolation", "serializable", "strict-serializable"];
     for level in levels {
-        let file = folder.path().join(format!("{level}.jsonl")).to_str().unwrap().to_owned();
+        let file = folder.name(&format!("{level}.jsonl"));
         make(&[
             "--model",
             "list-append",
@@ -81,7 +78,7 @@ fn databases_are_as_isolated_as_is_asked_for() {
     }
     // All formats of sessions lead to the same verdict.
     for format in ["plume", "dbcop", "native"] {
-        let file = folder.path().join(format).to_str().unwrap().to_owned();
+        let file = folder.name(format);
         for (model, bad, code) in
             [("rw-register", false, 0), ("mini-transactions", false, 0), ("mini-transactions", true, 1)]
         {
@@ -94,26 +91,26 @@ fn databases_are_as_isolated_as_is_asked_for() {
     let pending =
         output(&["history", "gen", "--model", "rw-register", "--format", "plume", "--pending", "90"]);
     assert_eq!((pending.status.code(), stdout(&pending)), (Some(1), String::new()));
-    assert!(stderr(&pending).contains("whose outcome is unknown"), "{}", stderr(&pending));
+    assert_contains(&stderr(&pending), "whose outcome is unknown");
 }
 
 #[test]
 fn other_formats_hold_what_is_made() {
-    let folder = TempDir::new().unwrap();
+    let folder = Files::new();
     for (model, format) in
         [("cas-register", "porcupine-etcd"), ("kv", "porcupine-kv"), ("queue", "edn"), ("stack", "json")]
     {
-        let file = folder.path().join(model).to_str().unwrap().to_owned();
+        let file = folder.name(model);
         make(&["--model", model, "--format", format, "--pending", "5", &file]);
         let told = output(&["check", "--model", model, "--format", format, &file]);
         assert_eq!(told.status.code(), Some(0), "{model}: {}{}", stdout(&told), stderr(&told));
     }
-    let registers = folder.path().join("registers").to_str().unwrap().to_owned();
+    let registers = folder.name("registers");
     make(&["--model", "register", "--keys", "3", "--values", "0", &registers]);
     let weakest = output(&["check", "--weakest", &registers]);
     assert_eq!(stdout(&weakest), format!("{registers}\tlinearizable\n"), "{}", stderr(&weakest));
     let refused = output(&["history", "gen", "--model", "set", "--format", "json"]);
-    assert!(stderr(&refused).contains("the format cannot represent this entry"), "{}", stderr(&refused));
+    assert_contains(&stderr(&refused), "the format cannot represent this entry");
     assert_eq!(output(&["history", "gen", "--model", "teapot"]).status.code(), Some(2));
     assert_eq!(
         output(&["history", "gen", "--model", "list-append", "--level", "none"]).status.code(),

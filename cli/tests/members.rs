@@ -20,7 +20,8 @@ use quorate_sim::depth::is_full;
 use tempfile::TempDir;
 
 use crate::common::{
-    Client, Nodes, Process, eventually, free_ports, output, quorate, stderr, stdout, wait_for_a_leader_among,
+    Client, Nodes, Process, assert_contains, eventually, free_ports, output, quorate, stderr, stdout,
+    wait_for_a_leader_among,
 };
 
 /// Nodes that may come and go.
@@ -80,15 +81,18 @@ impl Cluster {
     }
 
     fn member(&self, words: &str) -> Output {
-        let arguments = self.arguments(words);
-        output(&arguments.iter().map(String::as_str).collect::<Vec<_>>())
+        output(&self.arguments(words))
+    }
+
+    fn replace(&self, old: u16, new: u16) {
+        let replaced = self.member(&format!("replace {old} {new} {}", self.peer(new)));
+        assert!(replaced.status.success(), "{}", stderr(&replaced));
     }
 
     /// Begins to replace a member by a node that does not run yet.
     fn begin_to_replace(&self, old: u16, new: u16) -> Process {
         let arguments = self.arguments(&format!("replace {old} {new} {}", self.peer(new)));
-        let command = quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
-        let running = Process::start(command);
+        let running = Process::start(quorate(&arguments));
         running.wait_for(&format!("node {new} does not respond"));
         running
     }
@@ -211,8 +215,7 @@ fn all_members_are_replaced_under_load() {
             1 => {
                 cluster.running.remove(&old); // kill -9
                 cluster.run(new, &members, true);
-                let replaced = cluster.member(&format!("replace {old} {new} {}", cluster.peer(new)));
-                assert!(replaced.status.success(), "{}", stderr(&replaced));
+                cluster.replace(old, new);
             }
             2 => {
                 let mut replacing = cluster.begin_to_replace(old, new);
@@ -231,8 +234,7 @@ fn all_members_are_replaced_under_load() {
             }
             _ => {
                 cluster.run(new, &members, true);
-                let replaced = cluster.member(&format!("replace {old} {new} {}", cluster.peer(new)));
-                assert!(replaced.status.success(), "{}", stderr(&replaced));
+                cluster.replace(old, new);
             }
         }
         cluster.use_clients(&(old + 1..=new).collect::<Vec<_>>());
@@ -273,11 +275,7 @@ fn a_member_is_added_and_removed() {
     cluster.run(4, &[1, 2, 3], true);
     let added = cluster.member(&format!("add 4 {}", cluster.peer(4)));
     assert!(added.status.success(), "{}", stderr(&added));
-    assert!(
-        stdout(&added).contains(&format!("4     127.0.0.1:{}  member", cluster.peer(4))),
-        "{}",
-        stdout(&added)
-    );
+    assert_contains(&stdout(&added), &format!("4     127.0.0.1:{}  member", cluster.peer(4)));
 
     let removed = cluster.member("remove 4");
     assert!(removed.status.success(), "{}", stderr(&removed));
@@ -310,14 +308,11 @@ fn a_member_is_added_and_removed() {
 #[test]
 fn a_change_goes_on_after_ctrl_c() {
     let cluster = Cluster::start(1, 2);
-    let mut adding = Process::start({
-        let arguments = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
-        quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>())
-    });
+    let mut adding = Process::start(quorate(&cluster.arguments(&format!("add 2 {}", cluster.peer(2)))));
     adding.wait_for("node 2 does not respond");
     adding.signal("INT");
     assert_eq!(adding.wait().code(), Some(130));
-    assert!(adding.output().contains("`quorate member remove 2` cancels it"), "{}", adding.output());
+    assert_contains(&adding.output(), "`quorate member remove 2` cancels it");
     assert!(stdout(&cluster.member("list")).contains("joining"));
     let undone = cluster.member("remove 2");
     assert!(undone.status.success(), "{}", stderr(&undone));
@@ -331,8 +326,7 @@ fn the_last_node_begins_a_cluster_of_its_own() {
     let mut cluster = Cluster::start(3, 4);
     assert_eq!(Client::open(cluster.client(1)).unwrap().call(&["SET", "a", "kept"]).as_deref(), Some("OK"));
     cluster.run(4, &[1, 2, 3], true);
-    let replaced = cluster.member(&format!("replace 3 4 {}", cluster.peer(4)));
-    assert!(replaced.status.success(), "{}", stderr(&replaced));
+    cluster.replace(3, 4);
     cluster.running.clear();
 
     let founders = cluster.folder.path().join("n1").join("MEMBERS");
@@ -350,9 +344,7 @@ fn the_last_node_begins_a_cluster_of_its_own() {
     cluster.run(2, &[1, 2, 4], false);
     cluster.said(2, "refused: the connecting node is not a member");
     cluster.use_clients(&[1]);
-    let mixed = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
-    let mixed = quorate(&mixed.iter().map(String::as_str).collect::<Vec<_>>());
-    let _mixed = Process::start(mixed);
+    let _mixed = Process::start(quorate(&cluster.arguments(&format!("add 2 {}", cluster.peer(2)))));
     cluster.said(2, "rejecting all messages of a peer that belongs to another cluster");
 }
 

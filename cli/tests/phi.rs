@@ -5,13 +5,13 @@ use std::{fs, net::UdpSocket};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::common::{NOT_FOUND, Process, output, output_for, quorate, stderr, stdout};
+use super::common::{
+    NOT_FOUND, Process, assert_contains, output, output_for, quorate, stderr, stdout, success,
+};
 
 /// The output of a successful call.
 fn said(arguments: &[&str]) -> String {
-    let output = output(&[&["phi"], arguments].concat());
-    assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", stderr(&output));
-    stdout(&output)
+    success("phi", arguments)
 }
 
 fn lines(text: &str) -> Vec<Value> {
@@ -155,7 +155,7 @@ fn mistakes_are_told_with_their_place() {
         fs::write(file, text).unwrap();
         let told = output(&["phi", "read", file]);
         assert_eq!(told.status.code(), Some(3));
-        assert!(stderr(&told).contains(what), "{}", stderr(&told));
+        assert_contains(&stderr(&told), what);
     }
     fs::write(file, "1\n").unwrap();
     for (arguments, what) in [

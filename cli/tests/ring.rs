@@ -3,31 +3,14 @@
 use std::fs;
 
 use serde_json::Value;
-use tempfile::TempDir;
 
-use super::common::{output, output_for, stderr, stdout};
+use super::common::{Files, assert_contains, output, output_for, stderr, stdout, success};
 
 const FOUR: &str = "cache-1 weight=2 in=north/r1 # the large one\ncache-2 in=north/r2\ncache-3 in=south/r1\ncache-4 in=south/r2\n";
 
-struct Lists(TempDir);
-
-impl Lists {
-    fn new() -> Self {
-        Self(tempfile::tempdir().unwrap())
-    }
-
-    fn list(&self, name: &str, text: &str) -> String {
-        let path = self.0.path().join(name);
-        fs::write(&path, text).unwrap();
-        path.to_str().unwrap().to_owned()
-    }
-}
-
 /// The output of a successful call.
 fn said(arguments: &[&str]) -> String {
-    let output = output(&[&["ring"], arguments].concat());
-    assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", stderr(&output));
-    stdout(&output)
+    success("ring", arguments)
 }
 
 fn json(arguments: &[&str]) -> Value {
@@ -36,11 +19,11 @@ fn json(arguments: &[&str]) -> Value {
 
 #[test]
 fn keys_are_placed_whatever_the_order_and_the_form_of_the_list() {
-    let lists = Lists::new();
-    let text = lists.list("four.txt", FOUR);
+    let lists = Files::new();
+    let text = lists.write("four.txt", FOUR);
     let turned: Vec<_> = FOUR.lines().rev().collect();
-    let turned = lists.list("turned.txt", &turned.join("\n"));
-    let toml = lists.list(
+    let turned = lists.write("turned.txt", turned.join("\n"));
+    let toml = lists.write(
         "four.toml",
         "[[node]]\nname = \"cache-2\"\n[[node]]\nname = \"cache-1\"\nweight = 2\n[[node]]\nname = \"cache-3\"\n[[node]]\nname = \"cache-4\"\n",
     );
@@ -54,8 +37,8 @@ fn keys_are_placed_whatever_the_order_and_the_form_of_the_list() {
 
 #[test]
 fn copies_keep_out_of_each_other_s_domains_and_it_is_said_if_they_are_too_few() {
-    let lists = Lists::new();
-    let list = lists.list("four.txt", FOUR);
+    let lists = Files::new();
+    let list = lists.write("four.txt", FOUR);
     for by in ["ring", "hrw", "slots"] {
         let line = json(&["place", &list, "user:1", "--copies", "2", "--strict", "0", "--by", by]);
         let nodes: Vec<_> =
@@ -65,7 +48,7 @@ fn copies_keep_out_of_each_other_s_domains_and_it_is_said_if_they_are_too_few() 
     }
     let short = output(&["ring", "place", &list, "user:1", "--copies", "3", "--strict", "0"]);
     assert_eq!(short.status.code(), Some(1));
-    assert!(stderr(&short).contains("replicas are missing for 1 of the keys"), "{}", stderr(&short));
+    assert_contains(&stderr(&short), "replicas are missing for 1 of the keys");
 
     let whole = json(&["place", &list, "user:1", "--copies", "3", "--positional"]);
     let down = whole["nodes"][1].as_str().unwrap();
@@ -76,9 +59,9 @@ fn copies_keep_out_of_each_other_s_domains_and_it_is_said_if_they_are_too_few() 
 
 #[test]
 fn a_plan_tells_what_moves_and_in_which_waves() {
-    let lists = Lists::new();
-    let before = lists.list("before.txt", "a\nb\nc\n");
-    let after = lists.list("after.txt", "a\nb\nc\nd\n");
+    let lists = Files::new();
+    let before = lists.write("before.txt", "a\nb\nc\n");
+    let after = lists.write("after.txt", "a\nb\nc\nd\n");
     let plan = json(&["plan", &before, &after, "--by", "slots", "--slots", "12"]);
     assert_eq!((&plan["moved"], &plan["minimum"], &plan["moves"]), (&0.25.into(), &0.25.into(), &3.into()));
     assert_eq!((&plan["nodes"]["d"]["gets"], &plan["nodes"]["a"]["gets"]), (&0.25.into(), &0.0.into()));
@@ -104,9 +87,9 @@ fn a_plan_tells_what_moves_and_in_which_waves() {
 
 #[test]
 fn balance_is_exact_or_says_of_how_many_keys_it_is() {
-    let lists = Lists::new();
-    let list = lists.list("four.txt", FOUR);
-    let picture = lists.0.path().join("shares.svg");
+    let lists = Files::new();
+    let list = lists.write("four.txt", FOUR);
+    let picture = lists.path("shares.svg");
     let told = said(&["balance", &list, "--svg", picture.to_str().unwrap()]);
     assert!(
         told.starts_with("ring, 4 nodes: exact shares of all hashes\nnode     weight    share     fair"),
@@ -147,32 +130,32 @@ fn comparing_shows_what_is_claimed() {
 
 #[test]
 fn what_cannot_be_done_is_told_with_its_line() {
-    let lists = Lists::new();
+    let lists = Files::new();
     let refused = |arguments: &[&str], told: &str| {
         let output = output(&[&["ring"], arguments].concat());
         assert_eq!(output.status.code(), Some(3), "{arguments:?}");
         assert!(stderr(&output).contains(told), "{arguments:?}: {}", stderr(&output));
     };
-    let twice = lists.list("twice.txt", "a\nb\na\n");
+    let twice = lists.write("twice.txt", "a\nb\na\n");
     refused(&["place", &twice, "key"], "line 3: the node \"a\" is already in line 1");
-    let zero = lists.list("zero.toml", "[[node]]\nname = \"a\"\nweight = 0\n");
+    let zero = lists.write("zero.toml", "[[node]]\nname = \"a\"\nweight = 0\n");
     refused(&["place", &zero, "key"], "line 3: a weight must be at least 1");
-    let list = lists.list("two.txt", "a weight=2\nb\n");
+    let list = lists.write("two.txt", "a weight=2\nb\n");
     refused(&["place", &list, "key", "--by", "anchor"], "this table takes nodes of weight 1 only");
     refused(&["place", &list, "key", "--by", "maglev", "--size", "8"], "8");
     refused(&["place", &list, "key", "--even", "0"], "the node \"a\" has no failure domain at level 0");
     refused(&["place", &list, "key", "--copies", "0"], "the replication factor must be at least 1");
     refused(&["place", &list, "key", "--down", "c"], "--down c: there is no node of that name");
     refused(&["plan", &list, &list, "--per-node", "0"], "--per-node: a move limit must not be 0");
-    let empty = lists.list("empty.txt", "# nobody\n");
+    let empty = lists.write("empty.txt", "# nobody\n");
     refused(&["place", &empty, "key"], "there are no nodes");
     refused(&["place", "no-such-list", "key"], "no-such-list: ");
 }
 
 #[test]
 fn lists_may_come_from_editors_and_spreadsheets() {
-    let lists = Lists::new();
-    let plain = lists.list("plain.txt", "cache-1 weight=2\ncache-2\n");
+    let lists = Files::new();
+    let plain = lists.write("plain.txt", "cache-1 weight=2\ncache-2\n");
     let keys = ["user:1", "user:2", "user:3", "user:4"];
     let placed = said(&[&["place", &plain], &keys[..]].concat());
     for (name, text) in [
@@ -180,15 +163,15 @@ fn lists_may_come_from_editors_and_spreadsheets() {
         ("nodes.csv", "name,weight\ncache-1,2\ncache-2,1\n"),
         ("nodes.toml", "\u{feff}[[node]]\nname = \"cache-1\"\nweight = 2\n[[node]]\nname = \"cache-2\"\n"),
     ] {
-        let list = lists.list(name, text);
+        let list = lists.write(name, text);
         assert_eq!(said(&[&["place", &list], &keys[..]].concat()), placed, "{name}");
     }
 }
 
 #[test]
 fn keys_are_placed_as_other_programs_do() {
-    let lists = Lists::new();
-    let list = lists.list("nodes.txt", "10.0.1.1:11211\n10.0.1.2:11211\n10.0.1.3:11212\n10.0.1.4:11211\n");
+    let lists = Files::new();
+    let list = lists.write("nodes.txt", "10.0.1.1:11211\n10.0.1.2:11211\n10.0.1.3:11212\n10.0.1.4:11211\n");
     // libmemcached 1.1.4 places them so.
     for (dialect, servers) in [("libmemcached", PLAIN), ("libmemcached-weighted", WEIGHTED)] {
         let placed = said(&["place", &list, "--by", dialect, "user:0", "user:1", "user:2", "user:3"]);
@@ -209,13 +192,13 @@ const WEIGHTED: &str = "1324";
 
 #[test]
 fn rings_and_plans_past_a_limit_are_rejected_before_they_are_built() {
-    let lists = Lists::new();
-    let four = lists.list("four.txt", FOUR);
+    let lists = Files::new();
+    let four = lists.write("four.txt", FOUR);
     let heavy = |weight: u32| {
-        lists.list(&format!("{weight}.txt"), &format!("a weight={weight}\nb weight={weight}\nc"))
+        lists.write(&format!("{weight}.txt"), format!("a weight={weight}\nb weight={weight}\nc"))
     };
     let (uneven, large, huge) = (heavy(10_000), heavy(60_000), heavy(1_000_000));
-    let (old, new) = (lists.list("old.txt", "a"), lists.list("new.txt", "b"));
+    let (old, new) = (lists.write("old.txt", "a"), lists.write("new.txt", "b"));
     for (arguments, why) in [
         (&["plan", &large, &four][..], "moves; the limit is"),
         (&["plan", &large, &large], "tokens; the limit is"),
@@ -239,9 +222,9 @@ fn rings_and_plans_past_a_limit_are_rejected_before_they_are_built() {
 
 #[test]
 fn byte_order_marks_do_not_rename_nodes() {
-    let lists = Lists::new();
-    let joined = lists.list("joined.txt", &FOUR.replace("cache-3", "\u{feff}cache-3"));
-    assert_eq!(said(&["balance", &joined]), said(&["balance", &lists.list("four.txt", FOUR)]));
-    let glued = output(&["ring", "balance", &lists.list("glued.txt", "a\nb\u{feff}c\n")]);
-    assert!(stderr(&glued).contains("line 2: \"b\\u{feff}c\" contains an invisible"), "{}", stderr(&glued));
+    let lists = Files::new();
+    let joined = lists.write("joined.txt", FOUR.replace("cache-3", "\u{feff}cache-3"));
+    assert_eq!(said(&["balance", &joined]), said(&["balance", &lists.write("four.txt", FOUR)]));
+    let glued = output(&["ring", "balance", &lists.write("glued.txt", "a\nb\u{feff}c\n")]);
+    assert_contains(&stderr(&glued), "line 2: \"b\\u{feff}c\" contains an invisible");
 }

@@ -2,22 +2,21 @@
 
 use std::{
     fs,
-    io::{Read as _, Write as _},
+    io::{self, Write as _},
     net::{TcpListener, TcpStream},
     path::Path,
     process::Output,
 };
 
-use crate::common::{Client, Nodes, Process, content, eventually, free_ports, output, quorate, stderr};
+use crate::common::{
+    Client, Nodes, Process, assert_contains, content, eventually, free_ports, output, output_of, quorate,
+    serve_single, start_single, stderr,
+};
 use tempfile::TempDir;
 
 /// A cluster of one node, which fails at its start.
-fn refused(data: &str, port: u16, more: &[&str]) -> Output {
-    let client = port.to_string();
-    let peer = format!("1={}", port + 100);
-    let mut arguments = vec!["serve", "--id", "1", "--data", data, "--client", &client, "--peer", &peer];
-    arguments.extend(more);
-    let output = output(&arguments);
+fn refused(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Output {
+    let output = output_of(serve_single(data, port, more));
     assert!(!output.status.success());
     output
 }
@@ -25,7 +24,7 @@ fn refused(data: &str, port: u16, more: &[&str]) -> Output {
 fn assert_explains(output: &Output, what: &str, hint: &str) {
     let text = stderr(output);
     assert!(text.starts_with("error: ") && text.contains(what), "{what:?} is not in: {text}");
-    assert!(text.contains(hint), "{hint:?} is not in: {text}");
+    assert_contains(&text, hint);
     assert_eq!(text.lines().count(), 2, "a line that says what is wrong, and a line that helps: {text}");
 }
 
@@ -46,27 +45,26 @@ pub(crate) fn alone(data: &Path, port: u16) -> Vec<String> {
     arguments
 }
 
+fn get(port: u16, path: &str) -> String {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    stream.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
+    io::read_to_string(stream).unwrap()
+}
+
 #[test]
 fn a_node_without_a_majority_says_once_what_is_missing() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
-    let arguments = alone(&folder.path().join("n1"), port);
-    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let node = Process::start(quorate(&arguments));
+    let node = Process::start(quorate(&alone(&folder.path().join("n1"), port)));
     let missing = "this node has no leader, and cannot connect to node 2, node 3\n";
     node.wait_for(missing);
     let said = node.output();
     assert_eq!(said.matches("role node=1").count(), 1, "{said}");
     assert!(!said.contains('\x1b'), "colours in a file: {said:?}");
 
-    let mut page = String::new();
-    let mut stream = TcpStream::connect(("127.0.0.1", port + 200)).unwrap();
-    stream.write_all(b"GET /health HTTP/1.1\r\n\r\n").unwrap();
-    stream.read_to_string(&mut page).unwrap();
+    let page = get(port + 200, "/health");
     assert!(page.starts_with("HTTP/1.1 503 ") && page.ends_with(missing), "{page}");
 
-    let mut stream = TcpStream::connect(("127.0.0.1", port + 200)).unwrap();
-    stream.write_all(b"GET /metrics HTTP/1.1\r\n\r\n").unwrap();
-    stream.read_to_string(&mut page).unwrap();
+    let page = get(port + 200, "/metrics");
     for line in ["# TYPE quorate_term gauge", r#"quorate_member_info{member="3",role="voter"} 1"#] {
         assert!(page.lines().any(|found| found == line), "{line} is not in {page}");
     }
@@ -76,22 +74,8 @@ fn a_node_without_a_majority_says_once_what_is_missing() {
 #[test]
 fn an_emptied_store_gives_its_memory_back_while_it_is_idle() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
-    let (data, client) = (folder.path().join("n1"), port.to_string());
-    let peer = format!("1={}", port + 100);
-    let mut command = quorate(&[
-        "serve",
-        "--id",
-        "1",
-        "--data",
-        data.to_str().unwrap(),
-        "--client",
-        &client,
-        "--peer",
-        &peer,
-    ]);
-    command.args(["--snapshot-log-bytes-min", "8M", "--log-bytes-max", "16M"]);
-    let node = Process::start(command);
-    node.wait_for("role=leader");
+    let limits = ["--snapshot-log-bytes-min", "8M", "--log-bytes-max", "16M"];
+    let node = start_single(folder.path().join("n1"), port, &limits);
     let statistics = format!("/proc/{}/statm", node.id());
     let pages =
         || fs::read_to_string(&statistics).unwrap().split(' ').nth(1).unwrap().parse::<u64>().unwrap();
@@ -111,11 +95,8 @@ fn an_emptied_store_gives_its_memory_back_while_it_is_idle() {
 #[test]
 fn a_store_that_outgrows_its_log_is_warned_of_once() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
-    let (client, peer) = (port.to_string(), format!("1={}", port + 100));
-    let mut command = quorate(&["serve", "--id", "1", "--client", &client, "--peer", &peer, "--data"]);
-    command.arg(folder.path().join("n1")).args(["--snapshot-log-bytes-min", "1M", "--log-bytes-max", "4M"]);
-    let node = Process::start(command);
-    node.wait_for("role=leader");
+    let limits = ["--snapshot-log-bytes-min", "1M", "--log-bytes-max", "4M"];
+    let node = start_single(folder.path().join("n1"), port, &limits);
     let (mut client, value) = (Client::open(port).unwrap(), "x".repeat(200_000));
     for (keys, warnings) in [(0..8, 0), (8..60, 1)] {
         for key in keys {
@@ -162,15 +143,8 @@ fn metrics_are_served_beyond_loopback_only_on_request() {
     let data = data.to_str().unwrap();
     assert_explains(&refused(data, port, &["--metrics", &everywhere]), "loopback", "--public-metrics");
 
-    let (client, peer) = (port.to_string(), format!("1={}", port + 100));
-    let mut command = quorate(&["serve", "--id", "1", "--data", data, "--client", &client, "--peer", &peer]);
-    command.args(["--metrics", &everywhere, "--public-metrics"]);
-    let node = Process::start(command);
-    node.wait_for("role=leader");
-    let mut page = String::new();
-    let mut stream = TcpStream::connect(("127.0.0.1", port + 200)).unwrap();
-    stream.write_all(b"GET /health HTTP/1.1\r\n\r\n").unwrap();
-    stream.read_to_string(&mut page).unwrap();
+    let _node = start_single(data, port, &["--metrics", &everywhere, "--public-metrics"]);
+    let page = get(port + 200, "/health");
     assert!(page.starts_with("HTTP/1.1 200 "), "{page}");
 }
 
@@ -180,19 +154,9 @@ fn a_node_that_is_not_a_member_is_told_so() {
     let (data, client) = (nodes.data(2), port.to_string());
     let member = format!("1=127.0.0.1:{}", nodes.port + 100);
     let own = format!("2=127.0.0.1:{}", port + 100);
-    let command = quorate(&[
-        "serve",
-        "--id",
-        "2",
-        "--data",
-        data.to_str().unwrap(),
-        "--client",
-        &client,
-        "--peer",
-        &member,
-        "--peer",
-        &own,
-    ]);
+    let mut command =
+        quorate(&["serve", "--id", "2", "--client", &client, "--peer", &member, "--peer", &own]);
+    command.arg("--data").arg(data);
     let stranger = Process::start(command);
     stranger.wait_for("refused: the connecting node is not a member: add it");
 }
@@ -216,7 +180,7 @@ fn certificates_are_renewed_and_keys_are_kept() {
     }
     fs::write(folder.path().join("ca.key"), "not a key").unwrap();
     let output = output(&["certificate", "1=node-a", "--folder", path]);
-    assert!(stderr(&output).contains("ca.key"), "{}", stderr(&output));
+    assert_contains(&stderr(&output), "ca.key");
     assert_eq!(fs::read(folder.path().join("ca.key")).unwrap(), b"not a key");
 }
 
@@ -224,11 +188,7 @@ fn certificates_are_renewed_and_keys_are_kept() {
 fn a_folder_in_use_is_refused() {
     let nodes = Nodes::start(1);
     let data = nodes.data(1);
-    assert_explains(
-        &refused(data.to_str().unwrap(), free_ports(1), &[]),
-        "in use by another process",
-        "running",
-    );
+    assert_explains(&refused(&data, free_ports(1), &[]), "in use by another process", "running");
 }
 
 #[test]
@@ -236,7 +196,7 @@ fn a_folder_with_other_files_is_refused_and_left_alone() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("thesis.tex"), "dear to somebody").unwrap();
     let before = content(folder.path());
-    let output = refused(folder.path().to_str().unwrap(), free_ports(1), &[]);
+    let output = refused(folder.path(), free_ports(1), &[]);
     assert_explains(&output, "thesis.tex", "--data");
     assert_eq!(content(folder.path()), before);
 }
@@ -257,10 +217,7 @@ fn other_members_are_refused_and_the_data_is_kept() {
     assert_explains(&output, "belongs to a cluster of the nodes 1, not 1, 2", "pass --peer 1=ADDRESS;");
 
     let port = free_ports(1);
-    let (client, peer) = (port.to_string(), format!("1={}", port + 100));
-    let command = quorate(&["serve", "--id", "1", "--data", &data, "--client", &client, "--peer", &peer]);
-    let node = Process::start(command);
-    node.wait_for("role=leader");
+    let _node = start_single(&data, port, &[]);
     assert_eq!(Client::open(port).unwrap().call(&["GET", "a"]).as_deref(), Some("1"));
 }
 
@@ -282,9 +239,9 @@ fn a_file_in_place_of_the_folder_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("file");
     fs::write(&file, "").unwrap();
-    assert_explains(&refused(file.to_str().unwrap(), free_ports(1), &[]), "is not a directory", "--data");
+    assert_explains(&refused(&file, free_ports(1), &[]), "is not a directory", "--data");
     let below = file.join("n1");
-    assert_explains(&refused(below.to_str().unwrap(), free_ports(1), &[]), "cannot be used", "--data");
+    assert_explains(&refused(&below, free_ports(1), &[]), "cannot be used", "--data");
 }
 
 #[test]
@@ -300,7 +257,7 @@ fn a_damaged_journal_is_named_with_the_offset() {
     fs::write(&path, &bytes).unwrap();
     let output = refused(&data, free_ports(1), &[]);
     assert_explains(&output, "journal-", "must not continue");
-    assert!(stderr(&output).contains("byte"), "{}", stderr(&output));
+    assert_contains(&stderr(&output), "byte");
     assert_eq!(fs::read(&path).unwrap(), bytes);
 }
 
@@ -308,18 +265,18 @@ fn a_damaged_journal_is_named_with_the_offset() {
 fn wrong_arguments_are_explained() {
     let unknown = output(&["serve", "--nodes", "3"]);
     assert_eq!(unknown.status.code(), Some(2));
-    assert!(stderr(&unknown).contains("unexpected argument '--nodes'"), "{}", stderr(&unknown));
-    assert!(stderr(&unknown).contains("--help"), "{}", stderr(&unknown));
+    assert_contains(&stderr(&unknown), "unexpected argument '--nodes'");
+    assert_contains(&stderr(&unknown), "--help");
 
     let address = output(&["serve", "--id", "1", "--data", "x", "--client", "nowhere", "--peer", "1=7101"]);
     assert_eq!(address.status.code(), Some(2));
-    assert!(stderr(&address).contains("write an address as 127.0.0.1:7001"), "{}", stderr(&address));
+    assert_contains(&stderr(&address), "write an address as 127.0.0.1:7001");
 
     let missing = output(&["serve", "--id", "4", "--data", "x", "--client", "7001", "--peer", "1=7101"]);
     assert_explains(&missing, "the address of node 4 itself", "--peer 4=");
 
     let limits = ["--command-bytes-max", "8M"];
     let data = tempfile::tempdir().unwrap();
-    let output = refused(data.path().to_str().unwrap(), free_ports(1), &limits);
+    let output = refused(data.path(), free_ports(1), &limits);
     assert_explains(&output, "record_bytes_max", "--command-bytes-max must fit into --record-bytes-max");
 }

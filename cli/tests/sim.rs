@@ -2,7 +2,7 @@
 
 use quorate_sim::depth::{is_full, scaled};
 
-use crate::common::{output, quorate, stderr, stdout};
+use crate::common::{assert_contains, output, quorate, stderr, stdout};
 
 #[test]
 fn it_tells_what_it_covered() {
@@ -58,12 +58,9 @@ command 200ms n2 1
             .output()
             .unwrap();
     assert_eq!(sim.status.code(), Some(1));
-    assert!(stderr(&sim).contains("--plan raft-5.plan"), "{}", stderr(&sim));
-    assert!(
-        stdout(&sim).contains("3 faults, 2 commands") && stdout(&sim).contains("2 faults, 0 commands"),
-        "{}",
-        stdout(&sim)
-    );
+    assert_contains(&stderr(&sim), "--plan raft-5.plan");
+    assert_contains(&stdout(&sim), "3 faults, 2 commands");
+    assert_contains(&stdout(&sim), "2 faults, 0 commands");
     let page = std::fs::read_to_string(folder.path().join("run.html")).unwrap();
     assert!(page.starts_with("<!doctype html>") && page.contains("unrecoverable: n1,n2 lost their disks"));
     let saved = std::fs::read_to_string(folder.path().join("raft-5.plan")).unwrap();
@@ -95,7 +92,7 @@ fn it_explores_a_small_world() {
     assert!(summary["closed"].as_bool().unwrap() && summary["states"].as_u64().unwrap() > 10, "{summary}");
     let wrong = output(&["sim", "raft", "--explore", "nodes 2, wishes 1"]);
     assert_eq!(wrong.status.code(), Some(2));
-    assert!(stderr(&wrong).contains("wishes"), "{}", stderr(&wrong));
+    assert_contains(&stderr(&wrong), "wishes");
 }
 
 #[test]
@@ -105,5 +102,6 @@ fn it_refuses_what_is_no_plan() {
     std::fs::write(&file, "to be or not to be").unwrap();
     let sim = output(&["sim", "raft", "--plan", file.to_str().unwrap()]);
     assert_eq!(sim.status.code(), Some(1));
-    assert!(stderr(&sim).contains("no.plan") && stderr(&sim).contains("hint: "), "{}", stderr(&sim));
+    assert_contains(&stderr(&sim), "no.plan");
+    assert_contains(&stderr(&sim), "hint: ");
 }

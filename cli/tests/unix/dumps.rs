@@ -8,7 +8,7 @@ use std::{
 };
 
 use crate::{
-    common::{Nodes, content, mode, output, output_of, quorate, stderr, stdout},
+    common::{Nodes, assert_contains, content, mode, output, output_of, quorate, stderr, stdout},
     dumps::killed,
 };
 
@@ -39,7 +39,7 @@ fn a_dump_replaces_regular_files_only() {
     let broken = dump(&nodes, &pipe);
     reader.wait().unwrap();
     assert_eq!(broken.status.code(), Some(1));
-    assert!(stderr(&broken).contains("pipe: Broken pipe"), "{}", stderr(&broken));
+    assert_contains(&stderr(&broken), "pipe: Broken pipe");
 
     // A link stays, whether or not there is a file behind it.
     symlink("file", &link).unwrap();
@@ -124,6 +124,6 @@ fn a_rescue_never_writes_its_dump_into_the_data_directory() {
         let rejected = rescue.current_dir(nodes.folder.path()).output().unwrap();
         assert!(content(&data) == before, "{} has changed the data directory", file.display());
         assert_eq!(rejected.status.code(), Some(1));
-        assert!(stderr(&rejected).contains("belongs to the data directory"), "{}", stderr(&rejected));
+        assert_contains(&stderr(&rejected), "belongs to the data directory");
     }
 }

@@ -10,7 +10,8 @@ use std::{
 };
 
 use crate::{
-    common::{Client, Process, TIMEOUT, eventually, free_ports, quorate},
+    command::set,
+    common::{Process, TIMEOUT, free_ports, quorate, serve_single},
     serve::alone,
 };
 
@@ -27,35 +28,25 @@ fn full_output() -> (UnixStream, Stdio) {
 #[test]
 fn outputs_that_nobody_reads_hold_up_neither_the_node_nor_its_stop() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1));
-    let (data, client) = (folder.path().join("n1"), port.to_string());
-    let peer = format!("1={}", port + 100);
-    let arguments =
-        ["serve", "--id", "1", "--data", data.to_str().unwrap(), "--client", &client, "--peer", &peer];
-    let mut command = quorate(&arguments);
-    let ((_unread_output, output), (_unread_errors, errors)) = (full_output(), full_output());
-    command.args(["--log", "debug"]).stdout(output).stderr(errors);
-    let mut node = Process::spawn(&mut command);
-    eventually("a write", || {
-        let answer = Client::open(port)?.call(&["SET", "a", "1"])?;
-        (answer == "OK").then_some(())
-    });
-    node.signal("TERM");
-    assert_eq!(node.wait().code(), Some(0));
+    assert_serves_and_stops_with_full_outputs(
+        serve_single(folder.path().join("n1"), port, &["--log", "debug"]),
+        port,
+    );
 }
 
 #[test]
 fn a_cluster_whose_output_nobody_reads_can_be_stopped() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(3));
-    let mut command = quorate(&["cluster", "--port", &port.to_string()]);
+    let command =
+        quorate(&["cluster", "--port", &port.to_string(), "--data", folder.path().to_str().unwrap()]);
+    assert_serves_and_stops_with_full_outputs(command, port);
+}
+
+fn assert_serves_and_stops_with_full_outputs(mut command: Command, port: u16) {
     let ((_unread_output, output), (_unread_errors, errors)) = (full_output(), full_output());
-    command.args(["--data".as_ref(), folder.path().as_os_str()]).stdout(output).stderr(errors);
-    let mut cluster = Process::spawn(&mut command);
-    eventually("a write", || {
-        let answer = Client::open(port)?.call(&["SET", "a", "1"])?;
-        (answer == "OK").then_some(())
-    });
-    cluster.signal("TERM");
-    assert_eq!(cluster.wait().code(), Some(0));
+    let mut process = Process::spawn(command.stdout(output).stderr(errors));
+    set(port, "a");
+    process.stop();
 }
 
 #[test]
