@@ -40,7 +40,7 @@ pub(crate) fn effects(done: &[Done]) -> String {
                 effects.push((format!("persist {}", ticket.0), name(text).to_owned()));
             }
             Done::Persisted { ticket: None, text } => {
-                effects.push(("note".to_owned(), name(text).to_owned()))
+                effects.push(("note".to_owned(), name(text).to_owned()));
             }
             Done::Told { text } => effects.push(("emit".to_owned(), name(text).to_owned())),
         }
