@@ -1,9 +1,5 @@
 //! Every mutant of `mutants.toml` is caught.
-#![allow(
-    dead_code,
-    clippy::print_stdout,
-    reason = "a test says what it reached, and takes what it needs of the checks"
-)]
+#![allow(dead_code, reason = "only some of the tests' helpers are needed here")]
 
 // Replaces the crate by a build of the same source that contains the mutants.
 extern crate quorate_hashring_mutants as quorate_hashring;
@@ -12,44 +8,18 @@ extern crate quorate_hashring_mutants as quorate_hashring;
 mod bounds;
 #[path = "../../tests/collect.rs"]
 mod collect;
-#[path = "../../tests/ring/dialects.rs"]
-mod dialects;
 #[path = "../../tests/golden/files.rs"]
 mod files;
 #[path = "../../tests/replicas/given.rs"]
 mod given;
 #[path = "../../tests/golden/hashes.rs"]
 mod hashes;
-#[path = "../../tests/partitions/loads.rs"]
-mod loads;
 #[path = "../../tests/map.rs"]
 mod map;
-#[path = "../../tests/ring/model.rs"]
-mod model;
-#[path = "../../tests/partitions/plans.rs"]
-mod plans;
-#[path = "../../tests/partitions/range_model.rs"]
-mod range_model;
-#[path = "../../tests/partitions/ranges.rs"]
-mod ranges;
-#[path = "../../tests/partitions/rebalancing.rs"]
-mod rebalancing;
 #[path = "../../tests/golden/serial.rs"]
 mod serial;
-#[path = "../../tests/ring/shares.rs"]
-mod shares;
-#[path = "../../tests/partitions/slots.rs"]
-mod slots;
 #[path = "../../tests/replicas/spreading.rs"]
 mod spreading;
-#[path = "../../tests/partitions/stored.rs"]
-mod stored;
-#[path = "../../tests/partitions/tables.rs"]
-mod tables;
-#[path = "../../tests/ring/tokens.rs"]
-mod tokens;
-#[path = "../../tests/partitions/waves.rs"]
-mod waves;
 
 #[path = "../../tests/keyed"]
 mod keyed {
@@ -70,7 +40,30 @@ mod statistics {
     pub(crate) mod shares;
 }
 
+#[path = "../../tests/partitions"]
+mod partitions {
+    pub(crate) mod loads;
+    pub(crate) mod plans;
+    pub(crate) mod range_model;
+    pub(crate) mod ranges;
+    pub(crate) mod rebalancing;
+    pub(crate) mod slots;
+    pub(crate) mod stored;
+    pub(crate) mod tables;
+    pub(crate) mod waves;
+}
+
+#[path = "../../tests/ring"]
+mod ring {
+    pub(crate) mod dialects;
+    pub(crate) mod model;
+    pub(crate) mod shares;
+    pub(crate) mod tokens;
+}
+
 use quorate_hashring::mutants::{self, Check};
+
+use self::{partitions::*, ring::*};
 
 /// The tests that `mutants.toml` names.
 const TESTS: &[(&str, Check)] = quorate_hashring::named_tests!();

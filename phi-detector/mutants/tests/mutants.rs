@@ -1,57 +1,48 @@
 //! Every mutant of `mutants.toml` is caught.
-#![allow(
-    dead_code,
-    clippy::float_cmp,
-    clippy::panic,
-    clippy::print_stdout,
-    reason = "a test says what it reached, and takes what it needs of the checks"
-)]
+#![allow(dead_code, reason = "only some of the tests' helpers are needed here")]
 
 // Replaces the crate by a build of the same source that contains the mutants.
 extern crate quorate_phi_detector_mutants as quorate_phi_detector;
 
-#[path = "../../tests/statistics/accounting.rs"]
-mod accounting;
 #[path = "../../tests/golden/bits.rs"]
 mod bits;
-#[path = "../../tests/models/chen.rs"]
-mod chen;
-#[path = "../../tests/monitor/cluster.rs"]
-mod cluster;
-#[path = "../../tests/models/compatible.rs"]
-mod compatible;
-#[path = "../../tests/statistics/confidence_limits.rs"]
-mod confidence_limits;
-#[path = "../../tests/models/defects.rs"]
-mod defects;
-#[path = "../../tests/models/heartbeats.rs"]
-mod heartbeats;
 #[path = "../../tests/interval.rs"]
 mod interval;
-#[path = "../../tests/monitor/invariants.rs"]
-mod invariants;
-#[path = "../../tests/models/kinds.rs"]
-mod kinds;
-#[path = "../../tests/statistics/lateness.rs"]
-mod lateness;
-#[path = "../../tests/monitor/poller.rs"]
-mod poller;
-#[path = "../../tests/models/reference_values.rs"]
-mod reference_values;
-#[path = "../../tests/models/requirements.rs"]
-mod requirements;
-#[path = "../../tests/monitor/rounds.rs"]
-mod rounds;
-#[path = "../../tests/monitor/rules.rs"]
-mod rules;
-#[path = "../../tests/statistics/synthetic.rs"]
-mod synthetic;
-#[path = "../../tests/models/tails.rs"]
-mod tails;
+
+#[path = "../../tests/models"]
+mod models {
+    pub(crate) mod chen;
+    pub(crate) mod compatible;
+    pub(crate) mod defects;
+    pub(crate) mod heartbeats;
+    pub(crate) mod kinds;
+    pub(crate) mod reference_values;
+    pub(crate) mod requirements;
+    pub(crate) mod tails;
+}
+
+#[path = "../../tests/monitor"]
+mod monitor {
+    pub(crate) mod cluster;
+    pub(crate) mod invariants;
+    pub(crate) mod poller;
+    pub(crate) mod rounds;
+    pub(crate) mod rules;
+}
+
+#[path = "../../tests/statistics"]
+mod statistics {
+    pub(crate) mod accounting;
+    pub(crate) mod confidence_limits;
+    pub(crate) mod lateness;
+    pub(crate) mod synthetic;
+}
 
 use cluster::Cluster;
 use quorate_phi_detector::mutants::{self, Check, plant};
 use quorate_sim::hunt::{Generator, Hunt, Seeded};
+
+use self::{models::*, monitor::*, statistics::*};
 
 /// The tests that `mutants.toml` names.
 const TESTS: &[(&str, Check)] = quorate_phi_detector::named_tests!();

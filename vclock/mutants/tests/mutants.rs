@@ -1,15 +1,10 @@
 //! Every mutant of `mutants.toml` is caught.
-#![allow(
-    dead_code,
-    clippy::print_stdout,
-    reason = "a test says what it reached, and takes what it needs of the checks"
-)]
+#![allow(dead_code, reason = "only some of the tests' helpers are needed here")]
 
 // Replaces the crate by a build of the same source that contains the mutants.
 extern crate quorate_vclock_mutants as quorate_vclock;
 
 #[path = "../../tests/text/bytes.rs"]
-#[allow(dead_code, reason = "some checks catch no mutant")]
 mod bytes;
 #[path = "../../tests/clocks/checks.rs"]
 mod clocks;
@@ -26,7 +21,6 @@ mod group;
 #[path = "../../tests/broadcast/invariants.rs"]
 mod invariants;
 #[path = "../../tests/text/logs.rs"]
-#[allow(dead_code, reason = "some checks catch no mutant")]
 mod logs;
 #[path = "../../tests/text/parse.rs"]
 mod parse;

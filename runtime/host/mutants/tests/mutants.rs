@@ -3,31 +3,25 @@
     dead_code,
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    clippy::panic,
-    clippy::std_instead_of_alloc,
-    clippy::std_instead_of_core,
-    clippy::unnecessary_wraps,
-    clippy::unwrap_used,
     reason = "the tests of the host, of which only some are needed here"
 )]
 
 // Replaces the crate by a build of the same source that contains the mutants.
 extern crate quorate_host_mutants as quorate_host;
 
-#[path = "../../tests/common.rs"]
-mod common;
-#[path = "../../tests/dialer.rs"]
-mod dialer;
-#[path = "../../tests/network.rs"]
-mod network;
-#[path = "../../tests/replaced.rs"]
-mod replaced;
-#[path = "../../tests/restored.rs"]
-mod restored;
-#[path = "../../tests/secured.rs"]
-mod secured;
+#[path = "../../tests"]
+mod tests {
+    pub(crate) mod common;
+    pub(crate) mod dialer;
+    pub(crate) mod network;
+    pub(crate) mod replaced;
+    pub(crate) mod restored;
+    pub(crate) mod secured;
+}
 
 use quorate_host::mutants;
+
+use self::tests::*;
 
 /// The tests that `mutants.toml` names.
 const TESTS: &[(&str, fn())] = quorate_host::named_tests!();

@@ -5,26 +5,23 @@
     dead_code,
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    clippy::panic,
-    clippy::std_instead_of_alloc,
-    clippy::std_instead_of_core,
-    clippy::unwrap_used,
     reason = "the tests of the journal, of which only some are needed here"
 )]
 
 // Replaces the crate by a build of the same source that contains the mutants.
 extern crate quorate_journal_mutants as quorate_journal;
 
-#[path = "../../tests/folder.rs"]
-mod folder;
-#[path = "../../tests/power_failure.rs"]
-mod power_failure;
-#[path = "../../tests/read_only.rs"]
-mod read_only;
-#[path = "../../tests/runner.rs"]
-mod runner;
+#[path = "../../tests"]
+mod tests {
+    pub(crate) mod folder;
+    pub(crate) mod power_failure;
+    pub(crate) mod read_only;
+    pub(crate) mod runner;
+}
 
 use quorate_journal::mutants::{self, inherit_mutant};
+
+use self::tests::*;
 
 /// The tests that `mutants.toml` names.
 const TESTS: &[(&str, fn())] = quorate_journal::named_tests!();

@@ -1,30 +1,24 @@
 //! Every mistake of `mutants.toml` is caught.
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 // The same source with its mistakes takes the place of the crate, also in the modules below.
 extern crate quorate_shards_mutants as quorate_shards;
 
-#[path = "../../tests/backup.rs"]
-mod backup;
-#[path = "../../tests/bank.rs"]
-mod bank;
-#[path = "../../tests/cluster/mod.rs"]
-mod cluster;
-#[path = "../../tests/lab.rs"]
-mod lab;
-#[path = "../../tests/nodes.rs"]
-mod nodes;
-#[path = "../../tests/pacing.rs"]
-mod pacing;
-#[path = "../../tests/races.rs"]
-mod races;
-#[path = "../../tests/transactions.rs"]
-mod transactions;
-
-use std::panic::catch_unwind;
+#[path = "../../tests"]
+mod tests {
+    pub(crate) mod backup;
+    pub(crate) mod bank;
+    pub(crate) mod cluster;
+    pub(crate) mod lab;
+    pub(crate) mod nodes;
+    pub(crate) mod pacing;
+    pub(crate) mod races;
+    pub(crate) mod transactions;
+}
 
 use cluster::{Cluster, lasting, plan};
 use quorate_shards::mutants::{self, plant};
+
+use self::tests::*;
 
 /// The tests that `mutants.toml` names.
 const RACES: &[(&str, fn())] = quorate_shards::named_tests!();
@@ -38,7 +32,7 @@ fn every_mistake_is_caught() {
             let caught = match *by {
                 "plans" => failing_plan(false),
                 "lasting" => failing_plan(true),
-                test => failing_race(test),
+                test => mutants::fails(RACES, test).then(|| format!("`{test}`")),
             };
             match caught {
                 Some(how) => println!("| `{mutant}` | {how} |"),
@@ -59,10 +53,4 @@ fn failing_plan(has_lasting_faults: bool) -> Option<String> {
     plant("");
     assert!(verdict(seed).is_passed(), "plan {seed} fails without a mutant");
     Some(format!("plan {seed}: {invariant}"))
-}
-
-fn failing_race(name: &str) -> Option<String> {
-    let (_, test) =
-        RACES.iter().find(|(it, _)| *it == name).unwrap_or_else(|| panic!("there is no test {name}"));
-    catch_unwind(test).is_err().then(|| format!("`{name}`"))
 }

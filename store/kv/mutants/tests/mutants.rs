@@ -2,36 +2,28 @@
 #![allow(
     dead_code,
     clippy::disallowed_types,
-    clippy::needless_pass_by_value,
-    clippy::panic,
-    clippy::unwrap_used,
-    clippy::wildcard_enum_match_arm,
     reason = "the tests of the store, of which only some are needed here"
 )]
 
 // Replaces the crate by a build of the same source that contains the mutants.
 extern crate quorate_kv_mutants as quorate_kv;
 
-#[path = "../../tests/clock.rs"]
-mod clock;
-#[path = "../../tests/disk.rs"]
-mod disk;
-#[path = "../../tests/locks.rs"]
-mod locks;
-#[path = "../../tests/rescue.rs"]
-mod rescue;
-#[path = "../../tests/server.rs"]
-mod server;
-#[path = "../../tests/session.rs"]
-mod session;
-#[path = "../../tests/store.rs"]
-mod store;
-#[path = "../../tests/transactions.rs"]
-mod transactions;
-#[path = "../../tests/watch.rs"]
-mod watch;
+#[path = "../../tests"]
+mod tests {
+    pub(crate) mod clock;
+    pub(crate) mod disk;
+    pub(crate) mod locks;
+    pub(crate) mod rescue;
+    pub(crate) mod server;
+    pub(crate) mod session;
+    pub(crate) mod store;
+    pub(crate) mod transactions;
+    pub(crate) mod watch;
+}
 
 use quorate_kv::mutants;
+
+use self::tests::*;
 
 /// The tests that `mutants.toml` names.
 const TESTS: &[(&str, fn())] = quorate_kv::named_tests!();

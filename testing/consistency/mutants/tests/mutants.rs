@@ -1,12 +1,5 @@
 //! Every mutant of `mutants.toml` is caught by random histories and an oracle.
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::print_stdout,
-    clippy::wildcard_enum_match_arm,
-    clippy::cast_possible_truncation,
-    reason = "helpers of tests fail loudly, too, and a test says what it reached"
-)]
+#![allow(dead_code, unused_imports, reason = "only some of the tests' helpers are needed here")]
 
 // The helpers that the tests share then call the crate with the mutants.
 extern crate quorate_consistency_mutants as quorate_consistency;
