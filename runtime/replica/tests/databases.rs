@@ -261,7 +261,6 @@ impl Cluster {
         }
     }
 
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the other events end no command")]
     fn on_event(&mut self, node: NodeId, event: Event<u64, u64>) {
         if let Event::Failed { failure, .. } = event {
             self.failures.push(failure);

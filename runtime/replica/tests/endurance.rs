@@ -2,47 +2,37 @@
 //! pause.
 //!
 //! Sizes are scaled down. A snapshot takes six seconds on a link, and the log is compacted every two to four.
-#![allow(
-    clippy::panic,
-    clippy::unwrap_used,
-    clippy::wildcard_enum_match_arm,
-    reason = "a test fails by panicking, and matches only the events that it needs"
-)]
 
 use core::{fmt::Debug, marker::PhantomData, time::Duration};
-use std::collections::BTreeMap;
 
-use quorate_machine::{Durable, NodeId, Rng, Tag, Time};
-use quorate_quorum::Voters;
+use quorate_machine::{Durable, NodeId, Rng, Tag};
 use quorate_raft::{Image, Index, Raft, Record};
 use quorate_replica::{
-    Change, Command, Config, Event, Request,
+    Command, Config, Event, Request,
     on_leader::{self, OnLeader},
 };
 use quorate_sim::{
-    Bandwidth, Bounds, Endurance, Fault, Invariant, Loss, Marks, Node, NodeSet, Plan, PlannedCommand, Step,
-    Subject, Trigger, View, Who, depth::is_full, generate, invariant, sweep,
+    Bandwidth, Endurance, Invariant, Marks, Node, NodeSet, Plan, Step, Subject, View, depth::is_full,
+    invariant,
 };
 
 use crate::{
     cluster::{
         self, Counter, Counters, Kind, Late,
-        driver::{self, Driven, Start},
+        driver::{self, Driven, Recover, Start},
+        load::{self, FIRST_UNDER_LOAD, LOG_BYTES_MAX},
         look,
-        options::{self, Options, pick},
+        options::{Options, pick},
+        same_states, sweep,
     },
     on_leader::{Settings, Sum},
 };
 
 const STATE_BYTES: usize = 64 << 10;
-const LOG_BYTES_MAX: usize = 8 << 10;
-const LINK_BYTES_PER_SECOND: u64 = 11 << 10;
 /// The time between two commands that reach the log.
 const INTERVAL: Duration = Duration::from_millis(50);
 /// A node has caught up if it lacks at most so many entries, which is two seconds of the load.
 const LAG_MAX: u64 = 40;
-/// The number of the endurance phase's first command.
-const FIRST_UNDER_LOAD: u64 = 1 << 32;
 
 /// A replica, or a machine on the leader.
 pub(crate) trait Server:
@@ -63,7 +53,7 @@ pub(crate) trait Server:
     /// One of so many commands reaches the log.
     const COMMANDS_PER_ENTRY: u32;
 
-    fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Start<Self>;
+    fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Recover<Self>;
     fn command(k: u64, rng: &mut Rng) -> Self::Command;
     /// The command that an event answers, and whether it has succeeded.
     fn outcome(event: &Self::Event) -> Option<(Tag, bool)>;
@@ -80,39 +70,25 @@ impl<K: Kind> Server for K {
     const INITIAL: u8 = 3;
     const COMMANDS_PER_ENTRY: u32 = 1;
 
-    fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Start<Self> {
+    fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Recover<Self> {
         // With short pieces, writing or restoring the state takes a second.
         let (snapshot_log_bytes_min, snapshot_piece_bytes) = (2 << 10, pick(rng, [64, 4 << 10, 4 << 10]));
         let config = Config { snapshot_log_bytes_min, snapshot_piece_bytes, ..Config::new(raft) };
-        Box::new(move |image, seed, now| {
-            let mut node =
-                K::recover((config, Counters::new(Counter::large(STATE_BYTES))), image, seed, now)?;
-            if options.uses_leases {
-                node.use_leases(now);
-            }
-            Ok(node)
-        })
+        let config = (config, Counters::new(Counter::large(STATE_BYTES)));
+        Box::new(move |image, seed, now| Kind::start(config, options, image, seed, now))
     }
 
     fn command(k: u64, rng: &mut Rng) -> cluster::NodeCommand {
         match rng.below(32) {
-            0 if k >= FIRST_UNDER_LOAD => {
-                Command::Change(Change { add: vec![(NodeId(4), "".into())], remove: vec![] })
-            }
+            0 if k >= FIRST_UNDER_LOAD => load::add_node_4(),
             1 => Command::Read(look),
             _ => Command::Write(Request::Plain(1)),
         }
     }
 
     fn outcome(event: &cluster::NodeEvent) -> Option<(Tag, bool)> {
-        match event {
-            Event::Applied { tag, .. } => Some((*tag, true)),
-            Event::Answered { tag, .. } | Event::Done { tag } | Event::Failed { tag, .. } => {
-                Some((*tag, false))
-            }
-            Event::Broken(why) => panic!("{why}"),
-            _ => None,
-        }
+        assert!(!matches!(event, Event::Broken(_)), "{event:?}");
+        Some((event.tag()?, matches!(event, Event::Applied { .. })))
     }
 
     fn of_log(message: &quorate_raft::Message) -> Option<&quorate_raft::Message> {
@@ -137,7 +113,7 @@ impl Server for OnLeader<Sum> {
     const INITIAL: u8 = 5;
     const COMMANDS_PER_ENTRY: u32 = 4;
 
-    fn start(raft: quorate_raft::Config, _: Options, _: &mut Rng) -> Start<Self> {
+    fn start(raft: quorate_raft::Config, _: Options, _: &mut Rng) -> Recover<Self> {
         // The simulator's clients avoid broken nodes. Without records of its own, a leader would never notice
         // that its disk hangs.
         let machine = Settings { ballast: STATE_BYTES, tick: Some(Duration::from_secs(1)) };
@@ -181,27 +157,10 @@ impl<S: Server> Subject for Cluster<S> {
 
     fn config(&self, id: NodeId, plan: &Plan, (): &()) -> Start<S> {
         let (options, mut rng) = (Options::of(plan), Rng::new(plan.seed).fork(0x6c69_6d69));
-        let known = if id.0 > S::INITIAL.into() && options.has_one_contact { 1 } else { S::INITIAL };
-        let raft = quorate_raft::Config {
-            // Below the second that a slow disk takes at least, also on a slow clock.
-            disk_timeout: Duration::from_millis(750),
-            log_bytes_max: LOG_BYTES_MAX,
-            log_keep_entries: pick(&mut rng, [0, 4_096]),
-            proposal_bytes_max: 256,
-            snapshot_part_bytes_max: 256,
-            batch_bytes_max: 512,
-            inflight_bytes_max: 1 << 10,
-            inflight_messages_max: 4,
-            ..quorate_raft::Config::new(id, Voters::majority(NodeSet::first(known).iter()).unwrap())
-        };
-        let start = S::start(raft, options, &mut rng);
-        Box::new(move |image, seed, now| {
-            let mut server = start(image, seed, now)?;
-            if options.expects_checkpoints {
-                server.expect_checkpoints();
-            }
-            Ok(server)
-        })
+        let mut raft = options.raft(id, S::INITIAL);
+        load::set_limits(&mut raft);
+        (raft.log_keep_entries, raft.snapshot_part_bytes_max) = (pick(&mut rng, [0, 4_096]), 256);
+        (options, S::start(raft, options, &mut rng))
     }
 
     fn app(&self, _: NodeId, _: &Plan) {}
@@ -223,7 +182,7 @@ impl<S: Server> Subject for Cluster<S> {
     }
 
     fn bandwidth(&self, _: &Plan) -> Bandwidth {
-        Bandwidth::default().link(LINK_BYTES_PER_SECOND).disk(30 * LINK_BYTES_PER_SECOND)
+        load::bandwidth()
     }
 
     /// Only entries and snapshots are scaled, so headers count for nothing.
@@ -261,16 +220,8 @@ impl<S: Server> Subject for Cluster<S> {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        let mut totals = BTreeMap::new();
-        let same_states = invariant("same state at the same index", move |view: &View<'_, Self>, step| {
-            let Some(server) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
-            match server.total() {
-                Some(total) if *totals.entry(server.applied()).or_insert(total) != total => {
-                    Err(format!("{} differs from another node at {}", step.node, server.applied()))
-                }
-                _ => Ok(()),
-            }
-        });
+        let states =
+            same_states::<Self, _>(|node| node.machine().and_then(|it| Some((it.applied(), it.total()?))));
         // A follower holds up to twice the limit. The snapshot's size and the limit may be kept for a
         // transfer.
         let bounded_log = invariant("memory is bounded", |view: &View<'_, Self>, step| {
@@ -282,7 +233,7 @@ impl<S: Server> Subject for Cluster<S> {
                 Ok(())
             }
         });
-        vec![same_states, bounded_log]
+        vec![states, bounded_log]
     }
 
     fn marks(&self) -> &'static [&'static str] {
@@ -327,40 +278,9 @@ fn have_caught_up<S: Server>(view: &View<'_, Cluster<S>>, lag_max: u64) -> Resul
     }
 }
 
-/// Random faults under steady load, until the logs are compacted. No disk is lost, so that a voter may be
-/// broken afterwards.
-fn plan<S: Server>(seed: u64) -> Plan {
-    let (quick, safety) = (Duration::from_millis(15), Duration::from_secs(10));
-    let (nodes, liveness) = (S::NODES..=S::NODES, Duration::from_secs(60));
-    let bounds = Bounds {
-        nodes,
-        safety,
-        liveness,
-        latency_max: quick,
-        sync_max: quick,
-        disks_lost_max: 0,
-        ..Bounds::default()
-    };
-    let mut plan = generate::mix(seed, &bounds);
-    options::fit_clocks(&mut plan);
-    plan.disk.checkpoint_every = if Options::of(&plan).expects_checkpoints { 300 } else { 0 };
-    let times = (0..).map(|nth| Time::ZERO + INTERVAL / S::COMMANDS_PER_ENTRY * nth);
-    let nodes = (1..u64::from(S::NODES)).map(NodeId).cycle();
-    let commands = times.take_while(|at| *at < Time::ZERO + safety).zip(nodes).zip(0..);
-    plan.commands = commands.map(|((at, node), k)| PlannedCommand { at, node, k }).collect();
-    let down = Fault::Crash { who: Who::Node(NodeId(S::NODES.into())), down: safety, loss: Loss::All };
-    plan.faults.push((Trigger::At(Time::ZERO), down));
-    plan
-}
-
-#[expect(clippy::print_stdout, reason = "a test prints its tally")]
 fn endure<S: Server>() {
-    let tally = sweep(&Cluster::<S>(PhantomData), 0..if is_full() { 20 } else { 1 }, plan::<S>)
-        .unwrap_or_else(|failure| panic!("{failure}"));
-    println!("{tally}");
-    if is_full() {
-        assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "no run has tested this");
-    }
+    let plan = |seed| load::plan(seed, S::NODES, INTERVAL / S::COMMANDS_PER_ENTRY);
+    sweep(&Cluster::<S>(PhantomData), 0..if is_full() { 20 } else { 1 }, plan, &[]);
 }
 
 #[test]

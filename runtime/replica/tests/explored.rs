@@ -1,10 +1,4 @@
 //! Every interleaving of a small node, its state and crashes.
-#![allow(
-    clippy::panic,
-    clippy::unwrap_used,
-    clippy::wildcard_enum_match_arm,
-    reason = "a test fails by panicking, and matches only the events that it needs"
-)]
 
 use core::sync::atomic::{AtomicI64, Ordering};
 
@@ -39,12 +33,7 @@ impl Subject for One {
     }
 
     fn tag_of(&self, event: &NodeEvent) -> Option<Tag> {
-        match event {
-            Event::Applied { tag, .. } | Event::Answered { tag, .. } | Event::Failed { tag, .. } => {
-                Some(*tag)
-            }
-            _ => None,
-        }
+        event.tag()
     }
 }
 

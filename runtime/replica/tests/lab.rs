@@ -1,11 +1,14 @@
-//! One node, whose state machine can be another one after a restart.
+//! Small state machines, and one node whose state machine can be another one after a restart.
 
 use std::{fmt::Debug, time::Duration};
 
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 use quorate_raft::Image;
-use quorate_replica::{Command, Config, Event, Query, Replica, StateMachine};
+use quorate_replica::{
+    Command, Config, Event, Query, Replica, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+};
+use serde::{Serialize, de::DeserializeOwned};
 
 pub(crate) type Node<S> = Replica<S, Look<S>>;
 pub(crate) type NodeEvent<S> = Event<<S as StateMachine>::Reply, u64>;
@@ -18,6 +21,56 @@ impl<S> Query<S> for Look<S> {
 
     fn answer(self, state: &S) -> u64 {
         (self.0)(state)
+    }
+}
+
+/// Only counts its commands, beside data that never changes.
+#[derive(Debug, Default)]
+pub(crate) struct Texts {
+    pub(crate) count: u64,
+    pub(crate) other: usize,
+}
+
+impl StateMachine for Texts {
+    type Command = String;
+    type Reply = u64;
+
+    fn apply(&mut self, _: String) -> u64 {
+        self.count += 1;
+        self.count
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.count);
+        to.put(&vec![7; self.other]);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        self.count = from.read()?;
+        from.take(self.other).map(drop)
+    }
+}
+
+pub(crate) type TextLab = quorate_machine::Lab<Node<Texts>>;
+
+/// A number, and how a command changes it.
+pub(crate) struct Sum<C>(pub(crate) u64, pub(crate) fn(C, u64) -> u64);
+
+impl<C: Serialize + DeserializeOwned> StateMachine for Sum<C> {
+    type Command = C;
+    type Reply = u64;
+
+    fn apply(&mut self, command: C) -> u64 {
+        self.0 = (self.1)(command, self.0);
+        self.0
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
     }
 }
 
@@ -67,14 +120,7 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
         let tag = self.net.submit(NodeId(1), command);
         let (mut told, mut within) = (Vec::new(), Duration::from_secs(10));
         while let Some((_, event)) = self.net.next_event(within) {
-            let ends = matches!(
-                event,
-                Event::Applied { tag: of, .. }
-                | Event::Answered { tag: of, .. }
-                | Event::Snapshot { tag: of, .. }
-                | Event::Failed { tag: of, .. } if of == tag
-            );
-            if ends {
+            if event.tag() == Some(tag) {
                 within = Duration::ZERO;
             }
             if !matches!(event, Event::Role { .. }) {

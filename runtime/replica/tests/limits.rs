@@ -6,43 +6,18 @@ use std::collections::VecDeque;
 use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
 use quorate_quorum::Voters;
 use quorate_replica::{
-    Broken, Command, Config, Event, Failure, Replica, SnapshotReader, SnapshotWriter, StateMachine,
-    Unreadable,
+    Broken, Command, Config, Event, Failure,
     on_leader::{self, OnLeader},
 };
 use quorate_sim::depth::is_full;
 
-use crate::lab::Look;
+use crate::lab::{TextLab, Texts};
 
 const ID: NodeId = NodeId(1);
 const STATE_BYTES: usize = 140 << 10;
 
 fn raft() -> quorate_raft::Config {
     quorate_raft::Config::new(ID, Voters::majority([ID]).unwrap())
-}
-
-/// A counter beside data that never changes.
-#[derive(Debug)]
-struct Large(u64);
-
-impl StateMachine for Large {
-    type Command = u64;
-    type Reply = u64;
-
-    fn apply(&mut self, number: u64) -> u64 {
-        self.0 += number;
-        self.0
-    }
-
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
-        to.put(&vec![7; STATE_BYTES]);
-    }
-
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        self.0 = from.read()?;
-        from.take(STATE_BYTES).map(drop)
-    }
 }
 
 /// The state is larger than half of the log, and commands are smaller than the log's overhead per entry.
@@ -52,17 +27,17 @@ pub(crate) fn small_commands_do_not_fill_the_log_of_a_large_state() {
     let config = Config { snapshot_log_bytes_min: 64 << 10, ..Config::new(raft) };
     for seed in 0..if is_full() { 3 } else { 1 } {
         // Nodes wait for a random part of the limit.
-        let mut lab: Lab<Replica<Large, Look<Large>>> = Lab::with_seed(seed);
-        lab.start(ID, (config.clone(), Large(0))).unwrap();
+        let mut lab = TextLab::with_seed(seed);
+        lab.start(ID, (config.clone(), Texts { count: 0, other: STATE_BYTES })).unwrap();
         for _ in 0..12_000 {
-            lab.submit(ID, Command::Write(1));
+            lab.submit(ID, Command::Write(String::new()));
             lab.run(Duration::from_millis(1));
         }
         lab.run(Duration::from_secs(1));
         while let Some((_, event)) = lab.next_event(Duration::ZERO) {
             assert!(!matches!(event, Event::Failed { .. }), "{event:?}");
         }
-        lab.submit(ID, Command::Write(1));
+        lab.submit(ID, Command::Write(String::new()));
         let event = lab.next_event(Duration::from_secs(60));
         assert!(matches!(event, Some((_, Event::Applied { .. }))), "{event:?}");
     }
@@ -179,35 +154,6 @@ pub(crate) fn records_wait_while_the_log_is_full() {
     let few = quorate_raft::Config { proposal_bytes_max: 1_500, snapshot_part_bytes_max: 1_500, ..few };
     assert_eq!(write(few, 10, 30, 1_000), 10);
 }
-
-/// Only counts its commands, beside data that never changes.
-#[derive(Debug)]
-struct Texts {
-    count: u64,
-    other: usize,
-}
-
-impl StateMachine for Texts {
-    type Command = String;
-    type Reply = u64;
-
-    fn apply(&mut self, _: String) -> u64 {
-        self.count += 1;
-        self.count
-    }
-
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.count);
-        to.put(&vec![7; self.other]);
-    }
-
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        self.count = from.read()?;
-        from.take(self.other).map(drop)
-    }
-}
-
-type TextLab = Lab<Replica<Texts, Look<Texts>>>;
 
 /// Writes a text on the first node, again and again while that is busy. Returns whether it was applied.
 fn write_text(lab: &mut TextLab, bytes: usize) -> bool {

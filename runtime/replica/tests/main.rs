@@ -1,5 +1,13 @@
 //! All tests of the crate in one program, so that what they share is compiled and linked once.
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::print_stdout,
+    clippy::cast_sign_loss,
+    clippy::cast_possible_wrap,
+    clippy::wildcard_enum_match_arm,
+    reason = "a test fails by panicking, prints its tally, and matches only the events that it needs"
+)]
 
 extern crate alloc;
 

@@ -2,41 +2,22 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Lab, NodeId};
+use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 use quorate_raft::{Body, Role};
-use quorate_replica::{
-    Change, Command, Config, Event, Failure, Replica, SnapshotReader, SnapshotWriter, StateMachine,
-    Unreadable,
-};
+use quorate_replica::{Change, Command, Config, Event, Failure};
 
-use crate::lab::Look;
-
-#[derive(Debug)]
-struct Nothing;
-
-impl StateMachine for Nothing {
-    type Command = ();
-    type Reply = ();
-
-    fn apply(&mut self, (): ()) {}
-
-    fn snapshot(&mut self, _: &mut SnapshotWriter) {}
-
-    fn restore(&mut self, _: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        Ok(())
-    }
-}
+use crate::lab::{TextLab, Texts};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
 /// Three nodes, one that leads, and another one.
-fn three() -> (Lab<Replica<Nothing, Look<Nothing>>>, NodeId, NodeId) {
-    let mut lab: Lab<Replica<Nothing, Look<Nothing>>> = Lab::new();
+fn three() -> (TextLab, NodeId, NodeId) {
+    let mut lab = TextLab::new();
     for id in IDS {
         let raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
         let config = Config { give_up_after: Duration::from_secs(9), ..Config::new(raft) };
-        lab.start(id, (config, Nothing)).unwrap();
+        lab.start(id, (config, Texts::default())).unwrap();
     }
     lab.run(Duration::from_secs(3));
     let leads = |id: &NodeId| lab.node(*id).is_some_and(|node| node.role() == Role::Leader);
@@ -71,9 +52,9 @@ pub(crate) fn a_change_is_not_retried_after_it_was_undone() {
 #[test]
 fn the_members_are_reported_before_the_caller_of_a_change() {
     let own = NodeId(1);
-    let mut lab: Lab<Replica<Nothing, Look<Nothing>>> = Lab::new();
+    let mut lab = TextLab::new();
     let raft = quorate_raft::Config::new(own, Voters::majority([own]).unwrap());
-    lab.start(own, (Config::new(raft), Nothing)).unwrap();
+    lab.start(own, (Config::new(raft), Texts::default())).unwrap();
     lab.run(Duration::from_secs(1));
     let added =
         lab.submit(own, Command::Change(Change { add: vec![(NodeId(2), "two".into())], remove: vec![] }));
@@ -93,9 +74,8 @@ fn the_members_are_reported_before_the_caller_of_a_change() {
 #[test]
 pub(crate) fn a_node_that_was_removed_does_not_return_by_announcing_its_address() {
     let (mut lab, leader, follower) = three();
-    let address = |lab: &Lab<Replica<Nothing, _>>| {
-        lab.node(leader).unwrap().raft().members().addresses().get(&follower).cloned()
-    };
+    let address =
+        |lab: &TextLab| lab.node(leader).unwrap().raft().members().addresses().get(&follower).cloned();
     lab.submit(follower, Command::Move("here".into()));
     lab.run(Duration::from_secs(1));
     assert_eq!(address(&lab).unwrap(), "here");
@@ -115,7 +95,7 @@ pub(crate) fn a_node_that_was_removed_does_not_return_by_announcing_its_address(
 #[test]
 pub(crate) fn a_learner_that_moves_stays_one() {
     let (mut lab, leader, follower) = three();
-    let learns = |lab: &Lab<Replica<Nothing, _>>| {
+    let learns = |lab: &TextLab| {
         let members = lab.node(leader).unwrap().raft().members().clone();
         members.learners().contains(&follower).then(|| members.addresses()[&follower].clone())
     };
@@ -155,7 +135,7 @@ fn a_follower_that_waits_for_a_snapshot_reports_that_it_is_catching_up() {
     let (mut lab, leader, follower) = three();
     lab.lose(move |_, to, _| to == follower);
     for _ in 0..5 {
-        lab.submit(leader, Command::Write(()));
+        lab.submit(leader, Command::Write(String::new()));
     }
     lab.run(Duration::from_millis(100));
     // Unlike the leader, the third node compacts the entries that the follower lacks.

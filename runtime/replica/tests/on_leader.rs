@@ -12,15 +12,14 @@ use quorate_raft::{Body, Entry, Image, Index, LogId, Payload, Role, Term};
 use quorate_replica::on_leader::{Config, Event, Group, Message, OnLeader, Outside};
 use quorate_sim::{
     Answers, App, Bounds, Fault, Invariant, Marks, Node, NodeSet, Plan, Portrait, Step, StepKind, Subject,
-    Trigger, View, Who,
-    depth::{is_full, scaled},
-    generate, sweep,
+    Trigger, View, Who, depth::scaled, generate,
 };
 
 use crate::cluster::{
     driver::{self, Driven, Start},
     marks::is_from_checkpoint,
     options::{self, Options, pick},
+    sweep,
 };
 
 /// Adds numbers. It answers once they are durable, with their sum.
@@ -138,16 +137,13 @@ impl Subject for Cluster {
         config.raft.snapshot_part_bytes_max = pick(&mut rng, [4, 64]);
         config.machine.tick = pick(&mut rng, [None, None, Some(Duration::from_millis(400))]);
         config.records_max = pick(&mut rng, [1, 10, 10_000, 10_000]);
-        Box::new(move |image, seed, now| {
+        let recover = move |image: Image, seed, now| {
             if options.keeps_state {
                 config.raft.applied = image.committed.min(image.last());
             }
-            let mut node = OnLeader::recover(config, image, seed, now)?;
-            if options.expects_checkpoints {
-                node.expect_checkpoints();
-            }
-            Ok(node)
-        })
+            OnLeader::recover(config, image, seed, now)
+        };
+        (options, Box::new(recover))
     }
 
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
@@ -459,9 +455,5 @@ fn a_machine_outside_learns_that_its_driver_writes_checkpoints() {
 
 #[test]
 pub(crate) fn what_is_acknowledged_survives_every_leader() {
-    let tally = sweep(&Cluster, 0..scaled(2_000), plan).unwrap_or_else(|failure| panic!("{failure}"));
-    println!("{tally}");
-    if is_full() {
-        assert_eq!(tally.marks.missed(), Vec::<&str>::new(), "every listed situation must occur in some run");
-    }
+    sweep(&Cluster, 0..scaled(2_000), plan, &[]);
 }

@@ -6,66 +6,42 @@ use quorate_machine::{Lab, NodeId};
 use quorate_quorum::Voters;
 use quorate_raft::Role;
 use quorate_replica::{
-    Command, Config, Event, Replica, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    Command, Config, Event,
     detached::{self, Applier, Detached},
 };
 
-use crate::lab::{Look, config};
+use crate::lab::{Look, TextLab, Texts, config};
 
 const ID: NodeId = NodeId(1);
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Counts its commands.
-#[derive(Debug)]
-struct Count(u64);
-
-impl StateMachine for Count {
-    type Command = Vec<u8>;
-    type Reply = u64;
-
-    fn apply(&mut self, _: Vec<u8>) -> u64 {
-        self.0 += 1;
-        self.0
-    }
-
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
-    }
-
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
-    }
-}
-
-type Counts = Lab<Replica<Count, Look<Count>>>;
-
 /// Writes commands of 1,000 bytes, one after the other.
-fn write(lab: &mut Counts, id: NodeId, commands: usize) {
+fn write(lab: &mut TextLab, id: NodeId, commands: usize) {
     for _ in 0..commands {
-        lab.submit(id, Command::Write(vec![7; 1_000]));
+        lab.submit(id, Command::Write("x".repeat(1_000)));
         lab.run(Duration::from_millis(10));
     }
 }
 
 /// Restarts a node with its state, and with the index up to which that state is applied.
-fn restart_with_state(lab: &mut Counts, mut config: Config) {
+fn restart_with_state(lab: &mut TextLab, mut config: Config) {
     let node = lab.node(config.raft.id).unwrap();
     config.raft.applied = node.applied();
-    let state = Count(node.state().0);
+    let state = Texts { count: node.state().count, other: 0 };
     lab.start(config.raft.id, (config, state)).unwrap();
 }
 
 /// Three nodes with these limits that have applied so many commands. Returns the configuration of a follower.
-fn cluster(commands: usize, adjust: fn(&mut Config)) -> (Counts, Config) {
+fn cluster(commands: usize, adjust: fn(&mut Config)) -> (TextLab, Config) {
     let ids = [1, 2, 3].map(NodeId);
     let config = |id| {
         let mut config = Config::new(quorate_raft::Config::new(id, Voters::majority(ids).unwrap()));
         adjust(&mut config);
         config
     };
-    let mut lab = Counts::new();
+    let mut lab = TextLab::new();
     for id in ids {
-        lab.start(id, (config(id), Count(0))).unwrap();
+        lab.start(id, (config(id), Texts::default())).unwrap();
     }
     lab.run(SECOND);
     write(&mut lab, ID, commands);
@@ -83,7 +59,7 @@ pub(crate) fn a_state_that_the_application_has_kept_continues_at_its_index() {
     restart_with_state(&mut lab, config);
     let node = lab.node(id).unwrap();
     assert_eq!((node.applied(), node.seen()), (applied, seen));
-    assert_eq!(node.state_with(seen).map(|state| state.0), Some(3));
+    assert_eq!(node.state_with(seen).map(|state| state.count), Some(3));
 
     let tag = lab.submit(id, Command::Snapshot);
     lab.run(SECOND);
@@ -91,15 +67,15 @@ pub(crate) fn a_state_that_the_application_has_kept_continues_at_its_index() {
         |event: &_| matches!(event, &Event::Snapshot { tag: of, upto, .. } if (of, upto) == (tag, applied));
     assert!(lab.take_events().iter().any(|(_, event)| is_it(event)));
     write(&mut lab, id, 1);
-    assert_eq!(lab.node(id).unwrap().state().0, 4);
+    assert_eq!(lab.node(id).unwrap().state().count, 4);
 }
 
 /// No single run applies enough for a snapshot.
 #[test]
 pub(crate) fn the_log_before_a_kept_state_counts_towards_the_next_snapshot() {
     let config = Config { snapshot_log_bytes_min: 20_000, ..config() };
-    let mut lab = Counts::new();
-    lab.start(ID, (config.clone(), Count(0))).unwrap();
+    let mut lab = TextLab::new();
+    lab.start(ID, (config.clone(), Texts::default())).unwrap();
     for _ in 0..20 {
         lab.run(SECOND);
         write(&mut lab, ID, 5);
@@ -108,7 +84,7 @@ pub(crate) fn the_log_before_a_kept_state_counts_towards_the_next_snapshot() {
     lab.run(SECOND);
     let node = lab.node(ID).unwrap();
     let unincluded = node.applied().distance_from(node.raft().status().snapshot.index);
-    assert!(node.state().0 == 100 && unincluded < 30, "{node:?}");
+    assert!(node.state().count == 100 && unincluded < 30, "{node:?}");
 }
 
 /// The node restarts with a limit that its log exceeds. Its state keeps up with the replay, and its clients
@@ -117,12 +93,12 @@ pub(crate) fn the_log_before_a_kept_state_counts_towards_the_next_snapshot() {
 pub(crate) fn a_full_log_is_not_compacted_after_each_batch_of_its_replay() {
     let (cluster, mut config) = cluster(600, |config| config.raft.batch_entries_max = 1);
     (config.raft.log_bytes_max, config.snapshot_log_bytes_min) = (400_000, 200_000);
-    let (id, mut state) = (config.raft.id, Applier::new(Count(0), &config));
-    let mut lab: Lab<Detached<Count, Look<Count>>> = Lab::new();
+    let (id, mut state) = (config.raft.id, Applier::new(Texts::default(), &config));
+    let mut lab: Lab<Detached<Texts, Look<Texts>>> = Lab::new();
     lab.replace_disk(id, cluster.disk(id).unwrap().clone());
     lab.start(id, config).unwrap();
     for _ in 0..700 {
-        lab.submit(id, detached::Command::Ask(Command::Write(vec![7; 1_000])));
+        lab.submit(id, detached::Command::Ask(Command::Write("x".repeat(1_000))));
         lab.run(Duration::ZERO);
         for (_, event) in lab.take_events() {
             if let detached::Event::Work(job) = event {
@@ -140,7 +116,7 @@ pub(crate) fn a_full_log_is_not_compacted_after_each_batch_of_its_replay() {
     // A snapshot is due after 100 to 200 of these commands.
     let compactions = lab.node(id).unwrap().counters().compactions;
     assert!(
-        state.state().0 > 590 && (1..=7).contains(&compactions),
+        state.state().count > 590 && (1..=7).contains(&compactions),
         "{compactions} snapshots of {:?}",
         state.state()
     );

@@ -5,30 +5,11 @@ use quorate_replica::{
     read_state, write_state,
 };
 
-use crate::lab::{Lab, config};
+use crate::lab::{Lab, Sum, config};
 
-#[derive(Default)]
-struct Counter(u64);
+const COUNTER: Sum<u64> = Sum(0, |number, sum| sum + number);
 
-impl StateMachine for Counter {
-    type Command = u64;
-    type Reply = u64;
-
-    fn apply(&mut self, number: u64) -> u64 {
-        self.0 += number;
-        self.0
-    }
-
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
-    }
-
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
-    }
-}
-
-fn open(counter: &mut Sessions<Counter>, sessions_max: u64) -> u64 {
+fn open(counter: &mut Sessions<Sum<u64>>, sessions_max: u64) -> u64 {
     let Response::Opened(session) = counter.apply(Request::Open { sessions_max }) else {
         panic!("no session")
     };
@@ -41,7 +22,7 @@ const fn add(command: u64, session: u64, number: u64) -> Request<u64> {
 
 #[test]
 pub(crate) fn a_retried_command_gets_its_first_reply() {
-    let mut counter = Sessions::new(Counter(0));
+    let mut counter = Sessions::new(COUNTER);
     let session = open(&mut counter, 10);
     assert_eq!(counter.apply(add(5, session, 1)), Response::Reply(5));
     assert_eq!(counter.apply(Request::Plain(1)), Response::Reply(6));
@@ -51,7 +32,7 @@ pub(crate) fn a_retried_command_gets_its_first_reply() {
 
 #[test]
 pub(crate) fn a_command_that_was_given_up_is_rejected_after_the_next_one() {
-    let mut counter = Sessions::new(Counter(0));
+    let mut counter = Sessions::new(COUNTER);
     let session = open(&mut counter, 10);
     assert_eq!(counter.apply(add(2, session, 2)), Response::Reply(2));
     assert_eq!(counter.apply(add(1, session, 1)), Response::Expired);
@@ -60,7 +41,7 @@ pub(crate) fn a_command_that_was_given_up_is_rejected_after_the_next_one() {
 
 #[test]
 pub(crate) fn the_least_recently_used_session_ends_when_there_are_too_many() {
-    let mut counter = Sessions::new(Counter(0));
+    let mut counter = Sessions::new(COUNTER);
     let (first, second) = (open(&mut counter, 2), open(&mut counter, 2));
     counter.apply(add(1, first, 1));
     let third = open(&mut counter, 2);
@@ -74,7 +55,7 @@ pub(crate) fn a_snapshot_has_the_sessions_with_their_last_replies() {
     let mut raft = config().raft;
     raft.log_keep_entries = 0;
     let config = Config { snapshot_log_bytes_min: 1_000, ..Config::new(raft) };
-    let mut node = Lab::start(config.clone(), Sessions::new(Counter(0)));
+    let mut node = Lab::start(config.clone(), Sessions::new(COUNTER));
     let Response::Opened(session) = node.write(Request::Open { sessions_max: 10 }) else {
         panic!("no session")
     };
@@ -82,7 +63,7 @@ pub(crate) fn a_snapshot_has_the_sessions_with_their_last_replies() {
     while node.replica().counters().compactions == 0 {
         node.write(Request::Plain(1));
     }
-    let mut node = node.restart(config, Sessions::new(Counter(0)));
+    let mut node = node.restart(config, Sessions::new(COUNTER));
     assert_eq!(node.write(add(5, session, 1)), Response::Reply(5));
     assert_eq!(node.replica().counters().restores, 1);
 }

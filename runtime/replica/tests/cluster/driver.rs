@@ -6,12 +6,15 @@ use core::{hash::Hasher, ops::Deref};
 use quorate_machine::{Durable, InputOf, Machine, OutboxOf, Time};
 use quorate_raft::Image;
 
-/// A machine whose configuration is the function that starts it. So a simulated cluster can call what follows
-/// `recover`, such as `use_leases`.
+use super::options::Options;
+
+/// A machine whose configuration has the function that starts it. So a simulated cluster can call what follows
+/// `recover`, such as `use_leases`. The options say whether it expects checkpoints.
 #[derive(Clone, Debug)]
 pub(crate) struct Driven<M>(M);
 
-pub(crate) type Start<M> = Box<dyn FnOnce(Image, u64, Time) -> Result<M, <M as Durable>::Error>>;
+pub(crate) type Recover<M> = Box<dyn FnOnce(Image, u64, Time) -> Result<M, <M as Durable>::Error>>;
+pub(crate) type Start<M> = (Options, Recover<M>);
 
 impl<M> Deref for Driven<M> {
     type Target = M;
@@ -49,8 +52,12 @@ impl<M: Durable<Image = Image>> Durable for Driven<M> {
         M::absorb(image, record)
     }
 
-    fn recover(start: Start<M>, image: Image, seed: u64, now: Time) -> Result<Self, M::Error> {
-        start(image, seed, now).map(Self)
+    fn recover((options, recover): Start<M>, image: Image, seed: u64, now: Time) -> Result<Self, M::Error> {
+        let mut machine = recover(image, seed, now)?;
+        if options.expects_checkpoints {
+            machine.expect_checkpoints();
+        }
+        Ok(Self(machine))
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(M::Record)) {

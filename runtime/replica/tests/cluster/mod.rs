@@ -1,22 +1,15 @@
 //! A replicated counter in simulated clusters. The reply to each addition must be the sum right after it.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::cast_sign_loss,
-    clippy::cast_possible_wrap,
-    clippy::wildcard_enum_match_arm,
-    reason = "a test fails by panicking, and matches only the events that it needs"
-)]
-
 pub(crate) mod driver;
 mod late;
+pub(crate) mod load;
 pub(crate) mod marks;
 pub(crate) mod options;
 pub(crate) mod rescues;
 mod session_clients;
+pub(crate) mod slow;
 
-use core::{marker::PhantomData, time::Duration};
+use core::{marker::PhantomData, ops::Range, time::Duration};
 use std::collections::BTreeMap;
 
 use quorate_consistency::spec::{self, CounterOp, CounterRet};
@@ -28,8 +21,8 @@ use quorate_replica::{
     SnapshotWriter, StateMachine, Unreadable, replay,
 };
 use quorate_sim::{
-    Answers, App, Bounds, Call, Invariant, Linearizable, Marks, NodeSet, Plan, Step, Subject, View, generate,
-    invariant,
+    Answers, App, Bounds, Call, Invariant, Linearizable, Marks, NodeSet, Plan, Step, Subject, View,
+    depth::is_full, generate, invariant,
 };
 
 /// A counter that writes and restores its state in two pieces or more, so that other events come between
@@ -49,7 +42,6 @@ pub(crate) struct Counter {
 }
 
 impl Counter {
-    #[allow(dead_code, reason = "each test binary uses some of them")]
     pub(crate) fn large(ballast: usize) -> Self {
         Self { ballast, ..Self::default() }
     }
@@ -128,6 +120,19 @@ pub(crate) trait Kind:
     > + Clone
     + 'static
 {
+    fn start(
+        config: Self::Config,
+        options: Options,
+        image: Image,
+        seed: u64,
+        now: Time,
+    ) -> Result<Self, Self::Error> {
+        let mut node = Self::recover(config, image, seed, now)?;
+        if options.uses_leases {
+            node.use_leases(now);
+        }
+        Ok(node)
+    }
     /// Only a detached node has leases.
     fn use_leases(&mut self, _: Time) {}
     /// Whether it has served a lease read.
@@ -181,7 +186,6 @@ pub(crate) fn look(counters: &Counters) -> i64 {
 
 /// What clients do if the outcome of an addition is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(dead_code, reason = "each test binary uses some of them")]
 pub(crate) enum Clients {
     /// They give up.
     Plain,
@@ -238,19 +242,13 @@ impl<K: Kind> Subject for Cluster<K> {
             ..Config::new(raft)
         };
         let mut state = Counters::new(Counter { is_checked: rng.below(2) == 0, ..Counter::default() });
-        Box::new(move |image, seed, now| {
+        let recover = move |image, seed, now| {
             if options.keeps_state {
                 config.raft.applied = load(&mut state, &image, seed);
             }
-            let mut node = K::recover((config, state), image, seed, now)?;
-            if options.uses_leases {
-                node.use_leases(now);
-            }
-            if options.expects_checkpoints {
-                node.expect_checkpoints();
-            }
-            Ok(node)
-        })
+            K::start((config, state), options, image, seed, now)
+        };
+        (options, Box::new(recover))
     }
 
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
@@ -325,7 +323,7 @@ impl<K: Kind> Subject for Cluster<K> {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         let mut invariants: Vec<Box<dyn Invariant<Self>>> = vec![
-            Box::new(SameStateAtSameIndex::default()),
+            same_states::<Self, _>(|node| node.machine().and_then(|it| Some((it.applied().0, it.sum()?)))),
             Box::new(Rescues::default()),
             invariant("reads ask a quorum unless leases are on", |view: &View<'_, Self>, step| {
                 let node = view.node(step.node).and_then(|node| node.machine());
@@ -477,26 +475,32 @@ impl<K: Kind> App<Driven<K>> for Client {
     }
 }
 
-/// Nodes that have applied the same commands have the same state, also after restarts.
-#[derive(Default)]
-struct SameStateAtSameIndex {
-    sums: BTreeMap<Index, i64>,
-}
-
-impl<K: Kind> Invariant<Cluster<K>> for SameStateAtSameIndex {
-    fn name(&self) -> &'static str {
-        "same state at the same index"
-    }
-
-    fn after(&mut self, view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster<K>>) -> Result<(), String> {
-        let machine = view.node(step.node).and_then(|node| node.machine());
-        let Some((applied, sum)) = machine.and_then(|node| Some((node.applied(), node.sum()?))) else {
-            return Ok(());
-        };
-        if *self.sums.entry(applied).or_insert(sum) == sum {
+/// Nodes that have applied the same commands have the same state, also after restarts. `state` returns a
+/// node's last applied index and its state, if that is known.
+pub(crate) fn same_states<S: Subject + 'static, T: Copy + PartialEq + 'static>(
+    state: fn(&quorate_sim::Node<S>) -> Option<(u64, T)>,
+) -> Box<dyn Invariant<S>> {
+    let mut states = BTreeMap::new();
+    invariant("same state at the same index", move |view: &View<'_, S>, step| {
+        let Some((applied, state)) = view.node(step.node).and_then(state) else { return Ok(()) };
+        if *states.entry(applied).or_insert(state) == state {
             return Ok(());
         }
-        Err(format!("{} differs from another node at {applied:?}", step.node))
+        Err(format!("{} differs from another node at {applied}", step.node))
+    })
+}
+
+/// Runs the plans of these seeds. In the full tier they must reach all marks but `unreached`.
+pub(crate) fn sweep(
+    subject: &impl Subject,
+    seeds: Range<u64>,
+    plan: impl Fn(u64) -> Plan + Sync,
+    unreached: &[&str],
+) {
+    let tally = quorate_sim::sweep(subject, seeds, plan).unwrap_or_else(|failure| panic!("{failure}"));
+    println!("{tally}");
+    if is_full() {
+        assert_eq!(tally.marks.missed(), unreached, "no run has tested this");
     }
 }
 
@@ -506,7 +510,6 @@ pub(crate) fn plan(seed: u64) -> Plan {
 }
 
 /// Five nodes that never lose their disks, so that any of them may become the only member.
-#[allow(dead_code, reason = "each test binary uses some of them")]
 pub(crate) fn five_nodes(seed: u64) -> Plan {
     let bounds =
         Bounds { nodes: 5..=5, disks_lost_max: 0, safety: Duration::from_secs(4), ..Bounds::default() };

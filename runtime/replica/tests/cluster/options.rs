@@ -2,7 +2,8 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Rng, Time};
+use quorate_machine::{NodeId, Rng, Time};
+use quorate_quorum::Voters;
 use quorate_sim::{Fault, Loss, NodeSet, Plan, Trigger, Who};
 
 /// Leases are safe while no clock runs a third faster than another: (1 + 0.14) / (1 − 0.14) is just below
@@ -30,6 +31,12 @@ impl Options {
         let drawn = Self::draw(plan.seed);
         let is_in_bound = u64::from(plan.clocks.drift_ppm) <= LEASE_DRIFT_PPM_MAX;
         Self { uses_leases: drawn.uses_leases && is_in_bound && !plan.faults.iter().any(is_jump), ..drawn }
+    }
+
+    /// The configuration of a node, in a cluster with so many initial members.
+    pub(crate) fn raft(self, id: NodeId, initial: u8) -> quorate_raft::Config {
+        let known = if id.0 > initial.into() && self.has_one_contact { 1 } else { initial };
+        quorate_raft::Config::new(id, Voters::majority(NodeSet::first(known).iter()).unwrap())
     }
 
     fn draw(seed: u64) -> Self {

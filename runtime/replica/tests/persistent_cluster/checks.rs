@@ -1,13 +1,12 @@
 //! What must hold in all runs, and what must happen in some.
 
-use std::collections::BTreeMap;
-
 use quorate_consistency::spec;
 use quorate_machine::{Effect, NodeId};
 use quorate_replica::Event;
 use quorate_sim::{Invariant, Linearizable, Marks, Node, Step, StepKind, View, invariant};
 
 use super::{Cluster, node::NodeEvent, rescues};
+use crate::cluster::same_states;
 
 pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
     let marker = invariant("the database has synced up to the marker", |view: &View<'_, Cluster>, step| {
@@ -19,14 +18,9 @@ pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
             _ => Ok(()),
         }
     });
-    let mut states = BTreeMap::new();
-    let same_states = invariant("same state at the same index", move |view: &View<'_, Cluster>, step| {
-        let Some(node) = view.node(step.node) else { return Ok(()) };
+    let states = same_states::<Cluster, _>(|node| {
         let state = &node.app().database.0.borrow().visible;
-        if *states.entry(state.applied).or_insert(state.cells) == state.cells {
-            return Ok(());
-        }
-        Err(format!("{} differs from another node at {}", step.node, state.applied))
+        Some((state.applied, state.cells))
     });
     let no_stop = invariant("no node stops", |_: &View<'_, Cluster>, step| {
         step.effects.iter().try_for_each(|effect| match effect {
@@ -39,7 +33,7 @@ pub(super) fn invariants(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
         if has_lost && !cluster.sessions_expire(view.plan()) { Err(step.node.to_string()) } else { Ok(()) }
     });
     let linearizable = Box::new(Linearizable::new(spec::Counter { initial: 0 }));
-    vec![marker, no_stop, sessions, same_states, rescues::have_all_writes(), linearizable]
+    vec![marker, no_stop, sessions, states, rescues::have_all_writes(), linearizable]
 }
 
 /// No member's database lacks more than so many entries of the most advanced one.

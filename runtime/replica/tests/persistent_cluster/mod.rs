@@ -1,11 +1,4 @@
 //! Simulated clusters of a persistent state machine, with finite bandwidth. Sizes are scaled down.
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::cast_possible_wrap,
-    clippy::wildcard_enum_match_arm,
-    reason = "a test fails by panicking, and matches only the events that it needs"
-)]
 #![allow(clippy::disallowed_types, reason = "a database is shared, and outlives its node")]
 
 mod checks;
@@ -16,17 +9,13 @@ mod rescues;
 
 use core::time::Duration;
 
-use quorate_machine::{Durable as _, NodeId, Rng, Tag, Time};
-use quorate_quorum::Voters;
+use quorate_machine::{Durable as _, NodeId, Rng, Tag};
 use quorate_raft::{Image, Record, Role};
 use quorate_replica::{
     Change, Command, Config, Event,
     persistent::{self, Applier, Message, Owner, Persistent},
 };
-use quorate_sim::{
-    Bandwidth, Bounds, Endurance, Fault, Invariant, Loss, Marks, NodeSet, Plan, PlannedCommand, Step,
-    Subject, Trigger, View, Who, generate,
-};
+use quorate_sim::{Bandwidth, Endurance, Invariant, Marks, NodeSet, Plan, Step, Subject, View};
 
 use self::{
     client::Clients,
@@ -36,18 +25,15 @@ use self::{
 use crate::cluster::{
     self,
     driver::{self, Driven, Start},
+    load::{self, FIRST_UNDER_LOAD},
     options::{self, Options, pick},
 };
 
 /// The time between two commands of a steady load.
 const INTERVAL: Duration = Duration::from_millis(80);
-/// The number of the endurance phase's first command.
-const FIRST_UNDER_LOAD: u64 = 1 << 32;
-const LINK_BYTES_PER_SECOND: u64 = 11 << 10;
 const MANY_SESSIONS: u32 = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(dead_code, reason = "each test binary uses some of them")]
 pub(crate) enum Cluster {
     /// Three to five voters.
     Fixed,
@@ -64,7 +50,7 @@ impl Cluster {
         let mut plan = match self {
             Self::Fixed => cluster::plan(seed),
             Self::Changing => cluster::five_nodes(seed),
-            Self::Enduring => steady_load(seed),
+            Self::Enduring => load::plan(seed, 4, INTERVAL),
         };
         plan.liveness = Duration::from_secs(60); // a follower pauses for 3 s after each stream that fails
         plan
@@ -72,14 +58,9 @@ impl Cluster {
 
     fn limits(self, id: NodeId, plan: &Plan) -> Config {
         let mut rng = Rng::new(plan.seed).fork(0x6c69_6d69);
-        let initial = if self == Self::Fixed { plan.nodes } else { 3 };
-        let known = if id.0 > initial.into() && Options::of(plan).has_one_contact { 1 } else { initial };
-        let mut raft = quorate_raft::Config::new(id, Voters::majority(NodeSet::first(known).iter()).unwrap());
+        let mut raft = Options::of(plan).raft(id, if self == Self::Fixed { plan.nodes } else { 3 });
         if self == Self::Enduring {
-            // Below the second that a slow disk takes at least, also on a slow clock.
-            raft.disk_timeout = Duration::from_millis(750);
-            (raft.log_bytes_max, raft.proposal_bytes_max, raft.batch_bytes_max) = (8 << 10, 256, 512);
-            (raft.inflight_bytes_max, raft.inflight_messages_max) = (1 << 10, 4);
+            load::set_limits(&mut raft);
         } else {
             options::draw_limits(&mut raft, plan, &mut rng);
         }
@@ -122,9 +103,10 @@ impl Subject for Cluster {
     type App = Clients;
 
     fn config(&self, id: NodeId, plan: &Plan, clients: &Clients) -> Start<Node> {
-        let (cluster, plan, database) = (*self, plan.clone(), clients.database.clone());
-        Box::new(move |image, seed, now| {
-            let (options, mut rng) = (Options::of(&plan), Rng::new(seed).fork(2));
+        let (cluster, options, plan, database) =
+            (*self, Options::of(plan), plan.clone(), clients.database.clone());
+        let recover = move |image, seed, now| {
+            let mut rng = Rng::new(seed).fork(2);
             let archive = database.0.borrow().archive.clone();
             let state = cluster.settings(database, &plan, &mut rng);
             let mut applier = Applier::open(state, cluster.limits(id, &plan), &owner(id))?;
@@ -137,11 +119,9 @@ impl Subject for Cluster {
             if options.uses_leases {
                 node.inner.use_leases(now);
             }
-            if options.expects_checkpoints {
-                node.expect_checkpoints();
-            }
             Ok(node)
-        })
+        };
+        (options, Box::new(recover))
     }
 
     fn app(&self, id: NodeId, plan: &Plan) -> Clients {
@@ -164,9 +144,7 @@ impl Subject for Cluster {
     fn command(&self, k: u64, rng: &mut Rng) -> NodeCommand {
         let node = |rng: &mut Rng| NodeId(1 + rng.below(5));
         match (rng.below(32), self) {
-            (0, Self::Enduring) if k >= FIRST_UNDER_LOAD => {
-                Command::Change(Change { add: vec![(NodeId(4), "".into())], remove: vec![] })
-            }
+            (0, Self::Enduring) if k >= FIRST_UNDER_LOAD => load::add_node_4(),
             (0..=2, Self::Changing) => {
                 Command::Change(Change { add: vec![(node(rng), "".into())], remove: vec![node(rng)] })
             }
@@ -182,15 +160,7 @@ impl Subject for Cluster {
     }
 
     fn tag_of(&self, event: &NodeEvent) -> Option<Tag> {
-        match event {
-            Event::Applied { tag, .. }
-            | Event::SessionOpened { tag, .. }
-            | Event::Answered { tag, .. }
-            | Event::Readable { tag, .. }
-            | Event::Done { tag }
-            | Event::Failed { tag, .. } => Some(*tag),
-            _ => None,
-        }
+        event.tag()
     }
 
     fn is_success(&self, event: &NodeEvent) -> bool {
@@ -206,7 +176,7 @@ impl Subject for Cluster {
     }
 
     fn bandwidth(&self, _: &Plan) -> Bandwidth {
-        Bandwidth::default().link(LINK_BYTES_PER_SECOND).disk(30 * LINK_BYTES_PER_SECOND)
+        load::bandwidth()
     }
 
     /// Only entries and chunks are scaled, so headers count for nothing.
@@ -258,27 +228,4 @@ impl Subject for Cluster {
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
         checks::mark(view, step, self.marks(), marks);
     }
-}
-
-/// Random faults under steady load while node 4 is down. No disk is lost, so that a voter may be broken
-/// afterwards.
-fn steady_load(seed: u64) -> Plan {
-    let (quick, safety) = (Duration::from_millis(15), Duration::from_secs(10));
-    let bounds = Bounds {
-        nodes: 4..=4,
-        safety,
-        latency_max: quick,
-        sync_max: quick,
-        disks_lost_max: 0,
-        ..Bounds::default()
-    };
-    let mut plan = generate::mix(seed, &bounds);
-    options::fit_clocks(&mut plan);
-    plan.disk.checkpoint_every = if Options::of(&plan).expects_checkpoints { 300 } else { 0 };
-    let times = (0..).map(|nth| Time::ZERO + INTERVAL * nth).take_while(|at| *at < Time::ZERO + safety);
-    let commands = times.zip((1..=3).map(NodeId).cycle()).zip(0..);
-    plan.commands = commands.map(|((at, node), k)| PlannedCommand { at, node, k }).collect();
-    let down = Fault::Crash { who: Who::Node(NodeId(4)), down: safety, loss: Loss::All };
-    plan.faults.push((Trigger::At(Time::ZERO), down));
-    plan
 }
