@@ -6,6 +6,51 @@
 //! One byte of a proposal or snapshot represents a kibibyte, and the logs have their default limits in that
 //! unit.
 
+/// The methods of [`Log`] that read the same for Raft and Paxos, each with its own types.
+macro_rules! shared_methods {
+    () => {
+        fn proposal(payload: Bytes) -> Command {
+            Command::Propose(payload)
+        }
+
+        fn linearizable_read() -> Command {
+            Command::Read
+        }
+
+        fn compaction(upto: u64, parts: Vec<Bytes>) -> Command {
+            Command::Compact { upto: Index(upto), parts }
+        }
+
+        fn wants_snapshot(&self) -> bool {
+            self.should_compact()
+        }
+
+        fn meaning(event: &Event) -> Meaning {
+            match event {
+                Event::Committed { first, entries } => {
+                    Meaning::Committed(first.0, entries.iter().map(|it| it.payload.data().cloned()).collect())
+                }
+                Event::Restore { snapshot } => Meaning::Restore(snapshot.parts()[0].clone()),
+                Event::Proposed { tag, .. } => Meaning::Proposed(*tag),
+                Event::Readable { tag, .. }
+                | Event::Compacted { tag, .. }
+                | Event::Refused { tag, .. }
+                | Event::Unknown { tag } => Meaning::Ended(*tag),
+                Event::Role { role: Role::Leader, .. } => Meaning::Leads,
+                _ => Meaning::Other,
+            }
+        }
+
+        fn message_content(message: &Message) -> usize {
+            message.bytes_bound() - Message::OVERHEAD_BYTES
+        }
+
+        fn record_content(record: &Record) -> usize {
+            record.bytes_bound() - Record::OVERHEAD_BYTES
+        }
+    };
+}
+
 mod invariants;
 #[cfg(feature = "paxos")]
 mod paxos;

@@ -7,7 +7,7 @@ use quorate_sim::{Invariant, Node, Step, StepKind, Subject, View, idle_traffic};
 use super::{
     Cluster, Protocol,
     api::{Command, Event, Index, Log, Role, Term, term, term_of},
-    outcomes::events,
+    events,
     service::{value, value_of},
 };
 use crate::plans::HEARTBEAT;

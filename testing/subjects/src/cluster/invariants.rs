@@ -7,7 +7,8 @@ use quorate_sim::{Invariant, Step, StepKind, View};
 use super::{
     Cluster,
     api::{Entry, Event, Image, Index, Log, LogId, Payload, Record, Term, id_of, term, term_at, term_of},
-    outcomes::{Settled, events},
+    events,
+    outcomes::Settled,
 };
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {

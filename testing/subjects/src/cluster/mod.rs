@@ -17,15 +17,13 @@ use quorate_quorum::Voters;
 use quorate_sim::{ImageOf, Invariant, Linearizable, Marks, NodeSet, Plan, Portrait, Step, Subject, View};
 
 pub use self::service::Service;
-pub(super) use self::{
-    invariants::holds,
-    outcomes::{Settled, events},
-};
+pub(super) use self::{invariants::holds, outcomes::Settled};
 use super::{
     Cluster, api,
     api::{Command, Config, Event, Index, Log, Message, Record, Role, Status},
     marks,
 };
+pub(super) use crate::observe::events;
 use crate::plans;
 
 /// What differs from one protocol to the other.

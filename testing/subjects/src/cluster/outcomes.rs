@@ -2,7 +2,7 @@
 
 use litemap::LiteMap;
 use quorate_consistency::spec::RegisterOp;
-use quorate_machine::{Effect, NodeId};
+use quorate_machine::NodeId;
 use quorate_sim::{Invariant, Kind, Node, Objection, Step, View};
 
 use super::{
@@ -10,16 +10,10 @@ use super::{
     api::{Entry, Event, Index, LogId, id_of},
     service::{command_of, value_of},
 };
+use crate::observe::events;
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(SameStates::default()), Box::new(OutcomesAreTrue::default())]
-}
-
-pub(crate) fn events<'a>(step: &'a Step<'_, Cluster>) -> impl Iterator<Item = &'a Event> {
-    step.effects.iter().filter_map(|effect| match effect {
-        Effect::Emit(event) => Some(event),
-        Effect::Send { .. } | Effect::Persist { .. } => None,
-    })
 }
 
 /// Applications that have applied entries up to the same index are in the same state, whether from entries or

@@ -13,12 +13,13 @@ use quorate_sim::{
 use super::{
     super::{
         Cluster,
-        api::{Command, Config, Event, Log, Message, Record},
+        api::{Command, Config, Event, Log, Message},
         draw::{self, Scene},
         samples,
     },
     BAD_SETTINGS, Body, GOLDEN, LOG_FACTOR, names, promises,
 };
+use crate::properties::{changing, encode, round_trip};
 
 impl Scripted for Cluster {
     fn message(&self, g: &mut Gen, near: &Log) -> Message {
@@ -36,12 +37,7 @@ impl Scripted for Cluster {
     fn bad_configs(&self, id: NodeId) -> Vec<Config> {
         let voters = Voters::majority([1, 2, 3].map(NodeId)).expect("distinct ids");
         let others = Voters::majority([id.0 + 1, id.0 + 2].map(NodeId)).expect("distinct ids");
-        let good = Config::new(id, voters);
-        let with = |change: fn(&mut Config)| {
-            let mut bad = good.clone();
-            change(&mut bad);
-            bad
-        };
+        let with = changing(Config::new(id, voters));
         let common = [
             Config::new(id, others),
             with(|config| config.heartbeat = Duration::ZERO),
@@ -114,19 +110,6 @@ impl Scripted for Cluster {
     }
 
     fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
-        let (same, shown) = match what {
-            Encoded::Message(message) => (survives::<Message>(message), format!("{message:?}")),
-            Encoded::Record(record) => (survives::<Record>(record), format!("{record:?}")),
-            Encoded::Image(_) => return None,
-        };
-        Some(if same { Ok(()) } else { Err(format!("{shown} comes back as something else")) })
+        round_trip(&what)
     }
-}
-
-fn survives<T: PartialEq + serde::Serialize + serde::de::DeserializeOwned>(value: &T) -> bool {
-    postcard::from_bytes::<T>(&encode(value)).is_ok_and(|back| back == *value)
-}
-
-fn encode(value: &impl serde::Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("an encoding has no limit")
 }

@@ -10,7 +10,7 @@ use quorate_sim::{Invariant, Step, StepKind, View};
 use super::{
     Cluster,
     api::{Event, Role, has_quorum},
-    outcomes::events,
+    events,
 };
 use crate::plans::{DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
 

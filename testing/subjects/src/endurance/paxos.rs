@@ -12,6 +12,8 @@ use super::{
 use crate::paxos::log::{spec::Refinement, voters_in};
 
 impl Log for Paxos {
+    shared_methods!();
+
     fn start(settings: &Settings, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
         let voters = Voters::majority(settings.voters.iter().copied()).expect("distinct ids");
         let config = Config {
@@ -27,28 +29,12 @@ impl Log for Paxos {
         Self::recover(config, image, seed, now)
     }
 
-    fn proposal(payload: Bytes) -> Command {
-        Command::Propose(payload)
-    }
-
-    fn linearizable_read() -> Command {
-        Command::Read
-    }
-
-    fn compaction(upto: u64, parts: Vec<Bytes>) -> Command {
-        Command::Compact { upto: Index(upto), parts }
-    }
-
     fn add_voter(&mut self, now: Time, tag: Tag, _: &mut OutboxOf<Self>) {
         if !self.voters().contains(JOINING) {
             let voters = Voters::majority([NodeId(1), NodeId(2), NodeId(3), JOINING]).expect("distinct ids");
             // If it is rejected, the next request tries again.
             let _ = self.change_voters_when_ready(now, tag, voters);
         }
-    }
-
-    fn wants_snapshot(&self) -> bool {
-        self.should_compact()
     }
 
     fn progress(&self) -> Progress {
@@ -59,30 +45,6 @@ impl Log for Paxos {
             log_bytes: status.log_bytes,
             has_joined: self.voters().contains(JOINING),
         }
-    }
-
-    fn meaning(event: &Event) -> Meaning {
-        match event {
-            Event::Committed { first, entries } => {
-                Meaning::Committed(first.0, entries.iter().map(|it| it.payload.data().cloned()).collect())
-            }
-            Event::Restore { snapshot } => Meaning::Restore(snapshot.parts()[0].clone()),
-            Event::Proposed { tag, .. } => Meaning::Proposed(*tag),
-            Event::Readable { tag, .. }
-            | Event::Compacted { tag, .. }
-            | Event::Refused { tag, .. }
-            | Event::Unknown { tag } => Meaning::Ended(*tag),
-            Event::Role { role: Role::Leader, .. } => Meaning::Leads,
-            Event::Role { .. } | Event::Voters { .. } => Meaning::Other,
-        }
-    }
-
-    fn message_content(message: &Message) -> usize {
-        message.bytes_bound() - Message::OVERHEAD_BYTES
-    }
-
-    fn record_content(record: &Record) -> usize {
-        record.bytes_bound() - Record::OVERHEAD_BYTES
     }
 
     fn rules() -> Vec<Box<dyn Invariant<Cluster<Self>>>> {

@@ -12,6 +12,8 @@ const fn uses_leases(settings: &Settings) -> bool {
 }
 
 impl Log for Raft {
+    shared_methods!();
+
     fn start(settings: &Settings, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
         let voters = Voters::majority(settings.voters.iter().copied()).expect("distinct ids");
         let config = Config {
@@ -33,28 +35,12 @@ impl Log for Raft {
         Ok(raft)
     }
 
-    fn proposal(payload: Bytes) -> Command {
-        Command::Propose(payload)
-    }
-
-    fn linearizable_read() -> Command {
-        Command::Read
-    }
-
-    fn compaction(upto: u64, parts: Vec<Bytes>) -> Command {
-        Command::Compact { upto: Index(upto), parts }
-    }
-
     fn add_voter(&mut self, now: Time, tag: Tag, _: &mut OutboxOf<Self>) {
         if self.role() == Role::Leader && !self.members().target().contains(&JOINING) {
             let members = self.members().clone().add(JOINING, "").expect("few members");
             // If it is rejected, the next request tries again.
             let _ = self.change(now, tag, members);
         }
-    }
-
-    fn wants_snapshot(&self) -> bool {
-        self.should_compact()
     }
 
     fn progress(&self) -> Progress {
@@ -65,30 +51,6 @@ impl Log for Raft {
             log_bytes: status.log_bytes,
             has_joined: self.members().voters().contains(JOINING) && self.are_members_settled(),
         }
-    }
-
-    fn meaning(event: &Event) -> Meaning {
-        match event {
-            Event::Committed { first, entries } => {
-                Meaning::Committed(first.0, entries.iter().map(|it| it.payload.data().cloned()).collect())
-            }
-            Event::Restore { snapshot } => Meaning::Restore(snapshot.parts()[0].clone()),
-            Event::Proposed { tag, .. } => Meaning::Proposed(*tag),
-            Event::Readable { tag, .. }
-            | Event::Compacted { tag, .. }
-            | Event::Refused { tag, .. }
-            | Event::Unknown { tag } => Meaning::Ended(*tag),
-            Event::Role { role: Role::Leader, .. } => Meaning::Leads,
-            Event::Role { .. } => Meaning::Other,
-        }
-    }
-
-    fn message_content(message: &Message) -> usize {
-        message.bytes_bound() - Message::OVERHEAD_BYTES
-    }
-
-    fn record_content(record: &Record) -> usize {
-        record.bytes_bound() - Record::OVERHEAD_BYTES
     }
 
     fn are_equivalent(checkpoint: &Image, records: &Image) -> bool {

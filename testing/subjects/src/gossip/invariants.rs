@@ -8,6 +8,7 @@ use quorate_machine::{Effect, NodeId, Tag};
 use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, View};
 
 use super::{Driven, Group, address, forgets_soon, message_bytes_max, seed_nodes};
+use crate::observe::events;
 
 /// What one process has learned about the others.
 #[derive(Clone, Debug, Default)]
@@ -49,15 +50,11 @@ impl Invariant<Group> for Events {
             self.0.remove(&step.node);
         }
         let seen = self.0.entry(step.node).or_default();
-        let mut events = step.effects.iter().filter_map(event);
+        let mut events = events(step);
         events
             .find(|event| !Self::check(seen, event, forgets_soon))
             .map_or(Ok(()), |event| Err(format!("{} hears {event:?}, but knows {seen:?}", step.node)))
     }
-}
-
-pub(super) const fn event<M, R>(effect: &Effect<M, R, Event>) -> Option<&Event> {
-    if let Effect::Emit(event) = effect { Some(event) } else { None }
 }
 
 /// A confirmed broadcast has reached every member that its sender knew, except those that it has since
@@ -80,7 +77,7 @@ impl Invariant<Group> for Broadcasts {
         if let StepKind::Submit(tag) = step.kind {
             self.due.insert((step.node, tag), gossip.members().map(|member| member.id).collect());
         }
-        for event in step.effects.iter().filter_map(event) {
+        for event in events(step) {
             match event {
                 Event::Gone { id, .. } => {
                     let own = self.due.iter_mut().filter(|((origin, _), _)| *origin == step.node);
@@ -151,10 +148,7 @@ impl Invariant<Group> for NoFalsePositives {
     }
 
     fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
-        let down = step
-            .effects
-            .iter()
-            .filter_map(event)
+        let down = events(step)
             .find(|event| matches!(event, Event::Gone { why: Why::Silent { .. } | Why::Restarted, .. }));
         match down.filter(|_| is_calm(view.plan())) {
             Some(event) => Err(format!("{} hears {event:?} of a healthy node", step.node)),
@@ -233,7 +227,7 @@ pub(super) const MARKS: &[&str] = &[
 ];
 
 pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut Marks) {
-    for event in step.effects.iter().filter_map(event) {
+    for event in events(step) {
         match event {
             Event::Gone { why: Why::Silent { .. }, .. } => marks.hit(DOWN),
             Event::Gone { why: Why::Left, .. } => marks.hit(LEFT),
@@ -256,7 +250,7 @@ pub(super) fn mark(view: &View<'_, Group>, step: &Step<'_, Group>, marks: &mut M
     }
     let Some(member) = view.node(step.node).and_then(|node| node.machine()) else { return };
     let summary = member.gossip().summary();
-    let has_received = step.effects.iter().filter_map(event).any(|event| matches!(event, Event::Told { .. }));
+    let has_received = events(step).any(|event| matches!(event, Event::Told { .. }));
     if has_received && summary.live + 1 < members(view).count() {
         marks.hit(BROADCAST_WHILE_JOINING);
     }

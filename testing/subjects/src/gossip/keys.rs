@@ -8,7 +8,8 @@ use quorate_gossip::{Event, Gossip, Why};
 use quorate_machine::NodeId;
 use quorate_sim::{Invariant, Step, StepKind, View};
 
-use super::{Group, forgets_soon, invariants::event};
+use super::{Group, forgets_soon};
+use crate::observe::events;
 
 /// The key of a job, which is set once and deleted once. A few of their tombstones fill a node's state.
 pub(super) fn job(k: u64, nth: u64) -> Bytes {
@@ -86,7 +87,7 @@ impl Invariant<Group> for Keys {
             self.0.retain(|(observer, _), _| *observer != step.node);
         }
         let mut changed = BTreeSet::new();
-        for event in step.effects.iter().filter_map(event) {
+        for event in events(step) {
             changed.extend(self.apply(view, step.node, event)?);
         }
         let Some(observer) = gossip(view, step.node) else { return Ok(()) };

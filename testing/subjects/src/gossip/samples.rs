@@ -12,6 +12,7 @@ use quorate_sim::{
 };
 
 use super::{Driven, Group, options};
+use crate::properties::{Settings, changing, encode, survives};
 
 impl Scripted for Group {
     fn message(&self, g: &mut Gen, near: &Driven) -> Message {
@@ -40,11 +41,7 @@ impl Scripted for Group {
 
     fn bad_configs(&self, id: NodeId) -> Vec<Config> {
         let good = || Config::new(id, "1");
-        let with = |change: fn(&mut Config)| {
-            let mut bad = good();
-            change(&mut bad);
-            bad
-        };
+        let with = changing(good());
         vec![
             with(|config| config.id = NodeId(u64::MAX)),
             with(|config| config.address = vec![0; 261].into()),
@@ -66,31 +63,21 @@ impl Scripted for Group {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<Config> {
-        let mut some = |sensible: u64| match below(g, 16) {
-            0 => 0,
-            1 => 1,
-            2 => u64::MAX,
-            3 | 4 => near(g, sensible),
-            _ => sensible,
-        };
-        let [probe_every, probe_timeout, gossip_every, heal_every, forget_after] =
-            [100, 40, 20, 300, 1_000].map(|sensible| Duration::from_millis(some(sensible)));
-        let [message_bytes_max, members_max, state_bytes_max] =
-            [1_300, 10, 1_000].map(|sensible| usize::try_from(some(sensible)).unwrap_or(usize::MAX));
+        let mut some = Settings::new(g);
         let config = Config {
-            probe_every,
-            probe_timeout,
-            gossip_every,
-            heal_every,
-            forget_after,
-            message_bytes_max,
-            members_max,
-            state_bytes_max,
+            probe_every: some.millis(100),
+            probe_timeout: some.millis(40),
+            gossip_every: some.millis(20),
+            heal_every: some.millis(300),
+            forget_after: some.millis(1_000),
+            message_bytes_max: some.size(1_300),
+            members_max: some.size(10),
+            state_bytes_max: some.size(1_000),
             ..Config::new(id, id.0.to_string())
         };
-        let mut drawn =
-            vec![("fanout", some(3)), ("indirect_probes", some(3)), ("suspicion_multiplier", some(4))];
-        drawn.push(("tombstone_ttl_ms", some(50)));
+        let options =
+            [("fanout", 3), ("indirect_probes", 3), ("suspicion_multiplier", 4), ("tombstone_ttl_ms", 50)];
+        let mut drawn = Vec::from(options.map(|(option, sensible)| (option, some.number(sensible))));
         drawn.truncate(3 + usize::from(bool::arbitrary(g)));
         Some(drawn.into_iter().fold(config, |config, (option, value)| options::with(config, option, value)))
     }
@@ -141,13 +128,8 @@ impl Scripted for Group {
                 message.bytes_bound()
             )));
         }
-        let is_same = postcard::from_bytes::<Message>(&bytes).is_ok_and(|back| back == *message);
-        Some(if is_same { Ok(()) } else { Err(format!("{message:?} comes back as something else")) })
+        Some(survives(message))
     }
-}
-
-fn encode(message: &Message) -> Vec<u8> {
-    postcard::to_allocvec(message).expect("an encoding has no limit")
 }
 
 /// In simulations, addresses are numbers.

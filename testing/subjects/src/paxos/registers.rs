@@ -24,6 +24,12 @@ use quorate_sim::{
     laws::{Encoded, Golden, Scripted, below, near, some_node},
 };
 
+use crate::{
+    observe::events,
+    plans,
+    properties::{Settings, changing, encode, round_trip},
+};
+
 /// Nodes that store registers, each with clients.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Cluster;
@@ -89,8 +95,7 @@ impl Subject for Cluster {
                 [counters.defeats, counters.agreed_reads, counters.repeats, counters.late, counters.busy];
             MARKS.iter().zip(counts).filter(|(_, count)| *count > 0).for_each(|(name, _)| marks.hit(name));
         }
-        for effect in step.effects {
-            let Effect::Emit(event) = effect else { continue };
+        for event in events(step) {
             match event {
                 Event::Unknown { .. } => marks.hit(UNKNOWN),
                 Event::Stale { .. } => marks.hit(STALE),
@@ -131,15 +136,6 @@ fn bytes(value: u64) -> Bytes {
     Bytes::copy_from_slice(&value.to_be_bytes())
 }
 
-const fn tag_of(event: &Event) -> Tag {
-    match event {
-        Event::Value { tag, .. }
-        | Event::Stale { tag, .. }
-        | Event::Unknown { tag }
-        | Event::Refused { tag, .. } => *tag,
-    }
-}
-
 const UNKNOWN: &str = "the outcome of a swap is unknown";
 const STALE: &str = "a swap found another version";
 const NO_QUORUM: &str = "a command reached no quorum";
@@ -165,15 +161,7 @@ pub fn plan(seed: u64) -> Plan {
     if seed % 2 == 0 {
         return generate::mix(seed, &bounds);
     }
-    let churn = Bounds {
-        nodes: 3..=5,
-        outage_max: Duration::from_millis(300),
-        latency_max: Duration::from_millis(15),
-        sync_max: Duration::from_millis(15),
-        faults_max: 60,
-        ..bounds
-    };
-    generate::mix(seed, &churn)
+    generate::mix(seed, &Bounds { commands_max: bounds.commands_max, ..plans::churn() })
 }
 
 /// The specification of registers with versions, as `quorate_paxos::registers` promises it.
@@ -245,7 +233,7 @@ impl App<Registers> for Clients {
     }
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, Self::Op>) {
-        let tag = tag_of(event);
+        let Some(tag) = event.tag() else { return };
         let Some(op) = self.asked.remove(&tag) else { return };
         match event {
             Event::Value { version, value, .. } => {
@@ -388,9 +376,8 @@ impl Explored for Cluster {
         if let StepKind::Submit(tag) = step.kind {
             seen.floors.insert(tag, seen.reported);
         }
-        for effect in step.effects {
-            let Effect::Emit(event) = effect else { continue };
-            let floor = seen.floors.remove(&tag_of(event)).unwrap_or(0);
+        for event in events(step) {
+            let floor = event.tag().and_then(|tag| seen.floors.remove(&tag)).unwrap_or(0);
             if let Event::Value { version, .. } | Event::Stale { version, .. } = event {
                 if *version < floor {
                     let why = format!("{event:?}, but version {floor} was known before");
@@ -426,12 +413,7 @@ impl Scripted for Cluster {
     }
 
     fn bad_configs(&self, id: NodeId) -> Vec<Config> {
-        let good = Config::new(id, Voters::majority([id]).expect("one id"));
-        let with = |change: fn(&mut Config)| {
-            let mut bad = good.clone();
-            change(&mut bad);
-            bad
-        };
+        let with = changing(Config::new(id, Voters::majority([id]).expect("one id")));
         vec![
             with(|config| config.id = NodeId(config.id.0 + 1)),
             with(|config| config.resend_after = Duration::ZERO),
@@ -445,26 +427,16 @@ impl Scripted for Cluster {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<Config> {
-        let mut some = |sensible: u64| match below(g, 16) {
-            0 => 0,
-            1 => 1,
-            2 => u64::MAX,
-            3 | 4 => near(g, sensible),
-            _ => sensible,
-        };
-        let [resend_after, backoff, outcome_timeout] =
-            [100, 10, 2_000].map(|sensible| Duration::from_millis(some(sensible)));
-        let [key_bytes_max, value_bytes_max, registers_max, outstanding_max, unsynced_max] =
-            [8, 8, 100, 100, 100].map(|sensible| usize::try_from(some(sensible)).unwrap_or(usize::MAX));
+        let mut some = Settings::new(g);
         Some(Config {
-            resend_after,
-            backoff,
-            outcome_timeout,
-            key_bytes_max,
-            value_bytes_max,
-            registers_max,
-            outstanding_max,
-            unsynced_max,
+            resend_after: some.millis(100),
+            backoff: some.millis(10),
+            outcome_timeout: some.millis(2_000),
+            key_bytes_max: some.size(8),
+            value_bytes_max: some.size(8),
+            registers_max: some.size(100),
+            outstanding_max: some.size(100),
+            unsynced_max: some.size(100),
             ..Config::new(id, voters(plan))
         })
     }
@@ -530,12 +502,7 @@ impl Scripted for Cluster {
     }
 
     fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
-        let (is_same, shown) = match what {
-            Encoded::Message(message) => (survives::<Message>(message), format!("{message:?}")),
-            Encoded::Record(record) => (survives::<Record>(record), format!("{record:?}")),
-            Encoded::Image(_) => return None,
-        };
-        Some(if is_same { Ok(()) } else { Err(format!("{shown} comes back as something else")) })
+        round_trip(&what)
     }
 }
 
@@ -588,12 +555,4 @@ fn some_body(g: &mut Gen, node: &Registers, key: &Bytes) -> Body {
         6 => Body::Answer(Answer::Accepted { ballot }),
         _ => Body::Answer(Answer::Outdated { ballot, promised: some_ballot(g, ballot) }),
     }
-}
-
-fn survives<T: PartialEq + serde::Serialize + serde::de::DeserializeOwned>(value: &T) -> bool {
-    postcard::from_bytes::<T>(&encode(value)).is_ok_and(|back| back == *value)
-}
-
-fn encode(value: &impl serde::Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("an encoding has no limit")
 }

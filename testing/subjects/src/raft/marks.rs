@@ -5,13 +5,7 @@ use quorate_raft::{Body, Event, Message, Record, Refusal, Role, Status};
 use quorate_sim::{EffectOf, Marks, Step, StepKind, View};
 
 use super::Cluster;
-
-macro_rules! marks {
-    ($($name:ident = $what:literal;)*) => {
-        $(const $name: &str = $what;)*
-        pub(super) const ALL: &[&str] = &[$($name),*];
-    };
-}
+use crate::observe::marks;
 
 marks! {
     LED_LATE = "a leader of the fifth term or a later one";

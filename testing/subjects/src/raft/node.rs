@@ -20,6 +20,7 @@ use super::{
     members::leases,
     script,
 };
+use crate::observe::events;
 use crate::raft_spec::{self, Report, Settings};
 
 /// Three initial members, and up to two nodes that join.
@@ -81,10 +82,6 @@ impl App<RaftNode> for Recorder {
     fn on_crash(&mut self) {
         *self = Self::default();
     }
-}
-
-fn events<'a>(step: &Step<'a, Cluster>) -> impl Iterator<Item = &'a Event> {
-    step.effects.iter().filter_map(|effect| if let Effect::Emit(event) = effect { Some(event) } else { None })
 }
 
 const fn report(event: &Event) -> Option<Report<'_>> {

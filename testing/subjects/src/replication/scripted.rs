@@ -19,9 +19,10 @@ use quorate_sim::{
     EffectOf, Plan,
     laws::{Encoded, Golden, Scripted, below, near},
 };
-use serde::{Serialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 
 use super::store::{Cluster, KEYS, name, value};
+use crate::properties::{Settings, changing, encode, round_trip};
 
 /// A clock that can be changed.
 type Counts = BTreeMap<Origin, u64>;
@@ -59,12 +60,7 @@ impl Scripted for Cluster {
     }
 
     fn bad_configs(&self, id: NodeId) -> Vec<Config> {
-        let good = Config::new(id, [id]);
-        let with = |change: fn(&mut Config)| {
-            let mut bad = good.clone();
-            change(&mut bad);
-            bad
-        };
+        let with = changing(Config::new(id, [id]));
         vec![
             with(|config| config.members = vec![]),
             with(|config| config.id = NodeId(config.id.0 + 1)),
@@ -81,27 +77,16 @@ impl Scripted for Cluster {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<Config> {
-        let mut some = |sensible: u64| match below(g, 16) {
-            0 => 0,
-            1 => 1,
-            2 => u64::MAX,
-            3 | 4 => near(g, sensible),
-            _ => sensible,
-        };
-        let [compare_every, give_up_after] =
-            [100, 2_000].map(|sensible| Duration::from_millis(some(sensible)));
-        let [requests_max, key_bytes_max, value_bytes_max, siblings_max, bytes_max, message_bytes_max] =
-            [100, 8, 16, 10, 10_000, 200]
-                .map(|sensible| usize::try_from(some(sensible)).unwrap_or(usize::MAX));
+        let mut some = Settings::new(g);
         Some(Config {
-            compare_every,
-            give_up_after,
-            requests_max,
-            key_bytes_max,
-            value_bytes_max,
-            siblings_max,
-            bytes_max,
-            message_bytes_max,
+            compare_every: some.millis(100),
+            give_up_after: some.millis(2_000),
+            requests_max: some.size(100),
+            key_bytes_max: some.size(8),
+            value_bytes_max: some.size(16),
+            siblings_max: some.size(10),
+            bytes_max: some.size(10_000),
+            message_bytes_max: some.size(200),
             ..Config::new(id, (1..=u64::from(plan.nodes)).map(NodeId))
         })
     }
@@ -184,12 +169,7 @@ impl Scripted for Cluster {
     }
 
     fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
-        let (is_same, shown) = match what {
-            Encoded::Message(message) => (survives::<Message>(message), format!("{message:?}")),
-            Encoded::Record(record) => (survives::<Record>(record), format!("{record:?}")),
-            Encoded::Image(_) => return None,
-        };
-        Some(if is_same { Ok(()) } else { Err(format!("{shown} comes back as something else")) })
+        round_trip(&what)
     }
 }
 
@@ -334,14 +314,6 @@ fn some_value(g: &mut Gen) -> Option<Bytes> {
 /// Only this crate's codec can make a clock.
 fn clock(counts: &Counts) -> Clock {
     decode(&encode(&counts.iter().collect::<Vec<_>>()))
-}
-
-fn survives<T: PartialEq + Serialize + DeserializeOwned>(value: &T) -> bool {
-    postcard::from_bytes::<T>(&encode(value)).is_ok_and(|back| back == *value)
-}
-
-fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("an encoding has no limit")
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> T {

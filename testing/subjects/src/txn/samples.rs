@@ -7,7 +7,7 @@ use quickcheck::{Arbitrary, Gen};
 use quorate_machine::{Effect, NodeId, Rng};
 use quorate_sim::{
     EffectOf, Plan, Subject,
-    laws::{Encoded, Golden, Scripted, below, near, some_node},
+    laws::{Encoded, Golden, Scripted, below, some_node},
 };
 use quorate_txn::{
     commit::{self, Body, Commit, Outcome, Txn, Vote},
@@ -19,36 +19,7 @@ use quorate_txn::{
 };
 
 use super::{three_phase::Sites, transfers::Transfers, trips::Trips, vms::Vms};
-
-fn encode(value: &impl serde::Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("an encoding has no limit")
-}
-
-fn survives<T: PartialEq + core::fmt::Debug + serde::Serialize + serde::de::DeserializeOwned>(
-    value: &T,
-) -> Result<(), String> {
-    let is_same = postcard::from_bytes::<T>(&encode(value)).is_ok_and(|back| back == *value);
-    if is_same { Ok(()) } else { Err(format!("{value:?} comes back as something else")) }
-}
-
-/// Usually the sensible value, sometimes one near it or an absurd one.
-fn some(g: &mut Gen, sensible: u64) -> u64 {
-    match below(g, 16) {
-        0 => 0,
-        1 => 1,
-        2 => u64::MAX,
-        3 | 4 => near(g, sensible),
-        _ => sensible,
-    }
-}
-
-fn some_duration(g: &mut Gen, millis: u64) -> Duration {
-    Duration::from_millis(some(g, millis))
-}
-
-fn some_limit(g: &mut Gen, sensible: u64) -> usize {
-    usize::try_from(some(g, sensible)).unwrap_or(usize::MAX)
-}
+use crate::properties::{Settings, encode, round_trip, survives};
 
 /// One of the few transactions that the laws use.
 fn some_txn(g: &mut Gen, node: &Commit) -> Txn {
@@ -112,8 +83,9 @@ impl Scripted for Transfers {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<commit::Config> {
-        let (vote_timeout, resend_after) = (some_duration(g, 600), some_duration(g, 100));
-        let (share_bytes_max, open_max) = (some_limit(g, 8), some_limit(g, 20));
+        let mut some = Settings::new(g);
+        let (vote_timeout, resend_after) = (some.millis(600), some.millis(100));
+        let (share_bytes_max, open_max) = (some.size(8), some.size(20));
         Some(commit::Config { id, vote_timeout, resend_after, share_bytes_max, open_max })
     }
 
@@ -160,11 +132,7 @@ impl Scripted for Transfers {
     }
 
     fn round_trip(&self, what: Encoded<'_, Self>) -> Option<Result<(), String>> {
-        match what {
-            Encoded::Message(message) => Some(survives(message)),
-            Encoded::Record(record) => Some(survives(record)),
-            Encoded::Image(_) => None,
-        }
+        round_trip(&what)
     }
 }
 
@@ -229,9 +197,10 @@ impl Scripted for Trips {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<saga::Config> {
-        let (call_timeout, retry_after) = (some_duration(g, 150), some_duration(g, 20));
-        let attempts_max = u32::try_from(some(g, 3)).unwrap_or(u32::MAX);
-        let [running_max, sagas_max, data_bytes_max] = [3, 20, 10].map(|sensible| some_limit(g, sensible));
+        let mut some = Settings::new(g);
+        let (call_timeout, retry_after) = (some.millis(150), some.millis(20));
+        let attempts_max = u32::try_from(some.number(3)).unwrap_or(u32::MAX);
+        let [running_max, sagas_max, data_bytes_max] = [3, 20, 10].map(|sensible| some.size(sensible));
         let plans = super::trips::plans();
         Some(saga::Config {
             id,

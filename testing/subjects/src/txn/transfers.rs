@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, NodeId, Rng, Tag, Time};
+use quorate_machine::{Effect, NodeId, Rng, Tag, Time};
 use quorate_sim::{
     Answers, App, Bounds, Fault, Invariant, Marks, NodeSet, Plan, Portrait, Step, StepKind, Subject, Trigger,
     View, generate,
@@ -13,6 +13,8 @@ use quorate_sim::{
 use quorate_txn::commit::{
     Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Record, RecoverError, Txn, Vote,
 };
+
+use crate::observe::{events, image};
 
 /// The initial balance of each account.
 const INITIAL: i64 = 100;
@@ -93,7 +95,7 @@ impl Subject for Transfers {
     }
 
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
-        for event in step.effects.iter().filter_map(event) {
+        for event in events(step) {
             match event {
                 Event::Decided { outcome: Outcome::Commit, .. } => marks.hit(COMMITTED),
                 Event::Decided { outcome: Outcome::Abort, .. } => marks.hit(ABORTED),
@@ -103,7 +105,7 @@ impl Subject for Transfers {
         }
         if let StepKind::Receive(from) = step.kind {
             let is_told = |event: &Event| matches!(event, Event::Finish { txn, outcome: Outcome::Abort } if txn.node != from);
-            if step.effects.iter().filter_map(event).any(is_told) {
+            if events(step).any(is_told) {
                 marks.hit(COOPERATIVE_TERMINATION);
             }
         }
@@ -195,18 +197,6 @@ const MARKS: &[&str] = &[
     COOPERATIVE_TERMINATION,
     NOT_COOPERATIVE,
 ];
-
-const fn event<M, R>(effect: &Effect<M, R, Event>) -> Option<&Event> {
-    if let Effect::Emit(event) = effect { Some(event) } else { None }
-}
-
-/// What a node would recover from.
-fn image(node: &Commit) -> Image {
-    let mut image = Image::default();
-    // Whether a checkpoint can be read is for the simulated disks to say.
-    node.checkpoint(&mut |record| drop(Commit::absorb(&mut image, record)));
-    image
-}
 
 /// The ends of a link that is broken until the end of the run.
 fn broken_link(plan: &Plan) -> Option<[NodeId; 2]> {
@@ -317,7 +307,7 @@ impl Invariant<Transfers> for Atomicity {
 
     fn after(&mut self, view: &View<'_, Transfers>, step: &Step<'_, Transfers>) -> Result<(), String> {
         let applied = |txn| view.node(step.node).and_then(|node| node.app().applied.get(txn).copied());
-        for event in step.effects.iter().filter_map(event) {
+        for event in events(step) {
             if let Event::Finish { txn, outcome: Outcome::Commit } = event {
                 if applied(txn).is_none() {
                     return Err(format!("{} is to commit {txn}, and has undone it", step.node));

@@ -6,15 +6,14 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, NodeId, Rng, Tag};
+use quorate_machine::{Effect, NodeId, Rng, Tag};
 use quorate_sim::{
     Answers, App, Bounds, Invariant, Marks, NodeSet, Plan, Portrait, Step, StepKind, Subject, View, generate,
 };
-use quorate_txn::saga::{
-    Command, Config, End, Event, Image, Key, Record, Report, Run, Saga, Sagas, Step as Call,
-};
+use quorate_txn::saga::{Command, Config, End, Event, Key, Record, Report, Run, Saga, Sagas, Step as Call};
 
 use super::orders;
+use crate::observe::{events, image};
 
 /// Nodes that run sagas.
 #[derive(Clone, Copy, Debug, Default)]
@@ -92,7 +91,7 @@ impl Subject for Trips {
         if matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(is_waiver) {
             marks.hit(NEVER_CALLED);
         }
-        for event in step.effects.iter().filter_map(event) {
+        for event in events(step) {
             match event {
                 Event::Ended { is_done: true, .. } => marks.hit(DONE),
                 Event::Ended { is_done: false, .. } => marks.hit(COMPENSATED),
@@ -134,24 +133,12 @@ const MISTYPED: &str = "the step of a script that takes another type kept failin
 const MARKS: &[&str] =
     &[MISTYPED, DONE, COMPENSATED, STUCK, STUCK_COMPENSATION, UNKNOWN, RESUMED_AT_THE_END, NEVER_CALLED];
 
-/// What a node would recover from.
-fn image(node: &Sagas) -> Image {
-    let mut image = Image::default();
-    // Whether a checkpoint can be read is for the simulated disks to say.
-    node.checkpoint(&mut |record| drop(Sagas::absorb(&mut image, record)));
-    image
-}
-
 /// Whether the node has an open saga with nothing left to compensate.
 fn has_compensated_all(node: &Sagas) -> bool {
     image(node)
         .sagas
         .values()
         .any(|saga| !saga.steps.is_empty() && saga.steps.iter().all(|end| *end == End::Undone))
-}
-
-const fn event<M, R>(effect: &Effect<M, R, Event>) -> Option<&Event> {
-    if let Effect::Emit(event) = effect { Some(event) } else { None }
 }
 
 /// What a service knows about one call.
@@ -237,7 +224,7 @@ impl Invariant<Trips> for AllOrCompensated {
             let calls = services.calls.range((saga, 0)..=(saga, u32::MAX));
             calls.filter(|(_, (_, state))| *state == State::Applied).map(|(_, (name, _))| *name)
         };
-        for event in step.effects.iter().filter_map(event) {
+        for event in events(step) {
             match event {
                 Event::Ended { saga, is_done } if !services.orders.contains_key(saga) => {
                     let count = applied(*saga).count();
@@ -296,7 +283,7 @@ impl Invariant<Trips> for CompensatesCalls {
             let machine = view.node(step.node).and_then(|node| node.machine());
             self.resumed.insert(step.node, machine.map_or(0, |machine| image(machine).begun));
         }
-        for event in step.effects.iter().filter_map(event) {
+        for event in events(step) {
             let Event::Run(Run { key: Key { saga, undo, .. }, step: name, .. }) = event else { continue };
             if !undo {
                 self.called.insert((*saga, name));

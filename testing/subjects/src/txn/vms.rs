@@ -12,6 +12,8 @@ use quorate_txn::saga::{
     executor::{Command, Event, Executor, Failure, Outcome, Results, Run},
 };
 
+use crate::observe::events;
+
 /// Nodes that run sagas on an [`Executor`]. Use the fault schedules of [`trips::plan`](super::trips::plan).
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Vms;
@@ -210,10 +212,6 @@ impl App<Executor> for Cloud {
             }
         }
     }
-}
-
-fn events<'a>(step: &'a Step<'_, Vms>) -> impl Iterator<Item = &'a Event> {
-    step.effects.iter().filter_map(|effect| if let Effect::Emit(event) = effect { Some(event) } else { None })
 }
 
 /// After a cancellation is accepted, no action is called and the saga does not complete, whatever crashes

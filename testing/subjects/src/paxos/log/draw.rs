@@ -1,9 +1,7 @@
 //! Random messages, commands and configurations that are related to a machine's state.
 
-use core::time::Duration;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use quickcheck::{Arbitrary, Gen};
 use quorate_machine::NodeId;
 use quorate_paxos::{
@@ -15,6 +13,8 @@ use quorate_sim::{
     Plan,
     laws::{below, near, some_node},
 };
+
+use crate::properties::{Settings, bytes};
 
 /// The numbers in a machine's state. Random values are usually equal to one of them, or close to it.
 #[derive(Clone, Copy, Debug)]
@@ -75,11 +75,6 @@ fn voters(g: &mut Gen) -> Voters {
     let mask = 1 + below(g, 31);
     let ids = (0..5).filter(|nth| mask >> nth & 1 == 1).map(|nth| NodeId(nth + 1));
     Voters::majority(ids).expect("distinct ids")
-}
-
-fn bytes(g: &mut Gen, max: u64) -> Bytes {
-    let length = below(g, max);
-    (0..length).map(|_| u8::arbitrary(g)).collect()
 }
 
 fn request_id(g: &mut Gen) -> (u64, u64) {
@@ -167,44 +162,23 @@ pub(super) fn command(g: &mut Gen, scene: Scene) -> Command {
 /// Any configuration. Some limits and durations are zero, tiny, or the largest possible number.
 pub(super) fn config(g: &mut Gen, id: NodeId, plan: &Plan) -> Config {
     let voters = Voters::majority((1..=u64::from(plan.nodes)).map(NodeId)).expect("distinct ids");
-    let mut some = |sensible: u64| match below(g, 40) {
-        0 => 0,
-        1 => 1,
-        2 => u64::MAX,
-        3 | 4 => below(g, 300),
-        5 | 6 => near(g, sensible),
-        _ => sensible,
-    };
-    let mut size = |sensible| usize::try_from(some(sensible)).unwrap_or(usize::MAX);
-    let sizes: [usize; 8] = [64, 512, 64, 4_096, 100_000, 100, 64, 64].map(&mut size);
-    let [
-        proposal_bytes_max,
-        batch_bytes_max,
-        batch_entries_max,
-        inflight_bytes_max,
-        log_bytes_max,
-        outstanding_max,
-        snapshot_part_bytes_max,
-        parts,
-    ] = sizes;
-    let [election_timeout, heartbeat, disk_timeout, outcome_timeout] =
-        [300, 50, 200, 2_000].map(|sensible| Duration::from_millis(some(sensible)));
+    let mut some = Settings::of_log(g);
     Config {
-        joins: some(0) == 1,
-        election_timeout,
-        heartbeat,
-        disk_timeout,
-        outcome_timeout,
-        proposal_bytes_max,
-        batch_bytes_max,
-        batch_entries_max,
-        inflight_bytes_max,
-        log_bytes_max,
-        outstanding_max,
-        snapshot_part_bytes_max,
-        snapshot_parts_max: u32::try_from(parts).unwrap_or(u32::MAX),
-        log_keep_entries: some(5),
-        applied: Index(some(0)),
+        proposal_bytes_max: some.size(64),
+        batch_bytes_max: some.size(512),
+        batch_entries_max: some.size(64),
+        inflight_bytes_max: some.size(4_096),
+        log_bytes_max: some.size(100_000),
+        outstanding_max: some.size(100),
+        snapshot_part_bytes_max: some.size(64),
+        snapshot_parts_max: u32::try_from(some.number(64)).unwrap_or(u32::MAX),
+        election_timeout: some.millis(300),
+        heartbeat: some.millis(50),
+        disk_timeout: some.millis(200),
+        outcome_timeout: some.millis(2_000),
+        joins: some.number(0) == 1,
+        log_keep_entries: some.number(5),
+        applied: Index(some.number(0)),
         ..Config::new(id, voters)
     }
 }

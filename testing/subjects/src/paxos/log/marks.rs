@@ -5,13 +5,7 @@ use quorate_paxos::log::{Body, Event, Index, Log, Message, Record, Refusal, Role
 use quorate_sim::{EffectOf, Marks, Step, StepKind, View};
 
 use super::{Cluster, cluster::is_mislisted};
-
-macro_rules! marks {
-    ($($name:ident = $what:literal;)*) => {
-        $(const $name: &str = $what;)*
-        pub(super) const ALL: &[&str] = &[$($name),*];
-    };
-}
+use crate::observe::marks;
 
 marks! {
     LED_LATE = "a leader of the fifth round or a later one";
