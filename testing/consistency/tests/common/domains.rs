@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use quorate_consistency::{Nondeterministic, spec::*};
+use quorate_consistency::{Event, Nondeterministic, spec::*};
 
-use super::{Domain, Rng};
+use super::{Domain, HistoryOf, Rng};
 
 /// Writes of a few values, or of different ones.
 #[derive(Clone, Copy, Debug)]
@@ -439,4 +439,25 @@ impl Domain for Coins {
             CoinOp::Look => vec![Some(0), Some(1), Some(2)],
         }
     }
+}
+
+/// The number of an event's operation, and the event's `:type`, `:f` and `:value` as Jepsen writes them.
+pub fn jepsen_fields(
+    history: &HistoryOf<CasRegisters>,
+    event: Event,
+) -> (usize, &'static str, &'static str, String) {
+    let (Event::Call(id) | Event::Return(id)) = event;
+    let operation = history.get(id).unwrap();
+    let (f, asked) = match &operation.op {
+        CasOp::Read => ("read", "nil".to_owned()),
+        CasOp::Write(value) => ("write", value.to_string()),
+        CasOp::Cas { from, to } => ("cas", format!("[{from} {to}]")),
+    };
+    let (kind, value) = match (event, operation.ret()) {
+        (Event::Call(_), _) => ("invoke", asked),
+        (Event::Return(_), Some(CasRet::Value(value))) => ("ok", value.to_string()),
+        (Event::Return(_), Some(CasRet::Swapped(false))) => ("fail", asked),
+        (Event::Return(_), _) => ("ok", asked),
+    };
+    (id.index(), kind, f, value)
 }

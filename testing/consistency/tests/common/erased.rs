@@ -13,7 +13,7 @@ use quorate_consistency::{
     Call, Decision, Event, Growth, History, HistoryBuilder, Nondeterministic, Outcome, spec::Unseen,
 };
 
-use super::{Domain, OpOf, RetOf, Rng, StateOf};
+use super::{Domain, OpOf, Rng, StateOf};
 
 /// A domain with erased types. It behaves like the original one.
 #[derive(Clone, Copy)]

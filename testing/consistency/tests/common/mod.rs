@@ -1,11 +1,5 @@
 //! Random histories, correct and changed ones, and an oracle that tries every order.
-#![allow(dead_code, unused_imports, unreachable_pub, reason = "each test file uses its own part")]
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::cast_possible_truncation,
-    reason = "helpers of tests fail loudly, too"
-)]
+#![allow(unreachable_pub, reason = "the tests of the mutants include this file too")]
 
 pub mod accesses;
 pub mod domains;
@@ -68,4 +62,36 @@ impl<S: Nondeterministic> Oracle<'_, S> {
         }
         false
     }
+}
+
+/// The beginning or the end of an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum End {
+    Call(usize),
+    Return(usize),
+}
+
+/// All orders of the beginnings and ends of this many operations. At most `open_max` are open at once, and
+/// some never return.
+pub fn shapes(operations: usize, open_max: usize) -> Vec<Vec<End>> {
+    let mut whole = Vec::new();
+    let mut work = vec![(Vec::new(), 0, Vec::new())];
+    while let Some((ends, called, open)) = work.pop() {
+        let mut go_on = |end: End, called: usize, open: Vec<usize>| {
+            let mut ends: Vec<End> = ends.clone();
+            ends.push(end);
+            work.push((ends, called, open));
+        };
+        if called == operations {
+            whole.push(ends.clone());
+        } else if open.len() < open_max {
+            go_on(End::Call(called), called + 1, open.iter().copied().chain([called]).collect());
+        }
+        for at in 0..open.len() {
+            let mut rest = open.clone();
+            let done = rest.remove(at);
+            go_on(End::Return(done), called, rest);
+        }
+    }
+    whole
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_consistency::txn::{
-    History, HistoryBuilder, Level, ListOp, Model, Options, RegisterOp, Status, Transaction, TxnId,
-    WeakOptions, check_list_append, check_weak,
+    Dependency, Evidence, History, HistoryBuilder, Level, ListOp, Model, Options, RegisterOp, Report, Status,
+    Transaction, TxnId, WeakOptions, check_list_append, check_weak,
 };
 
 use super::Rng;
@@ -13,7 +13,7 @@ pub type Lists = History<ListOp<u8, u32>>;
 pub type Registers = History<RegisterOp<u8, u32>>;
 
 /// The committed transactions with every subset of those that have an unknown outcome.
-fn worlds<O>(history: &History<O>) -> Vec<Vec<usize>> {
+pub fn worlds<O>(history: &History<O>) -> Vec<Vec<usize>> {
     let of = |status: Status| {
         let txns = history.transactions().iter().enumerate();
         txns.filter(move |(_, txn)| txn.status == status).map(|(at, _)| at).collect::<Vec<_>>()
@@ -26,8 +26,8 @@ fn worlds<O>(history: &History<O>) -> Vec<Vec<usize>> {
     (0..1 << unknown.len()).map(subset).collect()
 }
 
-/// Calls `each` with every order of these items.
-fn permutations(items: &mut [usize], from: usize, each: &mut dyn FnMut(&[usize]) -> bool) -> bool {
+/// Calls `each` with every order of these items, until it returns true. Returns whether it has.
+pub fn permutations(items: &mut [usize], from: usize, each: &mut dyn FnMut(&[usize]) -> bool) -> bool {
     if from == items.len() {
         return each(items);
     }
@@ -274,6 +274,16 @@ pub struct Shape {
     pub is_read_at_end: bool,
 }
 
+pub const SMALL: Shape = Shape {
+    transactions: 4,
+    keys: 2,
+    ops: 3,
+    processes: 3,
+    aborted_percent: 8,
+    unknown_percent: 8,
+    is_read_at_end: false,
+};
+
 fn asked(rng: &mut Rng, shape: Shape, next: &mut u32) -> Vec<ListOp<u8, u32>> {
     let count = 1 + rng.below(shape.ops);
     let mut one = || {
@@ -513,6 +523,17 @@ pub fn list_mistake(history: &Lists, options: Options) -> Option<&'static str> {
     let report = check_list_append(history, options).unwrap();
     assert_eq!(report, check_list_append(history, options).unwrap(), "it is not deterministic");
     assert!(!report.is_truncated);
+    let appends = |ops: &[ListOp<u8, u32>], key, value| ops.contains(&ListOp::Append(key, value));
+    let is_closed = cycles_are_closed(history, &report, appends, |_, _, _| true);
+    oracle_mistake(history, &report, is_whole).or((!is_closed).then_some("a cycle that is none"))
+}
+
+/// Compares a report with the oracles. It may miss a violation, unless `is_complete` is set.
+pub fn oracle_mistake<O: Replayed>(
+    history: &History<O>,
+    report: &Report<u8, u32>,
+    is_complete: bool,
+) -> Option<&'static str> {
     for (model, holds) in [
         (Model::Serializable, serial_oracle(history, Order::Any)),
         (Model::StrongSessionSerializable, serial_oracle(history, Order::Session)),
@@ -521,15 +542,21 @@ pub fn list_mistake(history: &Lists, options: Options) -> Option<&'static str> {
     ] {
         match (report.holds(model), holds) {
             (Some(false), true) => return Some("an oracle: taken for wrong"),
-            (Some(true), false) if is_whole => return Some("an oracle: taken for right"),
+            (Some(true), false) if is_complete => return Some("an oracle: taken for right"),
             _ => {}
         }
     }
-    (!cycles_are_closed(history, &report)).then_some("a cycle that is none")
+    None
 }
 
-fn cycles_are_closed(history: &Lists, report: &quorate_consistency::txn::Report<u8, u32>) -> bool {
-    use quorate_consistency::txn::{Dependency, Evidence};
+/// Whether each reported cycle is closed, and each of its steps is in the history. `writes` and `reads` say
+/// whether these operations access a key, with this value if one is given.
+pub fn cycles_are_closed<O>(
+    history: &History<O>,
+    report: &Report<u8, u32>,
+    writes: impl Fn(&[O], u8, u32) -> bool,
+    reads: impl Fn(&[O], u8, Option<u32>) -> bool,
+) -> bool {
     let get = |id: TxnId| history.get(id).unwrap();
     report.findings.iter().all(|finding| {
         let Evidence::Cycle(steps) = &finding.evidence else { return true };
@@ -537,16 +564,17 @@ fn cycles_are_closed(history: &Lists, report: &quorate_consistency::txn::Report<
         steps.len() > 1
             && steps.iter().zip(next).all(|(step, next)| {
                 let (from, to) = (get(step.from), get(step.to));
-                let appends = |ops: &[ListOp<u8, u32>], key: &u8, value: &u32| {
-                    ops.contains(&ListOp::Append(*key, *value))
-                };
                 step.to == next.from
-                    && match &step.why {
+                    && match step.why {
                         Dependency::Ww { key, before, after } => {
-                            appends(&from.ops, key, before) && appends(&to.ops, key, after)
+                            writes(&from.ops, key, before) && writes(&to.ops, key, after)
                         }
-                        Dependency::Wr { key, value } => appends(&from.ops, key, value),
-                        Dependency::Rw { key, value } => appends(&to.ops, key, value),
+                        Dependency::Wr { key, value } => {
+                            writes(&from.ops, key, value) && reads(&to.ops, key, Some(value))
+                        }
+                        Dependency::Rw { key, value } => {
+                            writes(&to.ops, key, value) && reads(&from.ops, key, None)
+                        }
                         Dependency::Process => from.process == to.process && from.invoked() < to.invoked(),
                         Dependency::Realtime => from.ended().is_some_and(|ended| ended < to.invoked()),
                     }

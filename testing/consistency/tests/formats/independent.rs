@@ -3,15 +3,18 @@
 use std::collections::BTreeMap;
 
 use quorate_consistency::{
-    Event, Options,
+    Options,
     format::{
         Case, Entry, FailedCas, Format, Kind, Object, ObjectKind, Value, independent, is_independent, read,
     },
-    spec::{CasOp, CasRet},
 };
 use quorate_sim::depth;
 
-use crate::common::{Domain, Rng, Shape, changed, domains::CasRegisters, oracle, right};
+use crate::common::{
+    Domain, Rng, Shape, changed,
+    domains::{CasRegisters, jepsen_fields},
+    oracle, right,
+};
 
 fn line(process: usize, kind: &str, f: &str, value: &str) -> String {
     format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
@@ -33,22 +36,10 @@ fn each_key_is_an_object_of_its_own() {
         let mut text = String::new();
         for (key, history) in histories.iter().enumerate() {
             for event in history.events() {
-                let (Event::Call(id) | Event::Return(id)) = *event;
-                let operation = history.get(id).unwrap();
-                let (f, asked) = match &operation.op {
-                    CasOp::Read => ("read", "nil".to_owned()),
-                    CasOp::Write(value) => ("write", value.to_string()),
-                    CasOp::Cas { from, to } => ("cas", format!("[{from} {to}]")),
-                };
-                let (kind, value) = match (event, operation.ret()) {
-                    (Event::Call(_), _) => ("invoke", asked),
-                    (Event::Return(_), Some(CasRet::Value(value))) => ("ok", value.to_string()),
-                    (Event::Return(_), Some(CasRet::Swapped(false))) => ("fail", asked),
-                    (Event::Return(_), _) => ("ok", asked),
-                };
+                let (nth, kind, f, value) = jepsen_fields(history, *event);
                 // As Jepsen prints a pair, and as it might.
-                let tag = ["", "#jepsen.independent/tuple ", "#clojure.lang.MapEntry "][id.index() % 3];
-                text += &line(key * 100 + id.index(), kind, f, &format!("{tag}[:k{key} {value}]"));
+                let tag = ["", "#jepsen.independent/tuple ", "#clojure.lang.MapEntry "][nth % 3];
+                text += &line(key * 100 + nth, kind, f, &format!("{tag}[:k{key} {value}]"));
             }
         }
         let entries = read(&text, Format::guess(&text)).unwrap();

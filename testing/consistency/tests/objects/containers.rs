@@ -1,10 +1,10 @@
 //! Queues and stacks to which each value is added once: compares the shortcuts with the search.
 
 use crate::common::{
-    Domain, Rng, Shape, changed,
+    Domain, End, Rng, Shape, changed,
     erased::{Erasable, Erased, ErasedSpec, Told, erased},
     once::{OnceDeques, OncePools, OnceStacks},
-    rebuild, right,
+    rebuild, right, shapes,
 };
 use quorate_consistency::{
     History, HistoryBuilder, Linearizer, Nondeterministic, Options, Verdict,
@@ -107,30 +107,6 @@ fn a_stack_is_judged_at_once_as_the_search_does() {
     beside_the_search("stack", &Erased(&OnceStacks), &|ret| *ret.typed::<StackRet<u8>>() != StackRet::Pushed);
 }
 
-/// All orders of the beginnings and ends of this many operations. Some never return.
-fn shapes(operations: usize) -> Vec<Vec<(bool, usize)>> {
-    let mut whole = Vec::new();
-    let mut work = vec![(Vec::new(), 0, Vec::new())];
-    while let Some((ends, called, open)) = work.pop() {
-        let mut go_on = |end: (bool, usize), called: usize, open: Vec<usize>| {
-            let mut ends: Vec<_> = ends.clone();
-            ends.push(end);
-            work.push((ends, called, open));
-        };
-        if called == operations {
-            whole.push(ends.clone());
-        } else {
-            go_on((false, called), called + 1, open.iter().copied().chain([called]).collect());
-        }
-        for at in 0..open.len() {
-            let mut rest = open.clone();
-            let done = rest.remove(at);
-            go_on((true, done), called, rest);
-        }
-    }
-    whole
-}
-
 /// The kind of an operation. It adds its own number, or takes one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum What {
@@ -181,7 +157,7 @@ fn every_small(
     let operations_max = if depth::is_full() { 4 } else { 3 };
     for operations in 1..=operations_max {
         let choices = choices(operations);
-        for shape in shapes(operations) {
+        for shape in shapes(operations, operations) {
             for choice in &choices {
                 let what = |at: usize| match choice[at] {
                     What::Put => put(at as u8),
@@ -189,11 +165,10 @@ fn every_small(
                     What::Take(taken) => take(Some(taken)),
                 };
                 let mut builder = HistoryBuilder::new();
-                for (is_end, at) in &shape {
-                    if *is_end {
-                        builder.ok(*at as u64, what(*at).1).unwrap();
-                    } else {
-                        builder.invoke(*at as u64, what(*at).0).unwrap();
+                for end in &shape {
+                    match *end {
+                        End::Call(at) => drop(builder.invoke(at as u64, what(at).0).unwrap()),
+                        End::Return(at) => drop(builder.ok(at as u64, what(at).1).unwrap()),
                     }
                 }
                 agree(spec, &builder.finish(), &mut reached);

@@ -8,37 +8,7 @@ use quorate_consistency::{
 };
 use quorate_sim::depth;
 
-/// The beginning or the end of an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
-    Call(usize),
-    Return(usize),
-}
-
-/// All orders of the beginnings and ends of this many operations. At most three are open at once, and some
-/// never return.
-fn shapes(operations: usize) -> Vec<Vec<End>> {
-    let mut whole = Vec::new();
-    let mut work = vec![(Vec::new(), 0, Vec::new())];
-    while let Some((ends, called, open)) = work.pop() {
-        let mut go_on = |end: End, called: usize, open: Vec<usize>| {
-            let mut ends: Vec<End> = ends.clone();
-            ends.push(end);
-            work.push((ends, called, open));
-        };
-        if called == operations {
-            whole.push(ends.clone());
-        } else if open.len() < 3 {
-            go_on(End::Call(called), called + 1, open.iter().copied().chain([called]).collect());
-        }
-        for at in 0..open.len() {
-            let mut rest = open.clone();
-            let done = rest.remove(at);
-            go_on(End::Return(done), called, rest);
-        }
-    }
-    whole
-}
+use crate::common::{End, shapes};
 
 /// The effect of an operation on a state, without using the crate's specifications.
 type Effect = fn(u8) -> Option<u8>;
@@ -107,7 +77,7 @@ fn oracle(calls: &Calls<'_>, count: usize, done: u8, state: u8) -> bool {
 /// Every combination of variants for the operations of the shape.
 fn every_history(operations: usize, mut each: impl FnMut(&[End], &[&Variant], bool)) {
     let (returned, pending) = (returned(), pending());
-    for shape in shapes(operations) {
+    for shape in shapes(operations, 3) {
         let place = |end| shape.iter().position(|other| *other == end).unwrap_or(usize::MAX);
         let (mut called_at, mut returned_at) = ([0; 4], [usize::MAX; 4]);
         for at in 0..operations {
@@ -190,7 +160,7 @@ fn every_small_history_of_a_register_is_judged_the_same_by_zones() {
     let mut count = 0_u64;
     let operations_max = if depth::is_full() { 4 } else { 3 };
     for operations in 1..=operations_max {
-        for shape in shapes(operations) {
+        for shape in shapes(operations, 3) {
             // Each operation writes its own value, or reads one of these values or the initial one.
             let choices = operations + 2;
             for number in 0..choices.pow(operations as u32) {

@@ -9,16 +9,16 @@ use std::{
 
 use crate::common::{
     Domain, HistoryOf, Rng, Shape, changed,
-    domains::CasRegisters,
+    domains::{CasRegisters, jepsen_fields},
     erased::{Erasable, ErasedSpec, erased},
     oracle, right,
 };
 use quorate_consistency::{
-    Event, Malformed, Outcome, check,
+    Malformed, Outcome, check,
     format::{
         Assembled, Entry, FailedCas, Format, FormatError, Kind, Mistake, Recorded, Value, assemble, read,
     },
-    spec::{CasOp, CasRegister, CasRet, Counter, Kv, List, MultiRegister, Mutex, Set},
+    spec::{CasRegister, Counter, Kv, List, MultiRegister, Mutex, Set},
 };
 use quorate_sim::depth;
 
@@ -130,20 +130,7 @@ fn the_logs_of_etcd_have_as_many_operations_as_lines_say() {
 fn written(history: &HistoryOf<CasRegisters>, separator: &str) -> String {
     let mut text = String::new();
     for event in history.events() {
-        let (Event::Call(id) | Event::Return(id)) = *event;
-        let operation = history.get(id).unwrap();
-        let (f, asked) = match &operation.op {
-            CasOp::Read => ("read", "nil".to_owned()),
-            CasOp::Write(value) => ("write", value.to_string()),
-            CasOp::Cas { from, to } => ("cas", format!("[{from} {to}]")),
-        };
-        let (kind, value) = match (event, operation.ret()) {
-            (Event::Call(_), _) => ("invoke", asked),
-            (Event::Return(_), Some(CasRet::Value(value))) => ("ok", value.to_string()),
-            (Event::Return(_), Some(CasRet::Swapped(false))) => ("fail", asked),
-            (Event::Return(_), _) => ("ok", asked),
-        };
-        let process = id.index();
+        let (process, kind, f, value) = jepsen_fields(history, *event);
         writeln!(text, "INFO  jepsen.util - {process}{separator}:{kind}{separator}:{f}{separator}{value}")
             .unwrap();
     }

@@ -1,5 +1,4 @@
 //! Random histories of registers: small ones that are often wrong, long ones that are correct, and puzzles.
-#![allow(dead_code, reason = "each test file uses its own part")]
 
 use std::collections::BTreeMap;
 

@@ -2,21 +2,12 @@
 
 use crate::common::{
     Rng,
-    txn::{Kind, Shape, as_registers, list_mistake, lists, weak_mistake},
+    txn::{Kind, SMALL, Shape, as_registers, list_mistake, lists, weak_mistake},
 };
 use quorate_consistency::txn::{Level, Model, Options, WeakOptions, check_list_append, check_weak};
 use quorate_sim::depth;
 
 const HISTORIES: u64 = 6_000;
-const SMALL: Shape = Shape {
-    transactions: 4,
-    keys: 2,
-    ops: 3,
-    processes: 3,
-    aborted_percent: 8,
-    unknown_percent: 8,
-    is_read_at_end: false,
-};
 
 #[test]
 fn registers_are_what_the_oracle_says() {

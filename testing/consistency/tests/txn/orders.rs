@@ -1,6 +1,5 @@
 //! Oracles that try every order of a small history of registers, for every isolation level, and comparisons
 //! with the solver.
-#![allow(dead_code, reason = "each test file uses its own part")]
 
 use std::collections::BTreeMap;
 
@@ -9,7 +8,10 @@ use quorate_consistency::txn::{
     check_weak,
 };
 
-use super::{common::txn::Registers, proofs::proves};
+use super::{
+    common::txn::{Registers, permutations, worlds},
+    proofs::proves,
+};
 
 /// The information that an oracle needs about a transaction.
 struct Known {
@@ -57,19 +59,6 @@ fn known(history: &Registers, world: &[usize]) -> Option<Vec<Known>> {
         Some(Known { at: *at, reads, writes: own.into_keys().collect() })
     };
     world.iter().map(one).collect()
-}
-
-fn worlds(history: &Registers) -> Vec<Vec<usize>> {
-    let of = |status: Status| {
-        let txns = history.transactions().iter().enumerate();
-        txns.filter(move |(_, txn)| txn.status == status).map(|(at, _)| at).collect::<Vec<_>>()
-    };
-    let (committed, unknown) = (of(Status::Committed), of(Status::Unknown));
-    let subset = |bits: usize| {
-        let some = unknown.iter().enumerate().filter(|(nth, _)| bits >> nth & 1 == 1).map(|(_, at)| *at);
-        committed.iter().copied().chain(some).collect()
-    };
-    (0..1 << unknown.len()).map(subset).collect()
 }
 
 fn is_in_session(history: &Registers, one: usize, other: usize) -> bool {
@@ -284,27 +273,14 @@ pub(crate) fn verify_mistake(history: &Registers, isolation: Isolation) -> bool 
     let names: Vec<TxnId> = (0..history.transactions().len()).filter_map(|at| id(history, at)).collect();
     worlds(history).into_iter().any(|world| {
         let known = known(history, &world);
-        let mut found = false;
-        every(&mut (0..world.len()).collect::<Vec<_>>(), 0, &mut |order| {
+        permutations(&mut (0..world.len()).collect::<Vec<_>>(), 0, &mut |order| {
             let is_right = known.as_ref().is_some_and(|known| {
                 (0..order.len()).all(|at| may_come(history, isolation, known, &order[..at], order[at]))
             });
             let given = CommitOrder::new(order.iter().map(|at| names[world[*at]]).collect());
-            found |= given.verify(history, isolation).is_ok() != is_right;
-        });
-        found
+            given.verify(history, isolation).is_ok() != is_right
+        })
     })
-}
-
-fn every(items: &mut [usize], from: usize, each: &mut dyn FnMut(&[usize])) {
-    if from == items.len() {
-        return each(items);
-    }
-    for at in from..items.len() {
-        items.swap(from, at);
-        every(items, from + 1, each);
-        items.swap(from, at);
-    }
 }
 
 fn id(history: &Registers, at: usize) -> Option<TxnId> {

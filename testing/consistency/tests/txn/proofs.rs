@@ -1,5 +1,4 @@
 //! Checks the refutations of the solver.
-#![allow(dead_code, reason = "each test file uses its own part")]
 
 use std::collections::BTreeMap;
 

@@ -11,22 +11,13 @@ use quorate_sim::depth;
 use super::{
     common::{
         Rng,
-        txn::{Kind, Shape, as_registers, lists},
+        txn::{Kind, SMALL, Shape, as_registers, lists},
     },
     rw::register_mistake,
     stores::{self, Isolation},
 };
 
 const HISTORIES: u64 = 6_000;
-const SMALL: Shape = Shape {
-    transactions: 4,
-    keys: 2,
-    ops: 3,
-    processes: 3,
-    aborted_percent: 8,
-    unknown_percent: 8,
-    is_read_at_end: false,
-};
 
 /// Without an assumption about keys, and with each of the two.
 fn options() -> [Options; 3] {

@@ -3,12 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use quorate_consistency::txn::{
-    Anomaly, Dependency, Evidence, Model, Models, Options, RegisterOp, Report, Status, TxnId,
-    check_rw_register,
-};
+use quorate_consistency::txn::{Anomaly, Models, Options, RegisterOp, Status, check_rw_register};
 
-use super::common::txn::{Order, Registers, serial_oracle, snapshot_oracle};
+use super::common::txn::{Registers, cycles_are_closed, oracle_mistake};
 
 /// A version of a key: its writer, `None` for the initial one.
 type Version = Option<usize>;
@@ -401,62 +398,26 @@ pub(super) fn register_mistake(history: &Registers, options: Options) -> Option<
             "definitions: one missed"
         });
     }
-    if !cycles_are_closed(history, &report) {
+    if !cycles_are_closed(history, &report, writes, reads) {
         return Some("a cycle that is none");
     }
     if options.sequential_keys || options.linearizable_keys {
         return None;
     }
     let is_known = history.transactions().iter().all(|txn| txn.status != Status::Unknown);
-    for (model, holds) in [
-        (Model::Serializable, serial_oracle(history, Order::Any)),
-        (Model::StrongSessionSerializable, serial_oracle(history, Order::Session)),
-        (Model::StrictSerializable, serial_oracle(history, Order::RealTime)),
-        (Model::SnapshotIsolation, snapshot_oracle(history)),
-    ] {
-        match (report.holds(model), holds) {
-            (Some(false), true) => return Some("an oracle: taken for wrong"),
-            (Some(true), false) if facts.is_total && is_known => return Some("an oracle: taken for right"),
-            _ => {}
-        }
-    }
-    None
+    oracle_mistake(history, &report, facts.is_total && is_known)
 }
 
 fn is_cycle(anomaly: Anomaly) -> bool {
     anomaly >= Anomaly::G0
 }
 
-fn cycles_are_closed(history: &Registers, report: &Report<u8, u32>) -> bool {
-    let get = |id: TxnId| history.get(id).unwrap();
-    report.findings.iter().all(|finding| {
-        let Evidence::Cycle(steps) = &finding.evidence else { return true };
-        let next = steps.iter().cycle().skip(1);
-        steps.len() > 1
-            && steps.iter().zip(next).all(|(step, next)| {
-                let (from, to) = (get(step.from), get(step.to));
-                let writes = |ops: &[RegisterOp<u8, u32>], key: &u8, value: &u32| {
-                    ops.contains(&RegisterOp::Write(*key, *value))
-                };
-                step.to == next.from
-                    && match &step.why {
-                        Dependency::Ww { key, before, after } => {
-                            writes(&from.ops, key, before) && writes(&to.ops, key, after)
-                        }
-                        Dependency::Wr { key, value } => {
-                            writes(&from.ops, key, value)
-                                && to.ops.contains(&RegisterOp::Read(*key, Some(*value)))
-                        }
-                        Dependency::Rw { key, value } => {
-                            writes(&to.ops, key, value)
-                                && from
-                                    .ops
-                                    .iter()
-                                    .any(|op| matches!(op, RegisterOp::Read(of, _) if of == key))
-                        }
-                        Dependency::Process => from.process == to.process && from.invoked() < to.invoked(),
-                        Dependency::Realtime => from.ended().is_some_and(|ended| ended < to.invoked()),
-                    }
-            })
-    })
+fn writes(ops: &[RegisterOp<u8, u32>], key: u8, value: u32) -> bool {
+    ops.contains(&RegisterOp::Write(key, value))
+}
+
+fn reads(ops: &[RegisterOp<u8, u32>], key: u8, value: Option<u32>) -> bool {
+    ops.iter().any(
+        |op| matches!(op, RegisterOp::Read(of, read) if *of == key && (value.is_none() || *read == value)),
+    )
 }
