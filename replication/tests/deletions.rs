@@ -1,6 +1,4 @@
 //! Deleted values stay deleted, whatever happens to messages and disks.
-#![allow(clippy::panic, reason = "the message says why the test failed")]
-#![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
 use core::time::Duration;
 

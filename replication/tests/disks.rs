@@ -1,6 +1,4 @@
 //! Nodes that have lost their disks, or start from the wrong one.
-#![allow(clippy::panic, reason = "the message says why the test failed")]
-#![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
 use quorate_machine::NodeId;
 use quorate_replication::store::{Copies, Message, RecoverError, Refusal};

@@ -1,6 +1,4 @@
 //! A few stores whose messages arrive only when a test says so.
-#![allow(clippy::panic, reason = "the message says why the test failed")]
-#![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
 use core::time::Duration;
 use std::collections::BTreeMap;

@@ -1,5 +1,4 @@
 //! Which consistency models each combination of consistency levels satisfies. `docs/levels.md` has the table.
-#![allow(clippy::panic, reason = "the message says why the test failed")]
 
 use core::{fmt::Write as _, time::Duration};
 use std::collections::BTreeMap;

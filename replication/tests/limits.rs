@@ -1,6 +1,4 @@
 //! The store rejects what exceeds its limits, and ignores invalid messages.
-#![allow(clippy::panic, reason = "the message says why the test failed")]
-#![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
 use quorate_machine::NodeId;
 use quorate_replication::{

@@ -1,4 +1,6 @@
 //! All tests of replication in one program, so that what they share is compiled and linked once.
+#![allow(clippy::panic, reason = "the message says why the test failed")]
+#![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
 mod backups;
 mod clusters;

@@ -1,7 +1,5 @@
 //! The store's promises to clients: a write replaces only what its client has seen, outcomes are true, and a
 //! token covers what was read and written.
-#![allow(clippy::panic, reason = "the message says why the test failed")]
-#![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
 use core::time::Duration;
 

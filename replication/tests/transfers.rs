@@ -1,6 +1,4 @@
 //! Anti-entropy and chunked state transfers.
-#![allow(clippy::panic, reason = "the message says why the test failed")]
-#![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
 use core::time::Duration;
 

@@ -1,6 +1,6 @@
 //! Scenarios in which a follower needs the snapshot, or a node replays its log. Like `scenarios.rs`, they run
 //! with the real source and with mutants.
-#![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
+#![allow(unreachable_pub, reason = "the tests of the mutants include this file too")]
 
 use std::sync::Arc;
 

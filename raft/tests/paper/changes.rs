@@ -1,6 +1,6 @@
 //! Scenarios of membership changes and leadership transfers. Like `scenarios.rs`, they run with the real
 //! source and with mutants.
-#![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
+#![allow(unreachable_pub, reason = "the tests of the mutants include this file too")]
 
 use quorate_machine::Tag;
 use quorate_quorum::Voters;

@@ -1,7 +1,7 @@
 //! A few nodes with a network, disks and clocks that a test controls by hand: nothing happens that the test
 //! does not ask for. `quorate_machine::Lab` cannot replay the paper's figures, because its nodes share one
 //! clock and time out by themselves.
-#![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
+#![allow(unreachable_pub, reason = "the tests of the mutants include this file too")]
 #![allow(
     clippy::panic,
     clippy::wildcard_enum_match_arm,

@@ -1,6 +1,6 @@
 //! Scenarios in which a correct node and a certain mutant behave differently. Each runs with the real source
 //! and with the mutant, and returns whether the behaviour was correct.
-#![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
+#![allow(unreachable_pub, reason = "the tests of the mutants include this file too")]
 
 use quorate_machine::{Input, NodeId};
 use quorate_raft::{Body, Command, Entries, Entry, Event, Index, Message, Payload, Refusal, Role, Term};
@@ -190,6 +190,7 @@ pub fn figure_8() -> Lab {
 }
 
 /// (c) An entry of an older term is on a majority, but not committed.
+#[allow(dead_code, reason = "only a mutant names it")]
 pub fn figure_8_c_commits_nothing() -> bool {
     figure_8().status(id(1)).committed < Index(2)
 }
