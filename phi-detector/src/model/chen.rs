@@ -27,7 +27,8 @@ use crate::{
 ///
 /// Choose it if heartbeats get lost, the interval is known, and you want to bound the detection time: it is
 /// at most Δ + α plus the usual delay of a heartbeat. If the clocks differ by one part in d, the expectation
-/// is off by n·Δ / 2d. Keep that far below the margin.
+/// is off by n·Δ / 2d. Keep that far below the margin. After [`excuse`](crate::Detector::excuse), heartbeats
+/// that were queued during the pause can delay detection by the length of that pause.
 ///
 /// Unlike in the paper, a heartbeat that arrives within Δ/4 of the time that the previous one predicts is
 /// trusted for at least α, however late both are. So a sender that was stopped is trusted again from its
