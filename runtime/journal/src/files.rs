@@ -114,7 +114,9 @@ pub(crate) fn replace(
 /// [`open`](crate::open::open) to say so.
 pub(crate) fn discard_unfinished(folder: &Path) {
     if let Ok(Some(marker)) = Marker::read(folder) {
-        let _ = clean(folder, marker.generation);
+        // The previous process may have been killed before the marker was durable. Until it is, a power failure
+        // brings back the old marker, which needs the old files.
+        let _ = platform::sync_directory(folder).and_then(|()| clean(folder, marker.generation));
     }
 }
 

@@ -8,8 +8,14 @@
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod udp;
 
-use std::{path::Path, process::ExitCode, time::Duration};
+use std::{
+    fs,
+    path::Path,
+    process::{Command, ExitCode},
+    time::Duration,
+};
 
+use quorate_journal::{Folder, Identity};
 use quorate_machine::NodeId;
 use quorate_sim::{
     harness::{Process, child, run_if_child, run_tests, test},
@@ -22,7 +28,31 @@ fn main() -> ExitCode {
         let nodes = (1..).map(NodeId).zip(addresses.iter().map(|address| address.parse().unwrap()));
         udp::run(NodeId(id.parse().unwrap()), &nodes.collect())
     });
-    run_tests!([test("no_printed_line_is_lost", no_printed_line_is_lost)])
+    run_if_child("open", |arguments| open(Path::new(arguments[0])));
+    run_tests!([
+        test("no_printed_line_is_lost", no_printed_line_is_lost),
+        // This one needs strace.
+        test("old_segments_are_deleted_after_a_sync", old_segments_are_deleted_after_a_sync).ignored(),
+    ])
+}
+
+fn open(directory: &Path) {
+    Folder::open(directory, Identity { cluster: "test".to_owned(), node: NodeId(1) }).unwrap();
+}
+
+/// A process may have been killed after it renamed `CURRENT`, but before it synced the directory.
+fn old_segments_are_deleted_after_a_sync() {
+    let parent = tempfile::tempdir().unwrap();
+    let directory = parent.path().join("data");
+    open(&directory);
+    fs::write(directory.join("CURRENT"), "generation 2\ncheckpoint_frames 0\njournal_first 1\n").unwrap();
+    fs::write(directory.join("journal-1"), "").unwrap();
+    let (mut strace, child) = (Command::new("strace"), child("open"));
+    strace.args(["-y", "-etrace=fsync,/^unlink"]).arg(child.get_program()).arg(&directory);
+    strace.envs(child.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    let calls = String::from_utf8(strace.output().unwrap().stderr).unwrap();
+    let before_deletion = calls.split_once("journal-1").unwrap().0;
+    assert!(before_deletion.contains("/data>)"), "the directory was not synced first: {calls}");
 }
 
 fn no_printed_line_is_lost() {
