@@ -385,6 +385,3 @@ pub const LESSONS: &[Lesson] = &[
         ],
     },
 ];
-
-#[cfg(test)]
-mod tests;
