@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_machine::{NodeId, Rng};
 use quorate_replica::{Command, Config, Failure};
-use quorate_sim::depth::scaled;
+use quorate_sim::depth::is_full;
 
 use crate::{
     databases::{Cluster, NodeCommand, TICK, config},
@@ -167,9 +167,15 @@ fn run_second(cluster: &mut Cluster, bytes: u64, is_read: bool) -> (usize, u64) 
 
 #[test]
 pub(crate) fn random_costs_slow_clients_down_but_never_cut_them_off() {
-    for seed in 0..scaled(48) {
-        Schedule::draw(seed).check(40);
+    let (seeds, seconds) = if is_full() { (48, 40) } else { (2, 12) };
+    for seed in 0..seeds {
+        Schedule::draw(seed).check(seconds);
     }
+}
+
+/// How long a fixed schedule runs.
+fn seconds() -> u32 {
+    if is_full() { 20 } else { 10 }
 }
 
 const FREE: Costs = Costs { apply_rate: 0, scan_rate: 0, sync: Duration::ZERO };
@@ -177,37 +183,37 @@ const FREE: Costs = Costs { apply_rate: 0, scan_rate: 0, sync: Duration::ZERO };
 #[test]
 pub(crate) fn a_slow_follower_that_the_quorum_needs_throttles_writes() {
     let costs = [FREE, Costs { apply_rate: 10 * MB, ..FREE }, FREE];
-    Schedule { costs, third: Third::IsDown, load: 20 * MB, ..Schedule::default() }.check(20);
+    Schedule { costs, third: Third::IsDown, load: 20 * MB, ..Schedule::default() }.check(seconds());
 }
 
 #[test]
 pub(crate) fn an_overloaded_cluster_keeps_its_leader() {
     Schedule { costs: [Costs { apply_rate: 5 * MB, ..FREE }; 3], load: 20 * MB, ..Schedule::default() }
-        .check(20);
+        .check(seconds());
 }
 
 #[test]
 pub(crate) fn a_follower_catches_up_although_syncs_take_a_second() {
     let costs = [Costs { sync: SECOND, ..FREE }; 3];
-    Schedule { costs, third: Third::Returns, load: 20 * MB, ..Schedule::default() }.check(20);
+    Schedule { costs, third: Third::Returns, load: 20 * MB, ..Schedule::default() }.check(seconds());
 }
 
 #[test]
 pub(crate) fn a_slow_scan_does_not_starve_the_leaders_clients() {
     let costs = [Costs { scan_rate: 30 * MB, ..FREE }; 3];
-    Schedule { costs, third: Third::Returns, load: MB, ..Schedule::default() }.check(20);
+    Schedule { costs, third: Third::Returns, load: MB, ..Schedule::default() }.check(seconds());
 }
 
 #[test]
 pub(crate) fn a_stream_recovers_its_speed_after_the_latency_has_risen() {
     let later_latency = Some(Duration::from_millis(50));
-    Schedule { third: Third::Returns, later_latency, load: MB, ..Schedule::default() }.check(20);
+    Schedule { third: Third::Returns, later_latency, load: MB, ..Schedule::default() }.check(seconds());
 }
 
 /// In each second, a follower gets 20 MB of writes, and the leader ten small ones.
 fn check_light_client_is_served(schedule: Schedule) {
     let (mut cluster, [leader, follower, _]) = schedule.start();
-    for period in 0..4 {
+    for period in 0..seconds() / 5 {
         for tick in 0..5 * SECOND.as_millis() / TICK.as_millis() {
             if tick % 5 < 2 {
                 cluster.write(follower, usize::try_from(WRITE_BYTES).unwrap());
