@@ -20,7 +20,7 @@ pub(crate) struct Write {
 pub(crate) struct Writes {
     /// Ordered by number. A write that ends early leaves a gap. The first slot is never a gap, and at most
     /// half of all are.
-    slots: VecDeque<(Tag, Option<Write>)>,
+    pub(super) slots: VecDeque<(Tag, Option<Write>)>,
     gaps: usize,
 }
 
@@ -87,40 +87,5 @@ impl Writes {
             _ => self.slots.binary_search_by_key(&number, |(number, _)| *number).ok()?,
         };
         self.slots.get_mut(place).map(|(_, write)| write)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use alloc::collections::BTreeMap;
-
-    use quorate_machine::Rng;
-
-    use super::*;
-
-    #[test]
-    fn writes_equal_a_map_and_gaps_stay_bounded() {
-        let (mut rng, mut writes, mut map, mut last) = (Rng::new(1), Writes::default(), BTreeMap::new(), 0);
-        for _ in 0..5_000 {
-            let first = map.keys().next().copied().unwrap_or(Tag(0));
-            let recent = Tag(last - rng.draw() % 8 % (last + 1));
-            match rng.draw() % 16 {
-                0..7 => {
-                    last += 1 + rng.draw() % 4 / 3;
-                    writes.push(Tag(last), Write { tag: Tag(!last), give_up_at: Time::ZERO, at: None });
-                    map.insert(Tag(last), Tag(!last));
-                }
-                7..9 => assert_eq!(writes.remove(first).map(|it| it.tag), map.remove(&first)),
-                9..15 => assert_eq!(writes.remove(recent).map(|it| it.tag), map.remove(&recent)),
-                _ => {
-                    writes.retain(|write| write.tag.0 % 5 != 0);
-                    map.retain(|_, tag| tag.0 % 5 != 0);
-                }
-            }
-            assert_eq!(writes.get_mut(recent).map(|it| it.tag), map.get(&recent).copied());
-            assert!(writes.iter().map(|(number, it)| (number, it.tag)).eq(map.clone()));
-            assert_eq!(writes.len(), map.len());
-            assert!(writes.slots.len() <= 2 * map.len());
-        }
     }
 }

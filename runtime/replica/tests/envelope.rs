@@ -1,0 +1,37 @@
+//! The encoding of a command in a log entry.
+
+#[path = "../src/envelope.rs"]
+mod source;
+
+use quorate_machine::Rng;
+
+use self::source::{Origin, decode_envelope};
+
+#[test]
+fn an_entry_is_a_tuple_in_postcard() {
+    let mut rng = Rng::new(1);
+    for length in 0..300 {
+        let [id, number] = [(); 2].map(|()| rng.draw() >> (rng.draw() % 64));
+        let (origin, command) = (Origin::new(id), "c".repeat(length));
+        let entry = origin.encode_envelope(number, &command).unwrap();
+        assert_eq!(entry, postcard::to_allocvec(&(id, number, &command)).unwrap());
+        for (reader, own) in [(Some(origin), Some(number)), (Some(Origin::new(id ^ 1)), None), (None, None)] {
+            let envelope = decode_envelope::<String>(&entry, reader.as_ref()).unwrap();
+            assert_eq!((envelope.number, &envelope.command), (own, &command));
+        }
+    }
+}
+
+#[test]
+fn what_postcard_rejects_is_rejected() {
+    for (continued, last, after) in (0..12).flat_map(|n| (0..12).map(move |it| (n, it % 4, it / 4))) {
+        let varint = [vec![0xff; continued], vec![last]].concat();
+        for header in [[&varint[..], &[1]].concat(), [&[1], &varint[..]].concat()] {
+            let entry = [header, vec![7; after.into()]].concat();
+            let is_valid = matches!(postcard::take_from_bytes::<(u64, u64, u8)>(&entry), Ok((_, [])));
+            for reader in [None, Some(Origin::new(1))] {
+                assert_eq!(decode_envelope::<u8>(&entry, reader.as_ref()).is_some(), is_valid, "{entry:?}");
+            }
+        }
+    }
+}
