@@ -195,7 +195,7 @@ impl<S: Server> Subject for Cluster<S> {
     }
 
     fn endurance(&self, _: &Plan) -> Option<Endurance> {
-        let endurance = Endurance::new(Duration::from_secs(40), INTERVAL / S::COMMANDS_PER_ENTRY);
+        let endurance = Endurance::new(load::duration(), INTERVAL / S::COMMANDS_PER_ENTRY);
         Some(endurance.stall_max(Duration::from_secs(8)).breaking(1, NodeSet::first(S::NODES - 1)))
     }
 

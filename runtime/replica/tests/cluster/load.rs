@@ -51,3 +51,8 @@ pub(crate) fn plan(seed: u64, nodes: u8, interval: Duration) -> Plan {
     plan.faults.push((Trigger::At(Time::ZERO), down));
     plan
 }
+
+/// How long the endurance phase lasts.
+pub(crate) fn duration() -> Duration {
+    Duration::from_secs(if quorate_sim::depth::is_full() { 40 } else { 20 })
+}

@@ -200,7 +200,7 @@ impl Subject for Cluster {
 
     fn endurance(&self, _: &Plan) -> Option<Endurance> {
         // Commits wait if the only other healthy voter needs a snapshot.
-        let endurance = Endurance::new(Duration::from_secs(40), INTERVAL).stall_max(Duration::from_secs(15));
+        let endurance = Endurance::new(load::duration(), INTERVAL).stall_max(Duration::from_secs(15));
         (*self == Self::Enduring).then_some(endurance.breaking(1, NodeSet::first(3)))
     }
 
