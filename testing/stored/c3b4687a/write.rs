@@ -1,8 +1,9 @@
 //! Wrote the data beside it into the current directory, as an example of `quorate-stored` in `c3b4687a`.
 
+mod state_machines;
+
 use std::{
     collections::BTreeMap,
-    convert::Infallible,
     error::Error,
     fs::{self, File},
     sync::mpsc::{Receiver, channel},
@@ -11,12 +12,10 @@ use std::{
 
 use quorate_journal::{Folder, Identity, Inbox, Limits, Output, Runner};
 use quorate_machine::{Durable, NodeId, Tag, Time};
-use quorate_service::{
-    Batch, Config, Metadata, Node, Persistent, PersistentStateMachine, Replies, Rows, Session, Sessions,
-    block_on,
-};
-use quorate_shards::{Layout, Part, Shards, SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use quorate_service::{Config, Node, Persistent, Session, Sessions, block_on};
+use quorate_shards::{Layout, Shards};
+use serde::{Serialize, de::DeserializeOwned};
+use state_machines::{Accounts, Lines, Words};
 
 type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
@@ -29,58 +28,6 @@ fn main() -> Outcome {
     paxos()?;
     sagas()?;
     commit()
-}
-
-/// A list of words. The stored database is this value in postcard's encoding.
-#[derive(Clone, Default, Serialize, Deserialize)]
-struct Words {
-    words: Vec<String>,
-    metadata: BTreeMap<u32, Vec<u8>>,
-}
-
-impl Words {
-    fn store(&mut self, metadata: &Metadata) {
-        self.metadata.extend(metadata.iter().map(|(key, value)| (key, value.to_vec())));
-    }
-}
-
-impl PersistentStateMachine for Words {
-    type Command = String;
-    /// The new length of the list.
-    type Reply = usize;
-    type Row = String;
-    type Staging = Vec<String>;
-    type Error = Infallible;
-
-    fn metadata(&self, key: u32) -> Result<Option<Vec<u8>>, Infallible> {
-        Ok(self.metadata.get(&key).cloned())
-    }
-    fn apply(&mut self, batch: Batch<String>) -> Result<Replies<usize>, Infallible> {
-        let replies = batch.try_map(|_, word| {
-            self.words.push(word);
-            Ok::<_, Infallible>(self.words.len())
-        })?;
-        self.store(replies.metadata());
-        Ok(replies)
-    }
-    fn sync(&mut self) -> Result<(), Infallible> {
-        Ok(())
-    }
-    fn snapshot(&self) -> Result<Rows<String, Infallible>, Infallible> {
-        Ok(Box::new(self.words.clone().into_iter().map(Ok)))
-    }
-    fn begin_install(&mut self) -> Result<Vec<String>, Infallible> {
-        Ok(Vec::new())
-    }
-    fn write_chunk(staging: &mut Vec<String>, chunk: Vec<String>) -> Result<(), Infallible> {
-        staging.extend(chunk);
-        Ok(())
-    }
-    fn finish_install(&mut self, staging: Vec<String>, metadata: &Metadata) -> Result<(), Infallible> {
-        self.words = staging;
-        self.store(metadata);
-        Ok(())
-    }
 }
 
 async fn persistent() -> Outcome {
@@ -98,25 +45,6 @@ async fn persistent() -> Outcome {
     Ok(node.stop().await?)
 }
 
-#[derive(Default)]
-struct Lines(Vec<String>);
-
-impl StateMachine for Lines {
-    type Command = String;
-    type Reply = usize;
-
-    fn apply(&mut self, line: String) -> usize {
-        self.0.push(line);
-        self.0.len()
-    }
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
-    }
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
-    }
-}
-
 async fn service() -> Outcome {
     let data = tempfile::tempdir()?;
     let config = Config::new("service", 1, data.path(), [(1, "127.0.0.1:0")])?;
@@ -124,36 +52,6 @@ async fn service() -> Outcome {
     Session::open(&node, 10).await?.write("first session".into()).await?;
     node.backup().await?.write_to(File::create_new("service.backup")?)?;
     Ok(node.stop().await?)
-}
-
-#[derive(Clone, Default)]
-struct Accounts(BTreeMap<String, i64>);
-
-impl StateMachine for Accounts {
-    type Command = (String, i64);
-    type Reply = i64;
-
-    fn apply(&mut self, (name, amount): (String, i64)) -> i64 {
-        *self.0.entry(name).and_modify(|balance| *balance += amount).or_insert(amount)
-    }
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
-    }
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
-    }
-}
-
-impl Part for Accounts {
-    type Key = String;
-    type Change = i64;
-    type Query = ();
-    type Answer = ();
-
-    fn read(&self, _: &String, (): ()) {}
-    fn split_off(&mut self, at: &String) -> Option<Self> {
-        Some(Self(self.0.split_off(at)))
-    }
 }
 
 async fn shards() -> Outcome {

@@ -10,6 +10,8 @@ mod running;
 mod service;
 mod setting;
 mod shards;
+#[path = "../c3b4687a/state_machines.rs"]
+mod state_machines;
 mod store;
 mod transfers;
 mod trips;

@@ -1,65 +1,13 @@
 //! A persistent state machine: the metadata in its database, its data directory, and a streamed backup.
 
-use std::{collections::BTreeMap, convert::Infallible, fs, path::Path};
+use std::{fs, path::Path};
 
-use quorate_service::{
-    Batch, Config, Metadata, Node, Persistent, PersistentStateMachine, Replies, Rows, block_on,
+use quorate_service::{Config, Node, Persistent, block_on};
+
+use crate::{
+    running::{addresses, copy, path_of},
+    state_machines::Words,
 };
-use serde::{Deserialize, Serialize};
-
-use crate::running::{addresses, copy, path_of};
-
-/// A list of words. The stored database is this value in postcard's encoding.
-#[derive(Clone, Default, Serialize, Deserialize)]
-struct Words {
-    words: Vec<String>,
-    metadata: BTreeMap<u32, Vec<u8>>,
-}
-
-impl Words {
-    fn store(&mut self, metadata: &Metadata) {
-        self.metadata.extend(metadata.iter().map(|(key, value)| (key, value.to_vec())));
-    }
-}
-
-impl PersistentStateMachine for Words {
-    type Command = String;
-    /// The new length of the list.
-    type Reply = usize;
-    type Row = String;
-    type Staging = Vec<String>;
-    type Error = Infallible;
-
-    fn metadata(&self, key: u32) -> Result<Option<Vec<u8>>, Infallible> {
-        Ok(self.metadata.get(&key).cloned())
-    }
-    fn apply(&mut self, batch: Batch<String>) -> Result<Replies<usize>, Infallible> {
-        let replies = batch.try_map(|_, word| {
-            self.words.push(word);
-            Ok::<_, Infallible>(self.words.len())
-        })?;
-        self.store(replies.metadata());
-        Ok(replies)
-    }
-    fn sync(&mut self) -> Result<(), Infallible> {
-        Ok(())
-    }
-    fn snapshot(&self) -> Result<Rows<String, Infallible>, Infallible> {
-        Ok(Box::new(self.words.clone().into_iter().map(Ok)))
-    }
-    fn begin_install(&mut self) -> Result<Vec<String>, Infallible> {
-        Ok(Vec::new())
-    }
-    fn write_chunk(staging: &mut Vec<String>, chunk: Vec<String>) -> Result<(), Infallible> {
-        staging.extend(chunk);
-        Ok(())
-    }
-    fn finish_install(&mut self, staging: Vec<String>, metadata: &Metadata) -> Result<(), Infallible> {
-        self.words = staging;
-        self.store(metadata);
-        Ok(())
-    }
-}
 
 const COMMITS: [&str; 2] = ["1939f803", "c3b4687a"];
 

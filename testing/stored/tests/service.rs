@@ -3,31 +3,12 @@
 
 use std::{fs::File, path::Path};
 
-use quorate_service::{
-    Backup, Config, Error, Node, Session, Sessions, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+use quorate_service::{Backup, Config, Error, Node, Session, Sessions};
+
+use crate::{
+    running::{addresses, copy, path_of, soon},
+    state_machines::Lines,
 };
-
-use crate::running::{addresses, copy, path_of, soon};
-
-/// A list of lines. The reply is its new length.
-#[derive(Default)]
-struct Lines(Vec<String>);
-
-impl StateMachine for Lines {
-    type Command = String;
-    type Reply = usize;
-
-    fn apply(&mut self, line: String) -> usize {
-        self.0.push(line);
-        self.0.len()
-    }
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
-    }
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
-    }
-}
 
 type Service = Node<Sessions<Lines>>;
 

@@ -2,46 +2,12 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use quorate_shards::{
-    Backup, Config, Layout, Part, Shards, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+use quorate_shards::{Backup, Config, Layout, Shards};
+
+use crate::{
+    running::{addresses, copy, path_of, soon},
+    state_machines::{Accounts, Balances},
 };
-
-use crate::running::{addresses, copy, path_of, soon};
-
-type Balances = BTreeMap<String, i64>;
-
-#[derive(Clone, Default)]
-struct Accounts(Balances);
-
-impl StateMachine for Accounts {
-    type Command = (String, i64);
-    type Reply = i64;
-
-    fn apply(&mut self, (name, amount): (String, i64)) -> i64 {
-        *self.0.entry(name).and_modify(|balance| *balance += amount).or_insert(amount)
-    }
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
-    }
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
-    }
-}
-
-impl Part for Accounts {
-    type Key = String;
-    type Change = i64;
-    type Query = ();
-    type Answer = Balances;
-
-    /// The whole shard, so that a test also sees keys that do not belong in it.
-    fn read(&self, _: &String, (): ()) -> Balances {
-        self.0.clone()
-    }
-    fn split_off(&mut self, at: &String) -> Option<Self> {
-        Some(Self(self.0.split_off(at)))
-    }
-}
 
 /// The accounts `a` to `z` with 100 each, after these changes.
 fn balances(changes: &[(&str, i64)]) -> Balances {
