@@ -1,5 +1,4 @@
 //! Clocks that were wrong once: keys still expire when their clients expect it.
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use core::time::Duration;
 

@@ -1,13 +1,5 @@
 //! Compares commands and their error lines with those of a running Redis 7.0.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::wildcard_enum_match_arm,
-    clippy::needless_pass_by_value,
-    reason = "a test fails by panicking, and quickcheck passes by value"
-)]
-
 use bytes::Bytes;
 use quorate_kv::{
     End, Expiry, Operation, Query, Reply, SetAnswer,

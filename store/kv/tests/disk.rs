@@ -1,5 +1,4 @@
 //! A node whose disk is full of its own files.
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::{path::Path, process::Command, time::Duration};
 

@@ -1,9 +1,4 @@
 //! Checks the properties that every state machine must have, on a complete node of the store.
-#![allow(
-    clippy::unwrap_used,
-    clippy::wildcard_enum_match_arm,
-    reason = "a test fails by panicking, and a claim is about the effects that it names"
-)]
 
 use core::time::Duration;
 

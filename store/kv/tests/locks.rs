@@ -1,7 +1,5 @@
 //! Commands that compare values, and the locks of client libraries, which need them.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use quorate_kv::Node;
 use tokio::{
     io::{AsyncWriteExt as _, BufReader},

@@ -1,4 +1,12 @@
 //! All tests of the store are one program, so that shared code is compiled and linked once.
+#![allow(
+    clippy::disallowed_types,
+    clippy::needless_pass_by_value,
+    clippy::panic,
+    clippy::unwrap_used,
+    clippy::wildcard_enum_match_arm,
+    reason = "a test fails by panicking, quickcheck passes by value, and certificates expire"
+)]
 
 mod clock;
 mod command;

@@ -1,7 +1,5 @@
 //! Sends the same commands to a node and to a real Redis server, and compares the bytes of the replies.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
-
 use std::{
     path::Path,
     process::{Command, Stdio},

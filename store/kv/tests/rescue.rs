@@ -1,5 +1,4 @@
 //! Where a rescue may write. The tests of the command `quorate` rescue real nodes.
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::fs;
 

@@ -1,7 +1,5 @@
 //! What clients see that look for the master among several nodes.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use quorate_kv::Node;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},

@@ -1,14 +1,5 @@
 //! Tests a cluster of one node over a real loopback socket.
 
-#![allow(
-    clippy::disallowed_types,
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::wildcard_enum_match_arm,
-    clippy::needless_pass_by_value,
-    reason = "a test fails by panicking, quickcheck passes by value, and certificates end at a time"
-)]
-
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use quorate_host::Identity;

@@ -1,5 +1,4 @@
 //! Clients that read from a node's own state, and go from node to node with a token.
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 use std::{collections::BTreeMap, path::Path};
 

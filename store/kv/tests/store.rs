@@ -1,13 +1,5 @@
 //! Compares the store with a simple model, and checks its properties.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::wildcard_enum_match_arm,
-    clippy::needless_pass_by_value,
-    reason = "a test fails by panicking, and quickcheck passes by value"
-)]
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;

@@ -1,7 +1,5 @@
 //! MULTI and EXEC over a real socket. `tests/redis.rs` compares their replies with those of Redis.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use crate::server::{connect, expect, start};
 
 /// The default pipeline of most client libraries.

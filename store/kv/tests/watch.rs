@@ -1,7 +1,5 @@
 //! Transactions that depend on keys: WATCH.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use bytes::Bytes;
 use quorate_host::Identity;
 use quorate_kv::{

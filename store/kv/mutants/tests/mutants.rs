@@ -2,6 +2,10 @@
 #![allow(
     dead_code,
     clippy::disallowed_types,
+    clippy::needless_pass_by_value,
+    clippy::panic,
+    clippy::unwrap_used,
+    clippy::wildcard_enum_match_arm,
     reason = "the tests of the store, of which only some are needed here"
 )]
 
