@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use quorate_shards::{Backup, Config, Layout, Shards};
+use quorate_shards::{Backup, Config, Layout, Shards, StateMachine as _};
 
 use crate::{
     running::{addresses, copy, path_of, soon},
