@@ -34,6 +34,9 @@ use crate::problem::Problem;
 pub fn runtime() -> Result<tokio::runtime::Runtime, Problem> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()
+        // By default, tokio polls the sockets after every 61 tasks. With hundreds of clients, that splits
+        // their writes into many small log entries.
+        .event_interval(1024)
         .build()
         .map_err(|error| Problem::new(format!("the runtime cannot be started: {error}")))
 }

@@ -36,10 +36,12 @@ pub(crate) type Outcome = Result<Vec<Reply>, Failure>;
 pub struct Desk {
     waiting: BTreeMap<Tag, Callers>,
     last_tag: u64,
-    /// The writes that are deferred to the end of this turn.
+    /// The writes that are deferred to the end of this turn, or of the one in which the leader's sync ends.
     writes: Vec<(Vec<Operation>, oneshot::Sender<Outcome>)>,
     /// Their size.
     writes_bytes: usize,
+    /// When deferred writes were last submitted.
+    writes_submitted_at: Time,
     /// What the machine has to do besides commands, in the next turn.
     tasks: Vec<(Tag, Task)>,
     role: watch::Sender<RoleView>,
@@ -121,6 +123,7 @@ impl Desk {
                 last_tag: 0,
                 writes: Vec::new(),
                 writes_bytes: 0,
+                writes_submitted_at: Time::ZERO,
                 tasks: Vec::new(),
                 role,
                 gauges,
@@ -165,8 +168,8 @@ impl Desk {
         self.tasks.push((tag, task));
     }
 
-    /// The same for writes. Up to a limit, they are submitted at the end of the turn, together with those of
-    /// other clients.
+    /// The same for writes. Up to a limit, they are deferred, and submitted together with those of other
+    /// clients.
     pub(crate) fn write(
         &mut self,
         at_ms: u64,
@@ -183,7 +186,7 @@ impl Desk {
     }
 
     fn submit_writes(&mut self, now: Time, at_ms: u64, core: &mut Core, out: &mut OutboxOf<Core>) {
-        self.writes_bytes = 0;
+        (self.writes_bytes, self.writes_submitted_at) = (0, now);
         for Writes { operations, callers, .. } in batching::combine(self.writes.drain(..), core) {
             let tag = self.next_tag();
             self.waiting.insert(tag, callers);
@@ -299,7 +302,7 @@ impl Application for Desk {
         out: &mut OutboxOf<Core>,
         commands: &mut Commands<Command>,
     ) {
-        if !self.writes.is_empty() {
+        if !self.writes.is_empty() && !batching::waits_for_sync(core, now.since(self.writes_submitted_at)) {
             self.submit_writes(now, wall_clock::stamp_ms(commands.wall_clock()), core, out);
         }
         for (tag, task) in self.tasks.drain(..) {
@@ -338,6 +341,6 @@ impl Application for Desk {
     }
 
     fn has_pending(&self) -> bool {
-        !self.waiting.is_empty()
+        !self.waiting.is_empty() || !self.writes.is_empty()
     }
 }
