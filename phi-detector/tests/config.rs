@@ -1,7 +1,7 @@
 //! Settings from configuration files.
 #![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 
-use core::{fmt::Debug, time::Duration};
+use core::time::Duration;
 
 use quorate_phi_detector::{
     NodeId, Threshold,
@@ -12,14 +12,9 @@ use quorate_phi_detector::{
     },
     monitor::Config,
 };
-use serde::{Serialize, de::DeserializeOwned};
+use quorate_sim::harness::formats::through_both;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json, to_value};
-
-#[track_caller]
-fn round_trips<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) {
-    assert_eq!(&from_value::<T>(to_value(value).unwrap()).unwrap(), value);
-    assert_eq!(&postcard::from_bytes::<T>(&postcard::to_allocvec(value).unwrap()).unwrap(), value);
-}
 
 #[track_caller]
 fn rejects<T: DeserializeOwned>(json: Value, message: &str) {
@@ -53,10 +48,10 @@ fn every_setting_round_trips() {
     ];
     for model in models {
         let config = Config::new(NodeId(1), model, vec![Threshold::new(0.1).unwrap(), Threshold::default()]);
-        round_trips(&config);
-        round_trips(&Config { beat: None, stall: None, unlearned: Some(1), ..config });
+        through_both(&config);
+        through_both(&Config { beat: None, stall: None, unlearned: Some(1), ..config });
     }
-    round_trips(&(Akka::default(), Cassandra::default(), Chitchat::default()));
+    through_both(&(Akka::default(), Cassandra::default(), Chitchat::default()));
 }
 
 #[test]

@@ -8,46 +8,7 @@ use quorate_hashring::{
     Node, Nodes, Plan, RangeMap, Ring, RingDialect, Rule, SlotSpec, Slots, Spread,
     plan::{Fingerprint, Fraction, HashSpan, MoveLimits, Progress},
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
-
-trait Value: Serialize + DeserializeOwned + Clone + PartialEq + Debug {}
-impl<T: Serialize + DeserializeOwned + Clone + PartialEq + Debug> Value for T {}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "type")]
-enum Internal<T> {
-    Update { value: T },
-}
-
-/// The content sorts before the tag, so it is buffered when it is read from a `serde_json::Value`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "type", content = "content")]
-enum Adjacent<T> {
-    Update(T),
-}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(untagged)]
-enum Untagged<T> {
-    Update(T),
-}
-
-#[track_caller]
-fn through_json<T: Value>(value: &T) {
-    let text = serde_json::to_string(value).unwrap();
-    assert_eq!(&serde_json::from_str::<T>(&text).unwrap(), value, "{text}");
-    let tree = serde_json::to_value(value).unwrap();
-    assert_eq!(&serde_json::from_value::<T>(tree).unwrap(), value, "{text}");
-}
-
-/// `Adjacent` buffers like `Internal` and is slow to compile, so only a few types are tested with it.
-#[track_caller]
-fn round_trips<T: Value>(value: T) {
-    assert_eq!(postcard::from_bytes::<T>(&postcard::to_allocvec(&value).unwrap()).unwrap(), value);
-    through_json(&value);
-    through_json(&Internal::Update { value: value.clone() });
-    through_json(&Untagged::Update(value));
-}
+use quorate_sim::harness::formats::{Adjacent, round_trips, through_json};
 
 const KEY: [u64; 2] = [987_654_321, u64::MAX - 123_456_789];
 const SECRET: Hashing = Hashing::keyed(KEY);
@@ -99,7 +60,7 @@ fn plans_round_trip() {
     round_trips(Progress::new(&plan));
     round_trips(plan.moves().collect::<Vec<_>>());
     round_trips(plan.moved());
-    through_json(&Adjacent::Update(plan.clone()));
+    through_json(&Adjacent::Write(plan.clone()));
     round_trips(plan);
     let (old, mut new) = (slots(8), slots(8));
     new.add(Node::new("new")).unwrap();

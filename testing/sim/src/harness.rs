@@ -1,6 +1,6 @@
-//! Child processes and `main` functions for quorate's own tests. This is not part of the API.
+//! Child processes, `main` functions and round trips for quorate's own tests. This is not part of the API.
 //!
-//! It uses only `std`, so that users of this crate build nothing more for it.
+//! It adds no dependency, so users of this crate build nothing more for it.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -9,6 +9,7 @@
     reason = "tests wait for real processes, and fail by panicking"
 )]
 
+pub mod formats;
 mod process;
 mod runner;
 

@@ -11,8 +11,8 @@ use quorate_sim::{
     Bounds, Check, Done, Fate, Fed, Happening, Moment, PICTURE_MOMENTS, Plan, Portrait, Report, Stepped,
     Verdict, depth, generate, run_recorded,
 };
-use quorate_subjects::browse;
 use quorate_subjects::toy::{Toy, broken::Bug};
+use quorate_subjects::{assert_well_formed, browse, interact};
 use serde_json::Value;
 
 const DOC: &str = include_str!("../docs/failure.plan");
@@ -170,26 +170,6 @@ fn hostile_text_stays_text() {
     assert_well_formed(&report.svg(usize::MAX));
 }
 
-/// A small XML parser: every element is closed in the right place, and attributes are quoted.
-fn assert_well_formed(svg: &str) {
-    let mut open = Vec::new();
-    let mut rest = svg;
-    while let Some((text, after)) = rest.split_once('<') {
-        let entity = |at: &str| ["amp;", "lt;", "gt;", "quot;", "#39;"].iter().any(|end| at.starts_with(end));
-        assert!(text.split('&').skip(1).all(entity), "a bare ampersand in {text:?}");
-        let (tag, after) = after.split_once('>').expect("a tag ends");
-        assert!(tag.matches('"').count() % 2 == 0, "{tag}");
-        let name = |tag: &str| tag.split_whitespace().next().unwrap_or_default().to_owned();
-        if let Some(ended) = tag.strip_prefix('/') {
-            assert_eq!(open.pop().as_deref(), Some(ended));
-        } else if !tag.ends_with('/') {
-            open.push(name(tag));
-        }
-        rest = after;
-    }
-    assert_eq!(open, Vec::<String>::new());
-}
-
 /// The numbers in an attribute of all elements with a class, in order.
 fn numbers(svg: &str, class: &str, attribute: &str) -> Vec<i64> {
     let elements = svg.split('<').filter(|element| element.contains(&format!("class=\"{class}\"")));
@@ -315,11 +295,8 @@ fn a_browser_shows_the_step_that_the_address_names() {
 #[ignore = "needs Chromium"]
 fn a_browser_follows_clicks_and_keys() {
     let (plan, report) = doc();
-    let script = "<script>
-        const told = {};
+    let script = "
         const tell = (name) => { told[name] = document.getElementById('panel').textContent; };
-        const key = (key) => document.body.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true }));
-        const click = (what) => document.querySelector(what).dispatchEvent(new MouseEvent('click', { bubbles: true }));
         tell('intro');
         click('rect.row[data-m=\"3\"]'); tell('row');
         key('j'); tell('next');
@@ -332,16 +309,8 @@ fn a_browser_follows_clicks_and_keys() {
         document.getElementById('filter').value = 'PERSISTED';
         document.getElementById('filter').dispatchEvent(new Event('input'));
         told.unlike = document.querySelectorAll('.say.unlike').length;
-        const out = document.createElement('pre');
-        out.id = 'told';
-        out.textContent = Object.entries(told).map(([name, text]) => `${name}: ${text.toString().replace(/\\s+/g, ' ')}`)
-            .join('\\n');
-        document.body.append(out);
-    </script></body>";
-    let html = report.html(&plan).replacen("</body>", script, 1);
-    let dom = browse("picture-clicks", &html, "").expect("chromium is on the PATH");
-    let (_, told) = dom.split_once("<pre id=\"told\">").expect("the script ran to its end");
-    let told: BTreeMap<&str, &str> = told.lines().filter_map(|line| line.split_once(": ")).collect();
+    ";
+    let told = interact("picture-clicks", &report.html(&plan), "", script);
     let says = |name: &str, text: &str| assert!(told[name].contains(text), "{name}: {}", told[name]);
     says("intro", "quorate plan 2");
     says("row", "n1 received command 1");
@@ -352,7 +321,6 @@ fn a_browser_follows_clicks_and_keys() {
     says("cause", "n2 received message");
     says("arrow", "Message 1: n1 → n2");
     says("escaped", "quorate plan 2");
-    let unlike: usize =
-        told["unlike"].trim_end_matches(|char: char| !char.is_ascii_digit()).parse().unwrap_or(0);
+    let unlike: usize = told["unlike"].parse().expect("a number");
     assert_eq!(unlike, report.recording.moments.len() - 3, "three rows say that something is durable");
 }

@@ -1,56 +1,16 @@
 //! Values survive `serde_json::Value`, and enums for which serde buffers its input.
 
-use core::fmt::Debug;
 use std::{net::Ipv4Addr, sync::Arc};
 
 use quorate_machine::{Durable, NodeId};
+use quorate_sim::harness::formats::{Adjacent, Untagged, Value, round_trips, through_json};
 use quorate_vclock::{
     BloomClock, CausalContext, CausalMessage, Causality, DenseClock, Dot, DotRange, HlcStamp, Lamport,
     LamportStamp, Siblings, VClock,
     broadcast::{Broadcast, Content, Image, Members, Message, Origin, Record, Snapshot},
     itc::Stamp,
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
-
-trait Value: Serialize + DeserializeOwned + Clone + PartialEq + Debug {}
-impl<T: Serialize + DeserializeOwned + Clone + PartialEq + Debug> Value for T {}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "type")]
-enum Internal<T> {
-    Write { value: T },
-}
-
-/// The content sorts before the tag, so it is buffered when it is read from a `serde_json::Value`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "type", content = "content")]
-enum Adjacent<T> {
-    Write(T),
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(untagged)]
-enum Untagged<T, U = ()> {
-    First(T),
-    Second(U),
-}
-
-#[track_caller]
-fn through_json<T: Value>(value: &T) {
-    let text = serde_json::to_string(value).unwrap();
-    assert_eq!(&serde_json::from_str::<T>(&text).unwrap(), value, "{text}");
-    let tree = serde_json::to_value(value).unwrap();
-    assert_eq!(&serde_json::from_value::<T>(tree).unwrap(), value, "{text}");
-}
-
-/// `Adjacent` buffers like `Internal` and is slow to compile, so only a few types are tested with it.
-#[track_caller]
-fn round_trips<T: Value>(value: T) {
-    assert_eq!(postcard::from_bytes::<T>(&postcard::to_allocvec(&value).unwrap()).unwrap(), value);
-    through_json(&value);
-    through_json(&Internal::Write { value: value.clone() });
-    through_json(&Untagged::<T>::First(value));
-}
+use serde::{Deserialize, Serialize};
 
 /// All maps by actor share one implementation, so a clock stands for them with most types of actors.
 fn clock_round_trips<A: Value + Ord>(actors: [A; 2]) {

@@ -1,13 +1,11 @@
 //! HTML pages are complete, text never becomes markup, and the page works in a browser.
 
-use std::collections::BTreeMap;
-
 use quorate_consistency::{
     Explanation, History, HistoryBuilder, Verdict, check,
     explain::Debugged,
     spec::{CasOp, CasRegister, CasRet, Kv, KvOp, KvRet},
 };
-use quorate_subjects::browse;
+use quorate_subjects::{assert_well_formed, interact};
 
 use crate::common::erased::{ErasedSpec, erased};
 
@@ -33,25 +31,6 @@ fn explained(count: u64, operations_max: usize) -> Explanation {
     let (spec, history) = (ErasedSpec::new(CasRegister { initial: 0_u64 }), erased(&stale(count)));
     let Verdict::Violation(found) = check(&spec, &history) else { panic!("it is stale") };
     Explanation::new(&spec, &history, &found, &Debugged, operations_max).unwrap()
-}
-
-/// A small parser: every element is closed in the right place, and attributes are quoted.
-fn assert_well_formed(svg: &str) {
-    let mut open = Vec::new();
-    let mut rest = svg;
-    while let Some((text, after)) = rest.split_once('<') {
-        let entity = |at: &str| ["amp;", "lt;", "gt;", "quot;", "#39;"].iter().any(|end| at.starts_with(end));
-        assert!(text.split('&').skip(1).all(entity), "a bare ampersand in {text:?}");
-        let (tag, after) = after.split_once('>').expect("a tag ends");
-        assert!(tag.matches('"').count() % 2 == 0, "{tag}");
-        if let Some(ended) = tag.strip_prefix('/') {
-            assert_eq!(open.pop().as_deref(), Some(ended));
-        } else if !tag.ends_with('/') {
-            open.push(tag.split_whitespace().next().unwrap_or_default().to_owned());
-        }
-        rest = after;
-    }
-    assert_eq!(open, Vec::<String>::new());
 }
 
 /// The visible content, without style and script.
@@ -119,11 +98,8 @@ fn a_long_history_is_shown_where_it_went_wrong_and_the_page_says_so() {
 #[test]
 #[ignore = "needs Chromium"]
 fn a_browser_follows_addresses_clicks_and_keys() {
-    let script = "<script>
-        const told = {};
+    let script = "
         const tell = (name) => { told[name] = $('panel').textContent + '|' + location.hash + '|' + $('back').hidden; };
-        const key = (key) => document.body.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true }));
-        const click = (what) => document.querySelector(what).dispatchEvent(new MouseEvent('click', { bubbles: true }));
         tell('asked');
         key('Escape'); tell('why');
         click('.op[data-op=\"3\"]'); tell('clicked');
@@ -133,16 +109,8 @@ fn a_browser_follows_addresses_clicks_and_keys() {
         key('j'); key('j'); tell('last');
         click('#back'); tell('again');
         told.chart = `scrolled ${$('chart').scrollLeft > 0}|`;
-        const out = document.createElement('pre');
-        out.id = 'told';
-        out.textContent = Object.entries(told).map(([name, text]) => `${name}: ${text.replace(/\\s+/g, ' ')}`).join('\\n');
-        document.body.append(out);
-    </script></body>";
-    let told = explained(30, 200);
-    let html = told.page("stale").replacen("</body>", script, 1);
-    let dom = browse("explain-clicks", &html, "operation=2").expect("chromium is on the PATH");
-    let (_, told) = dom.split_once("<pre id=\"told\">").expect("the script ran to its end");
-    let told: BTreeMap<&str, &str> = told.lines().filter_map(|line| line.split_once(": ")).collect();
+    ";
+    let told = interact("explain-clicks", &explained(30, 200).page("stale"), "operation=2", script);
     let says = |name: &str, text: &str| assert!(told[name].contains(text), "{name}: {}", told[name]);
     says("asked", "Write(2) → Written");
     says("asked", "in the ordernumber 3 before it1 after it2");

@@ -1,0 +1,54 @@
+//! Round trips through postcard, JSON, and enums for which serde buffers its input.
+
+use core::fmt::Debug;
+
+use quorate_wire::{Codec, Postcard};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+pub trait Value: Serialize + DeserializeOwned + Clone + PartialEq + Debug {}
+impl<T: Serialize + DeserializeOwned + Clone + PartialEq + Debug> Value for T {}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "type")]
+enum Internal<T> {
+    Write { value: T },
+}
+
+/// The content sorts before the tag, so it is buffered when it is read from a `serde_json::Value`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "type", content = "content")]
+pub enum Adjacent<T> {
+    Write(T),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Untagged<T, U = ()> {
+    First(T),
+    Second(U),
+}
+
+/// Through postcard and JSON.
+#[track_caller]
+pub fn through_both<T: Value>(value: &T) {
+    let mut bytes = Vec::new();
+    Postcard::encode(value, &mut bytes).unwrap();
+    assert_eq!(&<Postcard as Codec<T>>::decode(&bytes.into()).unwrap(), value);
+    through_json(value);
+}
+
+#[track_caller]
+pub fn through_json<T: Value>(value: &T) {
+    let text = serde_json::to_string(value).unwrap();
+    assert_eq!(&serde_json::from_str::<T>(&text).unwrap(), value, "{text}");
+    let tree = serde_json::to_value(value).unwrap();
+    assert_eq!(&serde_json::from_value::<T>(tree).unwrap(), value, "{text}");
+}
+
+/// `Adjacent` buffers like `Internal` and is slow to compile, so only a few types are tested with it.
+#[track_caller]
+pub fn round_trips<T: Value>(value: T) {
+    through_both(&value);
+    through_json(&Internal::Write { value: value.clone() });
+    through_json(&Untagged::<T>::First(value));
+}
