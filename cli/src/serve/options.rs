@@ -89,8 +89,8 @@ struct LimitOptions {
     /// Maximum size of the Raft log in memory; at least twice --snapshot-log-bytes-min
     #[arg(long, value_name = "BYTES", default_value = "256M", value_parser = units::bytes)]
     log_bytes_max: u64,
-    /// Size of the Raft log that triggers a snapshot and log compaction
-    #[arg(long, value_name = "BYTES", default_value = "64M", value_parser = units::bytes)]
+    /// Size of the Raft log that triggers a snapshot and log compaction; a larger store uses its own size
+    #[arg(long, value_name = "BYTES", default_value = "8M", value_parser = units::bytes)]
     snapshot_log_bytes_min: u64,
     /// Size of the write-ahead log (WAL) that triggers a checkpoint
     #[arg(long, value_name = "BYTES", default_value = "64M", value_parser = units::bytes)]

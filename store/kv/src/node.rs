@@ -63,7 +63,9 @@ impl NodeConfig {
         client: SocketAddr,
         peers: BTreeMap<NodeId, SocketAddr>,
     ) -> Result<Self, QuorumError> {
-        let raft = quorate_raft::Config::new(identity.node, Voters::majority(peers.keys().copied())?);
+        let mut raft = quorate_raft::Config::new(identity.node, Voters::majority(peers.keys().copied())?);
+        // Under load an entry holds the writes of many clients, and every checkpoint rewrites those kept.
+        raft.log_keep_entries = 512;
         Ok(Self {
             identity,
             data,

@@ -108,6 +108,19 @@ pub(crate) async fn concurrent_writes_are_not_too_large_for_a_small_log() {
     node.stop().await.unwrap();
 }
 
+/// Every checkpoint rewrites the log, and delays the syncs of other writes for that long.
+#[tokio::test]
+async fn a_small_store_keeps_a_short_log_of_large_entries() {
+    let (node, _folder) = start(|_| ()).await;
+    let (mut client, write) = (connect(&node).await, format!("SET k {:030000}\r\n", 0));
+    for _ in 0..1_200 {
+        expect(&mut client, write.as_bytes(), b"+OK\r\n").await;
+    }
+    let log_bytes = node.handle().inspect(|core, _| core.raft().status().log_bytes).await.unwrap();
+    assert!(log_bytes < 28 << 20, "{log_bytes}");
+    node.stop().await.unwrap();
+}
+
 /// The number of log entries for these pipelines of `SET`, if they arrive in one turn.
 async fn entries_for(pipelines: &[String]) -> u64 {
     let (node, _folder) = start(|config| config.host.turn_max = Duration::from_secs(60)).await;
