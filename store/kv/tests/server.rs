@@ -110,14 +110,15 @@ pub(crate) async fn concurrent_writes_are_not_too_large_for_a_small_log() {
 
 /// Every checkpoint rewrites the log, and delays the syncs of other writes for that long.
 #[tokio::test]
-async fn a_small_store_keeps_a_short_log_of_large_entries() {
+pub(crate) async fn a_small_store_keeps_a_short_log_of_large_entries() {
     let (node, _folder) = start(|_| ()).await;
-    let (mut client, write) = (connect(&node).await, format!("SET k {:030000}\r\n", 0));
-    for _ in 0..1_200 {
+    let write = format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$16000\r\n{:016000}\r\n", 0);
+    let mut client = connect(&node).await;
+    for _ in 0..1_300 {
         expect(&mut client, write.as_bytes(), b"+OK\r\n").await;
     }
     let log_bytes = node.handle().inspect(|core, _| core.raft().status().log_bytes).await.unwrap();
-    assert!(log_bytes < 28 << 20, "{log_bytes}");
+    assert!(log_bytes < 18 << 20, "{log_bytes}");
     node.stop().await.unwrap();
 }
 
