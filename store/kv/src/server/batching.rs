@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_raft::Role;
+use quorate_raft::{Index, Role};
 use tokio::sync::oneshot;
 
 use super::desk::Outcome;
@@ -14,8 +14,7 @@ use crate::{core::Core, operation::Operation};
 const COMBINED_BYTES_MAX: usize = 32 << 10;
 /// The most that is deferred to the end of a turn, where the host's time budget for a turn does not apply.
 pub(super) const DEFERRED_BYTES_MAX: usize = 256 << 10;
-/// After this time, the next turn submits the deferred writes even if the leader is still syncing. It is
-/// always syncing while the writes beyond [`DEFERRED_BYTES_MAX`] keep arriving.
+/// After this time, the next turn submits the deferred writes even if the leader is still syncing.
 const SYNC_WAIT_MAX: Duration = Duration::from_millis(5);
 
 /// The operations of one log entry, and the clients that wait for them.
@@ -35,12 +34,14 @@ pub(super) struct Callers {
     last: oneshot::Sender<Outcome>,
 }
 
-/// Whether to collect more writes, this long after the last ones were submitted. While the leader syncs its
-/// last entry, the next one could not be written anyway, and would only cost its own messages. A commit also
-/// ends the wait, so that a leader with a slow disk keeps the pace of its followers.
-pub(super) fn waits_for_sync(core: &Core, since_submission: Duration) -> bool {
+/// Whether to collect more writes, this long after the last ones were submitted as the entries up to
+/// `submitted`. While the leader syncs those, the next one could not be written anyway, and would only cost
+/// its own messages. A commit also ends the wait, so that a leader with a slow disk keeps the pace of its
+/// followers. So does any later entry, such as a follower's: its sync begins without a pause, and the
+/// deferred writes would miss it.
+pub(super) fn waits_for_sync(core: &Core, submitted: Index, since_submission: Duration) -> bool {
     let raft = core.raft().status();
-    let is_syncing = raft.durable.max(raft.committed) < raft.last.index;
+    let is_syncing = raft.last.index == submitted && raft.durable.max(raft.committed) < submitted;
     raft.role == Role::Leader && is_syncing && since_submission < SYNC_WAIT_MAX
 }
 
@@ -96,8 +97,9 @@ mod tests {
     use super::*;
     use crate::core::{Command, Config};
 
-    /// Which nodes wait shortly after a write, if these have slow disks. The leader is first.
-    fn waiting(slow: &[usize], since_submission: Duration) -> [bool; 3] {
+    /// Which nodes wait shortly after a write on each of the `writers`, if these have slow disks. The leader
+    /// is first, and the first write is the submitted one.
+    fn waiting(writers: &[usize], slow: &[usize], since_submission: Duration) -> [bool; 3] {
         let (mut lab, mut ids) = (Lab::<Core>::new(), [1, 2, 3].map(NodeId));
         for id in ids {
             lab.start(id, Config::new(quorate_raft::Config::new(id, Voters::majority(ids).unwrap())))
@@ -106,17 +108,26 @@ mod tests {
         lab.run(Duration::from_secs(5));
         ids.sort_by_key(|id| lab.node(*id).unwrap().raft().status().role != Role::Leader);
         slow.iter().for_each(|node| lab.delay_disk(ids[*node], Duration::from_secs(1)));
-        let operations = vec![Operation::Increment { key: "key".into(), by: 1 }];
-        lab.submit(ids[0], Command::Write { at_ms: 1, operations });
-        lab.run(Duration::from_millis(40));
-        ids.map(|id| waits_for_sync(lab.node(id).unwrap(), since_submission))
+        let submitted = lab.node(ids[0]).unwrap().raft().status().last.index.next();
+        for writer in writers {
+            let operations = vec![Operation::Increment { key: "key".into(), by: 1 }];
+            lab.submit(ids[*writer], Command::Write { at_ms: 1, operations });
+            lab.run(Duration::from_millis(40));
+        }
+        ids.map(|id| waits_for_sync(lab.node(id).unwrap(), submitted, since_submission))
     }
 
     #[test]
     fn only_a_leader_waits_and_only_for_an_entry_that_is_neither_synced_nor_committed() {
-        assert_eq!(waiting(&[0, 1, 2], Duration::ZERO), [true, false, false]);
-        assert_eq!(waiting(&[0, 1, 2], SYNC_WAIT_MAX), [false; 3]);
-        assert_eq!(waiting(&[0], Duration::ZERO), [false; 3], "committed by the followers");
-        assert_eq!(waiting(&[1, 2], Duration::ZERO), [false; 3], "synced by the leader");
+        assert_eq!(waiting(&[0], &[0, 1, 2], Duration::ZERO), [true, false, false]);
+        assert_eq!(waiting(&[0], &[0, 1, 2], SYNC_WAIT_MAX), [false; 3]);
+        assert_eq!(waiting(&[0], &[0], Duration::ZERO), [false; 3], "committed by the followers");
+        assert_eq!(waiting(&[0], &[1, 2], Duration::ZERO), [false; 3], "synced by the leader");
+    }
+
+    /// The leader is always syncing while the clients of its followers keep writing.
+    #[test]
+    fn the_leaders_clients_do_not_wait_for_the_writes_of_a_follower() {
+        assert_eq!(waiting(&[0, 1], &[0, 1, 2], Duration::ZERO), [false; 3]);
     }
 }

@@ -42,6 +42,8 @@ pub struct Desk {
     writes_bytes: usize,
     /// When deferred writes were last submitted.
     writes_submitted_at: Time,
+    /// Where the log ended then.
+    writes_submitted_upto: Index,
     /// What the machine has to do besides commands, in the next turn.
     tasks: Vec<(Tag, Task)>,
     role: watch::Sender<RoleView>,
@@ -124,6 +126,7 @@ impl Desk {
                 writes: Vec::new(),
                 writes_bytes: 0,
                 writes_submitted_at: Time::ZERO,
+                writes_submitted_upto: Index::ZERO,
                 tasks: Vec::new(),
                 role,
                 gauges,
@@ -196,6 +199,7 @@ impl Desk {
         if core.deadline().is_some_and(|deadline| deadline <= now) {
             core.step(now, Input::Wake, out);
         }
+        self.writes_submitted_upto = core.raft().status().last.index;
     }
 
     const fn next_tag(&mut self) -> Tag {
@@ -302,7 +306,13 @@ impl Application for Desk {
         out: &mut OutboxOf<Core>,
         commands: &mut Commands<Command>,
     ) {
-        if !self.writes.is_empty() && !batching::waits_for_sync(core, now.since(self.writes_submitted_at)) {
+        if !self.writes.is_empty()
+            && !batching::waits_for_sync(
+                core,
+                self.writes_submitted_upto,
+                now.since(self.writes_submitted_at),
+            )
+        {
             self.submit_writes(now, wall_clock::stamp_ms(commands.wall_clock()), core, out);
         }
         for (tag, task) in self.tasks.drain(..) {
