@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use quorate_machine::Time;
 use quorate_raft::{Index, Role};
 use tokio::sync::oneshot;
 
@@ -34,15 +35,23 @@ pub(super) struct Callers {
     last: oneshot::Sender<Outcome>,
 }
 
-/// Whether to collect more writes, this long after the last ones were submitted as the entries up to
-/// `submitted`. While the leader syncs those, the next one could not be written anyway, and would only cost
-/// its own messages. A commit also ends the wait, so that a leader with a slow disk keeps the pace of its
-/// followers. So does any later entry, such as a follower's: its sync begins without a pause, and the
-/// deferred writes would miss it.
-pub(super) fn waits_for_sync(core: &Core, submitted: Index, since_submission: Duration) -> bool {
-    let raft = core.raft().status();
-    let is_syncing = raft.last.index == submitted && raft.durable.max(raft.committed) < submitted;
-    raft.role == Role::Leader && is_syncing && since_submission < SYNC_WAIT_MAX
+/// When deferred writes were submitted, and where the log ended then.
+#[derive(Debug)]
+pub(super) struct Submission {
+    pub(super) at: Time,
+    pub(super) upto: Index,
+}
+
+impl Submission {
+    /// Whether to collect more writes. While the leader syncs these entries, the next one could not be
+    /// written anyway, and would only cost its own messages. A commit also ends the wait, so that a leader
+    /// with a slow disk keeps the pace of its followers. So does any later entry, such as a follower's: its
+    /// sync begins without a pause, and the deferred writes would miss it.
+    pub(super) fn delays_next(&self, now: Time, core: &Core) -> bool {
+        let raft = core.raft().status();
+        let is_syncing = raft.last.index == self.upto && raft.durable.max(raft.committed) < self.upto;
+        raft.role == Role::Leader && is_syncing && now.since(self.at) < SYNC_WAIT_MAX
+    }
 }
 
 /// Combines consecutive writes. The operations of one client always stay together.
@@ -108,13 +117,14 @@ mod tests {
         lab.run(Duration::from_secs(5));
         ids.sort_by_key(|id| lab.node(*id).unwrap().raft().status().role != Role::Leader);
         slow.iter().for_each(|node| lab.delay_disk(ids[*node], Duration::from_secs(1)));
-        let submitted = lab.node(ids[0]).unwrap().raft().status().last.index.next();
+        let upto = lab.node(ids[0]).unwrap().raft().status().last.index.next();
         for writer in writers {
             let operations = vec![Operation::Increment { key: "key".into(), by: 1 }];
             lab.submit(ids[*writer], Command::Write { at_ms: 1, operations });
             lab.run(Duration::from_millis(40));
         }
-        ids.map(|id| waits_for_sync(lab.node(id).unwrap(), submitted, since_submission))
+        let (submission, now) = (Submission { at: Time::ZERO, upto }, Time::ZERO + since_submission);
+        ids.map(|id| submission.delays_next(now, lab.node(id).unwrap()))
     }
 
     #[test]

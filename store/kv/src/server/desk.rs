@@ -15,7 +15,7 @@ use crate::{
     query::Query,
     reply::Reply,
     server::{
-        batching::{self, Callers, DEFERRED_BYTES_MAX, Writes},
+        batching::{self, Callers, DEFERRED_BYTES_MAX, Submission, Writes},
         disk::Disk,
     },
     store::Usage,
@@ -40,10 +40,7 @@ pub struct Desk {
     writes: Vec<(Vec<Operation>, oneshot::Sender<Outcome>)>,
     /// Their size.
     writes_bytes: usize,
-    /// When deferred writes were last submitted.
-    writes_submitted_at: Time,
-    /// Where the log ended then.
-    writes_submitted_upto: Index,
+    last_submission: Submission,
     /// What the machine has to do besides commands, in the next turn.
     tasks: Vec<(Tag, Task)>,
     role: watch::Sender<RoleView>,
@@ -125,8 +122,7 @@ impl Desk {
                 last_tag: 0,
                 writes: Vec::new(),
                 writes_bytes: 0,
-                writes_submitted_at: Time::ZERO,
-                writes_submitted_upto: Index::ZERO,
+                last_submission: Submission { at: Time::ZERO, upto: Index::ZERO },
                 tasks: Vec::new(),
                 role,
                 gauges,
@@ -189,7 +185,7 @@ impl Desk {
     }
 
     fn submit_writes(&mut self, now: Time, at_ms: u64, core: &mut Core, out: &mut OutboxOf<Core>) {
-        (self.writes_bytes, self.writes_submitted_at) = (0, now);
+        self.writes_bytes = 0;
         for Writes { operations, callers, .. } in batching::combine(self.writes.drain(..), core) {
             let tag = self.next_tag();
             self.waiting.insert(tag, callers);
@@ -199,7 +195,7 @@ impl Desk {
         if core.deadline().is_some_and(|deadline| deadline <= now) {
             core.step(now, Input::Wake, out);
         }
-        self.writes_submitted_upto = core.raft().status().last.index;
+        self.last_submission = Submission { at: now, upto: core.raft().status().last.index };
     }
 
     const fn next_tag(&mut self) -> Tag {
@@ -306,13 +302,7 @@ impl Application for Desk {
         out: &mut OutboxOf<Core>,
         commands: &mut Commands<Command>,
     ) {
-        if !self.writes.is_empty()
-            && !batching::waits_for_sync(
-                core,
-                self.writes_submitted_upto,
-                now.since(self.writes_submitted_at),
-            )
-        {
+        if !self.writes.is_empty() && !self.last_submission.delays_next(now, core) {
             self.submit_writes(now, wall_clock::stamp_ms(commands.wall_clock()), core, out);
         }
         for (tag, task) in self.tasks.drain(..) {
