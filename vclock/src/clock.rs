@@ -277,11 +277,15 @@ impl<A: Ord> Extend<Dot<A>> for VClock<A> {
 
 impl<A: Ord> FromIterator<Dot<A>> for VClock<A> {
     fn from_iter<I: IntoIterator<Item = Dot<A>>>(dots: I) -> Self {
-        let mut entries: Vec<_> = dots.into_iter().map(|dot| (dot.actor, dot.counter)).collect();
-        entries.sort_unstable_by(|(left, high), (right, low)| left.cmp(right).then(low.cmp(high)));
-        entries.dedup_by(|(later, _), (kept, _)| later == kept);
-        Self { entries }
+        from_unsorted(dots.into_iter().map(|dot| (dot.actor, dot.counter)).collect())
     }
+}
+
+/// A function of its own, so that the sort is not compiled again for each iterator.
+fn from_unsorted<A: Ord>(mut entries: Vec<(A, NonZeroU64)>) -> VClock<A> {
+    entries.sort_unstable_by(|(left, high), (right, low)| left.cmp(right).then(low.cmp(high)));
+    entries.dedup_by(|(later, _), (kept, _)| later == kept);
+    VClock { entries }
 }
 
 /// Pairs of actor and counter. A counter of 0 is the same as no entry.
