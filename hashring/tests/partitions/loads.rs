@@ -14,6 +14,16 @@ use super::tables::{ensure, nodes, sound, table};
 
 const SECOND: Duration = Duration::from_secs(1);
 
+fn low_limits() -> LoadLimits {
+    LoadLimits {
+        split_rate: 100,
+        merge_rate: 50,
+        sustained: SECOND * 10,
+        calm: SECOND * 30,
+        ..LoadLimits::default()
+    }
+}
+
 /// Records `rate` requests per second for twelve seconds. `key` returns their keys.
 fn twelve_seconds(load: &mut LoadSplit<u64>, rate: u32, mut key: impl FnMut() -> u64) -> Duration {
     let mut now = Duration::ZERO;
@@ -86,13 +96,7 @@ pub(crate) fn a_hot_key_is_not_cut_off() -> Result<String, String> {
 /// periods.
 pub(crate) fn a_constant_load_never_flaps() -> Result<String, String> {
     let (mut cuts, mut joins) = (0, 0);
-    let limits = LoadLimits {
-        split_rate: 100,
-        merge_rate: 50,
-        sustained: SECOND * 10,
-        calm: SECOND * 30,
-        ..LoadLimits::default()
-    };
+    let limits = low_limits();
     for seed in 0..depth::scaled(12) {
         let mut rng = Rng::new(seed);
         // The requests per second for each of 64 keys.
@@ -321,13 +325,7 @@ pub(crate) fn hot_keys_are_served_by_several() -> Result<String, String> {
 /// A range is split or merged only after its load was high or low for the configured time. A short
 /// interruption restarts that time.
 pub(crate) fn nothing_is_done_in_a_hurry() -> Result<String, String> {
-    let limits = LoadLimits {
-        split_rate: 100,
-        merge_rate: 50,
-        sustained: SECOND * 10,
-        calm: SECOND * 30,
-        ..LoadLimits::default()
-    };
+    let limits = low_limits();
     let mut reached = vec![];
     for (rate, other, least) in [(400, 0, limits.sustained), (10, 70, limits.calm)] {
         for interrupted in [None, Some(7)] {

@@ -27,7 +27,7 @@ pub use self::{
     process::Process,
     runner::{Test, filter, test},
 };
-pub use crate::__run_tests as run_tests;
+pub use crate::{__encode_with_postcard as encode_with_postcard, __run_tests as run_tests};
 
 /// The limit of each wait. Only a failing test reaches it.
 pub const TIMEOUT: Duration = Duration::from_secs(180);

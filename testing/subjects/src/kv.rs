@@ -82,13 +82,7 @@ impl Subject for Kv {
         matches!(event, Event::Role { role: quorate_raft::Role::Leader, .. })
     }
 
-    fn encode(&self, record: &Record) -> Option<Vec<u8>> {
-        postcard::to_allocvec(record).ok()
-    }
-
-    fn encode_message(&self, message: &quorate_raft::Message) -> Option<Vec<u8>> {
-        postcard::to_allocvec(message).ok()
-    }
+    quorate_sim::harness::encode_with_postcard!();
 
     fn marks(&self) -> &'static [&'static str] {
         &[IN_LOTS]

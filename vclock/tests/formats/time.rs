@@ -1,31 +1,26 @@
 //! `serde` for these clocks, and the input that it rejects.
 
-use std::{error::Error, fmt::Debug};
+use std::error::Error;
 
+use quorate_sim::harness::formats::{Value, through_both};
 use quorate_vclock::{BloomClock, HlcStamp, Lamport, LamportStamp, itc::Stamp};
-use serde::{Serialize, de::DeserializeOwned};
 
-fn returns<T: Serialize + DeserializeOwned + PartialEq + Debug>(
-    value: &T,
-    json: &str,
-) -> Result<(), Box<dyn Error>> {
-    assert_eq!(serde_json::to_string(value)?, json);
-    assert_eq!(&serde_json::from_str::<T>(json)?, value);
-    assert_eq!(&postcard::from_bytes::<T>(&postcard::to_allocvec(value)?)?, value);
-    Ok(())
+fn returns<T: Value>(value: &T, json: &str) {
+    assert_eq!(serde_json::to_string(value).unwrap(), json);
+    through_both(value);
 }
 
 #[test]
 fn clocks_come_back_from_json_and_postcard() -> Result<(), Box<dyn Error>> {
-    returns(&Lamport::after(7), "7")?;
-    returns(&LamportStamp::new(7, "a".to_owned()), r#"{"time":7,"actor":"a"}"#)?;
-    returns(&HlcStamp::new(10, 3), r#"{"wall":10,"logical":3}"#)?;
+    returns(&Lamport::after(7), "7");
+    returns(&LamportStamp::new(7, "a".to_owned()), r#"{"time":7,"actor":"a"}"#);
+    returns(&HlcStamp::new(10, 3), r#"{"wall":10,"logical":3}"#);
     let (mut stamp, _) = Stamp::seed().fork()?;
     stamp.event()?;
-    returns(&stamp, "[137,144]")?;
+    returns(&stamp, "[137,144]");
     let mut bloom = BloomClock::<6, 2>::new();
     bloom.increment(b"an event")?;
-    returns(&bloom, "[0,1,0,0,1,0]")?;
+    returns(&bloom, "[0,1,0,0,1,0]");
     Ok(())
 }
 

@@ -116,7 +116,9 @@ mod tests {
         }
         lab.run(Duration::from_secs(5));
         ids.sort_by_key(|id| lab.node(*id).unwrap().raft().status().role != Role::Leader);
-        slow.iter().for_each(|node| lab.delay_disk(ids[*node], Duration::from_secs(1)));
+        for node in slow {
+            lab.delay_disk(ids[*node], Duration::from_secs(1));
+        }
         let upto = lab.node(ids[0]).unwrap().raft().status().last.index.next();
         for writer in writers {
             let operations = vec![Operation::Increment { key: "key".into(), by: 1 }];

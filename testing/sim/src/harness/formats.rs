@@ -52,3 +52,18 @@ pub fn round_trips<T: Value>(value: T) {
     through_json(&Internal::Write { value: value.clone() });
     through_json(&Untagged::<T>::First(value));
 }
+
+/// The encoding methods of a [`Subject`](crate::Subject). The caller depends on `postcard`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __encode_with_postcard {
+    () => {
+        fn encode(&self, record: &$crate::RecordOf<Self>) -> Option<Vec<u8>> {
+            postcard::to_allocvec(record).ok()
+        }
+
+        fn encode_message(&self, message: &$crate::MessageOf<Self>) -> Option<Vec<u8>> {
+            postcard::to_allocvec(message).ok()
+        }
+    };
+}

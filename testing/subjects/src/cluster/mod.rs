@@ -20,7 +20,7 @@ pub use self::service::Service;
 pub(super) use self::{invariants::holds, outcomes::Settled};
 use super::{
     Cluster, api,
-    api::{Command, Config, Event, Index, Log, Message, Record, Role, Status},
+    api::{Command, Config, Event, Index, Log, Role, Status},
     marks,
 };
 pub(super) use crate::observe::events;
@@ -152,13 +152,7 @@ impl Subject for Cluster {
         event.tag()
     }
 
-    fn encode(&self, record: &Record) -> Option<Vec<u8>> {
-        postcard::to_allocvec(record).ok()
-    }
-
-    fn encode_message(&self, message: &Message) -> Option<Vec<u8>> {
-        postcard::to_allocvec(message).ok()
-    }
+    quorate_sim::harness::encode_with_postcard!();
 
     fn marks(&self) -> &'static [&'static str] {
         self.situations()

@@ -76,13 +76,7 @@ impl Subject for Cluster {
         event.tag()
     }
 
-    fn encode(&self, record: &Record) -> Option<Vec<u8>> {
-        postcard::to_allocvec(record).ok()
-    }
-
-    fn encode_message(&self, message: &Message) -> Option<Vec<u8>> {
-        postcard::to_allocvec(message).ok()
-    }
+    quorate_sim::harness::encode_with_postcard!();
 
     fn marks(&self) -> &'static [&'static str] {
         MARKS

@@ -40,7 +40,7 @@ mod api {
     use quorate_sim::View;
 
     pub(super) use quorate_raft::{
-        Entry, Event, Image, Index, LogId, Message, Payload, Record, Refusal, Role, Status, Term,
+        Entry, Event, Image, Index, LogId, Payload, Record, Refusal, Role, Status, Term,
     };
 
     pub(super) use super::{

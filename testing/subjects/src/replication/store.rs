@@ -11,7 +11,7 @@ use quorate_consistency::spec::Spec;
 use quorate_machine::{Effect, NodeId, Rng, Tag};
 use quorate_replication::{
     Origin, Seen,
-    store::{Command, Config, Copies, Event, Message, Record, Refusal, Store},
+    store::{Command, Config, Copies, Event, Record, Refusal, Store},
 };
 use quorate_sim::{
     Answers, App, Bounds, Call, Invariant, Marks, Plan, Portrait, Step, StepKind, Subject, View, generate,
@@ -68,13 +68,7 @@ impl Subject for Cluster {
         event.tag()
     }
 
-    fn encode(&self, record: &Record) -> Option<Vec<u8>> {
-        postcard::to_allocvec(record).ok()
-    }
-
-    fn encode_message(&self, message: &Message) -> Option<Vec<u8>> {
-        postcard::to_allocvec(message).ok()
-    }
+    quorate_sim::harness::encode_with_postcard!();
 
     fn survives_wipe(&self) -> bool {
         true

@@ -78,13 +78,7 @@ impl Subject for Transfers {
         event.tag()
     }
 
-    fn encode(&self, record: &Record) -> Option<Vec<u8>> {
-        postcard::to_allocvec(record).ok()
-    }
-
-    fn encode_message(&self, message: &Message) -> Option<Vec<u8>> {
-        postcard::to_allocvec(message).ok()
-    }
+    quorate_sim::harness::encode_with_postcard!();
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         vec![Box::new(Atomicity::default())]
