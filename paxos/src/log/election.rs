@@ -63,7 +63,7 @@ impl Log {
         self.reads.on_leader_change();
         self.flush_soon(now);
         if self.own_slot.is_none() {
-            return self.request_prevotes(now, out);
+            return self.poll_voters(now, out);
         }
         self.counters.elections += 1;
         let mut tally = Tally::default();
@@ -76,7 +76,7 @@ impl Log {
 
     /// A non-voter follows the log by polling random voters until one has new entries. The voters in its log
     /// may have been replaced and stopped, so it also polls those in its configuration.
-    fn request_prevotes(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    fn poll_voters(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if let Some(source) = self.recent_source(now) {
             return self.fetch(now, source, out);
         }
