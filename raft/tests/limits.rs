@@ -67,6 +67,12 @@ fn a_proposal_that_never_fits_is_too_large() {
 }
 
 #[test]
+fn the_error_for_a_zero_heartbeat_names_its_cause() {
+    let error = Config { heartbeat: Duration::ZERO, ..config(&IDS, IDS[0]) }.validate();
+    assert!(error.is_err_and(|error| error.to_string().contains("must be above zero")));
+}
+
+#[test]
 fn a_log_has_a_least_size() {
     let with = |log_bytes_max| Config { log_bytes_max, ..config(&IDS, IDS[0]) }.validate();
     assert_eq!(with(41), Err(ConfigError::LogTooSmall { log_bytes_max: 41, needed: 42 }));

@@ -48,7 +48,7 @@ pub enum TlsError {
     },
     /// The name is not valid in a certificate.
     #[error(
-        "{name:?} cannot be a name in a certificate: its labels must be 1 to 63 letters, digits and hyphens"
+        "{name:?} cannot be a name in a certificate: its labels must be 1 to 63 letters, digits and inner hyphens"
     )]
     Name {
         /// The name.
