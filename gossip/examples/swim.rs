@@ -2,9 +2,9 @@
 //! Infection-style Process Group Membership Protocol*. `cargo run -p quorate-gossip --example swim` shows a
 //! crash and a restart.
 //!
-//! Here all members are known from the start. The crate adds joining and leaving (`join.rs`, `leave.rs`),
-//! Lifeguard (`probe.rs`, `suspicion.rs`), a retransmission limit (`dissemination.rs`), metadata (`keys.rs`)
-//! and broadcasts (`broadcast.rs`).
+//! Here all members are known from the start. The crate adds joining and leaving (`membership.rs`,
+//! `leave.rs`), Lifeguard (`probe.rs`, `suspicion.rs`), a retransmission limit (`dissemination.rs`), metadata
+//! (`keys.rs`) and broadcasts (`broadcast.rs`).
 #![allow(clippy::print_stdout, missing_docs, reason = "a demo that uses the paper's names")]
 
 use std::{collections::BTreeMap, convert::Infallible, hash, time::Duration};

@@ -70,9 +70,8 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     ///
     /// This changes neither the database nor the directory, so the node can still return to its cluster. The
     /// backup holds the log entries that the database lacks, and the restore applies them, which needs
-    /// version
-    /// 0.1.2 or later. A torn or corrupt end of the WAL is left out: that is logged as a warning, and reported
-    /// by [`dropped_tail`](Self::dropped_tail).
+    /// version 0.1.2 or later. A torn or corrupt end of the WAL is left out: that is logged as a warning, and
+    /// reported by [`dropped_tail`](Self::dropped_tail).
     ///
     /// ```no_run
     /// # use quorate_service::{BackupStream, Config, PersistentStateMachine};
