@@ -51,15 +51,20 @@ impl Process {
         Self::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()))
     }
 
-    /// Starts an interactive server, and returns it with its first line. Retries if it exits without one:
-    /// while a server is down, another program may use its port for a moment.
+    /// Starts an interactive server, and returns it with its first line. Retries only if its address is in
+    /// use: while a server is down, another program may use its port for a moment.
     pub fn server(command: &mut Command) -> (Self, String) {
         let started = (0..20).find_map(|_| {
-            let process = Self::interactive(command);
-            let first = process.lines().next()?;
+            let mut process = Self::interactive(command.stderr(Stdio::piped()));
+            let Some(first) = process.lines().next() else {
+                let (status, output) = (process.wait(), process.output());
+                let is_in_use = output.contains("AddrInUse") || output.contains("Address already in use");
+                assert!(is_in_use, "{command:?} does not start: {status}");
+                return None;
+            };
             Some((process, first))
         });
-        started.unwrap_or_else(|| panic!("{command:?} does not start"))
+        started.unwrap_or_else(|| panic!("the address of {command:?} stays in use"))
     }
 
     pub fn id(&self) -> u32 {
@@ -211,6 +216,10 @@ impl Drop for Process {
         // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
+        #[allow(clippy::print_stderr, reason = "it explains why a test has failed")]
+        if let (true, Ok(streams)) = (thread::panicking(), self.streams.0.lock()) {
+            eprint!("{}", String::from_utf8_lossy(&streams[1].bytes));
+        }
     }
 }
 
@@ -220,4 +229,11 @@ fn text([stdout, stderr]: &[Stream; 2]) -> String {
 
 fn are_closed(streams: &[Stream; 2]) -> bool {
     streams.iter().all(|stream| !stream.is_open)
+}
+
+#[cfg(unix)]
+#[test]
+#[should_panic = "does not start: exit status: 3"]
+fn a_server_that_crashes_at_its_start_is_not_retried() {
+    Process::server(Command::new("sh").args(["-c", "exit 3"]));
 }
