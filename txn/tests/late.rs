@@ -99,7 +99,7 @@ pub(crate) fn a_vote_for_a_forgotten_transaction_is_rejected() {
 }
 
 #[test]
-fn a_no_of_the_only_participant_is_final() {
+pub(crate) fn a_no_of_the_only_participant_is_final() {
     let mut lab = lab(65_536);
     let request = request(&mut lab);
     ask(&mut lab, &request);
