@@ -1,7 +1,7 @@
 //! `quorate serve` and `quorate cluster` under a service manager.
 
 use std::{
-    io::Write as _,
+    io::{Read as _, Write as _},
     os::{
         fd::OwnedFd,
         unix::net::{UnixDatagram, UnixStream},
@@ -44,9 +44,15 @@ fn a_cluster_whose_output_nobody_reads_can_be_stopped() {
 
 fn assert_serves_and_stops_with_full_outputs(mut command: Command, port: u16) {
     let ((_unread_output, output), (_unread_errors, errors)) = (full_output(), full_output());
-    let mut process = Process::spawn(command.stdout(output).stderr(errors));
+    // With no output to wait for, the closing of its input signals the exit without polling.
+    let (mut exit, input) = UnixStream::pair().unwrap();
+    let mut process = Process::spawn(command.stdin(OwnedFd::from(input)).stdout(output).stderr(errors));
+    drop(command);
     set(port, "a");
-    process.stop();
+    process.signal("TERM");
+    exit.set_read_timeout(Some(TIMEOUT)).unwrap();
+    assert_eq!(exit.read(&mut [0]).expect("the process exits"), 0);
+    assert!(process.wait().success());
 }
 
 #[test]

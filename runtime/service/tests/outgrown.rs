@@ -2,28 +2,12 @@
 
 use std::{fs, sync::Mutex};
 
-use quorate_service::{Error, Node, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, block_on};
+use quorate_service::{Error, Node, block_on};
 
-use crate::common::cluster;
-
-struct Text(String);
-
-impl StateMachine for Text {
-    type Command = String;
-    type Reply = ();
-
-    fn apply(&mut self, more: String) {
-        self.0 += &more;
-    }
-
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
-    }
-
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
-    }
-}
+use crate::{
+    common::cluster,
+    kinds::{Kind, in_memory},
+};
 
 #[test]
 fn a_node_warns_once_when_its_state_outgrows_the_log() {
@@ -37,15 +21,17 @@ fn a_node_warns_once_when_its_state_outgrows_the_log() {
 
     let mut config = cluster(folder.path(), 1).remove(0);
     (config.replica.raft.log_bytes_max, config.replica.snapshot_log_bytes_min) = (100_000, 10_000);
-    let node = Node::start(config, Text(String::new())).unwrap();
-    let write = |commands| {
-        for _ in 0..commands {
-            while block_on(node.write("x".repeat(5_000))) == Err(Error::Busy) {}
+    let node = Node::start(config, in_memory()).unwrap();
+    let (session, first) = Kind::open_session(&node).unwrap();
+    let write = |numbers: std::ops::RangeInclusive<u64>| {
+        for number in numbers {
+            let name = format!("{number:5000}");
+            while block_on(Kind::write(&node, session, first + number, name.clone())) == Err(Error::Busy) {}
         }
     };
-    write(8);
+    write(1..=8);
     assert_eq!(warnings(), 0);
-    write(80);
+    write(9..=88);
     block_on(node.stop()).unwrap();
     assert_eq!(warnings(), 1);
 }
