@@ -4,5 +4,6 @@ mod fleet;
 mod lab;
 mod note;
 mod outbox;
+mod pacer;
 mod stepper;
 mod values;
