@@ -1,0 +1,120 @@
+//! The overload property, for the tests of quorate's own protocols: **a cluster at half of its capacity
+//! recovers from a disturbance by itself, at a bounded cost.**
+//!
+//! 1. A seed draws a [`Scenario`]: the links, the disks, the payload, the clients' nodes and a [`Trigger`].
+//! 2. Callers that wait for their outcomes measure the capacity of three nodes.
+//! 3. A new cluster is offered half of that, whatever becomes of earlier commands. Then comes the trigger.
+//! 4. The [`Outcome`] must be within the protocol's [`Limits`].
+//!
+//! Links are ordered and independent of each other. Disks and CPUs have no rate.
+//!
+//! `OVERLOAD_SEEDS=100..220` selects other seeds, and `--nocapture` shows the outcome of each.
+#![allow(
+    clippy::cast_possible_truncation,
+    clippy::cast_precision_loss,
+    clippy::cast_sign_loss,
+    reason = "rates and counts are small and positive"
+)]
+
+mod cluster;
+mod network;
+mod property;
+mod scenario;
+
+use std::{env, ops::Range, time::Duration};
+
+use bytes::Bytes;
+use quorate_machine::{Durable, Lab, Machine, NodeId, Tag};
+use serde::Serialize;
+
+pub use self::{
+    cluster::{Call, Cluster},
+    property::{Limits, Outcome, mean_latency_with_loss, run},
+    scenario::{Clients, Scenario, Trigger},
+};
+use crate::depth;
+
+/// The nodes of every cluster.
+pub const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
+
+/// The events of a workload's nodes.
+pub type EventOf<W> = <<W as Workload>::Node as Machine>::Event;
+
+/// The commands that have ended, and whether each has succeeded.
+pub type Ended = Vec<(Tag, bool)>;
+
+/// All that the property needs to know about a protocol.
+pub trait Workload: Default {
+    /// The state machine.
+    type Node: Durable<Message: Serialize>;
+
+    /// The largest payload to draw, in bytes.
+    const PAYLOAD_MAX: f64 = 256e3;
+    /// The fastest link to draw, in Mbit/s.
+    const MBIT_MAX: f64 = 1_000.0;
+    /// How many concurrent callers may measure the capacity.
+    const CALLERS_MAX: usize = usize::MAX;
+    /// How long a command may take in a cluster that has recovered.
+    const LATENCY_MAX: Duration = Duration::from_secs(1);
+    /// Where the clients may be.
+    const CLIENTS: &[Clients] = &[Clients::OnLeader, Clients::OnFollower, Clients::OnAll];
+
+    /// Starts or restarts a node.
+    fn start(&mut self, lab: &mut Lab<Self::Node>, id: NodeId);
+
+    /// Submits the `nth` write. `None` counts as a failure.
+    fn write(&mut self, lab: &mut Lab<Self::Node>, id: NodeId, nth: usize, payload: Bytes) -> Option<Tag>;
+
+    /// Submits a read after the `nth` write. `None` if the protocol has no reads.
+    fn read(&mut self, _lab: &mut Lab<Self::Node>, _id: NodeId, _nth: usize) -> Option<Tag> {
+        None
+    }
+
+    /// Reacts to an event as an application would, and reports the commands that it ends.
+    fn on_event(&mut self, lab: &mut Lab<Self::Node>, id: NodeId, event: EventOf<Self>, ended: &mut Ended);
+
+    /// Whether this node leads. In a protocol without a leader, all do.
+    fn is_leader(_node: &Self::Node) -> bool {
+        true
+    }
+
+    /// A number that grows with the writes that a node has, if all nodes must get all writes.
+    fn progress(_node: &Self::Node) -> u64 {
+        0
+    }
+}
+
+/// `count` seeds in the full tier, and two in the quick one: an overload, and a burst on a follower.
+#[expect(clippy::disallowed_methods, reason = "the caller of `cargo test` may choose the seeds")]
+pub fn seeds(count: u64) -> Range<u64> {
+    const FIRST: u64 = 3;
+    const USAGE: &str = "OVERLOAD_SEEDS is a range such as 100..220";
+
+    let Ok(range) = env::var("OVERLOAD_SEEDS") else {
+        return FIRST..FIRST + depth::scaled(count);
+    };
+    let (first, end) = range.split_once("..").expect(USAGE);
+    first.parse().expect(USAGE)..end.parse().expect(USAGE)
+}
+
+/// The scenarios of [`seeds`].
+pub fn scenarios<W: Workload>(count: u64) -> impl Iterator<Item = Scenario> {
+    seeds(count).map(Scenario::draw::<W>)
+}
+
+/// Asserts that the outcome of every scenario is within the limits.
+#[track_caller]
+#[expect(clippy::print_stdout, reason = "this is the output of a test")]
+pub fn assert_recovers<W: Workload>(scenarios: impl IntoIterator<Item = Scenario>, limits: Limits) {
+    let mut failures = Vec::new();
+    for scenario in scenarios {
+        let outcome = run::<W>(scenario);
+        let line = format!("{scenario}: {outcome}");
+        println!("{line}");
+
+        if !outcome.is_within(limits) {
+            failures.push(line);
+        }
+    }
+    assert!(failures.is_empty(), "{} runs exceed {limits:?}:\n{}", failures.len(), failures.join("\n"));
+}
