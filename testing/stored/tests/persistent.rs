@@ -1,4 +1,4 @@
-//! A persistent state machine: the metadata in its database, its data directory, and a streamed backup.
+//! A persistent state machine: the metadata in its database, its data directory, and streamed backups.
 
 use std::{fs, path::Path};
 
@@ -61,4 +61,49 @@ fn a_cluster_starts_from_a_streamed_backup() {
         assert_eq!(words(&node), "existing first plain second new");
         block_on(node.stop()).unwrap();
     }
+}
+
+/// The words of `20208aa5/write.rs`.
+fn archived_words() -> String {
+    format!("first {}last", "missed ".repeat(40))
+}
+
+/// Starts the nodes of a copy of `20208aa5/archive`.
+fn start_archived(directory: &Path) -> Vec<Node<Persistent<Words>>> {
+    let addresses = addresses([1, 2, 3]);
+    let start = |id: u64| {
+        let nodes = addresses.iter().map(|(id, address)| (*id, address.as_str()));
+        let config = Config::new("words", id, directory.join(id.to_string()), nodes).unwrap();
+        let database = fs::read(path_of(&format!("20208aa5/archive.database-{id}"))).unwrap();
+        Node::start_persistent(config, Persistent::new(postcard::from_bytes(&database).unwrap())).unwrap()
+    };
+    (1..=3).map(start).collect()
+}
+
+#[test]
+fn a_follower_catches_up_from_archived_entries() {
+    let directory = copy("20208aa5/archive");
+    let nodes = start_archived(directory.path());
+
+    let found = (0..10).find_map(|_| block_on(nodes[2].read(|state| state.words.join(" "))).ok());
+    assert_eq!(found, Some(archived_words()));
+    let metrics = block_on(nodes[2].metrics()).unwrap();
+    assert!(!metrics.contains("quorate_stream_bytes_received_total 0\n"), "the log had the entries");
+    assert!(metrics.contains("quorate_streams_installed_total 0\n"), "it received the whole database");
+
+    for node in nodes {
+        block_on(node.stop()).unwrap();
+    }
+}
+
+#[test]
+fn a_cluster_starts_from_a_backup_with_log_entries() {
+    let directory = tempfile::tempdir().unwrap();
+    let backup = fs::File::open(path_of("20208aa5/rescued.backup")).unwrap();
+    let state = Persistent::new(Words::default());
+    let node = Node::start_persistent_from(backup, config(directory.path()), state).unwrap();
+
+    assert_eq!(words(&node), archived_words());
+    assert_eq!(block_on(node.write("new".into())), Ok(43));
+    block_on(node.stop()).unwrap();
 }

@@ -1,5 +1,5 @@
 //! The write-ahead logs of `RaftNode`, the Paxos log, the saga `Executor` and two-phase commit without
-//! cooperative termination. `c3b4687a/write.rs` wrote them.
+//! cooperative termination. The `write.rs` of each release wrote them.
 #![allow(clippy::wildcard_enum_match_arm, reason = "a test matches only the events that it needs")]
 
 use std::time::Duration;
@@ -22,7 +22,7 @@ where
 {
     let mut lab = Lab::new();
     for node in nodes {
-        let folder = ReadOnlyFolder::open(&path_of(&format!("c3b4687a/{name}/{}", node.0))).unwrap().unwrap();
+        let folder = ReadOnlyFolder::open(&path_of(&format!("{name}/{}", node.0))).unwrap().unwrap();
         let (image, dropped) = folder.read_image::<M, Postcard>().unwrap();
         assert_eq!(dropped, None);
         lab.replace_disk(*node, image);
@@ -33,7 +33,7 @@ where
 #[test]
 fn a_raft_node_recovers_its_snapshot_log_and_addresses() {
     use quorate_raft::node::{Builder, Command, Event, RaftNode};
-    let (node, mut lab) = (NODES[0], stored::<RaftNode>("raft", &NODES[..1]));
+    let (node, mut lab) = (NODES[0], stored::<RaftNode>("c3b4687a/raft", &NODES[..1]));
     let mut expected = [&["first and second"][..], &["third"; 9], &["last"]].concat();
     for line in ["today", "after a restart"] {
         lab.start(node, Builder::new(node, [(node, "overridden")]).unwrap()).unwrap();
@@ -54,6 +54,23 @@ fn a_raft_node_recovers_its_snapshot_log_and_addresses() {
     }
 }
 
+/// Node 3 is down, so only the stored membership says that it supports learners.
+#[test]
+fn a_raft_membership_records_the_support_for_learners() {
+    use quorate_raft::node::{Builder, Change, Command, Event, RaftNode};
+    let mut lab = stored::<RaftNode>("20208aa5/archive", &NODES[..2]);
+    for &id in &NODES[..2] {
+        lab.start(id, Builder::new(id, NODES.map(|id| (id, ""))).unwrap()).unwrap();
+    }
+    lab.run(5 * SECOND);
+
+    let add = Change::AddLearner { id: NodeId(4), address: "four".into() };
+    lab.submit(NODES[0], Command::ChangeMembership(vec![add]));
+    lab.run(SECOND);
+    let outcome = lab.take_events().into_iter().find(|(_, event)| event.tag().is_some());
+    assert!(matches!(outcome, Some((_, Event::Proposed { .. }))), "{outcome:?}");
+}
+
 #[test]
 fn a_paxos_log_recovers_the_snapshot_and_the_vote_of_a_node_that_joined() {
     use quorate_paxos::{
@@ -61,7 +78,8 @@ fn a_paxos_log_recovers_the_snapshot_and_the_vote_of_a_node_that_joined() {
         log::{Command, Config, Event, Log},
     };
     let (nodes, initial) = (&NODES[..2], Voters::majority([NODES[0]]).unwrap());
-    let (mut lab, mut expected) = (stored::<Log>("paxos", nodes), vec!["snapshot of first", "second"]);
+    let (mut lab, mut expected) =
+        (stored::<Log>("c3b4687a/paxos", nodes), vec!["snapshot of first", "second"]);
     for line in ["today", "after a restart"] {
         for &id in nodes {
             lab.start(id, Config { joins: id != NODES[0], ..Config::new(id, initial.clone()) }).unwrap();
@@ -93,7 +111,7 @@ fn an_executor_continues_a_generated_plan_and_a_cancellation() {
         let plan = plan.stage(disks.iter().map(|disk| Step::undoable("disk").indexed((*disk).into())));
         Some(plan.stage([Step::pivot("boot").takes("disk")]))
     });
-    let (node, mut lab) = (NODES[0], stored::<Executor>("sagas", &NODES[..1]));
+    let (node, mut lab) = (NODES[0], stored::<Executor>("c3b4687a/sagas", &NODES[..1]));
     lab.start(node, Config::new(node, vec![plan])).unwrap();
     let (mut calls, mut outcomes) = (Vec::new(), Vec::new());
     while let Some((_, event)) = lab.next_event(SECOND) {
@@ -119,7 +137,7 @@ fn an_executor_continues_a_generated_plan_and_a_cancellation() {
 #[test]
 fn a_decision_without_cooperative_termination_reaches_each_participant() {
     use quorate_txn::commit::{Command, Commit, Config, Event, Outcome};
-    let mut lab = stored::<Commit>("commit", &NODES);
+    let mut lab = stored::<Commit>("c3b4687a/commit", &NODES);
     for id in NODES {
         lab.start(id, Config::new(id)).unwrap();
     }
