@@ -124,11 +124,16 @@ impl<M: Durable> Stepper<M> {
     /// Shortens the write-ahead log (WAL): `replace_wal` must atomically replace all of it by the given
     /// records. Once they are durable, pass the returned ticket to [`persisted`](Self::persisted).
     ///
-    /// You can call it at any time. The new records cover all earlier ones, and [`poll`](Self::poll) no
-    /// longer returns those that are still queued. **Never append a record that you polled before the
-    /// checkpoint to the new WAL**: a replay would apply it after newer ones. So write any record that you
-    /// have already polled first. If another thread writes the WAL, `replace_wal` can just put the records
-    /// into that thread's queue, which keeps the order and does not block your loop.
+    /// The new records omit what has ended, even if its event is still queued. **If a crash must not lose an
+    /// event, such as the outcome of a saga, call this only after [`poll`](Self::poll) has returned `None`**
+    /// and you have handled all events. Raft and the Paxos log deliver their entries again after a restart,
+    /// so they allow a checkpoint at any time.
+    ///
+    /// The new records cover all earlier ones, and [`poll`](Self::poll) no longer returns those that are
+    /// still queued. **Never append a record that you polled before the checkpoint to the new WAL**: a replay
+    /// would apply it after newer ones. So write any record that you have already polled first. If another
+    /// thread writes the WAL, `replace_wal` can just put the records into that thread's queue, which keeps
+    /// the order and does not block your loop.
     ///
     /// To copy the state without replacing the WAL, call [`Durable::checkpoint`] on the
     /// [`machine`](Self::machine).

@@ -1,0 +1,146 @@
+//! The driver of `machine/docs/tokio.md`, which users copy.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a driver reads the clock")]
+
+include!(concat!(env!("OUT_DIR"), "/tokio_driver.rs"));
+
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+
+use quorate_raft::node::{Builder, Command, Event, RaftNode};
+
+/// A WAL that always wants a checkpoint.
+struct Disk<R>(Arc<std::sync::Mutex<Vec<R>>>);
+
+impl<R: Send + 'static> Wal<R> for Disk<R> {
+    fn append(&mut self, record: R) -> io::Result<()> {
+        self.0.lock().unwrap().push(record);
+        Ok(())
+    }
+    fn replace(&mut self, records: Vec<R>) -> io::Result<()> {
+        *self.0.lock().unwrap() = records;
+        Ok(())
+    }
+    fn sync(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+    fn is_long(&self) -> bool {
+        true
+    }
+}
+
+fn runtime() -> tokio::runtime::Builder {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    builder.enable_time();
+    builder
+}
+
+mod sagas {
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+
+    use quorate_txn::saga::{
+        Config, Image, Plan, Report, Step,
+        executor::{Command, Event, Executor},
+    };
+
+    use super::*;
+
+    /// Completes each step, and crashes when it gets the outcome.
+    struct Crashing(Vec<Command>);
+
+    impl App<Executor> for Crashing {
+        fn send(&mut self, _: NodeId, _: <Executor as Machine>::Message) {}
+        fn handle(&mut self, event: &Event) -> Option<Tag> {
+            assert!(!matches!(event, Event::Ended { .. }), "the crash");
+            if let Event::Run(run) = event {
+                self.0.push(Command::Report { key: run.key, report: Report::Done("ok".into()) });
+            }
+            None
+        }
+        fn commands(&mut self, _: &Executor) -> Vec<Command> {
+            std::mem::take(&mut self.0)
+        }
+    }
+
+    #[test]
+    fn a_saga_stays_in_the_wal_until_its_outcome_is_handled() {
+        let config = Config::new(NodeId(1), vec![Plan::new("trip").stage([Step::undoable("hotel")])]);
+        let node = Executor::recover(config, Image::default(), 0, Time::ZERO).unwrap();
+        let records = Arc::default();
+        let app = Crashing(vec![Command::Start { plan: "trip", input: "ann".into() }]);
+        let (_client, requests) = Client::<Executor>::new();
+        let driver = drive(node, Disk(Arc::clone(&records)), app, mpsc::channel(1).1, requests);
+
+        let runtime = runtime().build().unwrap();
+        assert!(catch_unwind(AssertUnwindSafe(|| runtime.block_on(driver))).is_err());
+        drop(runtime); // waits until the disk task has written its queue
+
+        let mut image = Image::default();
+        for record in records.lock().unwrap().drain(..) {
+            Executor::absorb(&mut image, record).unwrap();
+        }
+        assert_eq!(image.sagas.len(), 1);
+    }
+}
+
+/// Shows a Raft node to a closure after each turn.
+struct Observer<F>(F);
+
+impl<F: FnMut(&RaftNode)> App<RaftNode> for Observer<F> {
+    fn send(&mut self, _: NodeId, _: quorate_raft::Message) {}
+    fn handle(&mut self, event: &Event) -> Option<Tag> {
+        event.tag()
+    }
+    fn commands(&mut self, node: &RaftNode) -> Vec<Command> {
+        self.0(node);
+        Vec::new()
+    }
+}
+
+fn sole_voter() -> Builder {
+    Builder::new(NodeId(1), [(NodeId(1), "")]).unwrap()
+}
+
+#[test]
+fn a_replay_does_not_sleep_between_batches() {
+    use quorate_raft::{Entry, Image, Index, Payload, Term};
+    const BATCHES: u64 = 500;
+    static SLEEPS: AtomicU64 = AtomicU64::new(0);
+
+    let entry = Entry { term: Term(1), payload: Payload::Data(vec![0; 1000].into()) };
+    let entries = (0..BATCHES).map(|_| entry.clone()).collect();
+    let image = Image { term: Term(1), entries, committed: Index(BATCHES), ..Image::default() };
+    let node = sole_voter().max_message_bytes(1400).start(image, 7, Time::ZERO).unwrap();
+    let (client, requests) = Client::<RaftNode>::new();
+    let mut client = Some(client);
+    let app = Observer(|node: &RaftNode| {
+        if node.status().delivered >= Index(BATCHES) {
+            drop(client.take());
+        }
+    });
+
+    let runtime = runtime().on_thread_park(|| _ = SLEEPS.fetch_add(1, SeqCst)).build().unwrap();
+    runtime.block_on(drive(node, Disk(Arc::default()), app, mpsc::channel(1).1, requests)).unwrap();
+    assert!(SLEEPS.load(SeqCst) < BATCHES / 10, "{SLEEPS:?} sleeps");
+}
+
+#[tokio::test]
+async fn a_burst_waits_in_front_of_the_state_machine() {
+    const PAYLOAD_BYTES: usize = IN_FLIGHT_BYTES_MAX / 8 - COMMAND_BYTES;
+
+    let (client, requests) = Client::<RaftNode>::new();
+    let mut calls = tokio::task::JoinSet::new();
+    for client in vec![Arc::new(client); 50] {
+        let command = Command::Propose(vec![0; PAYLOAD_BYTES].into());
+        calls.spawn(async move { client.call(command, PAYLOAD_BYTES).await });
+    }
+
+    let node = sole_voter().start(quorate_raft::Image::default(), 7, Time::ZERO).unwrap();
+    let mut in_flight_max = 0;
+    let app = Observer(|node: &RaftNode| in_flight_max = node.status().outstanding.max(in_flight_max));
+    drive(node, Disk(Arc::default()), app, mpsc::channel(1).1, requests).await.unwrap();
+
+    assert_eq!(in_flight_max, 8);
+    for outcome in calls.join_all().await {
+        assert!(matches!(outcome, Some(Event::Proposed { .. })), "{outcome:?}");
+    }
+}
