@@ -13,6 +13,7 @@
 mod cluster;
 mod common;
 mod dialer;
+mod fairness;
 mod folder;
 mod network;
 mod peers;
