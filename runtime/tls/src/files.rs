@@ -74,13 +74,20 @@ impl Content {
         Ok(Arc::new(roots))
     }
 
-    /// Fails if the first certificate, which is the own one, has expired at this time.
-    pub(crate) fn check_end(&self, at: UnixTime) -> Result<(), TlsError> {
+    /// Fails if the first certificate, which is the own one, has expired or is not valid yet at this time.
+    pub(crate) fn check_life(&self, at: UnixTime) -> Result<(), TlsError> {
         // Other problems with the file are reported when it is used.
-        let end = self.lives().ok().and_then(|lives| Some(lives.first()?.end));
-        let Some(end) = end.filter(|end| *end < at.as_secs()) else { return Ok(()) };
-        let not_after = UnixTime::since_unix_epoch(Duration::from_secs(end));
-        let reason = CertificateError::ExpiredContext { time: at, not_after };
+        let lives = self.lives().unwrap_or_default();
+        let Some(life) = lives.first() else { return Ok(()) };
+
+        let time = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
+        let reason = if at.as_secs() > life.end {
+            CertificateError::ExpiredContext { time: at, not_after: time(life.end) }
+        } else if at.as_secs() < life.begin {
+            CertificateError::NotValidYetContext { time: at, not_before: time(life.begin) }
+        } else {
+            return Ok(());
+        };
         Err(TlsError::Unacceptable { path: self.path.clone(), reason })
     }
 

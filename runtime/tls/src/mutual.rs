@@ -33,6 +33,7 @@ struct Configs {
     client: Arc<ClientConfig>,
     server: Arc<ServerConfig>,
     own: Own,
+    life: Option<Life>,
 }
 
 /// The own certificate, and what others check it with.
@@ -54,10 +55,10 @@ impl Mutual {
     /// # Errors
     /// [`TlsError`], for the first problem with the files.
     pub fn open(files: &Files, own: &str) -> Result<Self, TlsError> {
-        let own = name(own)?;
+        let name = name(own)?;
         let paths = [files.authority.clone(), files.certificate.clone(), files.key.clone()];
-        let configs = Renewed::new(paths, Box::new(move |contents, _| Configs::read(contents, &own)))?;
-        Ok(Self { configs })
+        let configs = Renewed::new(paths, Box::new(move |contents, _| Configs::read(contents, &name)))?;
+        Ok(Self { configs: configs.for_node(own) })
     }
 
     /// Whether peers will still accept the current certificate after this duration.
@@ -66,16 +67,20 @@ impl Mutual {
         self.configs.get().own.check(UnixTime::since_unix_epoch(then)).is_ok()
     }
 
+    /// When the current certificate or its CA certificate expires, as the time since the Unix epoch.
+    pub fn expiry(&self) -> Duration {
+        Duration::from_secs(self.configs.get().life.map_or(0, |life| life.end))
+    }
+
     /// The time until the current certificate or its CA certificate expires.
     pub fn remaining(&self) -> Duration {
-        let end = self.configs.get().own.life().map_or(0, |life| life.end);
-        Duration::from_secs(end.saturating_sub(UnixTime::now().as_secs()))
+        self.expiry().saturating_sub(Duration::from_secs(UnixTime::now().as_secs()))
     }
 
     /// Whether the certificate is due for renewal: a third of its lifetime is left, or two weeks if that is
     /// less.
     pub fn is_ending(&self) -> bool {
-        self.configs.get().own.life().is_none_or(|life| life.is_ending(UnixTime::now().as_secs()))
+        self.configs.get().life.is_none_or(|life| life.is_ending(UnixTime::now().as_secs()))
     }
 
     /// Connects to the peer whose certificate has the name `to`.
@@ -125,7 +130,7 @@ impl Configs {
         client.resumption = Resumption::disabled();
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
-        Ok(Self { client: Arc::new(client), server: Arc::new(server), own })
+        Ok(Self { client: Arc::new(client), server: Arc::new(server), life: own.life(), own })
     }
 }
 

@@ -61,8 +61,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Reads the certificate and the key; the CA file is not needed. An expired certificate is served at
-    /// startup, because some clients do not check it, but never replaces another on reload.
+    /// Reads the certificate and the key; the CA file is not needed. A certificate outside its validity
+    /// period is served at startup, because some clients do not check it, but replaces no other on reload.
     ///
     /// # Errors
     /// [`TlsError`], for the first problem with the files.
@@ -81,7 +81,7 @@ impl Server {
     }
 
     fn read([certificate, key]: &[Content; 2], turn: Turn) -> Result<ServerConfig, TlsError> {
-        match certificate.check_end(UnixTime::now()) {
+        match certificate.check_life(UnixTime::now()) {
             Err(error) if turn == Turn::First => {
                 tracing::warn!(%error, "clients that check the certificate will not connect");
             }

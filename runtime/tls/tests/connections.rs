@@ -140,3 +140,20 @@ async fn an_expired_certificate_does_not_replace_one_that_works() {
     // Some clients do not check it, so it is better than none.
     Server::open(&files).unwrap();
 }
+
+#[tokio::test]
+async fn a_certificate_that_is_not_valid_yet_does_not_replace_one_that_works() {
+    let folder = tempfile::tempdir().unwrap();
+    let files = issue(&new_authority(), ONE, folder.path());
+    let client = Client::open(&files.authority).unwrap();
+    let server = Server::open(&files).unwrap();
+
+    let key = rcgen::KeyPair::from_pem(&fs::read_to_string(&files.key).unwrap()).unwrap();
+    let mut early = rcgen::CertificateParams::new([ONE.to_owned()]).unwrap();
+    early.not_before = rcgen::date_time_ymd(3000, 1, 1);
+    fs::write(&files.certificate, early.self_signed(&key).unwrap().pem()).unwrap();
+
+    let (called, accepted) = sockets().await;
+    let (called, accepted) = tokio::join!(client.connect(ONE, called), server.accept(accepted));
+    greet(called, accepted).await.unwrap();
+}
