@@ -36,6 +36,9 @@ pub(super) fn end(error: &EndError) -> Problem {
         EndError::Run(RunError::Journal(failed)) if failed.source.kind() == ErrorKind::StorageFull => {
             Problem::new(error).hint("free some space on that disk, then start the node again")
         }
+        EndError::Run(RunError::Journal(failed)) if failed.source.kind() == ErrorKind::QuotaExceeded => {
+            Problem::new(error).hint(RAISE_QUOTA)
+        }
         EndError::Run(RunError::Journal(_)) => {
             Problem::new(error).hint("the disk may be failing; check it before the node is started again")
         }
@@ -53,6 +56,9 @@ const PROTECT_CLIENTS: &str =
 
 const MAKE_ROOM: &str =
     "the disk is full: free enough space for a copy of the write-ahead log, then start the node again";
+
+const RAISE_QUOTA: &str =
+    "the disk quota is used up: raise it or delete other files, then start the node again";
 
 const REPLACE: &str =
     "keep a copy of the directory; this build cannot read it, and has not changed any file in it";
@@ -101,6 +107,9 @@ fn folder(error: &FolderError) -> Problem {
         FolderError::Unwritable { source, .. } if source.kind() == ErrorKind::StorageFull => {
             problem.hint(MAKE_ROOM)
         }
+        FolderError::Unwritable { source, .. } if source.kind() == ErrorKind::QuotaExceeded => {
+            problem.hint(RAISE_QUOTA)
+        }
         FolderError::Unwritable { .. } => {
             problem.hint("choose another directory with --data, or change its permissions")
         }
@@ -129,6 +138,9 @@ fn journal(error: &JournalFolderError) -> Problem {
     match error {
         JournalFolderError::Io { source, .. } if source.kind() == ErrorKind::StorageFull => {
             problem.hint(MAKE_ROOM)
+        }
+        JournalFolderError::Io { source, .. } if source.kind() == ErrorKind::QuotaExceeded => {
+            problem.hint(RAISE_QUOTA)
         }
         JournalFolderError::Io { .. } => {
             problem.hint("check the disk and the permissions; the data itself is not the cause")

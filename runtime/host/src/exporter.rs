@@ -9,7 +9,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{Listener, transport::require_loopback};
+use crate::{Listener, RetryingListener, transport::require_loopback};
 
 const REQUEST_BYTES_MAX: usize = 4096;
 const CONNECTIONS_MAX: usize = 16;
@@ -71,15 +71,11 @@ where
 }
 
 async fn serve(listener: Listener, pages: Pages) -> io::Result<()> {
-    let listener = listener.into_tokio()?;
+    let mut listener = RetryingListener::new(listener, None)?;
     let pages = Arc::new(pages);
     let mut exchanges = JoinSet::new();
     loop {
-        let Ok((stream, _)) = listener.accept().await else {
-            // No file descriptor is free, so an immediate retry would spin.
-            tokio::time::sleep(Duration::from_millis(100)).await;
-            continue;
-        };
+        let (stream, _) = listener.accept().await;
         while exchanges.try_join_next().is_some() {}
         if exchanges.len() >= CONNECTIONS_MAX && timeout(STALL_MAX, exchanges.join_next()).await.is_err() {
             exchanges.shutdown().await;

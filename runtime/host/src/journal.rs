@@ -3,19 +3,21 @@
 use std::sync::Arc;
 
 use quorate_journal::Report;
+use quorate_machine::NodeId;
 use tokio::{sync::watch, time::Instant};
 
 use crate::{Limits, Metrics, slow_disk::Transition};
 
 /// The function that takes a journal's reports, and a receiver that changes with the journal's progress.
 pub(crate) fn observe(
+    node: NodeId,
     metrics: Arc<Metrics>,
 ) -> (impl Fn(Report<'_>) + Send + Sync + 'static, watch::Receiver<()>) {
     let (notify, progress) = watch::channel(());
-    (move |report: Report<'_>| record(&report, &metrics, &notify), progress)
+    (move |report: Report<'_>| record(node, &report, &metrics, &notify), progress)
 }
 
-fn record(report: &Report<'_>, metrics: &Metrics, notify: &watch::Sender<()>) {
+fn record(node: NodeId, report: &Report<'_>, metrics: &Metrics, notify: &watch::Sender<()>) {
     match report {
         Report::Progress => notify.send_replace(()),
         Report::Written { records, bytes } => {
@@ -29,26 +31,27 @@ fn record(report: &Report<'_>, metrics: &Metrics, notify: &watch::Sender<()>) {
             metrics.journal_sync_nanos_max.raise(nanos);
             match metrics.slow_disk.classify(Instant::now(), *took) {
                 Some(Transition::Slow) => tracing::warn!(
+                    node = node.0,
                     ?took,
                     "the disk is slow: writes wait for it, and a leader may be replaced because it responds late"
                 ),
                 Some(Transition::FastAgain(slow_syncs)) => {
-                    tracing::warn!(slow_syncs, "the disk is fast again");
+                    tracing::warn!(node = node.0, slow_syncs, "the disk is fast again");
                 }
                 None => {}
             }
         }
         Report::CheckpointBegun { generation, journal_bytes } => {
-            tracing::info!(generation, journal_bytes, "checkpoint begun");
+            tracing::info!(node = node.0, generation, journal_bytes, "checkpoint begun");
         }
         Report::CheckpointDone { generation, bytes } => {
             metrics.checkpoints.add(1);
             metrics.checkpoint_bytes.set(*bytes);
-            tracing::info!(generation, bytes, "checkpoint published");
+            tracing::info!(node = node.0, generation, bytes, "checkpoint published");
         }
-        Report::Failed(error) => tracing::error!(%error, "cannot write the write-ahead log"),
+        Report::Failed(error) => tracing::error!(node = node.0, %error, "cannot write the write-ahead log"),
         Report::NotCut(error) => {
-            tracing::warn!(%error, "cannot truncate the unsynced tail of the write-ahead log");
+            tracing::warn!(node = node.0, %error, "cannot truncate the unsynced tail of the write-ahead log");
         }
         _ => {}
     }

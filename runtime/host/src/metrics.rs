@@ -20,7 +20,7 @@ impl Number {
         self.0.fetch_max(value, Ordering::Relaxed);
     }
 
-    fn get(&self) -> u64 {
+    pub(crate) fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
 }
@@ -32,6 +32,10 @@ macro_rules! metrics {
         pub struct Metrics {
             $(pub(crate) $field: Number,)*
             pub(crate) slow_disk: SlowDisk,
+            /// The bytes that wait for the disk, as of the last turn of the event loop.
+            pub(crate) journal_queued_bytes: Number,
+            /// In seconds since the Unix epoch. Zero without TLS.
+            pub(crate) certificate_expiry: Number,
         }
 
         impl Metrics {
@@ -128,7 +132,7 @@ impl Sample {
 impl Metrics {
     /// All metrics in the Prometheus text format.
     pub fn prometheus(&self) -> String {
-        let mut page = Sample::page(self.samples());
+        let mut page = Sample::page(self.samples().chain(self.certificate_sample()));
         // Seconds are the base unit of Prometheus. The names in nanoseconds stay for existing dashboards.
         for Sample { family, kind, help, value, .. } in self.samples() {
             let Some((before, after)) = family.split_once("_nanoseconds") else { continue };
@@ -141,6 +145,16 @@ impl Metrics {
             );
         }
         page
+    }
+
+    /// `None` without TLS, so that an alert on the expiry does not fire.
+    fn certificate_sample(&self) -> Option<Sample> {
+        let expiry = self.certificate_expiry.get();
+        if expiry == 0 {
+            return None;
+        }
+        let help = "When this node's certificate or its CA's expires, in Unix time.";
+        Some(Sample::new("quorate_certificate_expiry_timestamp_seconds", "gauge", help, expiry))
     }
 }
 

@@ -67,5 +67,6 @@ impl<A: Application> Ports<A> {
         self.peers.flush();
         self.application.on_turn_end();
         self.metrics.journal_bytes.set(self.journal.journal_bytes());
+        self.metrics.journal_queued_bytes.set(self.journal.queued_bytes() as u64);
     }
 }

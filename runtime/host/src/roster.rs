@@ -71,7 +71,7 @@ impl Roster {
         commands: &mut Commands<C>,
     ) {
         for (id, advertised) in members.iter().filter(|(id, _)| **id != self.own) {
-            let advertised = parse(*id, advertised);
+            let advertised = parse(self.own, *id, advertised);
             let listed = self.listed.get(id).cloned().filter(|listed| Some(listed) != advertised.as_ref());
             commands.connect_any(*id, listed.into_iter().chain(advertised));
             self.seen.insert(*id);
@@ -102,20 +102,20 @@ impl Roster {
     /// know the address yet. Call it in each turn while there is a leader and the membership is settled.
     pub fn introduce(&mut self, now: Time, members: &BTreeMap<NodeId, Bytes>) -> Option<Address> {
         let (_, pause) = self.next_attempt.filter(|(at, _)| *at <= now)?;
-        let advertised = parse(self.own, members.get(&self.own)?);
+        let advertised = parse(self.own, self.own, members.get(&self.own)?);
         let address = self.listed.get(&self.own).filter(|own| is_better(own, advertised.as_ref())).cloned();
         self.next_attempt = address.is_some().then(|| (now + pause, pause.saturating_mul(2).min(PAUSE_MAX)));
         address
     }
 }
 
-fn parse(id: NodeId, bytes: &[u8]) -> Option<Address> {
+fn parse(own: NodeId, member: NodeId, bytes: &[u8]) -> Option<Address> {
     if bytes.is_empty() {
         return None;
     }
     let address = std::str::from_utf8(bytes).ok().and_then(|address| address.parse().ok());
     if address.is_none() {
-        tracing::error!(node = %id, address = ?bytes, "the address of a member cannot be read");
+        tracing::error!(node = own.0, %member, address = ?bytes, "the address of a member cannot be read");
     }
     address
 }

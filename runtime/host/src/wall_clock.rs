@@ -53,7 +53,7 @@ impl WallClock {
 
     /// Checks the own clock for as long as it is polled, so that the end of a jump is noticed, and warns
     /// while it is wrong.
-    pub(crate) async fn watch(&self) {
+    pub(crate) async fn watch(&self, node: NodeId) {
         let mut was_far_off = false;
         loop {
             let (system, now) = (system(), self.now());
@@ -61,11 +61,12 @@ impl WallClock {
             if is_far_off && !was_far_off {
                 let direction = if system > now { "ahead of" } else { "behind" };
                 tracing::warn!(
+                    node = node.0,
                     "this node's clock is {:.1} s {direction} the cluster's time: check the clocks of all nodes",
                     system.abs_diff(now).as_secs_f64()
                 );
             } else if was_far_off && !is_far_off {
-                tracing::info!("this node's clock is close to the cluster's time again");
+                tracing::warn!(node = node.0, "this node's clock is close to the cluster's time again");
             }
             was_far_off = is_far_off;
             tokio::time::sleep(CHECK_EVERY).await;

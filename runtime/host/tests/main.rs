@@ -17,6 +17,7 @@ mod fairness;
 mod folder;
 mod network;
 mod peers;
+mod reconnect;
 mod recovery;
 mod replaced;
 mod restored;

@@ -52,6 +52,38 @@ async fn hosts_with_certificates_commit_writes() {
 }
 
 #[tokio::test]
+async fn the_metrics_have_the_expiry_of_the_certificate_in_use() {
+    let mut cluster = Cluster::new(2);
+    let without_tls = cluster.open(2).unwrap().host.metrics();
+    assert!(!without_tls.prometheus().contains("quorate_certificate"));
+
+    let authority = Authority::new(&new_key().unwrap()).unwrap();
+    let files = issue(&cluster, &authority, 1);
+    let renew_ca = |minutes: u64| {
+        let until = SystemTime::now() + Duration::from_secs(60 * minutes);
+        fs::write(&files.authority, authority.certificate(until).unwrap()).unwrap();
+        let seconds = until.duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs();
+        format!("\nquorate_certificate_expiry_timestamp_seconds {seconds}\n")
+    };
+    let sample = renew_ca(10);
+    let network = Network::default().with_certificates(files.clone());
+    let listener = cluster.listener(1);
+    let mut scrapes = tokio::time::interval(Duration::from_millis(100));
+    let node = cluster.open_on(&network, cluster.config(1), listener).unwrap().start();
+    assert!(node.metrics.prometheus().contains(&sample));
+
+    until("a running host", || node.metrics.dials_failed() > 1).await;
+    let sample = renew_ca(20);
+    let renewal = async {
+        while !node.metrics.prometheus().contains(&sample) {
+            scrapes.tick().await;
+        }
+    };
+    soon("the new expiry", renewal).await;
+    node.stop().await;
+}
+
+#[tokio::test]
 pub(crate) async fn a_node_is_rejected_with_the_certificate_of_another_or_without_any() {
     let (mut cluster, authority) = (Cluster::new(3), Authority::new(&new_key().unwrap()).unwrap());
     let network = Network::default().with_certificates(issue(&cluster, &authority, 1));

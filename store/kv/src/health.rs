@@ -37,7 +37,7 @@ impl Health {
         let missing: Vec<String> =
             self.handle.unreachable().iter().map(|node| format!("node {}", node.0)).collect();
         if missing.is_empty() {
-            return "this node has no leader, and is connected to all other nodes".to_owned();
+            return "this node has no leader, and has not yet found a broken connection".to_owned();
         }
         format!("this node has no leader, and cannot connect to {}", missing.join(", "))
     }

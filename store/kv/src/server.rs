@@ -33,13 +33,13 @@ use std::{
     time::Duration,
 };
 
-use quorate_host::{Handle, Listener, Sample};
+use quorate_host::{Handle, Listener, RetryingListener, Sample};
 use quorate_replica::Seen;
 use quorate_tls::Stream;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     io::AsyncWriteExt as _,
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     sync::{oneshot, watch},
     task::JoinSet,
     time::{Instant, timeout},
@@ -81,7 +81,7 @@ pub(crate) struct Endpoint {
 /// Accepts clients until it is stopped.
 #[derive(Debug)]
 pub struct Server {
-    listener: TcpListener,
+    listener: RetryingListener,
     shared: Arc<Shared>,
     /// How long a stopping server waits for clients.
     drain_max: Duration,
@@ -140,7 +140,7 @@ impl Server {
     ) -> std::io::Result<Self> {
         let Endpoint { listener, tls, password } = endpoint;
         let address = listener.address();
-        let listener = listener.into_tokio()?;
+        let listener = RetryingListener::new(listener, None)?;
         let counters = Counters::default();
         limits.connections_max = descriptors::clients_max(limits.connections_max, peers_max);
         let budget = Arc::new(MemoryBudget::new(limits.command_bytes_max));
@@ -174,7 +174,7 @@ impl Server {
 
     /// Serves clients until `stop` becomes true. Then each connection finishes its pending commands and
     /// closes. A client that does not read its replies is disconnected after a timeout.
-    pub async fn run(self, stop: watch::Receiver<bool>) {
+    pub async fn run(mut self, stop: watch::Receiver<bool>) {
         let mut stopped = stop.clone();
         let mut connections = JoinSet::new();
         loop {
@@ -183,11 +183,7 @@ impl Server {
                 biased;
                 () = until_true(&mut stopped) => break,
                 Some(_) = connections.join_next() => {}
-                accepted = self.listener.accept() => match accepted {
-                    Ok((stream, _)) => self.accept(stream, &mut connections, &stop).await,
-                    // No file descriptors are left, so an immediate retry would spin.
-                    Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
-                },
+                (stream, _) = self.listener.accept() => self.accept(stream, &mut connections, &stop).await,
             }
         }
         drop(self.listener);

@@ -1,16 +1,13 @@
 use std::{
-    fmt, io,
+    fmt,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
     str::FromStr,
 };
 
 use socket2::SockRef;
-use tokio::net::lookup_host;
 
 use super::AddressError;
 
-/// How many addresses of one name are tried.
-const FOUND_MAX: usize = 8;
 /// The longest name of a host, in bytes.
 const NAME_BYTES_MAX: usize = 253;
 
@@ -31,11 +28,6 @@ impl Address {
     pub fn to_listen(&self) -> SocketAddr {
         let port = || self.0.rsplit_once(':')?.1.parse().ok();
         self.to_socket().unwrap_or_else(|| (unspecified(), port().unwrap_or(0)).into())
-    }
-
-    /// The current addresses of the host.
-    pub(crate) async fn look_up(&self) -> io::Result<Vec<SocketAddr>> {
-        Ok(lookup_host(&self.0).await?.take(FOUND_MAX).collect())
     }
 }
 

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::pending,
+    net::IpAddr,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
@@ -27,12 +28,15 @@ struct List {
 #[derive(Debug)]
 struct Newest {
     incarnation: u64,
-    /// The number of the connection.
+    source: Option<IpAddr>,
+    /// The number of the connection. It has a receiver while the connection is open.
     connection: watch::Sender<u64>,
     /// Whether this node is connected to the peer.
     is_connected: bool,
     /// Changes when the peer's system no longer answers.
     unresponsive: watch::Sender<()>,
+    /// Changes when the peer connects.
+    accepted: watch::Sender<()>,
 }
 
 impl Allowlist {
@@ -68,13 +72,26 @@ impl Allowlist {
     }
 
     /// Ends the peer's connection before this one. The returned value changes when this one has to end, too.
-    pub(crate) fn register(&self, introduction: &Introduction) -> Result<watch::Receiver<u64>, Refusal> {
+    pub(crate) fn register(
+        &self,
+        introduction: &Introduction,
+        source: Option<IpAddr>,
+    ) -> Result<watch::Receiver<u64>, Refusal> {
         let mut allowlist = self.lock();
         let newest = allowlist.allowed.get_mut(&introduction.from()).ok_or(Refusal::Stranger)?;
         if introduction.incarnation() < newest.incarnation {
             return Err(Refusal::OldIncarnation);
         }
+
+        // If the peer has restarted or moved without closing its connection, the one to it leads nowhere either.
+        let has_changed = introduction.incarnation() > newest.incarnation || source != newest.source;
+        if has_changed && !newest.connection.is_closed() {
+            newest.unresponsive.send_replace(());
+        }
+
         newest.incarnation = introduction.incarnation();
+        newest.source = source;
+        newest.accepted.send_replace(());
         newest.connection.send_modify(|number| *number = number.wrapping_add(1));
         Ok(newest.connection.subscribe())
     }
@@ -109,9 +126,18 @@ impl Allowlist {
 
     /// Waits until the peer's system no longer answers.
     pub(crate) async fn until_unresponsive(&self, peer: NodeId) {
-        let unresponsive = self.lock().allowed.get(&peer).map(|newest| newest.unresponsive.subscribe());
-        let Some(mut unresponsive) = unresponsive else { return pending().await };
-        if unresponsive.changed().await.is_err() {
+        self.until_signal(peer, |newest| &newest.unresponsive).await;
+    }
+
+    /// Waits until the next connection from the peer is accepted.
+    pub(crate) async fn until_accepted(&self, peer: NodeId) {
+        self.until_signal(peer, |newest| &newest.accepted).await;
+    }
+
+    async fn until_signal(&self, peer: NodeId, signal: fn(&Newest) -> &watch::Sender<()>) {
+        let signal = self.lock().allowed.get(&peer).map(|newest| signal(newest).subscribe());
+        let Some(mut signal) = signal else { return pending().await };
+        if signal.changed().await.is_err() {
             // The peer was removed, so `Peers` ends this connection.
             pending::<()>().await;
         }
@@ -126,9 +152,11 @@ impl List {
     fn allow(&mut self, peer: NodeId) {
         let new = || Newest {
             incarnation: 0,
+            source: None,
             connection: watch::channel(0).0,
             is_connected: false,
             unresponsive: watch::channel(()).0,
+            accepted: watch::channel(()).0,
         };
         self.allowed.entry(peer).or_insert_with(new);
     }

@@ -56,7 +56,8 @@ impl Dialer {
     /// after an error or a panic, and whenever the connection is lost.
     ///
     /// It runs on the node's tokio runtime, so it must not block. Its future is dropped after
-    /// [`Limits::handshake_max`](crate::Limits::handshake_max).
+    /// [`Limits::handshake_max`](crate::Limits::handshake_max), or sooner to start over if that node has
+    /// connected to this one meanwhile.
     ///
     /// If nothing arrives from a peer for five seconds, both connections with it are closed. If only the
     /// outgoing one stops delivering, the transport must fail it, for example with `TCP_USER_TIMEOUT` or

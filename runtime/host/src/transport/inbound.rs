@@ -1,17 +1,21 @@
 //! Where incoming connections come from: the host's own socket, or the application's transport.
 
-use std::{fmt, io, net::SocketAddr, time::Duration};
+use std::{
+    fmt, io,
+    net::{IpAddr, SocketAddr},
+};
 
 use bytes::BytesMut;
+use quorate_machine::NodeId;
 use quorate_tls::Stream;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     sync::mpsc,
-    time::{sleep, timeout},
+    time::timeout,
 };
 
-use super::{ByteStream, Connection, Listener, gate::UNRESPONSIVE_MAX};
+use super::{ByteStream, Connection, Listener, RetryingListener, gate::UNRESPONSIVE_MAX};
 
 /// The source of incoming connections. `L` is the listening socket, before and after it is registered with
 /// the runtime.
@@ -28,31 +32,36 @@ pub(crate) enum Inbound<S = Stream> {
 
 impl Acceptor {
     /// Must be called within a tokio runtime.
-    pub(crate) fn into_tokio(self) -> io::Result<Acceptor<TcpListener>> {
+    pub(crate) fn into_tokio(self, node: NodeId) -> io::Result<Acceptor<RetryingListener>> {
         match self {
-            Self::Socket(listener) => listener.into_tokio().map(Acceptor::Socket),
+            Self::Socket(listener) => RetryingListener::new(listener, Some(node)).map(Acceptor::Socket),
             Self::Application(connections) => Ok(Acceptor::Application(connections)),
         }
     }
 }
 
-impl Acceptor<TcpListener> {
+impl Acceptor<RetryingListener> {
     /// `None` once the application has dropped all handles.
     pub(crate) async fn next(&mut self) -> Option<Inbound<TcpStream>> {
         match self {
-            Self::Socket(listener) => loop {
-                if let Ok((socket, address)) = listener.accept().await {
-                    return Some(Inbound::Socket(socket, address));
-                }
-                // No file descriptor is free, so an immediate retry would spin.
-                sleep(Duration::from_millis(100)).await;
-            },
+            Self::Socket(listener) => {
+                let (socket, address) = listener.accept().await;
+                Some(Inbound::Socket(socket, address))
+            }
             Self::Application(connections) => connections.recv().await.map(Inbound::Authenticated),
         }
     }
 }
 
 impl Inbound {
+    /// The IP address of the other end. `None` for a custom transport.
+    pub(crate) const fn source(&self) -> Option<IpAddr> {
+        match self {
+            Self::Socket(_, address) => Some(address.ip()),
+            Self::Authenticated(_) => None,
+        }
+    }
+
     pub(crate) fn bytes(&mut self) -> &mut dyn ByteStream {
         match self {
             Self::Socket(stream, _) => stream,

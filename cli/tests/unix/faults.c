@@ -1,0 +1,33 @@
+// A preloaded library that plays a faulty resolver and a faulty disk. It sends no DNS query.
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+int getaddrinfo(const char *name, const char *port, const struct addrinfo *hints, struct addrinfo **found) {
+    fprintf(stderr, "resolving %s\n", name);
+    if (access("no-names", F_OK) == 0) {
+        return EAI_NONAME;
+    }
+    while (strcmp(name, "hung.invalid") == 0) {
+        pause();
+    }
+    if (strcmp(name, "slow.invalid") == 0) {
+        sleep(6);
+    }
+    return ((typeof(&getaddrinfo))dlsym(RTLD_NEXT, "getaddrinfo"))("127.0.0.1", port, hints, found);
+}
+
+int fdatasync(int file) {
+    if (access("over-quota", F_OK) == 0) {
+        errno = EDQUOT;
+        return -1;
+    }
+    while (access("frozen", F_OK) == 0) {
+        usleep(10000);
+    }
+    return fsync(file);
+}

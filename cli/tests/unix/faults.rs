@@ -1,0 +1,144 @@
+//! Lasting faults of the resolver, the disk and the process: the log names them, and the node recovers.
+
+use std::{fs, io::Write as _, net::TcpStream, process::Command};
+
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
+use tempfile::TempDir;
+
+use crate::{
+    command::set,
+    common::{Process, assert_contains, free_ports, quorate},
+};
+
+/// Nodes that run with `faults.c`. Their host name, or a file in their working directory, selects a fault.
+struct Faulty {
+    directory: TempDir,
+    host: &'static str,
+    size: u16,
+    /// The client port of node 1.
+    port: u16,
+}
+
+impl Faulty {
+    fn new(size: u16, host: &'static str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("faults.c"), include_str!("faults.c")).unwrap();
+        let arguments = ["-shared", "-fPIC", "faults.c", "-ldl", "-o", "faults.so"];
+        let status = Command::new("cc").args(arguments).current_dir(&directory).status().unwrap();
+        assert!(status.success());
+
+        Self { directory, host, size, port: free_ports(size) }
+    }
+
+    fn start(&self, id: u16) -> Process {
+        let mut command = quorate(&["serve"]);
+        command.arg(format!("--id={id}")).arg(format!("--data={id}"));
+        command.arg(format!("--client={}", self.port + id - 1));
+        command.arg(format!("--listen={}", self.port + id + 99));
+        command.arg(format!("--metrics={}", self.port + id + 199));
+        for peer in 1..=self.size {
+            command.arg(format!("--peer={peer}={}:{}", self.host, self.port + peer + 99));
+        }
+
+        command.current_dir(&self.directory).env("LD_PRELOAD", "./faults.so");
+        Process::start(command)
+    }
+
+    fn begin(&self, fault: &str) {
+        fs::write(self.directory.path().join(fault), "").unwrap();
+    }
+
+    fn end(&self, fault: &str) {
+        fs::remove_file(self.directory.path().join(fault)).unwrap();
+    }
+}
+
+#[track_caller]
+fn only_line_with(node: &Process, words: &str) -> String {
+    let output = node.output();
+    let lines: Vec<_> = output.lines().filter(|line| line.contains(words)).collect();
+    assert_eq!(lines.len(), 1, "{output}");
+    lines[0].to_owned()
+}
+
+#[test]
+fn nodes_connect_although_each_lookup_outlasts_the_handshake_timeout() {
+    let cluster = Faulty::new(2, "slow.invalid");
+    let nodes = [1, 2].map(|id| cluster.start(id));
+    nodes[0].wait_until("a leader", |output| output.contains("leader=1") || output.contains("leader=2"));
+}
+
+#[test]
+fn a_hung_lookup_is_logged_and_does_not_delay_a_stop() {
+    let cluster = Faulty::new(2, "hung.invalid");
+    let mut node = cluster.start(1);
+    node.wait_for("the name lookup has not finished");
+
+    node.stop();
+    only_line_with(&node, "resolving hung.invalid");
+}
+
+#[test]
+fn failing_lookups_are_logged_once_and_so_is_their_end() {
+    let cluster = Faulty::new(2, "node.invalid");
+    cluster.begin("no-names");
+    let nodes = [1, 2].map(|id| cluster.start(id));
+    let node = &nodes[0];
+    node.wait_for("cannot connect to peer");
+    let lookups = node.output().matches("resolving").count();
+    node.wait_until("more attempts", |output| output.matches("resolving").count() >= lookups + 2);
+
+    cluster.end("no-names");
+    node.wait_for("connected to peer again");
+    let warning = only_line_with(node, "cannot connect to peer");
+    for part in ["node=1", "peer=n2", "node.invalid", "failed to lookup"] {
+        assert_contains(&warning, part);
+    }
+}
+
+#[test]
+fn a_hung_disk_is_logged_while_it_hangs() {
+    let cluster = Faulty::new(1, "127.0.0.1");
+    let node = cluster.start(1);
+    set(cluster.port, "a");
+
+    cluster.begin("frozen");
+    let mut client = TcpStream::connect(("127.0.0.1", cluster.port)).unwrap();
+    client.write_all(b"SET b 1\r\n").unwrap();
+    node.wait_for("the disk does not respond");
+
+    cluster.end("frozen");
+    node.wait_for("the disk responds again");
+}
+
+#[test]
+fn an_exceeded_quota_is_not_called_a_failing_disk() {
+    let cluster = Faulty::new(1, "127.0.0.1");
+    let mut node = cluster.start(1);
+    set(cluster.port, "a");
+
+    let mut client = TcpStream::connect(("127.0.0.1", cluster.port)).unwrap();
+    cluster.begin("over-quota");
+    let _ = client.write_all(b"SET b 1\r\n"); // a write of its own may have stopped the node already
+    node.wait_for("the disk quota is used up");
+    assert!(!node.wait().success());
+}
+
+#[test]
+fn each_port_logs_once_that_file_descriptors_are_exhausted() {
+    let cluster = Faulty::new(1, "127.0.0.1");
+    let node = cluster.start(1);
+    set(cluster.port, "a");
+
+    let pid = Pid::from_raw(node.id().try_into().unwrap());
+    let none = Rlimit { current: Some(0), ..getrlimit(Resource::Nofile) };
+    let enough = prlimit(pid, Resource::Nofile, none).unwrap();
+    let ports = [cluster.port, cluster.port + 100, cluster.port + 200];
+    let _waiting = ports.map(|port| TcpStream::connect(("127.0.0.1", port)).unwrap());
+    node.wait_until("the warnings", |output| output.matches("Too many open files").count() >= 3);
+
+    prlimit(pid, Resource::Nofile, enough).unwrap();
+    node.wait_until("their end", |output| output.matches("accepting connections again").count() == 3);
+    assert_eq!(node.output().matches("cannot accept connections").count(), 3);
+    set(cluster.port, "b");
+}
