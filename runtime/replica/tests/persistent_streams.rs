@@ -75,7 +75,12 @@ pub(crate) fn the_stream_of_a_lost_follower_is_closed() {
     cluster.kill(follower);
     cluster.run(STREAM_TIMEOUT + SECOND, 0);
     cluster.run(SECOND, 1000);
-    assert_eq!(cluster.troubles, [], "a backlog has grown");
+
+    let [(sender, Event::StreamFailed { to, why })] = &cluster.troubles[..] else {
+        panic!("{:?}", cluster.troubles);
+    };
+    assert!(*to == follower && why.to_string().contains("stream timeout"), "{why}");
+    assert_eq!(cluster.counters(*sender).failed, 1);
 }
 
 #[test]

@@ -3,7 +3,10 @@
 //!
 //! A stream has only committed entries, so it continues if its sender no longer leads.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::{
+    collections::{BTreeMap, VecDeque},
+    vec::Vec,
+};
 use core::time::Duration;
 
 use bytes::Bytes;
@@ -99,15 +102,19 @@ impl Sender {
         self.streams.values().map(|stream| stream.expires_at.min(send_at(stream))).min()
     }
 
-    pub(super) fn on_wake(&mut self, now: Time, out: &mut Effects) {
+    /// Returns the followers whose streams have expired.
+    pub(super) fn on_wake(&mut self, now: Time, out: &mut Effects) -> Vec<NodeId> {
+        let mut expired = Vec::new();
         self.streams.retain(|to, stream| {
             if stream.expires_at <= now {
                 out.emit(Task::Close { stream: stream.id });
+                expired.push(*to);
                 return false;
             }
             stream.send(now, *to, out);
             true
         });
+        expired
     }
 
     /// `origin` is random for each run of the node, so that ids are not used again after a restart.
