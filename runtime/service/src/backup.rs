@@ -202,7 +202,7 @@ pub(crate) fn open_stopped(config: &Config) -> Result<ReadOnlyFolder, BackupErro
 pub(crate) fn read_wal(folder: &ReadOnlyFolder) -> Result<(Image, Option<DroppedTail>), BackupError> {
     let (wal, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
     if let Some(dropped) = &dropped_tail {
-        tracing::warn!("{dropped}");
+        tracing::warn!(node = folder.identity().node.0, "{dropped}");
     }
     Ok((wal, dropped_tail))
 }

@@ -10,12 +10,12 @@ use crate::{
 };
 
 #[test]
-fn a_node_warns_once_when_its_state_outgrows_the_log() {
+fn a_node_warns_once_when_its_state_outgrows_the_log_and_each_line_names_its_node() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("log");
     // The nodes of other tests log here too, but their states are small.
     let log = Mutex::new(fs::File::create(&path).unwrap());
-    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(log).init();
+    tracing_subscriber::fmt().with_ansi(false).with_writer(log).init();
     let warnings =
         || fs::read_to_string(&path).unwrap().matches("raise `replica.raft.log_bytes_max`").count();
 
@@ -34,4 +34,11 @@ fn a_node_warns_once_when_its_state_outgrows_the_log() {
     write(9..=88);
     block_on(node.stop()).unwrap();
     assert_eq!(warnings(), 1);
+
+    let log = fs::read_to_string(&path).unwrap();
+    let (complete, _) = log.rsplit_once('\n').unwrap();
+    assert!(complete.contains("role changed node=1"), "{log}");
+    for line in complete.lines().filter(|line| line.contains(" quorate_")) {
+        assert!(line.contains(" node="), "{line}");
+    }
 }

@@ -166,7 +166,7 @@ impl Archive for FileArchive {
             self.shrink_to(0);
             if !std::mem::replace(&mut self.has_warned, true) {
                 let directory = self.space.directory.display();
-                tracing::warn!(%directory, %error, "cannot archive entries, so lagging followers receive the whole database");
+                tracing::warn!(node = self.space.node, %directory, %error, "cannot archive entries, so lagging followers receive the whole database");
             }
         }
     }
@@ -212,7 +212,7 @@ mod tests {
     use super::{Archive as _, FileArchive, Space};
 
     fn open(directory: &Path, bytes_max: u64) -> FileArchive {
-        FileArchive::open(Space { directory: directory.to_owned(), reserve: 0 }, bytes_max)
+        FileArchive::open(Space { node: 1, directory: directory.to_owned(), reserve: 0 }, bytes_max)
     }
 
     /// Record `n` has the indexes `2n` and `2n + 1`, and takes 129 bytes.

@@ -7,6 +7,8 @@ use super::spool::SEGMENT_BYTES;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Space {
+    /// The owner of the directory, for the log.
+    pub(super) node: u64,
     pub(super) directory: PathBuf,
     /// How many bytes the WAL may need. If they were used up, one follower that lags could fill the disk of
     /// one leader after the other.
@@ -15,7 +17,11 @@ pub(crate) struct Space {
 
 impl Space {
     pub(crate) fn of(config: &crate::Config) -> Self {
-        Self { directory: config.data.clone(), reserve: config.replica.raft.log_bytes_max as u64 }
+        Self {
+            node: config.id,
+            directory: config.data.clone(),
+            reserve: config.replica.raft.log_bytes_max as u64,
+        }
     }
 
     /// A stream with a backlog ends if less is free.

@@ -83,7 +83,7 @@ mod tests {
     #[test]
     fn bytes_come_back_in_order_and_sent_segments_are_freed() {
         let directory = tempfile::tempdir().unwrap();
-        let mut spool = FileSpool::new(Space { directory: directory.path().to_owned(), reserve: 0 });
+        let mut spool = FileSpool::new(Space { node: 1, directory: directory.path().to_owned(), reserve: 0 });
         let first = vec![1; usize::try_from(SEGMENT_BYTES).unwrap()];
         for bytes in [&first[..], b"abc", b"de"] {
             spool.push(bytes).unwrap();
@@ -97,7 +97,7 @@ mod tests {
     #[test]
     fn the_reserve_stays_free_although_the_backlog_is_small() {
         let directory = tempfile::tempdir().unwrap();
-        let mut spool = FileSpool::new(Space { directory: directory.path().to_owned(), reserve: 0 });
+        let mut spool = FileSpool::new(Space { node: 1, directory: directory.path().to_owned(), reserve: 0 });
         spool.push(b"a").unwrap();
         spool.space.reserve = u64::MAX / 2;
         let error = spool.push(b"b").unwrap_err();
