@@ -9,6 +9,10 @@
 //! Type `add 2 127.0.0.1:9102` into the first, and then any of [`COMMANDS`] into either. Restart a node with
 //! the same arguments.
 //!
+//! Nodes on several hosts need mutual TLS. Create their certificates with
+//! `quorate certificate --cluster-id redb-kv 1=node-a 2=node-b`, and begin the arguments of node 1 with
+//! `--certificates certificates/node-1` (after `--`, for `cargo run`).
+//!
 //! `restore=FILE` in place of `new` starts a node of a new cluster from a backup. Restart such a node with
 //! `new`.
 //!
@@ -28,12 +32,13 @@ use std::{
 };
 
 use quorate_service::{
-    BackupStream, Config, Error as Failure, Node, Persistent, PersistentStateMachine as _, block_on,
+    BackupStream, CertificateFiles, Config, Error as Failure, Node, Persistent, PersistentStateMachine as _,
+    block_on,
 };
 
 use self::kv::{Command, Error, Kv, Reply};
 
-const USAGE: &str = "the arguments are: new|join|restore=FILE|rescue=FILE DIRECTORY ID ID=ADDRESS...";
+const USAGE: &str = "the arguments are: [--certificates DIRECTORY] new|join|restore=FILE|rescue=FILE DIRECTORY ID ID=ADDRESS...";
 const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, backup FILE, retries, metrics";
 
 fn main() -> Result<(), Error> {
@@ -46,6 +51,10 @@ pub(crate) fn run(
     arguments: &[&str],
     tune: impl FnOnce(&mut Config, Persistent<Kv>) -> Persistent<Kv>,
 ) -> Result<(), Error> {
+    let (certificates, arguments) = match arguments {
+        ["--certificates", directory, rest @ ..] => (Some(directory), rest),
+        _ => (None, arguments),
+    };
     let [mode, directory, id, nodes @ ..] = arguments else { return Err(USAGE.into()) };
     let nodes = nodes.iter().map(|node| {
         let (id, address) = node.split_once('=').ok_or(USAGE)?;
@@ -60,6 +69,7 @@ pub(crate) fn run(
         _ => return Err(USAGE.into()),
     };
     let mut config = configure("redb-kv", id.parse()?, directory.join("wal"), nodes)?;
+    config.certificates = certificates.map(CertificateFiles::in_folder);
     let database = directory.join("kv.redb");
     if let Some(file) = rescued {
         return rescue(&config, &database, file);

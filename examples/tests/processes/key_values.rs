@@ -29,10 +29,11 @@ pub(crate) fn run_node(arguments: &[&str]) {
 
 pub(crate) fn every_write_is_applied_once(kills: u32) {
     let directory = tempfile::tempdir().unwrap();
-    let cluster = Cluster::new(directory.path());
+    let cluster = Cluster::with_tls(directory.path());
     // A member that lags during the load needs a stream, so the rate limit is lowered only once all have the
     // rows.
     let nodes = [0, 1, 2].map(|place| cluster.start("new", place, FAST));
+    assert_ne!(metric(&nodes[0], "quorate_certificate_expiry_timestamp_seconds"), 0);
     assert_eq!(nodes[0].ask("load row 1"), "ok");
     for node in &nodes {
         assert_eq!(node.ask("put name Ada"), "ok");
@@ -126,11 +127,17 @@ fn a_new_cluster_starts_from(backup: &Path, checksum: &str, mut count: u64) {
 struct Cluster<'a> {
     directory: &'a Path,
     addresses: [String; 4],
+    has_tls: bool,
 }
 
 impl<'a> Cluster<'a> {
     fn new(directory: &'a Path) -> Self {
-        Self { directory, addresses: free_addresses() }
+        Self { directory, addresses: free_addresses(), has_tls: false }
+    }
+
+    fn with_tls(directory: &'a Path) -> Self {
+        crate::certificates::issue(directory, "redb-kv", 4);
+        Self { has_tls: true, ..Self::new(directory) }
     }
 
     /// Starts the node with the id `place + 1`.
@@ -138,10 +145,13 @@ impl<'a> Cluster<'a> {
         let (id, rate) = ((place + 1).to_string(), rate.to_string());
         let listed = (1..).zip(&self.addresses[..=place.max(2)]);
         let listed = listed.map(|(id, address)| format!("{id}={address}"));
-        Process::server(
-            child("key values").args([&rate, mode, &id, &id]).args(listed).current_dir(self.directory),
-        )
-        .0
+
+        let mut command = child("key values");
+        command.current_dir(self.directory).arg(rate);
+        if self.has_tls {
+            command.args(["--certificates", &format!("certificates-{id}")]);
+        }
+        Process::server(command.args([mode, &id, &id]).args(listed)).0
     }
 }
 

@@ -10,6 +10,8 @@
     reason = "a test with processes and threads, which fails by panicking"
 )]
 
+#[path = "../../../runtime/service/tests/certificates.rs"]
+mod certificates;
 mod database;
 mod key_values;
 #[path = "../../postgres.rs"]

@@ -1,14 +1,9 @@
 //! Configurations of clusters in one process, and their starts and stops.
 
-use std::{
-    fs,
-    path::Path,
-    time::{Duration, SystemTime},
-};
+use std::path::Path;
 
 use quorate_service::{Address, CertificateFiles, Config, Node, Replicated, block_on};
 use quorate_sim::ports::free_addresses;
-use quorate_tls::{Authority, new_key};
 use tempfile::TempDir;
 
 use crate::kinds::Counter;
@@ -30,17 +25,10 @@ pub(crate) fn cluster(folder: &Path, nodes: u64) -> Vec<Config> {
 
 /// The same with a certificate for each node.
 pub(crate) fn certified_cluster(folder: &Path, nodes: u64) -> Vec<Config> {
-    let (authority, until) =
-        (Authority::new(&new_key().unwrap()).unwrap(), SystemTime::now() + Duration::from_secs(3600));
     let mut configs = cluster(folder, nodes);
+    crate::certificates::issue(folder, &name(folder), configs.len());
     for (id, config) in (1..).zip(&mut configs) {
-        let files = CertificateFiles::in_folder(folder.join(format!("certificates-{id}")));
-        fs::create_dir(files.key.parent().unwrap()).unwrap();
-        let (key, name) = (new_key().unwrap(), format!("{id}.{}.quorate.internal", name(folder)));
-        fs::write(&files.authority, authority.certificate(until).unwrap()).unwrap();
-        fs::write(&files.certificate, authority.sign(&key, &[name], until).unwrap()).unwrap();
-        fs::write(&files.key, key).unwrap();
-        config.certificates = Some(files);
+        config.certificates = Some(CertificateFiles::in_folder(folder.join(format!("certificates-{id}"))));
     }
     configs
 }

@@ -6,7 +6,7 @@
 //! curl localhost:8102/seats
 //! ```
 //!
-//! `docs/seats.md` describes all requests.
+//! `docs/seats.md` describes all requests, and how to run the nodes on several hosts.
 #![allow(clippy::print_stdout, reason = "it says where it serves")]
 
 mod admin;
@@ -15,7 +15,7 @@ mod http;
 
 use std::{env, error::Error};
 
-use quorate_service::{Config, Ended, Node, Sessions};
+use quorate_service::{CertificateFiles, Config, Ended, Node, Sessions};
 use tokio::{net::TcpListener, signal};
 
 use hall::Hall;
@@ -45,13 +45,20 @@ fn place(args: &[String]) -> Result<(u64, Place), Box<dyn Error>> {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
+    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(std::io::stderr).init();
     run(&env::args().skip(1).collect::<Vec<_>>()).await
 }
 
 /// Serves until the process gets SIGTERM (Ctrl-C on Windows), or the node fails.
 pub(crate) async fn run(args: &[String]) -> Result<(), Box<dyn Error>> {
+    let (certificates, args) = match args {
+        [option, directory, rest @ ..] if option == "--certificates" => (Some(directory), rest),
+        _ => (None, args),
+    };
     let (id, place) = place(args)?;
-    let config = Config::new("seats", id, place.data, (1..).zip(place.nodes.iter().map(String::as_str)))?;
+    let mut config = Config::new("seats", id, place.data, (1..).zip(place.nodes.iter().map(String::as_str)))?;
+    config.certificates = certificates.map(CertificateFiles::in_folder);
+
     #[cfg(unix)]
     let mut terminated = signal::unix::signal(signal::unix::SignalKind::terminate())?;
     #[cfg(windows)]

@@ -10,6 +10,8 @@
     reason = "a test with processes and threads, which fails by panicking"
 )]
 
+#[path = "../certificates.rs"]
+mod certificates;
 mod counter;
 mod killed_restores;
 #[allow(dead_code, reason = "the tests of one process use the rest")]

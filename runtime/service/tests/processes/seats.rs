@@ -32,9 +32,11 @@ pub(crate) async fn run_node(arguments: &[&str]) {
 /// Starts a node, and waits until it accepts clients.
 fn start_node(id: usize, folder: &Path, http: &str, nodes: &[String]) -> Process {
     let id = id.to_string();
-    let (process, line) =
-        Process::server(child("seats").arg(&id).arg(folder.join(&id)).arg(http).args(nodes));
+    let mut command = child("seats");
+    command.arg("--certificates").arg(folder.join(format!("certificates-{id}")));
+    let (process, line) = Process::server(command.arg(&id).arg(folder.join(&id)).arg(http).args(nodes));
     assert!(line.starts_with("Node"), "{line}");
+    assert!(client::ask(http, "GET", "/metrics").1.contains("quorate_certificate_expiry"), "no mTLS");
     process
 }
 
@@ -53,6 +55,7 @@ impl Service {
     fn start() -> Self {
         let (folder, addresses) = (tempfile::tempdir().unwrap(), free_addresses::<{ 2 * NODES }>());
         let (peers, http) = (addresses[..NODES].to_vec(), addresses[NODES..].to_vec());
+        crate::certificates::issue(folder.path(), "seats", NODES);
         let processes =
             (0..NODES).map(|nth| start_node(nth + 1, folder.path(), &http[nth], &peers)).collect();
         let (changed_in, changed) = mpsc::channel();
