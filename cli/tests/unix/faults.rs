@@ -131,8 +131,8 @@ fn each_port_logs_once_that_file_descriptors_are_exhausted() {
     set(cluster.port, "a");
 
     let pid = Pid::from_raw(node.id().try_into().unwrap());
-    let none = Rlimit { current: Some(0), ..getrlimit(Resource::Nofile) };
-    let enough = prlimit(pid, Resource::Nofile, none).unwrap();
+    let zero = Rlimit { current: Some(0), ..getrlimit(Resource::Nofile) };
+    let enough = prlimit(pid, Resource::Nofile, zero).unwrap();
     let ports = [cluster.port, cluster.port + 100, cluster.port + 200];
     let _waiting = ports.map(|port| TcpStream::connect(("127.0.0.1", port)).unwrap());
     node.wait_until("the warnings", |output| output.matches("Too many open files").count() >= 3);

@@ -4,6 +4,7 @@
 //! The processes run this same program, so it has its own `main`.
 #![allow(
     clippy::disallowed_methods,
+    clippy::disallowed_types,
     clippy::panic,
     clippy::print_stdout,
     clippy::unwrap_used,
