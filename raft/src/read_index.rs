@@ -143,6 +143,13 @@ impl Raft {
         Ok(())
     }
 
+    /// Whether this read has its read index, and waits for the entries up to there. For `quorate-replica`;
+    /// not part of the public API.
+    #[doc(hidden)]
+    pub fn has_read_index(&self, tag: Tag) -> bool {
+        self.reads.requests.iter().any(|request| request.read_index.is_some() && request.tags.contains(&tag))
+    }
+
     /// Combines the reads submitted since the last flush into one request, and sends the unsent requests to
     /// the leader. A leader queues them for its own next round.
     pub(crate) fn request_read_index(&mut self, now: Time, out: &mut impl Effects) {

@@ -54,9 +54,11 @@ impl Raft {
     }
 
     /// Whether this node knows that it has been removed, so that no leader would accept its commands. A
-    /// joining node is in no earlier membership, so its commands wait until it is added.
+    /// joining node is in no earlier membership, so its commands wait until it is added. For
+    /// `quorate-replica`; not part of the public API.
+    #[doc(hidden)]
     #[inline]
-    pub(crate) fn knows_own_removal(&self) -> bool {
+    pub fn knows_own_removal(&self) -> bool {
         let was_member =
             || self.membership.newest_first().any(|it| it.addresses().contains_key(&self.config.id));
         self.membership.is_reported_removed(self.committed)

@@ -1,14 +1,15 @@
 //! An operator's commands: leadership transfer, the check before a node is stopped, and log compaction.
 
-use alloc::vec::Vec;
+use alloc::{collections::VecDeque, vec::Vec};
 
 use quorate_machine::{NodeId, Tag, Time};
-use quorate_raft::{Index, Raft, Refusal, Role, node::Transfer};
+use quorate_raft::{Index, Members, Raft, Refusal, Role, node::Transfer};
 
 use crate::{
     Event, Failure, Query, Replicated,
     compaction::deliverable,
     protocol::{Out, Protocol, earlier},
+    ready::ReadyCheck,
 };
 
 /// The commands that have no outcome yet.
@@ -17,6 +18,8 @@ pub(crate) struct Admin {
     transfer: Option<Transfer>,
     /// In the order of their deadlines.
     checks: Vec<StopCheck>,
+    /// In the order of their deadlines, and of their requests to Raft.
+    pub(crate) ready_checks: VecDeque<ReadyCheck>,
     /// Callers that wait for a compaction, each with the index that Raft's snapshot must reach.
     compactions: Vec<(Tag, Index)>,
 }
@@ -35,7 +38,9 @@ struct StopCheck {
 impl Admin {
     #[inline]
     pub(crate) fn deadline(&self) -> Option<Time> {
-        earlier(self.transfer.map(|transfer| transfer.until), self.checks.first().map(|check| check.until))
+        let stop = self.checks.first().map(|check| check.until);
+        let ready = self.ready_checks.front().map(|check| check.until);
+        earlier(self.transfer.map(|transfer| transfer.until), earlier(stop, ready))
     }
 
     pub(crate) fn has_compactions(&self) -> bool {
@@ -45,6 +50,7 @@ impl Admin {
     /// The tags of all callers.
     pub(crate) fn into_tags(self) -> impl Iterator<Item = Tag> {
         let (transfer, checks) = (self.transfer.map(|it| it.tag), self.checks.into_iter().map(|it| it.tag));
+        let checks = checks.chain(self.ready_checks.into_iter().map(|check| check.tag));
         checks.chain(transfer).chain(self.compactions.into_iter().map(|(tag, _)| tag))
     }
 }
@@ -55,16 +61,30 @@ impl StopCheck {
         if status.role != Role::Leader {
             return Some(Err(rejection(Refusal::NotLeader { leader: status.leader })));
         }
+
         let is_ready = |id| {
+            if id == status.id {
+                return status.durable >= self.last;
+            }
             let mut fresh = raft.progress().filter(|peer| peer.last_contact >= Some(self.since));
-            id == status.id || fresh.any(|peer| peer.id == id && peer.matched >= self.last)
+            fresh.any(|peer| peer.id == id && peer.matched >= self.last)
         };
-        let voters = raft.members().voters();
-        if voters.has_quorum(|id| id != self.node && is_ready(id)) {
+        if self.leaves_quorum(raft.members(), is_ready) {
             return Some(Ok(()));
         }
-        let is_hopeless = self.until <= now || !voters.has_quorum(|id| id != self.node);
+
+        let is_hopeless = self.until <= now || !self.leaves_quorum(raft.members(), |_| true);
         is_hopeless.then_some(Err(Failure::NeededForQuorum { node: self.node.0 }))
+    }
+
+    /// Whether the other ready nodes are a quorum, both now and after the membership change in progress.
+    /// Joining nodes count for the latter, because the change waits until they are ready.
+    fn leaves_quorum(&self, members: &Members, is_ready: impl Fn(NodeId) -> bool) -> bool {
+        let voters = members.voters();
+        let counts = |id| id != self.node && (is_ready(id) || !voters.contains(id));
+        let target = members.target();
+        let remaining = target.iter().filter(|id| counts(**id)).count();
+        voters.has_quorum(counts) && remaining > target.len() / 2
     }
 }
 
@@ -113,6 +133,8 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
 
     #[cold]
     fn report_outcomes(&mut self, now: Time, out: &mut Out<S, Q>) {
+        self.report_ready_checks(now, out);
+
         let Self { admin: Admin { transfer, checks, .. }, raft, .. } = self;
         if let Some(ended) = transfer.take_if(|it| it.is_done(raft) || it.until <= now) {
             out.emit(outcome_event(

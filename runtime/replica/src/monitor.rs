@@ -120,6 +120,11 @@ impl<S, Q> Protocol<S, Q> {
     }
 
     fn progress_of(&self, now: Time, id: NodeId) -> Option<MemberProgress> {
+        // Raft keeps the role that it had.
+        if self.is_broken() {
+            return None;
+        }
+
         let status = self.raft.status();
         let (matched, contact_at, gets_chunks) = if id == status.id && status.role == Role::Leader {
             (status.durable, Some(now), false)
@@ -141,10 +146,10 @@ impl<S, Q> Protocol<S, Q> {
     /// The highest index that is known to be committed. Raft's commit index can be lower: it stays within its
     /// own log, and after a restart within what the WAL has recorded.
     pub(crate) fn committed(&self) -> Index {
-        self.raft.status().committed.max(self.caught_up_at).max(self.progress.upto)
+        self.raft.status().committed.max(self.lag.leader_committed()).max(self.progress.upto)
     }
 
     pub(crate) fn is_catching_up(&self) -> bool {
-        self.progress.upto < self.caught_up_at
+        self.lag.is_catching_up(self.progress.upto)
     }
 }

@@ -35,6 +35,7 @@ mod persistent_starts;
 mod persistent_streams;
 mod read_back;
 mod reader;
+mod ready;
 mod restarts;
 mod sessions;
 mod sim;

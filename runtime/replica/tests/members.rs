@@ -155,3 +155,22 @@ fn a_follower_that_waits_for_a_snapshot_reports_that_it_is_catching_up() {
     lab.run(Duration::from_secs(1));
     assert!(!lab.node(follower).unwrap().is_catching_up());
 }
+
+/// At 5,000 writes per second, the leader's window is full, so its commit index arrives before the entries.
+#[test]
+pub(crate) fn a_follower_with_a_slower_disk_is_catching_up_only_if_it_falls_behind() {
+    for (sync, falls_behind) in [(Duration::from_millis(20), false), (Duration::from_secs(2), true)] {
+        let (mut lab, leader, follower) = three();
+        lab.run(Duration::from_secs(1));
+        lab.delay(|_, _, _| Duration::from_micros(100));
+        lab.delay_disk(follower, sync);
+
+        let mut has_reported = false;
+        for _ in 0..2_500 {
+            lab.submit(leader, Command::Write(String::new()));
+            lab.run(Duration::from_micros(200));
+            has_reported |= lab.node(follower).unwrap().is_catching_up();
+        }
+        assert_eq!(has_reported, falls_behind, "with syncs of {sync:?}");
+    }
+}

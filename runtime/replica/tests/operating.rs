@@ -12,7 +12,7 @@ use crate::{
 type NodeCommand = Command<(u64, String), Look>;
 
 /// A healthy cluster with a short log, its leader, and the followers.
-fn three() -> (Cluster, NodeId, [NodeId; 2]) {
+pub(crate) fn three() -> (Cluster, NodeId, [NodeId; 2]) {
     let mut cluster = Cluster::new(1);
     cluster.run(SECOND, 10);
     cluster.run(SECOND / 4, 0);
@@ -37,7 +37,7 @@ fn outcome(cluster: &mut Cluster, tag: Tag) -> Result<(), Failure> {
     ended.unwrap()
 }
 
-fn execute(cluster: &mut Cluster, id: NodeId, command: NodeCommand) -> Result<(), Failure> {
+pub(crate) fn execute(cluster: &mut Cluster, id: NodeId, command: NodeCommand) -> Result<(), Failure> {
     let tag = cluster.ask(id, command);
     outcome(cluster, tag)
 }
@@ -184,4 +184,32 @@ pub(crate) fn a_compaction_keeps_the_entries_that_a_follower_lacks() {
     cluster.start(down).unwrap();
     cluster.check_end(&ALL);
     assert_eq!(cluster.counters(leader).opened, 0);
+}
+
+/// The removal is in the leader's log, but joint consensus has not begun. It will leave two voters.
+#[test]
+pub(crate) fn a_node_must_stay_while_another_one_is_being_removed() {
+    for phase in 0..5 {
+        let (mut cluster, leader, [needed, removed]) = three();
+        for id in ALL {
+            cluster.lab.delay_disk(id, SECOND / 10);
+        }
+        cluster.run(phase * SECOND / 100, 0);
+        cluster.ask(leader, Command::Change(Change { add: vec![], remove: vec![removed] }));
+        cluster.tick();
+
+        let outcome = execute(&mut cluster, leader, Command::OkToStop(needed));
+        assert_eq!(outcome, Err(Failure::NeededForQuorum { node: needed.0 }));
+    }
+}
+
+#[test]
+pub(crate) fn a_node_must_stay_while_the_leaders_disk_hangs() {
+    let (mut cluster, leader, [needed, _]) = three();
+    cluster.lab.delay_disk(leader, 600 * SECOND);
+    cluster.run(SECOND / 10, 10);
+
+    let outcome = execute(&mut cluster, leader, Command::OkToStop(needed));
+    assert_eq!(outcome, Err(Failure::NeededForQuorum { node: needed.0 }));
+    assert_eq!(execute(&mut cluster, leader, Command::OkToStop(leader)), Ok(()));
 }

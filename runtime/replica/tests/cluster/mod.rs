@@ -271,6 +271,7 @@ impl<K: Kind> Subject for Cluster<K> {
             (0, Clients::Restless) if by % 32 == 5 => {
                 Command::TransferLeadership(Some(NodeId(rng.below(6))).filter(|to| to.0 > 0))
             }
+            (0, Clients::Restless) if by % 32 == 6 => Command::CheckReady,
             (0, Clients::Restless) if by % 16 == 7 => Command::Compact,
             (0, Clients::Restless) if by % 4 == 0 => Command::Change(replacement(rng)),
             (0, _) if by % 3 == 0 => Command::Snapshot,
@@ -409,6 +410,7 @@ impl<K: Kind> App<Driven<K>> for Client {
             | Command::AddLearner(..)
             | Command::TransferLeadership(_)
             | Command::OkToStop(_)
+            | Command::CheckReady
             | Command::Compact => return,
             Command::Read(_) | Command::Snapshot => CounterOp::Read,
             Command::Write(Request::Plain(by)) => CounterOp::Add(*by),
