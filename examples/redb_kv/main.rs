@@ -39,7 +39,7 @@ use quorate_service::{
 use self::kv::{Command, Error, Kv, Reply};
 
 const USAGE: &str = "the arguments are: [--certificates DIRECTORY] new|join|restore=FILE|rescue=FILE DIRECTORY ID ID=ADDRESS...";
-const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, backup FILE, retries, metrics";
+const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, backup FILE, retries, ready, metrics";
 
 fn main() -> Result<(), Error> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -137,6 +137,10 @@ impl Client {
             }
             ["backup", path] => save(block_on(self.node.stream_backup())?, path).map(|()| "ok".into()),
             ["retries"] => Ok(self.retries.to_string()),
+            ["ready"] => {
+                block_on(self.node.ready())?;
+                Ok("ok".into())
+            }
             ["metrics"] => Ok(block_on(self.node.metrics())?),
             _ => Err(format!("the commands are: {COMMANDS}").into()),
         }

@@ -23,6 +23,7 @@ pub(super) fn router(service: Service) -> Router {
         .route("/sessions/{session}/{number}", put(write))
         .route("/stock/{item}", get(count))
         .route("/changes/{after}", get(changes))
+        .route("/ready", get(ready))
         .route("/status", get(status))
         .route("/metrics", get(metrics))
         .route("/members/{id}", put(add_member))
@@ -74,6 +75,11 @@ async fn status(service: State<Service>) -> Reply {
     Ok(Json(json!({ "leader": status.leader, "term": status.term, "applied": status.applied, "job": claim })))
 }
 
+/// For load balancers.
+async fn ready(service: State<Service>) -> Reply<()> {
+    Ok(Json(service.node.ready().await.map_err(Error::NotReady)?))
+}
+
 async fn metrics(service: State<Service>) -> Result<String, HttpError> {
     Ok(service.node.metrics().await?)
 }
@@ -103,6 +109,7 @@ impl From<Error> for HttpError {
             | Error::Busy
             | Error::CatchingUp
             | Error::NotAMember
+            | Error::NotReady(_)
             | Error::Stopped => StatusCode::SERVICE_UNAVAILABLE,
             Error::Expired => StatusCode::GONE,
             Error::Refused(_) | Error::AskLeader | Error::OtherCluster { .. } | Error::ReusedId { .. } => {

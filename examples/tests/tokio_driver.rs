@@ -48,7 +48,7 @@ mod sagas {
     struct Crashing(Vec<Command>);
 
     impl App<Executor> for Crashing {
-        fn send(&mut self, _: NodeId, _: <Executor as Machine>::Message) {}
+        fn send(&mut self, _: NodeId, (): ()) {}
         fn handle(&mut self, event: &Event) -> Option<Tag> {
             assert!(!matches!(event, Event::Ended { .. }), "the crash");
             if let Event::Run(run) = event {
@@ -129,7 +129,7 @@ async fn a_burst_waits_in_front_of_the_state_machine() {
 
     let (client, requests) = Client::<RaftNode>::new();
     let mut calls = tokio::task::JoinSet::new();
-    for client in vec![Arc::new(client); 50] {
+    for client in std::iter::repeat_n(Arc::new(client), 50) {
         let command = Command::Propose(vec![0; PAYLOAD_BYTES].into());
         calls.spawn(async move { client.call(command, PAYLOAD_BYTES).await });
     }

@@ -69,7 +69,7 @@ fn address(error: &AddressError, options: &Options) -> Problem {
             Problem::new(error).hint(match option_of(*address, options).0 {
                 "--client" => PROTECT_CLIENTS,
                 "--metrics" => {
-                    "use 127.0.0.1:PORT, or add --public-metrics to let anyone who can reach the port read /metrics and /health"
+                    "use 127.0.0.1:PORT, or add --public-metrics to let anyone who can reach the port read /metrics, /ready and /health"
                 }
                 _ => "nodes on several hosts need --certificates DIR; otherwise use 127.0.0.1:PORT",
             })

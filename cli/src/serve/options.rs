@@ -49,7 +49,7 @@ pub(crate) struct Options {
     /// `quorate member add` or `replace`
     #[arg(long)]
     pub(crate) join: bool,
-    /// Address for Prometheus metrics (/metrics) and health checks (/health)
+    /// Address for Prometheus metrics (/metrics) and health checks (/ready, /health)
     #[arg(long, value_name = "ADDRESS", value_parser = units::address)]
     pub(crate) metrics: Option<SocketAddr>,
     /// Cluster name; nodes of other clusters are rejected

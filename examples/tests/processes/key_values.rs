@@ -84,6 +84,7 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     expect_counts(&nodes[0], &mut count, INCREMENTS);
     assert_eq!(nodes[3].ask("get count"), count.to_string());
     assert_ne!(metric(&nodes[3], "quorate_streams_installed_total"), 0);
+    assert!((0..10).any(|_| nodes[3].ask("get count") == count.to_string() && nodes[3].ask("ready") == "ok"));
     let checksum = nodes[0].ask("checksum");
     assert!(checksum.starts_with("252 rows"), "{checksum}");
     for node in &nodes {

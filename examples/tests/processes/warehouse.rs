@@ -51,6 +51,8 @@ pub(crate) fn survives_kills_and_rejects_bad_requests(_kills: u32) {
     let new_token = sell_out_and_await_restock(&cluster, "washer");
     nodes[leader - 1] = Some(cluster.start("start", leader));
     assert_eq!(cluster.retry(leader, "GET /stock/bolt", &Value::Null), (200, json!(WRITES)));
+    let is_ready = || cluster.send(leader, "GET /ready", &Value::Null).is_ok_and(|it| it.0 == 200);
+    assert!((0..10).any(|_| cluster.retry(leader, "GET /stock/bolt", &Value::Null).0 == 200 && is_ready()));
 
     // The former leader's late write reaches the new one.
     let late = cluster.write(leader, &json!({ "restock": { "item": "nut", "token": old_token } }));

@@ -1,6 +1,6 @@
 //! A small HTTP server for metrics and health checks.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, pin::Pin, sync::Arc, time::Duration};
 
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -14,6 +14,8 @@ use crate::{Listener, RetryingListener, transport::require_loopback};
 const REQUEST_BYTES_MAX: usize = 4096;
 const CONNECTIONS_MAX: usize = 16;
 const EXCHANGE_MAX: Duration = Duration::from_secs(5);
+/// Leaves time for the response.
+const PROBE_MAX: Duration = Duration::from_millis(4_500);
 /// If all connections are taken and none ends in this time, they are closed. Idle clients must not make a
 /// health check fail.
 const STALL_MAX: Duration = Duration::from_millis(200);
@@ -21,10 +23,13 @@ const STALL_MAX: Duration = Duration::from_millis(200);
 /// `Ok` if the node is healthy, otherwise the reason.
 type Health = Result<(), String>;
 
-/// The functions that write the two pages.
+type Probe = Pin<Box<dyn Future<Output = Health> + Send>>;
+
+/// The functions that write the pages.
 struct Pages {
     metrics: Box<dyn Fn() -> String + Send + Sync>,
     health: Option<Box<dyn Fn() -> Health + Send + Sync>>,
+    ready: Option<Box<dyn Fn() -> Probe + Send + Sync>>,
 }
 
 /// Serves `GET /metrics` with the text that `source` returns, for as long as this future is polled. Each
@@ -39,7 +44,7 @@ where
     F: Fn() -> String + Send + Sync + 'static,
 {
     require_loopback(listener.address()).map_err(io::Error::other)?;
-    serve(listener, Pages { metrics: Box::new(source), health: None }).await
+    serve(listener, Pages { metrics: Box::new(source), health: None, ready: None }).await
 }
 
 /// Like [`serve_metrics`], and serves `GET /health` with status 200, or with status 503 and the error that
@@ -67,7 +72,24 @@ where
     F: Fn() -> String + Send + Sync + 'static,
     H: Fn() -> Result<(), String> + Send + Sync + 'static,
 {
-    serve(listener, Pages { metrics: Box::new(source), health: Some(Box::new(health)) }).await
+    serve(listener, Pages { metrics: Box::new(source), health: Some(Box::new(health)), ready: None }).await
+}
+
+/// Like [`serve_public_metrics_and_health`], and serves `GET /ready` in the same way as `/health`. For
+/// `quorate-kv`; not part of the public API.
+#[doc(hidden)]
+pub async fn serve_metrics_and_probes<R: Future<Output = Result<(), String>> + Send + 'static>(
+    listener: Listener,
+    source: impl Fn() -> String + Send + Sync + 'static,
+    health: impl Fn() -> Result<(), String> + Send + Sync + 'static,
+    ready: impl Fn() -> R + Send + Sync + 'static,
+) -> io::Result<()> {
+    let pages = Pages {
+        metrics: Box::new(source),
+        health: Some(Box::new(health)),
+        ready: Some(Box::new(move || Box::pin(ready()))),
+    };
+    serve(listener, pages).await
 }
 
 async fn serve(listener: Listener, pages: Pages) -> io::Result<()> {
@@ -104,7 +126,7 @@ async fn exchange(mut stream: TcpStream, pages: &Pages) -> io::Result<()> {
     let (method, target) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     let page = match method {
         b"GET" | b"HEAD" | b"OPTIONS" => {
-            pages.page(target.split(|&byte| byte == b'?').next().unwrap_or_default())
+            pages.page(target.split(|&byte| byte == b'?').next().unwrap_or_default()).await
         }
         _ => ("405 Method Not Allowed", "the methods are GET, HEAD and OPTIONS\n".to_owned()),
     };
@@ -117,16 +139,25 @@ fn has_empty_line(request: &[u8]) -> bool {
 }
 
 impl Pages {
-    fn page(&self, path: &[u8]) -> (&'static str, String) {
-        match (path, &self.health) {
-            (b"/metrics", _) => ("200 OK", (self.metrics)()),
-            (b"/health", Some(health)) => match health() {
-                Ok(()) => ("200 OK", "ok\n".to_owned()),
-                Err(reason) => ("503 Service Unavailable", format!("{reason}\n")),
-            },
-            (_, None) => ("404 Not Found", "the only page is /metrics\n".to_owned()),
-            (_, Some(_)) => ("404 Not Found", "the pages are /metrics and /health\n".to_owned()),
+    async fn page(&self, path: &[u8]) -> (&'static str, String) {
+        match (path, &self.health, &self.ready) {
+            (b"/metrics", ..) => ("200 OK", (self.metrics)()),
+            (b"/health", Some(health), _) => health_page(health()),
+            (b"/ready", _, Some(ready)) => {
+                let outcome = timeout(PROBE_MAX, ready()).await;
+                health_page(outcome.unwrap_or_else(|_| Err("the readiness check has timed out".to_owned())))
+            }
+            (_, None, _) => ("404 Not Found", "the only page is /metrics\n".to_owned()),
+            (_, _, None) => ("404 Not Found", "the pages are /metrics and /health\n".to_owned()),
+            _ => ("404 Not Found", "the pages are /metrics, /health and /ready\n".to_owned()),
         }
+    }
+}
+
+fn health_page(health: Health) -> (&'static str, String) {
+    match health {
+        Ok(()) => ("200 OK", "ok\n".to_owned()),
+        Err(reason) => ("503 Service Unavailable", format!("{reason}\n")),
     }
 }
 

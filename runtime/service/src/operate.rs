@@ -1,5 +1,6 @@
 use quorate_machine::NodeId;
-use quorate_replica::{Command, Failure, Member, Replicated};
+use quorate_replica::{Command, Failure, Member, NotReady, Replicated};
+use tokio::{task::JoinSet, time::sleep};
 
 use crate::Node;
 
@@ -8,6 +9,30 @@ impl<S> Node<S>
 where
     S: Replicated<Command: Send, Reply: Send> + 'static,
 {
+    /// Checks that this node can serve clients, for a load balancer or a readiness probe: it can complete a
+    /// linearizable read within three election timeouts, and pending writes make progress. On a healthy node
+    /// this takes about as long as a read or a write. See [the guide](crate::guide::operating#readiness).
+    ///
+    /// # Errors
+    /// The reason, after at most four election timeouts.
+    #[doc(alias("readiness", "readyz", "health"))]
+    pub async fn ready(&self) -> Result<(), NotReady> {
+        // The event loop takes no requests while its disk's queue is full.
+        let timeout = self.settings.ready_timeout;
+        let mut timer = JoinSet::new();
+        timer.spawn_on(async move { sleep(timeout).await }, &self.timers);
+
+        tokio::select! {
+            biased;
+            outcome = self.submit(Command::CheckReady, Failure::Stopped) => match outcome {
+                Ok(_) => Ok(()),
+                Err(Failure::NotReady(why)) => Err(why),
+                Err(_) => Err(NotReady::Stopped),
+            },
+            Some(Ok(())) = timer.join_next() => Err(NotReady::Unresponsive),
+        }
+    }
+
     /// Returns the members as this node knows them, including learners, sorted by id. On the leader, each has
     /// its replication progress. This contacts no other node, so it also works without a quorum.
     ///
@@ -28,8 +53,12 @@ where
     /// Checks that the cluster stays available if member `id` is stopped now. Call it on the leader.
     ///
     /// It succeeds once a quorum of the other voters has responded after this call, with all entries that the
-    /// leader had at the call. That takes about two heartbeat intervals. It reserves nothing, so stop one
-    /// node at a time.
+    /// leader had at the call. That takes about two heartbeat intervals. The leader counts if it has those
+    /// entries on disk. During a membership change, the future voters must keep a quorum, too.
+    ///
+    /// It cannot see a disk that has had nothing to write since it began to hang, a state machine that hangs,
+    /// the links between the other nodes, or a membership change that has not reached the leader's log. It
+    /// reserves nothing, so stop one node at a time.
     ///
     /// # Errors
     /// [`Failure::NeededForQuorum`] after about an election timeout, and always for a voter if there are

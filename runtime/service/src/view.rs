@@ -28,7 +28,8 @@ pub struct View {
     pub members: Vec<u64>,
     /// Whether a membership change is in progress.
     pub are_members_changing: bool,
-    /// Why the node has stopped participating in the cluster, if it has.
+    /// Why the node has stopped participating in the cluster, if it has. It is then a follower without a
+    /// leader.
     pub broken: Option<Broken>,
 }
 

@@ -119,6 +119,7 @@ fn writes_are_rejected_while_too_many_wait_for_a_slow_command() {
         let waiting = scope.spawn(|| block_on(node.write(1)));
         until(&node, |status| status.waiting == 2);
         assert_eq!(block_on(node.write(2)), Err(Error::Busy));
+        assert!(block_on(node.ready()).is_err());
         drop(gate);
         assert_eq!((slow.join().unwrap(), waiting.join().unwrap()), (Ok(0), Ok(1)));
     });

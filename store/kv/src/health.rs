@@ -3,9 +3,16 @@
 use std::time::Duration;
 
 use quorate_host::Handle;
-use tokio::{sync::watch, time::timeout};
+use quorate_replica::NotReady;
+use tokio::{
+    sync::{oneshot, watch},
+    time::timeout,
+};
 
-use crate::server::{Desk, RoleView};
+use crate::{
+    core::{Admin, Failure},
+    server::{Desk, RoleView, Task},
+};
 
 /// After this time without a leader, the log says why. Elections are shorter.
 const LEADERLESS_MAX: Duration = Duration::from_secs(3);
@@ -30,6 +37,25 @@ impl Health {
             Err(self.leaderless())
         } else {
             Ok(())
+        }
+    }
+
+    /// Whether the node also passes the replica's readiness check, or a sentence that says why not.
+    pub(crate) async fn check_ready(self, election_timeout: Duration) -> Result<(), String> {
+        self.check()?;
+        // The event loop takes no requests while its disk's queue is full.
+        let outcome = timeout(NotReady::unresponsive_after(election_timeout), self.ask_replica()).await;
+        outcome.unwrap_or(Err(NotReady::Unresponsive)).map_err(|why| why.to_string())
+    }
+
+    async fn ask_replica(&self) -> Result<(), NotReady> {
+        let (outcome, answered) = oneshot::channel();
+        let entered = self.handle.enter(|desk, _| desk.assign(Task::Admin(Admin::CheckReady), outcome)).await;
+        entered.map_err(|_| NotReady::Stopped)?;
+        match answered.await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(Failure::Members(quorate_replica::Failure::NotReady(why)))) => Err(why),
+            _ => Err(NotReady::Stopped),
         }
     }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io, net::SocketAddr, path::PathBuf, pin::Pin};
 
 use quorate_host::{
     AddressError, CertificateFiles, Folder, FolderError, Handle, Host, Identity, Listener, OpenError, Roster,
-    RunError, Sample, TlsError, serve_metrics_and_health, serve_public_metrics_and_health,
+    RunError, Sample, TlsError, serve_metrics_and_probes,
 };
 use quorate_machine::NodeId;
 use quorate_quorum::{QuorumError, Voters};
@@ -278,7 +278,8 @@ impl Node {
         let addresses = config.peers.iter().map(|(node, address)| (*node, (*address).into()));
         let addresses = addresses.chain(network.nodes.nodes().clone()).collect();
         let known = Known { network: network.nodes, addresses };
-        let farewell = config.core.raft.election_timeout.saturating_mul(30);
+        let election_timeout = config.core.raft.election_timeout;
+        let farewell = election_timeout.saturating_mul(30);
         let roster = Roster::new(own, known.addresses.clone(), farewell);
 
         let batch_bytes_max = config.core.batch_bytes_max();
@@ -322,12 +323,9 @@ impl Node {
                     + &progress_metrics(&progress.borrow())
             };
             let source = move || host.prometheus() + &clients() + &store();
-            let health = move || health.check();
-            if is_public {
-                tokio::spawn(serve_public_metrics_and_health(listener, source, health))
-            } else {
-                tokio::spawn(serve_metrics_and_health(listener, source, health))
-            }
+            let probe = health.clone();
+            let ready = move || probe.clone().check_ready(election_timeout);
+            tokio::spawn(serve_metrics_and_probes(listener, source, move || health.check(), ready))
         });
         let client = server.address();
         let host = tokio::spawn(host.run());
@@ -424,6 +422,12 @@ fn role_metrics(view: &RoleView) -> String {
     Sample::page([
         Sample::new("quorate_leads", "gauge", "1 if this node is the leader.", leads),
         Sample::new("quorate_leader", "gauge", "The leader's id, 0 if unknown.", leader),
+        Sample::new(
+            "quorate_has_leader",
+            "gauge",
+            "1 if this node knows a leader.",
+            view.leader.is_some().into(),
+        ),
         Sample::new("quorate_term", "gauge", "The current Raft term.", view.term.0),
     ])
 }

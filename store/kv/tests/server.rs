@@ -195,6 +195,48 @@ async fn health_and_the_size_of_the_store_are_shown() {
     node.stop().await.unwrap();
 }
 
+/// Node 3 has a wrong address for the others, where nothing responds.
+#[tokio::test]
+async fn a_node_that_hears_its_leader_but_cannot_reach_it_is_not_ready() {
+    let silent = [(); 2].map(|()| std::net::TcpListener::bind(any_port()).unwrap());
+    let addresses = quorate_sim::ports::free_addresses::<3>().map(|address| address.parse().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let mut nodes = Vec::new();
+    for id in 1..=3 {
+        let mut peers: BTreeMap<_, _> = (1..).map(NodeId).zip(addresses).collect();
+        if id == 3 {
+            peers.extend((1..).map(NodeId).zip(silent.iter().map(|socket| socket.local_addr().unwrap())));
+        }
+        let identity = Identity { cluster: "one-way".into(), node: NodeId(id) };
+        let mut config =
+            NodeConfig::new(identity, folder.path().join(id.to_string()), any_port(), peers).unwrap();
+        config.metrics = Some(any_port());
+        nodes.push(Node::start(config).await.unwrap());
+    }
+
+    wait_for_page(&nodes[0], "/ready", "200 OK").await;
+    wait_for_page(&nodes[2], "/health", "200 OK").await;
+    wait_for_page(&nodes[2], "/metrics", "\nquorate_has_leader 1\n").await;
+    let page = wait_for_page(&nodes[2], "/ready", "cannot reach its leader").await;
+    assert!(page.starts_with("HTTP/1.1 503 "), "{page}");
+    for node in nodes {
+        node.stop().await.unwrap();
+    }
+}
+
+/// Tries again after an election.
+async fn wait_for_page(node: &Node, path: &str, text: &str) -> String {
+    let mut found = String::new();
+    for _ in 0..20 {
+        node.role().wait_for(|view| view.leader.is_some()).await.unwrap();
+        found = page(node, path).await;
+        if found.contains(text) {
+            return found;
+        }
+    }
+    panic!("{path} lacks {text:?}: {found}")
+}
+
 #[tokio::test]
 async fn a_pipeline_is_carried_out_in_order() {
     let (node, _folder) = start(|_| {}).await;

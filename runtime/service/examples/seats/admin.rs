@@ -6,7 +6,7 @@ use axum::{
     http::StatusCode,
     routing::{get, post},
 };
-use quorate_service::{Member, Node, Role, Sessions};
+use quorate_service::{Error, Member, Node, Role, Sessions};
 use serde_json::{Value, json};
 
 use super::{
@@ -16,6 +16,7 @@ use super::{
 
 pub(crate) fn routes() -> Router<Node<Sessions<Hall>>> {
     Router::new()
+        .route("/ready", get(ready))
         .route("/status", get(status))
         .route("/metrics", get(metrics))
         .route("/members", get(members))
@@ -25,10 +26,13 @@ pub(crate) fn routes() -> Router<Node<Sessions<Hall>>> {
         .route("/compact", post(compact))
 }
 
-/// For load balancers: 200 if this node is ready for clients.
-async fn status(State(node): Hallway) -> Result<(StatusCode, Json<Value>), Refused> {
+/// For load balancers: 200 if this node is ready for clients, and otherwise 503 with the reason.
+async fn ready(State(node): Hallway) -> Result<(), Refused> {
+    Ok(node.ready().await.map_err(Error::NotReady)?)
+}
+
+async fn status(State(node): Hallway) -> Result<Json<Value>, Refused> {
     let status = node.status().await?;
-    let is_ready = status.leader.is_some() && !status.is_catching_up;
     let body = json!({
         "leads": status.role == Role::Leader,
         "leader": status.leader,
@@ -41,7 +45,7 @@ async fn status(State(node): Hallway) -> Result<(StatusCode, Json<Value>), Refus
         "snapshot_index": status.snapshot_index,
         "waiting": status.waiting,
     });
-    Ok((if is_ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, Json(body)))
+    Ok(Json(body))
 }
 
 async fn metrics(State(node): Hallway) -> Result<String, Refused> {

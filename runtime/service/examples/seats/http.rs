@@ -137,6 +137,7 @@ impl IntoResponse for Refused {
             | Error::NotLeader { .. }
             | Error::NotAMember
             | Error::CatchingUp
+            | Error::NotReady(_)
             | Error::Busy
             | Error::Stopped => StatusCode::SERVICE_UNAVAILABLE,
             Error::Unknown | Error::TransferTimedOut => StatusCode::GATEWAY_TIMEOUT,

@@ -125,7 +125,7 @@ pub(crate) fn bookings_survive_a_rolling_restart() {
         assert_eq!(members[id - 1]["address"], service.peers[id - 1], "{members}");
 
         service.restart(id);
-        while client::ask(&address, "GET", "/status").0 != 200 {
+        while client::ask(&address, "GET", "/ready").0 != 200 {
             service.serve();
         }
     }

@@ -14,6 +14,7 @@ pub(crate) enum Admin {
     Transfer(Option<NodeId>),
     OkToStop(NodeId),
     Compact,
+    CheckReady,
 }
 
 impl Core {
@@ -49,6 +50,7 @@ impl Core {
                 return out.emit(Event::Answered { tag, replies });
             }
             Admin::Compact => Command::Compact,
+            Admin::CheckReady => Command::CheckReady,
         };
         self.submit(now, tag, command, out);
     }

@@ -290,7 +290,9 @@ impl Application for Desk {
             }
             Event::Broken { error } => {
                 tracing::error!(%error, "a snapshot cannot be read; this node has to be replaced");
-                self.role.send_modify(|view| view.broken = true);
+                self.role.send_modify(|view| {
+                    *view = RoleView { role: Role::Follower, leader: None, broken: true, ..*view }
+                });
             }
         }
     }
