@@ -38,7 +38,10 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     for node in &nodes {
         assert_eq!(node.ask("put name Ada"), "ok");
     }
-    drop(nodes);
+    // A kill could lose the rows that a stream has delivered, and the database has not synced.
+    for node in nodes {
+        node.finish();
+    }
     let mut nodes = Vec::from([0, 1, 2].map(|place| cluster.start("new", place, SLOW)));
     assert!(nodes[2].ask("increment name").starts_with("error: the value is not a number"));
 
