@@ -8,20 +8,28 @@
 mod anti_entropy;
 mod config;
 mod dot_index;
+mod download;
 mod event;
 mod image;
+mod inbox;
 mod keys;
+mod loss;
 mod message;
 mod pending;
+mod push;
 mod quorum_read;
+mod receive;
 mod record;
 mod recover;
 mod request;
+mod round;
 #[cfg(feature = "serde")]
 mod serial;
 mod state;
 mod status;
 mod step;
+mod upload;
+mod window;
 
 use alloc::collections::VecDeque;
 

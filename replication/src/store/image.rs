@@ -11,7 +11,7 @@ use quorate_machine::NodeId;
 use thiserror::Error;
 
 use super::{
-    keys::Keys,
+    keys::{Keys, total_size},
     message::{Change, Changes, Part, Version, Versions},
     record::Record,
 };
@@ -41,15 +41,49 @@ pub struct Image {
 /// The chunks received so far of changes that do not fit into one message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Chunks {
-    pub(crate) from: NodeId,
     /// The base state of the first chunk.
     since: Option<Clock>,
-    /// The end of the last chunk.
-    pub(crate) upto: Clock,
-    /// The sender's clock and purged tombstones at the time of the last chunk.
-    seen: Clock,
-    purged: Clock,
+    pub(crate) end: ChunkEnd,
     keys: BTreeMap<Bytes, Versions>,
+    /// The size of the keys.
+    pub(crate) bytes: usize,
+}
+
+impl Chunks {
+    /// Each chunk has the latest state of its keys, so a later chunk overrides an earlier one.
+    fn extend(&mut self, keys: &[Change]) {
+        for Change { key, versions } in keys {
+            self.bytes += total_size(key, versions);
+            if let Some(earlier) = self.keys.insert(key.clone(), versions.clone()) {
+                self.bytes -= total_size(key, &earlier);
+            }
+        }
+    }
+}
+
+/// Where a chunk ends, with its sender's clock and purged tombstones at that time.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct ChunkEnd {
+    pub(crate) from: NodeId,
+    pub(crate) upto: Clock,
+    pub(crate) seen: Clock,
+    purged: Clock,
+}
+
+impl ChunkEnd {
+    pub(crate) fn of(from: NodeId, changes: &Changes) -> Self {
+        let Part { upto, purged } = changes.part.as_deref().cloned().unwrap_or_default();
+        let seen = changes.seen.clone();
+        Self { from, upto: upto.unwrap_or_else(|| seen.clone()), seen, purged }
+    }
+
+    pub(crate) fn is_continued_by(&self, from: NodeId, changes: &Changes) -> bool {
+        let Some(part) = &changes.part else { return false };
+        self.from == from
+            && changes.since.as_ref() == Some(&self.upto)
+            && part.purged == self.purged
+            && changes.seen.includes(&self.seen) // otherwise the sender has lost its disk
+    }
 }
 
 /// Why a record cannot be applied to the image. The WAL is corrupt, or belongs to another node.
@@ -107,48 +141,46 @@ impl Image {
         changes.since.as_ref().is_none_or(|since| self.seen.includes(since)) || self.continues(from, changes)
     }
 
-    pub(crate) fn continues(&self, from: NodeId, changes: &Changes) -> bool {
-        let (Some(chunks), Some(part)) = (&self.chunks, &changes.part) else { return false };
-        chunks.from == from
-            && changes.since.as_ref() == Some(&chunks.upto)
-            && part.purged == chunks.purged
-            && changes.seen.includes(&chunks.seen) // otherwise the sender has lost its disk
+    fn continues(&self, from: NodeId, changes: &Changes) -> bool {
+        self.chunks.as_ref().is_some_and(|chunks| chunks.end.is_continued_by(from, changes))
     }
 
     fn learn(&mut self, from: NodeId, changes: &Changes) {
         let earlier = if self.continues(from, changes) { self.chunks.take() } else { None };
-        let Changes { since, seen, part, keys } = changes;
+        let Changes { since, seen, keys, .. } = changes;
         if earlier.is_none() && changes.upto().is_none() && since.is_some() {
             for Change { key, versions } in keys {
                 self.keys.join(key, versions, &self.seen, seen);
             }
             return self.seen.merge(seen);
         }
-        let Part { upto, purged } = part.as_deref().cloned().unwrap_or_default();
-        let new = || Chunks {
-            from,
-            since: since.clone(),
-            upto: Clock::default(),
-            seen: Clock::default(),
-            purged,
-            keys: BTreeMap::new(),
+
+        let end = ChunkEnd::of(from, changes);
+        let mut chunks = match earlier {
+            Some(earlier) => Chunks { end, ..earlier },
+            None => Chunks { since: since.clone(), end, keys: BTreeMap::new(), bytes: 0 },
         };
-        let mut chunks = earlier.unwrap_or_else(new);
-        // Each chunk has the latest state of its keys, so a later chunk overrides an earlier one.
-        chunks.keys.extend(keys.iter().map(|change| (change.key.clone(), change.versions.clone())));
-        if let Some(upto) = upto {
-            (chunks.upto, chunks.seen) = (upto, seen.clone());
+        chunks.extend(keys);
+        if changes.upto().is_some() {
             self.chunks = Some(chunks);
             return;
         }
         if chunks.since.is_none() {
             self.keys.join_absent(&chunks.keys, seen);
-            self.purged.merge(&chunks.purged);
+            self.purged.merge(&chunks.end.purged);
         }
         for (key, versions) in &chunks.keys {
             self.keys.join(key, versions, &self.seen, seen);
         }
         self.seen.merge(seen);
+    }
+
+    /// The first chunk for a node that has `seen`, or the one that begins at `after`.
+    pub(crate) fn chunk_for(&self, seen: &Clock, after: Option<&Clock>, bytes_max: usize) -> Changes {
+        // A node that has missed a tombstone which this one has purged would keep the deleted value. So it
+        // gets the full state, and drops the keys that are not in it.
+        let base = seen.includes(&self.purged).then_some(seen);
+        self.changes(after.or(base), after.is_some(), bytes_max)
     }
 
     /// The delta for a node that has seen `since`, or the full state if that is `None`. If `since` is the end
@@ -203,7 +235,8 @@ impl Image {
                 record(Record::Learned { from: *from, is_answer: true, changes });
             }
         }
-        let Some(Chunks { from, since, upto, seen, purged, keys }) = &self.chunks else { return };
+        let Some(Chunks { since, end, keys, .. }) = &self.chunks else { return };
+        let ChunkEnd { from, upto, seen, purged } = end;
         let mut since = since.clone();
         for (key, versions) in keys {
             let keys = Few::one(Change { key: key.clone(), versions: versions.clone() });

@@ -132,12 +132,9 @@ impl Keys {
         }
     }
 
-    /// The last of at most `max` tombstones of one origin that all nodes have seen.
-    pub(crate) fn purgeable(&self, stable: &Clock, max: usize) -> Option<Dot> {
-        stable
-            .iter()
-            .find_map(|upto| self.tombstones.range(first(upto)..=upto).take(max).last())
-            .map(|(dot, _)| *dot)
+    /// The last of the first `max` tombstones of an origin up to this dot.
+    pub(crate) fn purgeable(&self, upto: Dot, max: usize) -> Option<Dot> {
+        self.tombstones.range(first(upto)..=upto).take(max).last().map(|(dot, _)| *dot)
     }
 
     /// Purges the tombstones of an origin up to this dot.
@@ -276,6 +273,11 @@ fn sorted(held: impl Iterator<Item = Version>, new: impl IntoIterator<Item = Ver
 /// The size of a version, as `Config::bytes_max` counts it.
 pub(crate) fn size(key: &[u8], value: Option<&Bytes>) -> usize {
     key.len() + value.map_or(0, Bytes::len) + OVERHEAD
+}
+
+/// The size of all versions of a key.
+pub(crate) fn total_size(key: &[u8], versions: &[Version]) -> usize {
+    versions.iter().map(|version| size(key, version.value.as_ref())).sum()
 }
 
 /// The first write of the same origin.

@@ -2,39 +2,43 @@ use alloc::boxed::Box;
 
 use bytes::Bytes;
 
+use super::keys::total_size;
 use crate::{
     Few,
     clock::{Clock, Dot},
 };
 
+/// The bytes that a delta is charged in addition to its clocks and keys.
+const DELTA_OVERHEAD: usize = 256;
+
 /// A message between nodes. Its clocks describe only what the sender has on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message {
-    /// Pushes writes to a replica: the sender's new ones, or a read repair.
+    /// Pushes the sender's new writes to a replica, or its clock for a read repair.
     Tell(Changes),
     /// Acknowledges writes.
     Have {
         /// The writes that the sender has on disk.
         seen: Clock,
     },
-    /// Requests everything that the sender lacks, for anti-entropy or a quorum read.
+    /// Requests the receiver's clock, for anti-entropy or a quorum read, or a transfer of what the sender lacks.
     Ask {
         /// The writes that the sender has on disk.
         seen: Clock,
         /// The end of the last chunk received, if the response did not fit into one message.
         after: Option<Box<Clock>>,
-        /// The number of the request.
+        /// The number of the request. Its two highest bits say what is requested.
         round: u64,
     },
     /// The response to [`Message::Ask`].
     Answer {
-        /// The number of the request.
+        /// The `round` of the request.
         round: u64,
         /// Whether the sender has all writes that it ever acknowledged. If not, its response does not count
         /// towards a read quorum.
         vouches: bool,
-        /// What the requester lacks.
+        /// What the requester lacks, or no keys if it has requested only the clock.
         changes: Changes,
     },
 }
@@ -68,6 +72,18 @@ pub struct Part {
 }
 
 impl Changes {
+    /// A delta without keys, whose base state is the sender's whole state.
+    pub(crate) fn clock_only(seen: Clock) -> Self {
+        Self { since: Some(seen.clone()), seen, ..Self::default() }
+    }
+
+    /// The approximate size in memory.
+    pub(crate) fn bytes(&self) -> usize {
+        let origins = self.seen.len() + self.since.as_ref().map_or(0, Clock::len);
+        let keys: usize = self.keys.iter().map(|change| total_size(&change.key, &change.versions)).sum();
+        size_of::<Dot>() * origins + DELTA_OVERHEAD + keys
+    }
+
     /// Where the next chunk begins, if there is one.
     pub(crate) fn upto(&self) -> Option<&Clock> {
         self.part.as_ref()?.upto.as_ref()

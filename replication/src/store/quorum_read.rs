@@ -8,7 +8,7 @@ use core::mem;
 use quorate_machine::OutboxOf;
 
 use super::{
-    message::{Message, Version},
+    message::{Changes, Message, Version},
     state::{Peer, Store},
 };
 use crate::clock::Dot;
@@ -49,16 +49,12 @@ impl Store {
         usize::from(self.vouches()) + peers.count()
     }
 
-    /// Read repair: sends a delta to each node that lacks some of these writes. A node that also lacks a
-    /// purged tombstone must catch up by anti-entropy instead.
+    /// Read repair: pushes this node's clock to each peer that lacks some of these writes. The peer fetches
+    /// them unless they are on their way, and then acknowledges the clock.
     pub(super) fn read_repair(&self, writes: &[Dot], out: &mut OutboxOf<Self>) {
         let lacks_some = |peer: &&Peer| writes.iter().any(|dot| !peer.known.contains(*dot));
-        let can_follow = |peer: &&Peer| peer.known.includes(&self.disk.purged);
-        for peer in self.peers.iter().filter(lacks_some).filter(can_follow) {
-            let changes = self.disk.changes(Some(&peer.known), false, self.config.message_bytes_max);
-            if changes.part.is_none() {
-                out.send(peer.id, Message::Tell(changes));
-            }
+        for peer in self.peers.iter().filter(lacks_some) {
+            out.send(peer.id, Message::Tell(Changes::clock_only(self.disk.seen.clone())));
         }
     }
 }

@@ -8,9 +8,14 @@ use super::{
     image::{Image, RecordError},
     pending::Pending,
     record::Record,
-    state::{Peer, Store, Transfer},
+    round::Rounds,
+    state::{Peer, Store},
     status::Counters,
+    window::Window,
 };
+
+/// The bytes of quorum writes that a node admits before it has measured its links.
+const FIRST_WRITE_WINDOW: usize = 4 << 20;
 
 /// Why a node cannot be recovered.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -43,7 +48,8 @@ impl Durable for Store {
         }
         let mut rng = Rng::new(seed);
         image.keys.rehash(rng.draw());
-        let round = (rng.draw() >> 1) | 1; // nonzero, and far from overflow
+        let rounds = Rounds::new(&mut rng);
+        let writes = Window::new(FIRST_WRITE_WINDOW, config.give_up_after / 3);
         let mut peers: alloc::vec::Vec<_> = config.others().map(Peer::new).collect();
         peers.sort_by_key(|peer| peer.id);
         let anti_entropy_at = now + config.compare_every;
@@ -56,12 +62,14 @@ impl Durable for Store {
             unsynced: VecDeque::new(),
             pending: Pending::default(),
             is_origin_pending: false,
-            transfer: Transfer::default(),
-            buffered: VecDeque::new(),
+            download: None,
+            majority_writes: writes.clone(),
+            all_writes: writes,
             peers,
             requests: VecDeque::new(),
             to_repair: alloc::vec::Vec::new(),
-            rounds: (round, round),
+            rounds,
+            check_at: Some(now),
             ask_at: Some(now),
             anti_entropy_at,
             turn: 0,

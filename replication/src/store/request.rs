@@ -9,12 +9,13 @@ use bytes::Bytes;
 use quorate_machine::{OutboxOf, Tag, Time};
 
 use super::{
-    event::{Command, Event, Refusal},
+    event::{Command, Copies, Event, Refusal},
     image::next,
     keys::size,
     pop_front_if,
     record::Record,
     state::Store,
+    window::{Sent, Window},
 };
 use crate::{
     Few, Seen,
@@ -32,6 +33,18 @@ pub(crate) struct Request {
     /// The first request round that starts after the command was submitted.
     round: u64,
     stage: Stage,
+    admission: Admission,
+}
+
+/// Where a command stands in admission control.
+#[derive(Clone, Copy, Debug)]
+enum Admission {
+    /// It needs no window, or not yet.
+    None,
+    /// It has found the window of this level full.
+    Held(Copies),
+    /// It occupies the window of this level.
+    Admitted(Copies, Sent),
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -55,12 +68,17 @@ impl Store {
         if let Err(refusal) = self.admit(&command) {
             return out.emit(Event::Refused { tag, command, refusal });
         }
-        let (due, round) = (now + self.config.give_up_after, self.rounds.1.saturating_add(1));
-        let mut request = Request { tag, due, round, stage: Stage::Waiting { command, is_repairing: false } };
-        if self.proceed(&mut request, out) {
+        let mut request = Request {
+            tag,
+            due: now + self.config.give_up_after,
+            round: self.rounds.latest + 1,
+            stage: Stage::Waiting { command, is_repairing: false },
+            admission: Admission::None,
+        };
+        if self.proceed(now, &mut request, out) {
             return;
         }
-        if matches!(request.stage, Stage::Waiting { .. }) {
+        if matches!((&request.stage, request.admission), (Stage::Waiting { .. }, Admission::None)) {
             self.ask_at = self.ask_at.or(Some(now)); // the next wake sends one round for all commands
         }
         self.requests.push_back(request);
@@ -79,10 +97,10 @@ impl Store {
     }
 
     /// Re-examines all pending commands after a change that they may be waiting for.
-    pub(crate) fn advance_requests(&mut self, out: &mut OutboxOf<Self>) {
+    pub(crate) fn advance_requests(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if !self.requests.is_empty() {
             let mut requests = mem::take(&mut self.requests);
-            requests.retain_mut(|request| !self.proceed(request, out));
+            requests.retain_mut(|request| !self.proceed(now, request, out));
             self.requests = requests;
             let to_repair = mem::take(&mut self.to_repair);
             self.read_repair(&to_repair, out);
@@ -90,12 +108,19 @@ impl Store {
     }
 
     /// Advances a command as far as possible. Returns whether it has completed.
-    fn proceed(&mut self, request: &mut Request, out: &mut OutboxOf<Self>) -> bool {
-        let Request { tag, round, stage, .. } = request;
+    fn proceed(&mut self, now: Time, request: &mut Request, out: &mut OutboxOf<Self>) -> bool {
+        let Request { tag, due, round, stage, admission } = request;
+        if matches!(*admission, Admission::Held(level) if self.window(level).is_full()) {
+            return false;
+        }
+
         match stage {
             Stage::Replicating { dot, copies, earlier } => {
                 let is_stored = self.replicas_with(*dot) >= *copies;
                 if is_stored {
+                    if let Admission::Admitted(level, sent) = *admission {
+                        self.window(level).on_ack(now, sent);
+                    }
                     let seen = self.seen(Few::one(*dot), earlier);
                     out.emit(Event::Stored { tag: *tag, seen });
                 }
@@ -112,7 +137,7 @@ impl Store {
             }
             Stage::Waiting { command: Command::Put { key, value, copies: asked, seen }, is_repairing } => {
                 let copies = asked.of(self.config.members.len());
-                let refusal = self.refusal(key, value.as_ref(), seen);
+                let mut refusal = self.refusal(key, value.as_ref(), seen);
                 // These outcomes depend on the key's values, and this node may lag. So read the key first.
                 if value.is_none() && refusal.is_none() {
                     // No completed write has replaced the client's value if it outlasts a quorum's responses.
@@ -130,6 +155,21 @@ impl Store {
                 }
                 let Some(origin) = self.origin() else { return false };
                 let dot = next(&self.issued, origin);
+
+                if copies > 1 && dot.is_some() && refusal.is_none() {
+                    let is_late = due.since(now) < self.config.give_up_after / 2;
+                    let window = self.window(*asked);
+                    if window.is_full() {
+                        *admission = Admission::Held(*asked);
+                        return false;
+                    }
+                    if is_late && matches!(admission, Admission::Held(_)) {
+                        refusal = Some(Refusal::Busy);
+                    } else {
+                        *admission = Admission::Admitted(*asked, window.send(now, size(key, value.as_ref())));
+                    }
+                }
+
                 let (Some(dot), None) = (dot, refusal) else {
                     let (key, value, seen) = (mem::take(key), value.take(), mem::take(seen));
                     let command = Command::Put { key, value, copies: *asked, seen };
@@ -151,6 +191,10 @@ impl Store {
                 false
             }
         }
+    }
+
+    fn window(&mut self, level: Copies) -> &mut Window {
+        if level == Copies::All { &mut self.all_writes } else { &mut self.majority_writes }
     }
 
     /// The session token for a response with the values `read`. It keeps those `earlier` values of any key
@@ -184,9 +228,12 @@ impl Store {
 
     /// Ends the commands that have timed out.
     pub(crate) fn expire(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        while let Some(Request { tag, stage, .. }) =
+        while let Some(Request { tag, stage, admission, .. }) =
             pop_front_if(&mut self.requests, |first| first.due <= now)
         {
+            if let Admission::Admitted(level, sent) = admission {
+                self.window(level).on_timeout(sent);
+            }
             out.emit(match stage {
                 Stage::Replicating { .. } => Event::Unknown { tag },
                 Stage::Waiting { command, .. } => Event::Refused { tag, command, refusal: Refusal::NoAnswer },

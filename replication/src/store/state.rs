@@ -8,12 +8,18 @@ use quorate_machine::{Aside, NodeId, OutboxOf, Rng, Ticket, Time};
 
 use super::{
     config::Config,
+    download::Download,
     image::Image,
-    message::{Changes, Version},
+    inbox::Inbox,
+    message::Version,
     pending::Pending,
+    push::Unacked,
     record::Record,
     request::Request,
+    round::Rounds,
     status::{Counters, Status},
+    upload::Upload,
+    window::Window,
 };
 use crate::clock::{Clock, Dot, Origin};
 
@@ -62,18 +68,20 @@ pub struct Store {
     pub(crate) pending: Pending,
     /// Whether a new incarnation or a membership change is not durable yet.
     pub(crate) is_origin_pending: bool,
-    pub(crate) transfer: Transfer,
-    /// Deltas whose base state this node does not have yet.
-    pub(crate) buffered: VecDeque<(usize, Changes)>,
+    pub(crate) download: Option<Download>,
+    /// Admission control for writes. Each level has its own window, because a single slow node delays only
+    /// those that wait for all.
+    pub(crate) majority_writes: Window,
+    pub(crate) all_writes: Window,
     /// Sorted by id.
     pub(crate) peers: Vec<Peer>,
     /// In the order of their deadlines.
     pub(crate) requests: VecDeque<Request>,
     /// The writes that reads in this step found on too few replicas. One read repair covers all of them.
     pub(crate) to_repair: Vec<Dot>,
-    /// The first and the latest request round since the start. The first is random, so that a response to an
-    /// earlier process cannot be mistaken for a current one.
-    pub(crate) rounds: (u64, u64),
+    pub(crate) rounds: Rounds,
+    /// When to check whether missing writes are arriving.
+    pub(crate) check_at: Option<Time>,
     pub(crate) ask_at: Option<Time>,
     pub(crate) anti_entropy_at: Time,
     /// The peer whose turn it is for anti-entropy.
@@ -94,28 +102,8 @@ impl fmt::Debug for Store {
     }
 }
 
-/// The state of a chunked transfer.
-#[derive(Clone, Copy, Debug, Default, Hash)]
-pub(crate) struct Transfer {
-    /// Whether the last chunk is not durable yet.
-    pub(crate) is_chunk_unsynced: bool,
-    /// For how many more anti-entropy rounds this node waits for the next chunk. Until then, no other peer
-    /// may start a transfer.
-    pub(crate) retries_left: u8,
-}
-
-impl Transfer {
-    /// The next chunk or its request may be lost several times, and a restart would discard all chunks so
-    /// far.
-    const RETRIES_MAX: u8 = 10;
-
-    pub(crate) const fn expecting_next() -> Self {
-        Self { is_chunk_unsynced: true, retries_left: Self::RETRIES_MAX }
-    }
-}
-
 /// The replication state of a peer.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Peer {
     pub(crate) id: NodeId,
     /// The durable clock that it last reported.
@@ -129,12 +117,32 @@ pub(crate) struct Peer {
     pub(crate) later: VecDeque<(Ticket, Clock, u64)>,
     /// Whether it is owed an acknowledgement.
     pub(crate) is_ack_due: bool,
+    /// When its last message arrived.
+    pub(crate) heard_at: Option<Time>,
+    /// Whether it has responded to a request since the last check for progress.
+    pub(crate) has_responded: bool,
+    pub(crate) inbox: Inbox,
+    pub(crate) unacked: Unacked,
+    pub(crate) upload: Option<Upload>,
 }
 
-/// Omits the tickets, which are specific to one run.
+/// Omits the buffered keys.
+impl fmt::Debug for Peer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Peer")
+            .field("id", &self.id)
+            .field("known", &self.known)
+            .field("included", &self.included)
+            .field("inbox_bytes", &self.inbox.bytes())
+            .finish_non_exhaustive()
+    }
+}
+
+/// Omits the tickets and what depends on timing, which are specific to one run.
 impl Hash for Peer {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.id, &self.known, &self.included, self.answered, self.is_ack_due).hash(state);
+        (&self.inbox, &self.upload).hash(state);
         for (_, later, answered) in &self.later {
             (later, answered).hash(state);
         }
@@ -155,6 +163,11 @@ impl Peer {
             answered: 0,
             later: VecDeque::new(),
             is_ack_due: false,
+            heard_at: None,
+            has_responded: false,
+            inbox: Inbox::default(),
+            unacked: Unacked::default(),
+            upload: None,
         }
     }
 }

@@ -1,12 +1,18 @@
 use alloc::vec::Vec;
-use core::hash::{Hash, Hasher};
+use core::{
+    hash::{Hash, Hasher},
+    mem,
+};
 
 use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Ticket, Time};
 
 use super::{
     event::{Command, Event},
+    inbox::Delta,
+    keys::size,
     message::{Change, Changes, Message},
     pop_front_if,
+    push::Batch,
     record::Record,
     state::Store,
 };
@@ -25,30 +31,31 @@ impl Machine for Store {
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         let now = self.time.advance(now);
         match input {
-            Input::Receive { from, message } => self.on_message(from, message, out),
+            Input::Receive { from, message } => self.on_message(now, from, message, out),
             Input::Submit { tag, command } => self.submit(now, tag, command, out),
-            Input::Persisted(ticket) => self.on_persisted(ticket, out),
+            Input::Persisted(ticket) => self.on_persisted(now, ticket, out),
             Input::Wake => self.on_wake(now, out),
         }
     }
 
     fn deadline(&self) -> Option<Time> {
         let request = self.requests.front().map_or(Time::MAX, |request| request.due);
-        Some(self.anti_entropy_at.min(request).min(self.ask_at.unwrap_or(Time::MAX)))
+        let ask = self.ask_at.unwrap_or(Time::MAX);
+        let check = self.check_at.unwrap_or(Time::MAX);
+        Some(self.anti_entropy_at.min(request).min(ask).min(check))
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (&self.disk, &self.issued, &self.peers, &self.requests, &self.buffered).hash(&mut hasher);
+        (&self.disk, &self.issued, &self.peers, &self.requests, &self.download).hash(&mut hasher);
         for (_, record) in &self.unsynced {
             record.hash(&mut hasher);
         }
-        (self.is_origin_pending, self.transfer, self.has_reported_loss, self.ask_at.is_some(), self.turn)
-            .hash(&mut hasher);
+        (self.is_origin_pending, self.has_reported_loss, self.ask_at.is_some(), self.turn).hash(&mut hasher);
     }
 }
 
 impl Store {
-    fn on_message(&mut self, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
+    fn on_message(&mut self, now: Time, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
         let Some(slot) = self.peers.iter().position(|peer| peer.id == from) else {
             self.counters.strangers += 1;
             return;
@@ -64,23 +71,37 @@ impl Store {
             return;
         }
         self.detect_disk_loss(seen, out);
-        if let Some(peer) = self.peers.get_mut(slot) {
-            peer.known.clone_from(seen);
-        }
-        let mut answered = 0;
+        let peer = &mut self.peers[slot];
+        peer.known.clone_from(seen);
+        peer.heard_at = Some(now);
+        peer.unacked.on_ack(now, seen);
+
         match message {
-            Message::Tell(changes) => self.receive(slot, changes, false, out),
-            Message::Have { .. } => {}
-            Message::Ask { seen, after, round } => self.answer(slot, &seen, after.as_deref(), round, out),
+            Message::Tell(changes) => {
+                self.receive(now, slot, Delta { wants_ack: true, ..Delta::new(changes) }, out)
+            }
+            Message::Have { seen } => self.receive_clock(now, slot, seen),
+            Message::Ask { seen, after, round } => {
+                self.answer(now, slot, round, after.as_deref(), out);
+                self.receive_clock(now, slot, seen);
+            }
             Message::Answer { round, vouches, changes } => {
-                let is_answer = (self.rounds.0..=self.rounds.1).contains(&round);
-                answered = if is_answer && vouches { round } else { 0 };
-                self.receive(slot, changes, is_answer, out);
+                let mut delta = Delta { wants_ack: !changes.keys.is_empty(), ..Delta::new(changes) };
+                if let Some(number) = self.rounds.number(round) {
+                    peer.has_responded = true;
+                    delta.is_answer = true;
+                    delta.answered = if vouches { number } else { 0 };
+                    self.advance_download(now, slot, round, &delta.changes, out);
+                }
+                self.receive(now, slot, delta, out);
             }
         }
-        self.receive_buffered(out);
-        self.include(slot, answered);
-        self.advance_requests(out);
+
+        if self.unsynced.is_empty() {
+            self.acknowledge(out);
+        }
+        self.advance_requests(now, out);
+        self.repair(now, out);
     }
 
     /// Peers cannot know more of this node's writes than it does, unless its disk was lost or rolled back. It
@@ -113,27 +134,38 @@ impl Store {
         self.issue(Record::Born { origin, missing }, out);
     }
 
-    fn on_persisted(&mut self, upto: Ticket, out: &mut OutboxOf<Self>) {
+    fn on_persisted(&mut self, now: Time, upto: Ticket, out: &mut OutboxOf<Self>) {
         let is_covered = |ticket: Ticket| ticket <= upto;
-        let covered = self.unsynced.partition_point(|(ticket, _)| is_covered(*ticket));
-        if !out.has_issued(upto) || covered == 0 {
+        if !out.has_issued(upto) || !self.unsynced.front().is_some_and(|(ticket, _)| is_covered(*ticket)) {
             return;
         }
-        let (mut pushed, mut has_chunk) = (None, false);
-        for (_, record) in self.unsynced.range(..covered) {
-            match record {
-                Record::Born { .. } => self.is_origin_pending = false,
+
+        let mut batch = Batch::default();
+        let mut has_chunk = false;
+        while let Some((_, record)) = pop_front_if(&mut self.unsynced, |(ticket, _)| is_covered(*ticket)) {
+            match &record {
+                Record::Born { .. } => {
+                    self.push(now, &mem::take(&mut batch), out);
+                    self.is_origin_pending = false;
+                }
                 Record::Write { key, value, .. } => {
+                    // A delta ends at the current state, so a full batch must leave before the next write.
+                    let bytes = size(key, value.as_ref());
+                    if batch.bytes + bytes > self.batch_bytes() {
+                        self.push(now, &mem::take(&mut batch), out);
+                    }
+                    batch.writes += 1;
+                    batch.bytes += bytes;
                     self.pending.remove(key, value.as_ref());
-                    pushed = pushed.or(self.disk.origin.map(|origin| (origin, self.disk.seen.get(origin))));
                 }
                 Record::Learned { changes, .. } => has_chunk |= changes.part.is_some(),
                 Record::Purged { .. } => {}
             }
-            let applied = self.disk.apply(record);
+            let applied = self.disk.apply(&record);
             debug_assert!(applied.is_ok(), "a record is only issued if it follows: {applied:?}");
         }
-        self.unsynced.drain(..covered);
+        self.push(now, &batch, out);
+
         for peer in &mut self.peers {
             while let Some((_, state, round)) =
                 pop_front_if(&mut peer.later, |(ticket, ..)| is_covered(*ticket))
@@ -141,15 +173,14 @@ impl Store {
                 peer.include(state, round);
             }
         }
+
         if has_chunk {
-            self.transfer.is_chunk_unsynced = false;
-            self.request_next_chunk(out);
+            self.acknowledge_chunks(out);
         }
-        if let Some((origin, pushed)) = pushed {
-            self.push_writes(origin, pushed, out);
-        }
+        self.on_download_persisted(now, upto, out);
         self.acknowledge(out);
-        self.advance_requests(out);
+        self.advance_requests(now, out);
+        self.repair(now, out);
     }
 
     fn on_wake(&mut self, now: Time, out: &mut OutboxOf<Self>) {
@@ -157,29 +188,21 @@ impl Store {
             let origin = self.disk.origin.unwrap_or_else(|| self.draw_origin());
             self.begin(origin, out);
         }
+
+        if self.check_at.is_some_and(|at| at <= now) {
+            self.check_at = None;
+            self.check_progress(now, out);
+            self.repair(now, out);
+        }
         if self.ask_at.is_some_and(|at| at <= now) {
             self.ask_at = None;
-            self.ask_all(out);
+            self.probe_all(out);
         }
         if self.anti_entropy_at <= now {
             self.anti_entropy_at = now + self.config.compare_every;
-            self.anti_entropy(out);
+            self.anti_entropy(now, out);
         }
         self.expire(now, out);
-    }
-
-    /// One round of anti-entropy, which repairs any loss of messages.
-    fn anti_entropy(&mut self, out: &mut OutboxOf<Self>) {
-        self.purge(out);
-        if self.transfer.retries_left > 0 && self.disk.chunks.is_some() {
-            self.transfer.retries_left -= 1;
-            self.request_next_chunk(out);
-        } else if self.requests.is_empty() && self.vouches() {
-            self.turn = (self.turn + 1) % self.peers.len().max(1);
-            self.ask(self.turn, None, out);
-        } else {
-            self.ask_all(out);
-        }
     }
 }
 

@@ -1,0 +1,114 @@
+//! The sender's side of a transfer.
+
+use alloc::collections::VecDeque;
+use core::{
+    hash::{Hash, Hasher},
+    time::Duration,
+};
+
+use quorate_machine::{OutboxOf, Time};
+
+use super::{
+    message::Message,
+    push::{ACK_TIMEOUT, Unacked},
+    state::{Peer, Store},
+    window::{Sent, Window},
+};
+use crate::clock::Clock;
+
+const FIRST_WINDOW: usize = 1 << 20;
+const WINDOW_AFTER_LOSS: usize = 256 << 10;
+const TARGET_LATENCY: Duration = Duration::from_millis(250);
+
+/// A transport for small messages has small queues, so at most this many times `message_bytes_max` is in flight.
+const MESSAGES_MAX: usize = 64;
+
+/// A request up to this many rounds before the current one was overtaken. Others are from a new process.
+const OVERTAKEN_MAX: u64 = 1_024;
+
+/// The latest transfer to a peer. It stays after its last chunk, so that acknowledgements do not start it again.
+#[derive(Clone, Debug)]
+pub(crate) struct Upload {
+    round: u64,
+    /// This node's clock at the start.
+    goal: Clock,
+    /// Where the next chunk begins; `None` before the first one.
+    after: Option<Clock>,
+    is_sent: bool,
+    /// The ends of the unacknowledged chunks.
+    in_flight: VecDeque<(Clock, Sent)>,
+    window: Window,
+    requested_at: Time,
+}
+
+/// Omits the times, which are specific to one run.
+impl Hash for Upload {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.round, &self.goal, &self.after, self.is_sent, self.in_flight.len()).hash(state);
+    }
+}
+
+impl Upload {
+    fn new(now: Time, round: u64, goal: Clock, after: Option<Clock>) -> Self {
+        let limit = if after.is_some() { WINDOW_AFTER_LOSS } else { FIRST_WINDOW };
+        let window = Window::new(limit, TARGET_LATENCY);
+        Self { round, goal, after, is_sent: false, in_flight: VecDeque::new(), window, requested_at: now }
+    }
+
+    fn on_ack(&mut self, now: Time, upto: Option<&Clock>) {
+        let Some(last) = self.in_flight.iter().position(|(end, _)| Some(end) == upto) else { return };
+        for (_, sent) in self.in_flight.drain(..=last) {
+            self.window.on_ack(now, sent);
+        }
+        self.requested_at = now;
+    }
+}
+
+impl Peer {
+    /// Whether a transfer to this peer is under way, whose later chunks will have this node's new writes.
+    pub(crate) fn is_catching_up(&self, now: Time) -> bool {
+        let Some(upload) = &self.upload else { return false };
+        !upload.is_sent && now.since(upload.requested_at) < ACK_TIMEOUT && !self.known.includes(&upload.goal)
+    }
+}
+
+impl Store {
+    /// Starts a transfer, or continues it after an acknowledgement.
+    pub(crate) fn upload(
+        &mut self,
+        now: Time,
+        slot: usize,
+        round: u64,
+        after: Option<&Clock>,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let Some(peer) = self.peers.get_mut(slot) else { return };
+        match &mut peer.upload {
+            Some(upload) if upload.round == round => upload.on_ack(now, after),
+            Some(upload) if upload.round.wrapping_sub(round) <= OVERTAKEN_MAX => return,
+            _ => peer.upload = Some(Upload::new(now, round, self.disk.seen.clone(), after.cloned())),
+        }
+        self.send_chunks(now, slot, out);
+    }
+
+    fn send_chunks(&mut self, now: Time, slot: usize, out: &mut OutboxOf<Self>) {
+        let vouches = self.vouches();
+        let chunk_bytes = self.batch_bytes();
+        let bytes_max = self.config.message_bytes_max.saturating_mul(MESSAGES_MAX);
+        let Some(peer) = self.peers.get_mut(slot) else { return };
+        let Some(upload) = &mut peer.upload else { return };
+
+        while !upload.is_sent && !upload.window.is_full() && upload.window.in_flight() < bytes_max {
+            let changes = self.disk.chunk_for(&peer.known, upload.after.as_ref(), chunk_bytes);
+            if let Some(upto) = changes.upto() {
+                let sent = upload.window.send(now, changes.bytes());
+                upload.in_flight.push_back((upto.clone(), sent));
+                upload.after = Some(upto.clone());
+            } else {
+                upload.is_sent = true;
+                peer.unacked = Unacked::default(); // pushes resume from here
+            }
+            out.send(peer.id, Message::Answer { round: upload.round, vouches, changes });
+        }
+    }
+}

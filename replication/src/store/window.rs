@@ -1,0 +1,76 @@
+//! A limit on the bytes in flight that follows the measured latency.
+
+use core::time::Duration;
+
+use quorate_machine::Time;
+
+const LIMIT_MIN: usize = 64 << 10;
+
+/// Half of a send queue of `quorate-host`. It fills 1 Gbit/s at a round trip of 130 ms.
+pub(crate) const LIMIT_MAX: usize = 16 << 20;
+
+/// Admits as many bytes as are acknowledged within a target latency.
+#[derive(Clone, Debug)]
+pub(crate) struct Window {
+    limit: usize,
+    in_flight: usize,
+    target: Duration,
+    /// The latency without a queue.
+    base: Duration,
+}
+
+/// Bytes that occupy a window.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sent {
+    at: Time,
+    bytes: usize,
+    /// The bytes that were in flight before these.
+    ahead: usize,
+}
+
+impl Window {
+    pub(crate) const fn new(limit: usize, target: Duration) -> Self {
+        Self { limit, in_flight: 0, target, base: Duration::MAX }
+    }
+
+    pub(crate) const fn in_flight(&self) -> usize {
+        self.in_flight
+    }
+
+    pub(crate) const fn is_full(&self) -> bool {
+        self.in_flight >= self.limit
+    }
+
+    pub(crate) const fn send(&mut self, now: Time, bytes: usize) -> Sent {
+        let ahead = self.in_flight;
+        self.in_flight += bytes;
+        Sent { at: now, bytes, ahead }
+    }
+
+    pub(crate) fn on_ack(&mut self, now: Time, sent: Sent) {
+        self.in_flight -= sent.bytes;
+
+        // The smallest window builds no queue, so this also notices a path that has become slower.
+        let latency = now.since(sent.at);
+        if sent.ahead < LIMIT_MIN || latency < self.base {
+            self.base = latency;
+        }
+
+        let target = self.target.max(self.base.saturating_mul(2));
+        let delivered = (sent.ahead + sent.bytes) as u128;
+        let within_target = delivered.saturating_mul(target.as_nanos()) / latency.as_nanos().max(1);
+        let within_target = usize::try_from(within_target).unwrap_or(usize::MAX);
+        let limit = if latency > target {
+            within_target.min(self.limit)
+        } else {
+            within_target.clamp(self.limit, self.limit + sent.bytes)
+        };
+        self.limit = limit.clamp(LIMIT_MIN, LIMIT_MAX);
+    }
+
+    /// The bytes may still be queued on a link, so no others take their place.
+    pub(crate) fn on_timeout(&mut self, sent: Sent) {
+        self.in_flight -= sent.bytes;
+        self.limit = self.limit.saturating_sub(sent.bytes).max(LIMIT_MIN);
+    }
+}
