@@ -270,3 +270,18 @@ pub(crate) fn a_tombstone_is_purged_once_all_have_seen_it() {
         assert_eq!(lab.status(id).keys, 0);
     }
 }
+
+#[test]
+pub(crate) fn steady_deletions_on_all_nodes_leave_few_tombstones() {
+    let mut lab = Lab::new(3);
+    for round in 0..30 {
+        for id in 1..=3 {
+            let key = format!("{id} {round}");
+            let seen = lab.write(id, put(key.clone(), Some("value"), Copies::One, &nobody()));
+            lab.write(id, put(key, None, Copies::One, &seen));
+        }
+        lab.deliver_among(&[1, 2, 3]);
+        lab.pass();
+        assert!(lab.status(1).deleted <= 9, "{} tombstones in round {round}", lab.status(1).deleted);
+    }
+}

@@ -260,6 +260,10 @@ pub(crate) const fn asks_for_next_part(envelope: &Envelope) -> bool {
     matches!(envelope.message, Message::Ask { after: Some(_), .. })
 }
 
+pub(crate) fn has_keys(envelope: &Envelope) -> bool {
+    matches!(&envelope.message, Message::Tell(changes) | Message::Answer { changes, .. } if !changes.keys.is_empty())
+}
+
 pub(crate) fn refusal(event: &Event) -> Option<Refusal> {
     match event {
         Event::Refused { refusal, .. } => Some(*refusal),

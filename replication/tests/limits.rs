@@ -139,3 +139,21 @@ fn debug_shows_neither_the_secret_nor_all_values() {
     let text = format!("{:?}", lab.store(1));
     assert!(text.len() < 1_000 && !text.contains("secret") && !text.contains("seed"), "{text:.1000}");
 }
+
+#[test]
+pub(crate) fn deltas_that_wait_for_a_lost_one_take_bounded_memory() {
+    let mut lab = Lab::new(2);
+    lab.put(1, "lost", "value", &nobody());
+    lab.put(1, "key", "value", &nobody());
+    let Some(Message::Tell(mut changes)) = lab.flight.pop().map(|envelope| envelope.message) else {
+        panic!("a write is pushed");
+    };
+
+    let mut version = changes.keys[0].versions[0].clone();
+    version.value = Some(vec![0; 1 << 20].into());
+    for key in 0..100 {
+        changes.keys = Few::one(Change { key: key.to_string().into(), versions: Few::one(version.clone()) });
+        lab.receive(1, 2, Message::Tell(changes.clone()));
+    }
+    assert_eq!(lab.status(2).counters.dropped, 100 - 64);
+}

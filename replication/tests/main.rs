@@ -9,6 +9,7 @@ mod config;
 mod deletions;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod disks;
+mod flow;
 mod follower;
 #[allow(unreachable_pub, reason = "the tests of the mutants use it as well")]
 mod lab;
@@ -18,6 +19,7 @@ mod levels;
 mod limits;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod members;
+mod overload;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod scenarios;
 mod tokens;

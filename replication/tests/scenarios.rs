@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use quorate_replication::store::{Copies, Event, Message, Refusal};
 
-use crate::lab::{Lab, get, got, nobody, put, refusal, stored};
+use crate::lab::{Lab, get, got, has_keys, nobody, put, refusal, stored};
 
 #[test]
 pub(crate) fn concurrent_writes_are_both_kept_until_they_are_merged() {
@@ -142,7 +142,7 @@ pub(crate) fn what_a_majority_has_read_is_not_missed_by_the_next_read() {
     lab.put(1, "key", "value", &nobody());
     lab.flight.clear();
     let tag = lab.submit(1, get("key", Copies::Majority, &nobody()));
-    lab.deliver(|envelope| !matches!(envelope.message, Message::Tell(_)));
+    lab.deliver(|envelope| !has_keys(envelope));
     assert_eq!(lab.outcome(tag), None, "only node 1 has the value");
     let seen = [&[1, 2][..], &[2, 3]].map(|among| {
         lab.deliver_among(among);

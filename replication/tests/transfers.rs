@@ -4,10 +4,13 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_machine::Tag;
-use quorate_replication::store::{Copies, Event, Image, Message, Record, Refusal};
+use quorate_replication::{
+    Clock,
+    store::{Copies, Event, Image, Message, Record, Refusal},
+};
 use quorate_sim::depth;
 
-use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, nobody, put, refusal};
+use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, has_keys, nobody, put, refusal};
 
 /// A node gets all keys in many chunks, while the others write, delete, and purge tombstones.
 #[test]
@@ -37,7 +40,7 @@ pub(crate) fn a_full_transfer_in_chunks_ends_while_others_write() {
     assert_eq!((lab.status(3).deleted, lab.status(3).keys), (0, 6));
 }
 
-/// Of three requests in a row, only the last one gets a response.
+/// The network works for two round trips every 300 ms.
 #[test]
 pub(crate) fn a_transfer_goes_on_although_most_messages_are_lost() {
     let mut lab = Lab::with(3, |config| config.message_bytes_max = 1);
@@ -51,8 +54,10 @@ pub(crate) fn a_transfer_goes_on_although_most_messages_are_lost() {
             lab.flight.clear();
             lab.work(Duration::from_millis(100));
         }
-        lab.deliver(|envelope| matches!(envelope.message, Message::Ask { .. }));
-        lab.deliver(|envelope| matches!(envelope.message, Message::Answer { .. }));
+        for _ in 0..2 {
+            lab.deliver(|envelope| envelope.from == 3);
+            lab.deliver(|envelope| envelope.to == 3);
+        }
     }
     assert_eq!(lab.status(3).keys, KEYS.len());
 }
@@ -84,7 +89,10 @@ pub(crate) fn a_transfer_starts_over_if_a_tombstone_is_purged_meanwhile() {
 
         lab.flight.clear();
         lab.start_from(3, if has_copy { copy } else { Image::default() });
-        lab.deliver(|envelope| envelope.from != 2 && envelope.to != 2 && !asks_for_next_part(envelope));
+        while !lab.flight.iter().any(asks_for_next_part) {
+            lab.pass();
+            lab.deliver(|envelope| envelope.from != 2 && envelope.to != 2 && !asks_for_next_part(envelope));
+        }
         lab.flight.retain(asks_for_next_part);
         let next = lab.flight.remove(0);
         lab.meet(&[1, 2]);
@@ -164,14 +172,12 @@ pub(crate) fn many_reads_send_what_others_lack_once() {
     lab.flight.clear();
     let tags: Vec<Tag> =
         KEYS.into_iter().map(|key| lab.submit(1, get(key, Copies::Majority, &nobody()))).collect();
-    lab.deliver(|envelope| matches!(envelope.message, Message::Ask { .. }));
     // All wait for the responses to the last round.
-    let round =
-        |envelope: &Envelope| if let Message::Answer { round, .. } = envelope.message { round } else { 0 };
-    let last = lab.flight.iter().map(round).max();
-    lab.flight.retain(|envelope| Some(round(envelope)) == last);
+    lab.flight.drain(..lab.flight.len() - 2);
+    lab.deliver(|envelope| envelope.from == 1);
     lab.deliver(|envelope| envelope.to == 1);
     let told = lab.flight.iter().filter(|envelope| matches!(envelope.message, Message::Tell(_))).count();
+    assert_eq!(lab.flight.iter().filter(|envelope| has_keys(envelope)).count(), 2);
     lab.deliver_among(&[1, 2, 3]);
     for tag in tags {
         assert!(matches!(lab.outcome(tag), Some(Event::Got { .. })));
@@ -220,4 +226,101 @@ pub(crate) fn the_limit_of_values_holds_for_writes_that_come_together() {
     lab.delay_disk(1, Duration::ZERO);
     assert_eq!(lab.values(1, "key"), ["one", "two"]);
     assert_eq!(lab.outcome(tags[2]).as_ref().and_then(refusal), Some(Refusal::Siblings { max: 2 }));
+}
+
+/// Node 2 has missed ten keys, and the chunks with them are in flight.
+fn with_chunks_in_flight(message_bytes_max: usize) -> Lab {
+    let mut lab = Lab::with(2, |config| config.message_bytes_max = message_bytes_max);
+    for key in KEYS {
+        lab.put(1, key, "value", &nobody());
+    }
+    lab.flight.clear();
+    lab.pass();
+    lab.deliver(|envelope| !has_keys(envelope));
+    lab
+}
+
+#[test]
+pub(crate) fn reordered_and_duplicated_chunks_are_not_requested_again() {
+    let mut lab = with_chunks_in_flight(100);
+    assert_eq!(lab.flight.len(), KEYS.len());
+    lab.flight[1..].reverse();
+    lab.flight.insert(2, lab.flight[0].clone());
+
+    lab.deliver(has_keys);
+    assert_eq!(lab.status(2).keys, KEYS.len());
+    lab.deliver(|envelope| !has_keys(envelope));
+    assert!(lab.flight.is_empty(), "{:?}", lab.flight);
+}
+
+#[test]
+pub(crate) fn a_sender_purges_no_tombstone_during_a_transfer() {
+    let mut lab = with_chunks_in_flight(1);
+    let seen = lab.put(2, "short-lived", "value", &nobody());
+    lab.delete(2, "short-lived", &seen);
+    lab.deliver(|envelope| envelope.to == 1);
+    lab.pass();
+    assert_eq!(lab.status(1).deleted, 1);
+
+    lab.meet(&[1, 2]);
+    assert_eq!([lab.status(1).keys, lab.status(2).keys], [KEYS.len(); 2]);
+}
+
+/// The link between nodes 1 and 3 is down.
+#[test]
+pub(crate) fn a_read_does_not_wait_for_the_push_of_an_unreachable_node() {
+    let mut lab = Lab::new(3);
+    lab.meet(&[2, 3]);
+    lab.run(1, put("key", Some("value"), Copies::Majority, &nobody()), &[1, 2]);
+
+    let tag = lab.submit(3, get("key", Copies::Majority, &nobody()));
+    lab.deliver_among(&[2, 3]);
+    assert!(matches!(lab.outcome(tag), Some(Event::Got { values, .. }) if values[..] == ["value"]));
+}
+
+/// Node 3 gets one push from node 1 every 100 ms, and would have the last one after the read's timeout.
+#[test]
+pub(crate) fn a_read_does_not_time_out_behind_a_slow_link() {
+    let mut lab = Lab::new(3);
+    for key in 0..50 {
+        lab.write(1, put(key.to_string(), Some("value"), Copies::One, &nobody()));
+    }
+    lab.deliver(|envelope| envelope.to != 3);
+    let pushes = lab.flight.split_off(0);
+
+    let tag = lab.submit(3, get("49", Copies::Majority, &nobody()));
+    for push in pushes {
+        lab.receive(1, 3, push.message);
+        lab.deliver_among(&[2, 3]);
+        lab.work(Duration::from_millis(100));
+    }
+    assert!(matches!(lab.outcome(tag), Some(Event::Got { .. })));
+}
+
+/// Versions up to 0.1.2 leave the highest bit of the round clear, and accept one chunk per request.
+#[test]
+pub(crate) fn a_request_of_an_earlier_version_gets_one_chunk() {
+    for round in [1, u64::MAX >> 1] {
+        let mut lab = with_chunks_in_flight(100);
+        lab.flight.clear();
+        lab.receive(2, 1, Message::Ask { seen: Clock::default(), after: None, round });
+        assert!(matches!(&lab.flight[..], [chunk] if has_keys(chunk)), "{:?}", lab.flight);
+    }
+}
+
+/// Node 1 has reported a write, and lost it with its disk.
+#[test]
+pub(crate) fn a_node_stops_fetching_writes_that_no_longer_exist() {
+    let mut lab = Lab::new(2);
+    lab.put(1, "key", "value", &nobody());
+    lab.flight.clear();
+    lab.pass();
+    lab.deliver(|envelope| envelope.to == 2);
+    lab.wipe(1);
+
+    for _ in 0..10 {
+        lab.deliver(|envelope| envelope.to == 1);
+        lab.deliver(|envelope| envelope.to == 2);
+    }
+    assert!(lab.flight.is_empty(), "{:?}", lab.flight);
 }

@@ -11,6 +11,7 @@ mod hunt;
 mod tests {
     pub(crate) mod deletions;
     pub(crate) mod disks;
+    pub(crate) mod flow;
     pub(crate) mod follower;
     pub(crate) mod lab;
     pub(crate) mod limits;

@@ -164,7 +164,13 @@ impl Store {
             Stage::First if has_base_state => self.accept_chunk(chunk, out),
             Stage::After(end) if end.is_continued_by(from, &chunk) => self.accept_chunk(chunk, out),
             Stage::After(end) if chunk.since.as_ref() == Some(&end.upto) => download.stage = Stage::Broken,
-            Stage::First | Stage::After(_) => download.hold(chunk),
+            Stage::First | Stage::After(_) => {
+                let is_new_gap = download.early.is_empty();
+                download.hold(chunk);
+                if is_new_gap {
+                    self.probe_all(out); // the response will show whether the missing chunk is late or lost
+                }
+            }
         }
     }
 

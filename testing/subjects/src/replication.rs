@@ -1,4 +1,5 @@
 //! Simulated clusters that replicate without consensus.
 
+pub mod links;
 mod scripted;
 pub mod store;

@@ -14,7 +14,8 @@ use quorate_replication::{
     store::{Command, Config, Copies, Event, Record, Refusal, Store},
 };
 use quorate_sim::{
-    Answers, App, Bounds, Call, Invariant, Marks, Plan, Portrait, Step, StepKind, Subject, View, generate,
+    Answers, App, Bandwidth, Bounds, Call, Invariant, Marks, Plan, Portrait, Step, StepKind, Subject, View,
+    generate,
 };
 
 use self::responses::Responses;
@@ -47,6 +48,13 @@ impl Subject for Cluster {
             bytes_max: pick([400, 100_000, 100_000]),
             ..Config::new(id, (1..=u64::from(plan.nodes)).map(NodeId))
         }
+    }
+
+    /// At the lowest rate, a message or record takes a few milliseconds.
+    fn bandwidth(&self, plan: &Plan) -> Bandwidth {
+        let mut rng = Rng::new(plan.seed).fork(0x7261_7465);
+        let mut rate = || [0, 30_000, 300_000][usize::try_from(rng.below(3)).unwrap_or(0)];
+        Bandwidth::default().link(rate()).disk(rate())
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Clients {

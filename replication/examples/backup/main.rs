@@ -1,0 +1,29 @@
+//! Log shipping to two backups, one of which starts late. `node.rs` shows when a backup sends its requests.
+#![expect(clippy::print_stdout, reason = "it is an example")]
+
+mod node;
+
+use std::{error::Error, time::Duration};
+
+use quorate_replication::Lab;
+
+use self::node::{BACKUPS, Node, PRIMARY};
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let [early, late] = BACKUPS;
+    let mut lab: Lab<Node> = Lab::new();
+    lab.start(PRIMARY, PRIMARY)?;
+    lab.start(early, early)?;
+
+    for entry in ["a", "b", "c"] {
+        lab.submit(PRIMARY, entry.into());
+        lab.next_event(Duration::from_secs(1)).ok_or("no backup has the entry")?;
+    }
+
+    lab.start(late, late)?;
+    lab.run(Duration::from_secs(1));
+    for id in BACKUPS {
+        println!("{id} has {:?}", lab.node(id).ok_or("the backup is down")?.entries());
+    }
+    Ok(())
+}

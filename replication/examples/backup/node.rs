@@ -1,0 +1,211 @@
+//! A primary and its backups as state machines. A backup has one request in flight, and repeats it with
+//! exponential backoff. There is no failover here, so the epoch never changes.
+
+use std::{
+    hash::{Hash, Hasher},
+    time::Duration,
+};
+
+use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
+use quorate_replication::{
+    Bytes,
+    follower::{Answer, Change, Epochs, Fenced, Follower, Leader, Question},
+};
+
+pub(crate) const PRIMARY: NodeId = NodeId(0);
+pub(crate) const BACKUPS: [NodeId; 2] = [NodeId(1), NodeId(2)];
+
+const EPOCH: u64 = 1;
+/// Longer than a response takes on the link.
+const TIMEOUT: Duration = Duration::from_secs(1);
+const TIMEOUT_MAX: Duration = Duration::from_secs(16);
+/// A backup gets about this much per round trip and sync.
+const ANSWER_BYTES: usize = 256 << 10;
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+pub(crate) enum Message {
+    /// The primary has new entries.
+    Announce,
+    Question(Question),
+    Answer(Answer<Bytes>),
+}
+
+pub(crate) struct Primary {
+    leader: Leader,
+    /// The durable entries, with the tags of their commands.
+    log: Vec<(Tag, Bytes)>,
+    unsynced: Vec<(Ticket, Tag, Bytes)>,
+    /// How many entries are on at least one backup.
+    replicated: usize,
+}
+
+impl Primary {
+    fn step(&mut self, input: InputOf<Node>, out: &mut OutboxOf<Node>) {
+        match input {
+            Input::Submit { tag, command } => {
+                let ticket = out.persist(vec![command.clone()]);
+                self.unsynced.push((ticket, tag, command));
+            }
+            Input::Persisted(upto) => {
+                let count = self.unsynced.partition_point(|(ticket, ..)| *ticket <= upto);
+                self.log.extend(self.unsynced.drain(..count).map(|(_, tag, entry)| (tag, entry)));
+                self.leader.append(count as u64);
+                for backup in BACKUPS {
+                    out.send(backup, Message::Announce);
+                }
+            }
+            Input::Receive { from, message: Message::Question(question) } => self.answer(from, question, out),
+            Input::Receive { .. } | Input::Wake => {}
+        }
+    }
+
+    fn answer(&mut self, backup: NodeId, question: Question, out: &mut OutboxOf<Node>) {
+        // A request acknowledges the entries before it.
+        while self.replicated < self.log.len() && (self.replicated as u64) < question.last.index {
+            out.emit(self.log[self.replicated].0);
+            self.replicated += 1;
+        }
+
+        let mut bytes = 0;
+        let read = |index: u64| {
+            if bytes >= ANSWER_BYTES {
+                return None;
+            }
+            let (_, entry) = self.log.get(usize::try_from(index - 1).ok()?)?;
+            bytes += entry.len();
+            Some(entry.clone())
+        };
+        if let Ok(answer) = self.leader.answer(question, usize::MAX, read) {
+            out.send(backup, Message::Answer(answer));
+        }
+    }
+}
+
+pub(crate) struct Backup {
+    follower: Follower,
+    log: Vec<Bytes>,
+    state: State,
+}
+
+#[derive(Clone, Copy)]
+enum State {
+    /// Up to date. It still asks from time to time, because an announcement may be lost.
+    Idle { until: Time },
+    /// A request is in flight.
+    Waiting { until: Time, timeout: Duration },
+    /// The next request must wait for the disk, because it acknowledges the entries.
+    Syncing,
+}
+
+impl Backup {
+    fn step(&mut self, now: Time, input: InputOf<Node>, out: &mut OutboxOf<Node>) {
+        match (input, self.state) {
+            (Input::Receive { message: Message::Answer(answer), .. }, _) => self.on_answer(now, answer, out),
+            (Input::Receive { message: Message::Announce, .. }, State::Idle { .. })
+            | (Input::Persisted(_), State::Syncing) => self.ask(now, TIMEOUT, out),
+            (Input::Wake, State::Idle { until }) if until <= now => self.ask(now, TIMEOUT, out),
+            (Input::Wake, State::Waiting { until, timeout }) if until <= now => {
+                self.ask(now, TIMEOUT_MAX.min(2 * timeout), out);
+            }
+            _ => {}
+        }
+    }
+
+    fn ask(&mut self, now: Time, timeout: Duration, out: &mut OutboxOf<Node>) {
+        out.send(PRIMARY, Message::Question(self.follower.ask()));
+        self.state = State::Waiting { until: now + timeout, timeout };
+    }
+
+    fn on_answer(&mut self, now: Time, answer: Answer<Bytes>, out: &mut OutboxOf<Node>) {
+        // The second response to a repeated request must not cause another request.
+        if answer.asked != self.follower.epochs().last() {
+            return;
+        }
+        let Ok(Change::Append(entries)) = self.follower.receive(answer) else { return };
+
+        if entries.is_empty() {
+            self.state = State::Idle { until: now + TIMEOUT };
+        } else {
+            self.log.extend_from_slice(&entries);
+            _ = out.persist(entries);
+            self.state = State::Syncing;
+        }
+    }
+}
+
+pub(crate) enum Node {
+    Primary(Primary),
+    Backup(Backup),
+}
+
+impl Node {
+    pub(crate) fn entries(&self) -> Vec<Bytes> {
+        match self {
+            Self::Primary(primary) => primary.log.iter().map(|(_, entry)| entry.clone()).collect(),
+            Self::Backup(backup) => backup.log.clone(),
+        }
+    }
+}
+
+impl Machine for Node {
+    type Message = Message;
+    type Command = Bytes;
+    type Record = Vec<Bytes>;
+    /// The entry with this tag is on a backup.
+    type Event = Tag;
+
+    fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        match self {
+            Self::Primary(primary) => primary.step(input, out),
+            Self::Backup(backup) => backup.step(now, input, out),
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        let Self::Backup(backup) = self else { return None };
+        match backup.state {
+            State::Idle { until } | State::Waiting { until, .. } => Some(until),
+            State::Syncing => None,
+        }
+    }
+
+    fn digest(&self, mut hasher: &mut dyn Hasher) {
+        self.entries().hash(&mut hasher);
+    }
+}
+
+impl Durable for Node {
+    type Config = NodeId;
+    type Image = Vec<Bytes>;
+    /// A primary that restarts needs a new epoch.
+    type Error = Fenced;
+
+    fn absorb(log: &mut Vec<Bytes>, entries: Vec<Bytes>) -> Result<(), Fenced> {
+        log.extend(entries);
+        Ok(())
+    }
+
+    fn recover(id: NodeId, log: Vec<Bytes>, _: u64, now: Time) -> Result<Self, Fenced> {
+        let mut epochs = Epochs::default();
+        epochs.append(EPOCH, log.len() as u64);
+
+        if id == PRIMARY {
+            let leader = Leader::new(EPOCH, epochs)?;
+            return Ok(Self::Primary(Primary {
+                leader,
+                log: Vec::new(),
+                unsynced: Vec::new(),
+                replicated: 0,
+            }));
+        }
+        Ok(Self::Backup(Backup { follower: Follower::new(epochs), log, state: State::Idle { until: now } }))
+    }
+
+    fn checkpoint(&self, record: &mut dyn FnMut(Vec<Bytes>)) {
+        record(self.entries());
+        if let Self::Primary(primary) = self {
+            record(primary.unsynced.iter().map(|(.., entry)| entry.clone()).collect());
+        }
+    }
+}

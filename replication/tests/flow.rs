@@ -1,0 +1,184 @@
+//! Flow control on links of finite rate: what a node downloads, and how long that takes.
+
+use core::time::Duration;
+
+use bytes::Bytes;
+use quorate_machine::Chance;
+use quorate_replication::store::{Command, Copies};
+use quorate_sim::overload::{Cluster, IDS};
+use quorate_subjects::replication::links::{
+    LATE, Quorums, VALUE_BYTES, after_outage, catch_up, traffic_with_reads, wan,
+};
+
+use crate::lab::nobody;
+
+const SECOND: Duration = Duration::from_secs(1);
+const MB: usize = 1_000_000;
+
+#[track_caller]
+fn assert_catches_up(cluster: &mut Cluster<Quorums>, has_reads: bool, within: Duration, bytes_max: usize) {
+    let time = catch_up(cluster, has_reads);
+    assert!(time.is_some_and(|time| time <= within), "it took {time:?}");
+    assert!(cluster.bytes_sent <= bytes_max, "{} bytes were sent", cluster.bytes_sent);
+}
+
+fn lag(cluster: &Cluster<Quorums>) -> u64 {
+    cluster.progress().max().unwrap_or(0) - cluster.progress().min().unwrap_or(0)
+}
+
+#[track_caller]
+fn assert_all_succeed(cluster: &mut Cluster<Quorums>) {
+    cluster.run(3 * SECOND);
+    assert_eq!(cluster.failures(), 0);
+}
+
+#[test]
+pub(crate) fn a_node_downloads_what_it_missed_once_at_half_of_the_rate_or_more() {
+    let cases = [
+        (wan(10.0, 80), 5, false),
+        (wan(50.0, 1), 20, false),
+        (wan(1_000.0, 1), 50, true),
+        (wan(1_000.0, 80), 80, false),
+    ];
+    for (scenario, megabytes, has_reads) in cases {
+        let missed = megabytes * MB;
+        let mut cluster = after_outage(scenario, megabytes);
+        assert_catches_up(&mut cluster, has_reads, 2 * scenario.time_for(missed), missed + MB);
+    }
+}
+
+#[test]
+pub(crate) fn slow_syncs_cause_no_retransmission() {
+    let mut cluster = after_outage(wan(1_000.0, 1), 20);
+    cluster.lab.delay_disk(LATE, Duration::from_millis(1_200));
+    assert_catches_up(&mut cluster, true, 10 * SECOND, 21 * MB);
+}
+
+#[test]
+pub(crate) fn a_stall_discards_no_progress() {
+    for (id, seconds) in [(LATE, 20), (IDS[0], 3)] {
+        let mut cluster = after_outage(wan(50.0, 20), 20);
+        cluster.run(2 * SECOND);
+        cluster.stall(id, seconds * SECOND);
+        assert_catches_up(&mut cluster, false, (seconds + 2) * SECOND, 21 * MB);
+    }
+}
+
+/// The sender is the node that a new transfer would not choose, because it has written nothing.
+#[test]
+pub(crate) fn a_transfer_resumes_after_a_restart_of_either_node() {
+    for id in [LATE, IDS[1]] {
+        let mut cluster = after_outage(wan(50.0, 20), 20);
+        cluster.lab.crash(IDS[0]);
+        cluster.run(2 * SECOND);
+        cluster.start_node(IDS[0]);
+
+        cluster.lab.crash(id);
+        cluster.run(SECOND);
+        cluster.start_node(id);
+        assert_catches_up(&mut cluster, false, 3 * SECOND, 23 * MB);
+    }
+}
+
+#[test]
+pub(crate) fn another_peer_takes_over_from_a_lost_sender() {
+    let mut cluster = after_outage(wan(50.0, 20), 10);
+    cluster.run(SECOND);
+    cluster.lab.crash(IDS[0]);
+    assert_catches_up(&mut cluster, false, 8 * SECOND, 20 * MB);
+}
+
+#[test]
+pub(crate) fn a_transfer_ends_although_chunks_are_lost() {
+    let mut cluster = after_outage(wan(50.0, 20), 10);
+    cluster.loss = Chance::ppm(50_000);
+    assert_catches_up(&mut cluster, false, 8 * SECOND, 30 * MB);
+}
+
+#[test]
+pub(crate) fn a_distant_node_catches_up_under_steady_writes() {
+    for (mbit, per_second) in [(1_000.0, 320.0), (50.0, 60.0)] {
+        let mut cluster = Cluster::<Quorums>::start(wan(mbit, 80));
+        cluster.lab.crash(LATE);
+        cluster.offer(per_second, SECOND);
+        cluster.start_node(LATE);
+        cluster.offer(per_second, 2 * SECOND);
+
+        assert!(lag(&cluster) < 20, "it lacks {} writes", lag(&cluster));
+        assert!(cluster.cost() < 1.15, "each write was sent {} times", cluster.cost());
+    }
+}
+
+#[test]
+pub(crate) fn all_writes_of_a_burst_and_after_it_succeed() {
+    let mut cluster = Cluster::<Quorums>::start(wan(50.0, 2));
+    for _ in 0..12 * MB / VALUE_BYTES {
+        cluster.submit();
+    }
+    cluster.offer(50.0, 5 * SECOND);
+    assert_all_succeed(&mut cluster);
+}
+
+#[test]
+pub(crate) fn an_overloaded_node_completes_what_its_links_carry() {
+    let scenario = wan(10.0, 20);
+    let mut cluster = Cluster::<Quorums>::start(scenario);
+    cluster.offer(3.0 * scenario.link_capacity(), 12 * SECOND);
+    assert!(cluster.goodput(4 * SECOND) > 0.9 * scenario.link_capacity());
+}
+
+#[test]
+pub(crate) fn slow_syncs_are_not_mistaken_for_congestion() {
+    let mut cluster = Cluster::<Quorums>::start(wan(1_000.0, 2));
+    cluster.offer(40.0, SECOND);
+    for id in IDS {
+        cluster.lab.delay_disk(id, Duration::from_millis(700));
+    }
+    cluster.offer(40.0, 15 * SECOND);
+    assert_all_succeed(&mut cluster);
+}
+
+#[test]
+pub(crate) fn writes_that_wait_for_a_stopped_node_do_not_hold_up_others() {
+    let mut cluster = Cluster::<Quorums>::start(wan(1_000.0, 2));
+    cluster.lab.crash(LATE);
+    write_burst(&mut cluster, 10 * MB, Copies::All);
+    cluster.offer(20.0, SECOND);
+    assert_all_succeed(&mut cluster);
+}
+
+#[test]
+pub(crate) fn a_burst_that_waits_for_no_peer_does_not_overflow_the_links() {
+    let mut cluster = Cluster::<Quorums>::start(wan(1_000.0, 20));
+    write_burst(&mut cluster, 60 * MB, Copies::One);
+    cluster.run(SECOND / 100);
+    assert_catches_up(&mut cluster, false, 2 * SECOND, 125 * MB);
+}
+
+fn write_burst(cluster: &mut Cluster<Quorums>, bytes: usize, copies: Copies) {
+    let value = Some(Bytes::from(vec![7; VALUE_BYTES]));
+    for nth in 0..bytes / VALUE_BYTES {
+        let key = format!("burst {nth}").into();
+        cluster.lab.submit(IDS[0], Command::Put { key, value: value.clone(), copies, seen: nobody() });
+    }
+}
+
+#[test]
+pub(crate) fn a_node_with_a_hung_disk_gets_no_more_data() {
+    let mut cluster = Cluster::<Quorums>::start(wan(50.0, 20));
+    cluster.lab.delay_disk(LATE, Duration::MAX);
+    cluster.offer(10.0, 12 * SECOND);
+    let records = cluster.lab.unsynced(LATE).count();
+    cluster.offer(10.0, 3 * SECOND);
+    assert_eq!(cluster.lab.unsynced(LATE).count(), records);
+
+    cluster.lab.delay_disk(LATE, Duration::ZERO);
+    assert_all_succeed(&mut cluster);
+    assert_eq!(lag(&cluster), 0);
+}
+
+#[test]
+pub(crate) fn reads_do_not_download_the_writes_in_flight() {
+    let traffic = traffic_with_reads(300);
+    assert!(traffic < 4.0, "{traffic} bytes per byte written");
+}

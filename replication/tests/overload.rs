@@ -1,0 +1,58 @@
+//! The store and the primary-backup example recover from bursts, stalls, outages and overload.
+
+#[path = "../examples/backup/node.rs"]
+mod backup;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_machine::{Lab, NodeId, Tag};
+use quorate_sim::{
+    depth,
+    overload::{self, Clients, Ended, Limits, Workload},
+};
+use quorate_subjects::replication::links::Quorums;
+
+#[test]
+fn the_store_recovers() {
+    overload::assert_recovers::<Quorums>(overload::scenarios::<Quorums>(48), Limits::BASIC);
+}
+
+#[test]
+fn lost_messages_are_repaired_promptly() {
+    for per_second in [4.0, 100.0] {
+        let mean = overload::mean_latency_with_loss::<Quorums>(0..depth::scaled(24), per_second);
+        println!("{per_second} writes per second: {mean:.1?}");
+        assert!(mean < Duration::from_millis(100), "{mean:?} at {per_second} writes per second");
+    }
+}
+
+#[derive(Default)]
+struct Backups;
+
+impl Workload for Backups {
+    type Node = backup::Node;
+
+    const CLIENTS: &[Clients] = &[Clients::OnLeader];
+
+    fn start(&mut self, lab: &mut Lab<Self::Node>, id: NodeId) {
+        lab.start(id, id).expect("the primary starts only once");
+    }
+
+    fn write(&mut self, lab: &mut Lab<Self::Node>, id: NodeId, _: usize, payload: Bytes) -> Option<Tag> {
+        Some(lab.submit(id, payload))
+    }
+
+    fn on_event(&mut self, _: &mut Lab<Self::Node>, _: NodeId, tag: Tag, ended: &mut Ended) {
+        ended.push((tag, true));
+    }
+
+    fn progress(node: &Self::Node) -> u64 {
+        node.entries().len() as u64
+    }
+}
+
+#[test]
+fn backups_recover() {
+    overload::assert_recovers::<Backups>(overload::scenarios::<Backups>(48), Limits::BASIC);
+}
