@@ -8,6 +8,9 @@
 //! Persist [`Follower::epoch`] with each replica, so that it still rejects the old leader after a restart. If
 //! the leader has compacted its log, [`Leader::base`] says which followers need the snapshot.
 //!
+//! [`Follower::ask`] says when to send requests. To bound the lag, reject writes while the followers are far
+//! behind.
+//!
 //! ```
 //! use quorate_replication::follower::{Change, Follower, Leader};
 //!
@@ -15,7 +18,7 @@
 //! let mut leader = Leader::new(1, Default::default())?;
 //! leader.append(log.len() as u64);
 //!
-//! // A follower keeps fetching what it lacks.
+//! // A follower fetches what it lacks, with one request in flight.
 //! let (mut copy, mut follower) = (vec![], Follower::default());
 //! while copy.len() < log.len() {
 //!     let question = follower.ask(); // sent to the leader

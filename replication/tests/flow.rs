@@ -6,11 +6,11 @@ use bytes::Bytes;
 use quorate_machine::Chance;
 use quorate_replication::store::{Command, Copies};
 use quorate_sim::overload::{Cluster, IDS};
-use quorate_subjects::replication::links::{
-    LATE, Quorums, VALUE_BYTES, after_outage, catch_up, traffic_with_reads, wan,
-};
 
-use crate::lab::nobody;
+use crate::{
+    lab::nobody,
+    links::{LATE, Quorums, VALUE_BYTES, after_outage, catch_up, traffic_with_reads, wan},
+};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MB: usize = 1_000_000;
@@ -18,6 +18,7 @@ const MB: usize = 1_000_000;
 #[track_caller]
 fn assert_catches_up(cluster: &mut Cluster<Quorums>, has_reads: bool, within: Duration, bytes_max: usize) {
     let time = catch_up(cluster, has_reads);
+    println!("caught up after {time:.2?} and {} kB", cluster.bytes_sent / 1_000);
     assert!(time.is_some_and(|time| time <= within), "it took {time:?}");
     assert!(cluster.bytes_sent <= bytes_max, "{} bytes were sent", cluster.bytes_sent);
 }
@@ -35,12 +36,13 @@ fn assert_all_succeed(cluster: &mut Cluster<Quorums>) {
 #[test]
 pub(crate) fn a_node_downloads_what_it_missed_once_at_half_of_the_rate_or_more() {
     let cases = [
-        (wan(10.0, 80), 5, false),
+        (wan(10.0, 80), 20, false),
         (wan(50.0, 1), 20, false),
         (wan(1_000.0, 1), 50, true),
-        (wan(1_000.0, 80), 80, false),
+        (wan(1_000.0, 80), 50, false),
     ];
     for (scenario, megabytes, has_reads) in cases {
+        print!("{megabytes} MB, {} Mbit/s, {:?}: ", scenario.mbit, scenario.round_trip);
         let missed = megabytes * MB;
         let mut cluster = after_outage(scenario, megabytes);
         assert_catches_up(&mut cluster, has_reads, 2 * scenario.time_for(missed), missed + MB);
@@ -49,9 +51,9 @@ pub(crate) fn a_node_downloads_what_it_missed_once_at_half_of_the_rate_or_more()
 
 #[test]
 pub(crate) fn slow_syncs_cause_no_retransmission() {
-    let mut cluster = after_outage(wan(1_000.0, 1), 20);
+    let mut cluster = after_outage(wan(1_000.0, 1), 50);
     cluster.lab.delay_disk(LATE, Duration::from_millis(1_200));
-    assert_catches_up(&mut cluster, true, 10 * SECOND, 21 * MB);
+    assert_catches_up(&mut cluster, true, 10 * SECOND, 51 * MB);
 }
 
 #[test]
@@ -180,5 +182,6 @@ pub(crate) fn a_node_with_a_hung_disk_gets_no_more_data() {
 #[test]
 pub(crate) fn reads_do_not_download_the_writes_in_flight() {
     let traffic = traffic_with_reads(300);
+    println!("{traffic:.1} bytes per byte written");
     assert!(traffic < 4.0, "{traffic} bytes per byte written");
 }

@@ -17,6 +17,7 @@ mod laws;
 mod levels;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod limits;
+mod links;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod members;
 mod overload;

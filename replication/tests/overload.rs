@@ -11,19 +11,22 @@ use quorate_sim::{
     depth,
     overload::{self, Clients, Ended, Limits, Workload},
 };
-use quorate_subjects::replication::links::Quorums;
+
+use crate::links::Quorums;
 
 #[test]
 fn the_store_recovers() {
     overload::assert_recovers::<Quorums>(overload::scenarios::<Quorums>(48), Limits::BASIC);
 }
 
+/// The limit is 20 % above the latency of version 0.1.2, in which each request fetched all missing writes.
 #[test]
 fn lost_messages_are_repaired_promptly() {
+    let limit = Duration::from_micros(if depth::is_full() { 26_400 } else { 8_100 });
     for per_second in [4.0, 100.0] {
-        let mean = overload::mean_latency_with_loss::<Quorums>(0..depth::scaled(24), per_second);
+        let mean = overload::mean_latency_with_loss::<Quorums>(0..depth::scaled(12), per_second);
         println!("{per_second} writes per second: {mean:.1?}");
-        assert!(mean < Duration::from_millis(100), "{mean:?} at {per_second} writes per second");
+        assert!(mean < limit, "{mean:?} at {per_second} writes per second");
     }
 }
 
@@ -43,8 +46,11 @@ impl Workload for Backups {
         Some(lab.submit(id, payload))
     }
 
-    fn on_event(&mut self, _: &mut Lab<Self::Node>, _: NodeId, tag: Tag, ended: &mut Ended) {
-        ended.push((tag, true));
+    fn on_event(&mut self, _: &mut Lab<Self::Node>, _: NodeId, event: backup::Event, ended: &mut Ended) {
+        match event {
+            backup::Event::Replicated(tag) => ended.push((tag, true)),
+            backup::Event::Busy(tag) => ended.push((tag, false)),
+        }
     }
 
     fn progress(node: &Self::Node) -> u64 {

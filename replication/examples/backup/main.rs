@@ -7,7 +7,7 @@ use std::{error::Error, time::Duration};
 
 use quorate_replication::Lab;
 
-use self::node::{BACKUPS, Node, PRIMARY};
+use self::node::{BACKUPS, Event, Node, PRIMARY};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let [early, late] = BACKUPS;
@@ -16,8 +16,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     lab.start(early, early)?;
 
     for entry in ["a", "b", "c"] {
-        lab.submit(PRIMARY, entry.into());
-        lab.next_event(Duration::from_secs(1)).ok_or("no backup has the entry")?;
+        let tag = lab.submit(PRIMARY, entry.into());
+        assert_eq!(lab.next_event(Duration::from_secs(1)), Some((PRIMARY, Event::Replicated(tag))));
     }
 
     lab.start(late, late)?;

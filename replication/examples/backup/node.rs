@@ -2,6 +2,7 @@
 //! exponential backoff. There is no failover here, so the epoch never changes.
 
 use std::{
+    collections::VecDeque,
     hash::{Hash, Hasher},
     time::Duration,
 };
@@ -21,6 +22,16 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const TIMEOUT_MAX: Duration = Duration::from_secs(16);
 /// A backup gets about this much per round trip and sync.
 const ANSWER_BYTES: usize = 256 << 10;
+/// The primary rejects entries while an earlier one has waited this long for a backup.
+const BACKLOG_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Event {
+    /// The entry is on a backup.
+    Replicated(Tag),
+    /// The entry was rejected, because the backups are too far behind.
+    Busy(Tag),
+}
 
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
@@ -33,23 +44,28 @@ pub(crate) enum Message {
 
 pub(crate) struct Primary {
     leader: Leader,
-    /// The durable entries, with the tags of their commands.
-    log: Vec<(Tag, Bytes)>,
-    unsynced: Vec<(Ticket, Tag, Bytes)>,
-    /// How many entries are on at least one backup.
-    replicated: usize,
+    log: Vec<Bytes>,
+    /// The tickets of the last entries, until they are durable.
+    unsynced: Vec<Ticket>,
+    /// The tags and times of the last entries, until they are on a backup.
+    unreplicated: VecDeque<(Tag, Time)>,
 }
 
 impl Primary {
-    fn step(&mut self, input: InputOf<Node>, out: &mut OutboxOf<Node>) {
+    fn step(&mut self, now: Time, input: InputOf<Node>, out: &mut OutboxOf<Node>) {
         match input {
             Input::Submit { tag, command } => {
-                let ticket = out.persist(vec![command.clone()]);
-                self.unsynced.push((ticket, tag, command));
+                if self.unreplicated.front().is_some_and(|(_, at)| now.since(*at) > BACKLOG_MAX) {
+                    out.emit(Event::Busy(tag));
+                    return;
+                }
+                self.unsynced.push(out.persist(vec![command.clone()]));
+                self.unreplicated.push_back((tag, now));
+                self.log.push(command);
             }
             Input::Persisted(upto) => {
-                let count = self.unsynced.partition_point(|(ticket, ..)| *ticket <= upto);
-                self.log.extend(self.unsynced.drain(..count).map(|(_, tag, entry)| (tag, entry)));
+                let count = self.unsynced.partition_point(|ticket| *ticket <= upto);
+                self.unsynced.drain(..count);
                 self.leader.append(count as u64);
                 for backup in BACKUPS {
                     out.send(backup, Message::Announce);
@@ -62,9 +78,11 @@ impl Primary {
 
     fn answer(&mut self, backup: NodeId, question: Question, out: &mut OutboxOf<Node>) {
         // A request acknowledges the entries before it.
-        while self.replicated < self.log.len() && (self.replicated as u64) < question.last.index {
-            out.emit(self.log[self.replicated].0);
-            self.replicated += 1;
+        let lacks = (self.log.len() as u64).saturating_sub(question.last.index);
+        while self.unreplicated.len() as u64 > lacks {
+            if let Some((tag, _)) = self.unreplicated.pop_front() {
+                out.emit(Event::Replicated(tag));
+            }
         }
 
         let mut bytes = 0;
@@ -72,7 +90,7 @@ impl Primary {
             if bytes >= ANSWER_BYTES {
                 return None;
             }
-            let (_, entry) = self.log.get(usize::try_from(index - 1).ok()?)?;
+            let entry = self.log.get(usize::try_from(index - 1).ok()?)?;
             bytes += entry.len();
             Some(entry.clone())
         };
@@ -140,10 +158,10 @@ pub(crate) enum Node {
 }
 
 impl Node {
-    pub(crate) fn entries(&self) -> Vec<Bytes> {
+    pub(crate) fn entries(&self) -> &[Bytes] {
         match self {
-            Self::Primary(primary) => primary.log.iter().map(|(_, entry)| entry.clone()).collect(),
-            Self::Backup(backup) => backup.log.clone(),
+            Self::Primary(primary) => &primary.log,
+            Self::Backup(backup) => &backup.log,
         }
     }
 }
@@ -152,12 +170,11 @@ impl Machine for Node {
     type Message = Message;
     type Command = Bytes;
     type Record = Vec<Bytes>;
-    /// The entry with this tag is on a backup.
-    type Event = Tag;
+    type Event = Event;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match self {
-            Self::Primary(primary) => primary.step(input, out),
+            Self::Primary(primary) => primary.step(now, input, out),
             Self::Backup(backup) => backup.step(now, input, out),
         }
     }
@@ -194,18 +211,15 @@ impl Durable for Node {
             let leader = Leader::new(EPOCH, epochs)?;
             return Ok(Self::Primary(Primary {
                 leader,
-                log: Vec::new(),
+                log,
                 unsynced: Vec::new(),
-                replicated: 0,
+                unreplicated: VecDeque::new(),
             }));
         }
         Ok(Self::Backup(Backup { follower: Follower::new(epochs), log, state: State::Idle { until: now } }))
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Vec<Bytes>)) {
-        record(self.entries());
-        if let Self::Primary(primary) = self {
-            record(primary.unsynced.iter().map(|(.., entry)| entry.clone()).collect());
-        }
+        record(self.entries().to_vec());
     }
 }

@@ -15,6 +15,7 @@ mod tests {
     pub(crate) mod follower;
     pub(crate) mod lab;
     pub(crate) mod limits;
+    pub(crate) mod links;
     pub(crate) mod members;
     pub(crate) mod scenarios;
     pub(crate) mod transfers;

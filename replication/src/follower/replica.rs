@@ -54,9 +54,19 @@ impl Follower {
         Self { epoch: last.epoch, end: last.index, epochs }
     }
 
-    /// Rejects leaders of earlier epochs from now on. Call it on all followers before a newly appointed
+    /// Rejects leaders of earlier epochs from now on. Call it on all other followers before a newly appointed
     /// leader starts, so that the old one cannot replicate any more. Otherwise this follower learns the epoch
     /// from the new leader's first response.
+    ///
+    /// `fence(2)` makes [`lead(2)`](Self::lead) fail, because that epoch then counts as taken. To stop the old
+    /// leader before you choose the new one, fence all followers with one epoch, and lead with the next:
+    ///
+    /// ```
+    /// let mut follower = quorate_replication::follower::Follower::default();
+    /// follower.fence(2);
+    /// assert!(follower.lead(2).is_err());
+    /// assert!(follower.lead(3).is_ok());
+    /// ```
     pub fn fence(&mut self, epoch: u64) {
         self.epoch = self.epoch.max(epoch);
     }
@@ -68,8 +78,16 @@ impl Follower {
         self.epoch
     }
 
-    /// The fetch request to send to the leader. Send it after each response that had entries, when the leader
-    /// announces new ones, and periodically, because messages may be lost.
+    /// The fetch request to send to the leader. **Keep one request in flight**: the leader responds to each
+    /// with all entries again, so further ones congest the link.
+    ///
+    /// - After a response with entries or a truncation, sync the change, and send the next request.
+    /// - After an empty response, wait until the leader announces new entries, or for a polling interval.
+    /// - Without a response, repeat the request with exponential backoff. The first timeout should exceed the
+    ///   time that a full response takes on the link.
+    /// - A response whose [`asked`](Answer::asked) is not the last entry is stale, and causes no request.
+    ///
+    /// `examples/backup` does this.
     #[doc(alias = "fetch")]
     pub fn ask(&self) -> Question {
         Question { epoch: self.epoch, last: self.epochs.last() }
@@ -140,7 +158,7 @@ impl Follower {
     /// promote the follower whose last entry has the greatest [`Place`](super::Place).
     ///
     /// # Errors
-    /// If this follower already knows a leader of this epoch or a later one.
+    /// If this follower already knows this epoch or a later one, from a leader or from [`fence`](Self::fence).
     #[doc(alias("promote", "failover"))]
     pub fn lead(&self, epoch: u64) -> Result<Leader, Fenced> {
         if epoch <= self.epoch {

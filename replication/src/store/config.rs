@@ -26,12 +26,12 @@ pub struct Config {
     /// until [`Status::vouches`](super::Status::vouches) is true on all nodes.
     #[doc(alias = "replication_factor")]
     pub members: Vec<NodeId>,
-    /// The anti-entropy interval: how often this node fetches what it lacks from another one. This repairs
+    /// The anti-entropy interval: how often this node compares its clock with another one's. This reveals
     /// lost messages. Default: 100 ms.
     #[doc(alias = "anti_entropy_interval")]
     pub compare_every: Duration,
     /// The timeout of a command. It then ends as `Unknown` if it may have had an effect, and as `Refused`
-    /// otherwise. Default: 3 s.
+    /// otherwise. Under overload, a quorum write may wait half of it for its turn. Default: 3 s.
     #[doc(alias = "timeout")]
     pub give_up_after: Duration,
     /// The maximum number of outstanding commands on this node. Default: 65,536.
@@ -46,7 +46,8 @@ pub struct Config {
     /// The size of the store beyond which this node rejects local writes. Each value counts with its key plus
     /// 128 bytes. Default: 1 GiB.
     pub bytes_max: usize,
-    /// The size limit of a message or record. One with a single key may be larger. Default: 1 MiB.
+    /// The size limit of a message or record. One with a single key may be larger. A transfer has at most 64
+    /// times as much in flight. Default: 1 MiB.
     pub message_bytes_max: usize,
 }
 

@@ -164,6 +164,7 @@ impl Store {
             Stage::First if has_base_state => self.accept_chunk(chunk, out),
             Stage::After(end) if end.is_continued_by(from, &chunk) => self.accept_chunk(chunk, out),
             Stage::After(end) if chunk.since.as_ref() == Some(&end.upto) => download.stage = Stage::Broken,
+            Stage::After(end) if chunk.upto().is_some_and(|upto| end.upto.includes(upto)) => {} // a duplicate
             Stage::First | Stage::After(_) => {
                 let is_new_gap = download.early.is_empty();
                 download.hold(chunk);

@@ -202,7 +202,8 @@ pub enum Refusal {
     /// A timeout: too few nodes responded, or this node still lacks what the session token has seen.
     #[error("too few nodes answered in time")]
     NoAnswer,
-    /// Too many commands are outstanding. Retry when some have completed.
+    /// Too many commands are outstanding, or more quorum writes than the links and disks can complete in time.
+    /// Retry when some have completed.
     #[error("too many commands are outstanding")]
     Busy,
     /// The key or the value exceeds its limit.

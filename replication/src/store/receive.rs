@@ -34,8 +34,11 @@ impl Store {
             return;
         }
 
+        let state = delta.changes.seen.clone();
         self.apply(slot, delta, out);
-        self.receive_buffered(out);
+        if self.receive_buffered(out) && self.issued.includes(&state) {
+            self.include(slot, state, 0); // the peer has reported it after its buffered states
+        }
     }
 
     fn buffer(&mut self, now: Time, slot: usize, delta: Delta) {
@@ -48,11 +51,14 @@ impl Store {
         peer.inbox.insert(now, delta);
     }
 
-    /// Applies the buffered deltas whose base state has arrived.
-    pub(crate) fn receive_buffered(&mut self, out: &mut OutboxOf<Self>) {
+    /// Applies the buffered deltas whose base state has arrived. Returns whether there were any.
+    pub(crate) fn receive_buffered(&mut self, out: &mut OutboxOf<Self>) -> bool {
+        let mut has_applied = false;
         while let Some((slot, delta)) = self.pop_buffered() {
             self.apply(slot, delta, out);
+            has_applied = true;
         }
+        has_applied
     }
 
     fn pop_buffered(&mut self) -> Option<(usize, Delta)> {

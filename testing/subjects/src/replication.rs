@@ -1,5 +1,4 @@
 //! Simulated clusters that replicate without consensus.
 
-pub mod links;
 mod scripted;
 pub mod store;

@@ -34,11 +34,16 @@ impl Scripted for Cluster {
             0 => Message::Have { seen: some_clock(g, &held.seen) },
             1 => {
                 let after = (below(g, 4) == 0).then(|| Box::new(some_clock(g, &held.seen)));
-                Message::Ask { seen: some_clock(g, &held.seen), after, round: below(g, 10) }
+                Message::Ask {
+                    seen: some_clock(g, &held.seen),
+                    after,
+                    round: (below(g, 4) << KIND_SHIFT) | below(g, 10),
+                }
             }
             2..5 => Message::Tell(some_changes(g, near, &held)),
             _ => {
-                let round = asked(near).saturating_sub(below(g, 2));
+                let kind = 2 + below(g, 2); // a probe or a transfer
+                let round = (kind << KIND_SHIFT) | latest_round(near).saturating_sub(below(g, 2));
                 Message::Answer { round, vouches: below(g, 4) > 0, changes: some_changes(g, near, &held) }
             }
         }
@@ -284,15 +289,22 @@ fn some_token(g: &mut Gen, node: &Store, key: &Bytes) -> Seen {
     seen.unwrap_or_default()
 }
 
-/// The number of the question that the node asks when it is woken next.
-fn asked(node: &Store) -> u64 {
-    let (mut node, mut out): (_, OutboxOf<Store>) = (node.clone(), Outbox::new());
-    node.step(node.deadline().unwrap_or(Time::MAX), Input::Wake, &mut out);
-    let round = out.drain().find_map(|effect| match effect {
-        Effect::Send { message: Message::Ask { round, .. }, .. } => Some(round),
+/// The two highest bits of a round are the kind of its request.
+const KIND_SHIFT: u32 = 62;
+
+/// The number of the node's latest request: one less than that of the request which a read would cause.
+fn latest_round(node: &Store) -> u64 {
+    let mut node = node.clone();
+    let mut out: OutboxOf<Store> = Outbox::new();
+    let command = Command::Get { key: name(0), copies: Copies::All, seen: Seen::default() };
+    node.step(Time::MAX, Input::Submit { tag: Tag(0), command }, &mut out);
+    node.step(Time::MAX, Input::Wake, &mut out);
+
+    let next = out.drain().find_map(|effect| match effect {
+        Effect::Send { message: Message::Ask { round, .. }, .. } => Some(round % (1 << KIND_SHIFT)),
         _ => None,
     });
-    round.unwrap_or(0)
+    next.map_or(0, |next| next - 1)
 }
 
 fn some_key(g: &mut Gen) -> Bytes {

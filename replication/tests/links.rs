@@ -1,4 +1,4 @@
-//! Three stores on links of finite rate, for the tests of flow control and for its benchmark.
+//! Three stores on links of finite rate.
 #![allow(clippy::cast_precision_loss, reason = "counts of bytes are far below 2^52")]
 
 use core::time::Duration;
@@ -13,7 +13,7 @@ use quorate_sim::overload::{Clients, Cluster, Ended, IDS, Scenario, Workload};
 
 /// Majority writes of new keys, and majority reads of the key that was written last.
 #[derive(Debug, Default)]
-pub struct Quorums;
+pub(crate) struct Quorums;
 
 impl Workload for Quorums {
     type Node = Store;
@@ -46,19 +46,19 @@ impl Workload for Quorums {
 }
 
 /// The size of a value in [`wan`].
-pub const VALUE_BYTES: usize = 50_000;
+pub(crate) const VALUE_BYTES: usize = 50_000;
 
 /// The node that is down in [`after_outage`].
-pub const LATE: NodeId = IDS[2];
+pub(crate) const LATE: NodeId = IDS[2];
 
 /// Links of this rate and round-trip time, with clients on the first node.
-pub const fn wan(mbit: f64, round_trip_ms: u64) -> Scenario {
+pub(crate) const fn wan(mbit: f64, round_trip_ms: u64) -> Scenario {
     let round_trip = Duration::from_millis(round_trip_ms);
     Scenario { round_trip, clients: Clients::OnLeader, ..Scenario::lan(mbit, VALUE_BYTES) }
 }
 
 /// A cluster in which [`LATE`] has missed this much, and has just restarted.
-pub fn after_outage(scenario: Scenario, megabytes: usize) -> Cluster<Quorums> {
+pub(crate) fn after_outage(scenario: Scenario, megabytes: usize) -> Cluster<Quorums> {
     let mut cluster = Cluster::start(scenario);
     cluster.lab.crash(LATE);
     for _ in 0..megabytes * 1_000_000 / scenario.payload {
@@ -74,7 +74,7 @@ pub fn after_outage(scenario: Scenario, megabytes: usize) -> Cluster<Quorums> {
 
 /// How long it takes until all nodes have the same number of keys; `None` if that is over two minutes. With
 /// `has_reads`, [`LATE`] gets 200 reads per second.
-pub fn catch_up(cluster: &mut Cluster<Quorums>, has_reads: bool) -> Option<Duration> {
+pub(crate) fn catch_up(cluster: &mut Cluster<Quorums>, has_reads: bool) -> Option<Duration> {
     let start = cluster.lab.now();
     while cluster.progress().min() < cluster.progress().max() {
         if cluster.lab.now().since(start) > Duration::from_secs(120) {
@@ -90,7 +90,7 @@ pub fn catch_up(cluster: &mut Cluster<Quorums>, has_reads: bool) -> Option<Durat
 
 /// The bytes that all nodes send per byte written, with 1,000 writes of 1 kB and 1,000 reads per second on all
 /// nodes in turn. The links have 1 Gbit/s and a round trip of 80 ms.
-pub fn traffic_with_reads(writes: usize) -> f64 {
+pub(crate) fn traffic_with_reads(writes: usize) -> f64 {
     let scenario = Scenario { payload: 1_000, ..wan(1_000.0, 80) };
     let payload = Bytes::from(vec![7; scenario.payload]);
     let mut cluster = Cluster::<Quorums>::start(scenario);
