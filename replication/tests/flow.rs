@@ -5,7 +5,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use quorate_machine::Chance;
 use quorate_replication::store::{Command, Copies};
-use quorate_sim::overload::{Cluster, IDS};
+use quorate_sim::overload::{Cluster, IDS, Workload};
 
 use crate::{
     lab::nobody,
@@ -17,9 +17,8 @@ const MB: usize = 1_000_000;
 
 #[track_caller]
 fn assert_catches_up(cluster: &mut Cluster<Quorums>, has_reads: bool, within: Duration, bytes_max: usize) {
-    let time = catch_up(cluster, has_reads);
+    let time = catch_up(cluster, has_reads, within).expect("the node catches up in time");
     println!("caught up after {time:.2?} and {} kB", cluster.bytes_sent / 1_000);
-    assert!(time.is_some_and(|time| time <= within), "it took {time:?}");
     assert!(cluster.bytes_sent <= bytes_max, "{} bytes were sent", cluster.bytes_sent);
 }
 
@@ -53,7 +52,8 @@ pub(crate) fn a_node_downloads_what_it_missed_once_at_half_of_the_rate_or_more()
 pub(crate) fn slow_syncs_cause_no_retransmission() {
     let mut cluster = after_outage(wan(1_000.0, 1), 50);
     cluster.lab.delay_disk(LATE, Duration::from_millis(1_200));
-    assert_catches_up(&mut cluster, true, 10 * SECOND, 51 * MB);
+    Quorums.read(&mut cluster.lab, LATE, 0); // makes it probe the sender while chunks wait for the disk
+    assert_catches_up(&mut cluster, false, 10 * SECOND, 51 * MB);
 }
 
 #[test]

@@ -72,12 +72,12 @@ pub(crate) fn after_outage(scenario: Scenario, megabytes: usize) -> Cluster<Quor
     cluster
 }
 
-/// How long it takes until all nodes have the same number of keys; `None` if that is over two minutes. With
+/// How long it takes until all nodes have the same number of keys; `None` if that is over `limit`. With
 /// `has_reads`, [`LATE`] gets 200 reads per second.
-pub(crate) fn catch_up(cluster: &mut Cluster<Quorums>, has_reads: bool) -> Option<Duration> {
+pub(crate) fn catch_up(cluster: &mut Cluster<Quorums>, has_reads: bool, limit: Duration) -> Option<Duration> {
     let start = cluster.lab.now();
     while cluster.progress().min() < cluster.progress().max() {
-        if cluster.lab.now().since(start) > Duration::from_secs(120) {
+        if cluster.lab.now().since(start) > limit {
             return None;
         }
         if has_reads {

@@ -16,7 +16,15 @@ use crate::links::Quorums;
 
 #[test]
 fn the_store_recovers() {
-    overload::assert_recovers::<Quorums>(overload::scenarios::<Quorums>(48), Limits::BASIC);
+    let mut scenarios: Vec<_> = overload::scenarios::<Quorums>(48).collect();
+    if !depth::is_full() {
+        // Slow links carry few writes, which keeps the quick tier quick.
+        for scenario in &mut scenarios {
+            scenario.mbit = 10.0;
+            scenario.payload = 50_000;
+        }
+    }
+    overload::assert_recovers::<Quorums>(scenarios, Limits::BASIC);
 }
 
 /// The limit is 20 % above the latency of version 0.1.2, in which each request fetched all missing writes.

@@ -324,3 +324,21 @@ pub(crate) fn a_node_stops_fetching_writes_that_no_longer_exist() {
     }
     assert!(lab.flight.is_empty(), "{:?}", lab.flight);
 }
+
+/// Node 2 starts from an old backup, and gets the full state. It has the base state of the second chunk, but
+/// only the first one says that absent keys are deleted.
+#[test]
+pub(crate) fn a_full_transfer_does_not_begin_with_its_second_chunk() {
+    let mut lab = Lab::with(2, |config| config.message_bytes_max = 100);
+    let seen = KEYS.map(|key| lab.put(1, key, "value", &nobody()));
+    lab.meet(&[1, 2]);
+    let backup = lab.image(2);
+    lab.delete(1, "5", &seen[5]);
+    lab.meet(&[1, 2]);
+
+    lab.start_from(2, backup);
+    lab.deliver(|envelope| !has_keys(envelope));
+    lab.flight.swap(0, 1);
+    lab.meet(&[1, 2]);
+    assert_eq!(lab.values(2, "5"), [""; 0]);
+}

@@ -162,6 +162,7 @@ impl Store {
             Stage::Broken | Stage::Complete => {}
             _ if self.issued.includes(&chunk.seen) => download.stage = Stage::Complete,
             Stage::First if has_base_state => self.accept_chunk(chunk, out),
+            Stage::After(_) if has_base_state && chunk.part.is_none() => self.accept_chunk(chunk, out),
             Stage::After(end) if end.is_continued_by(from, &chunk) => self.accept_chunk(chunk, out),
             Stage::After(end) if chunk.since.as_ref() == Some(&end.upto) => download.stage = Stage::Broken,
             Stage::After(end) if chunk.upto().is_some_and(|upto| end.upto.includes(upto)) => {} // a duplicate

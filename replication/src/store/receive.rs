@@ -35,9 +35,10 @@ impl Store {
         }
 
         let state = delta.changes.seen.clone();
+        let answered = delta.answered;
         self.apply(slot, delta, out);
         if self.receive_buffered(out) && self.issued.includes(&state) {
-            self.include(slot, state, 0); // the peer has reported it after its buffered states
+            self.include(slot, state, answered); // the peer has reported it after its buffered states
         }
     }
 
