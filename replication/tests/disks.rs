@@ -96,10 +96,14 @@ pub(crate) fn an_answer_to_an_earlier_incarnation_does_not_count() {
     lab.flight.retain(is_answer);
     let late = lab.flight.remove(0);
     lab.run(1, put("key", Some("value"), Copies::Majority, &nobody()), &[1, 2]);
-    lab.wipe(2);
-    lab.receive(1, 2, late.message);
-    lab.meet(&[2, 3]);
-    assert!(!lab.status(2).vouches, "node 1 has not answered");
+
+    // Each process begins with a random round, which may be above or below that of the response.
+    for _ in 0..8 {
+        lab.wipe(2);
+        lab.receive(1, 2, late.message.clone());
+        lab.meet(&[2, 3]);
+        assert!(!lab.status(2).vouches, "node 1 has not answered");
+    }
 }
 
 #[test]

@@ -1,4 +1,5 @@
 //! Flow control on links of finite rate: what a node downloads, and how long that takes.
+#![allow(clippy::print_stdout, reason = "the benchmark page quotes these figures")]
 
 use core::time::Duration;
 

@@ -78,7 +78,7 @@ impl Store {
 
         match message {
             Message::Tell(changes) => {
-                self.receive(now, slot, Delta { wants_ack: true, ..Delta::new(changes) }, out)
+                self.receive(now, slot, Delta { wants_ack: true, ..Delta::new(changes) }, out);
             }
             Message::Have { seen } => self.receive_clock(now, slot, seen),
             Message::Ask { seen, after, round } => {
