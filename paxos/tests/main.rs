@@ -3,8 +3,10 @@
 mod embedding;
 mod laws;
 mod log;
+mod log_overload;
 mod registers;
 mod registers_laws;
+mod registers_overload;
 mod registers_scenarios;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 #[allow(deprecated, reason = "`Command::ChangeVoters` must keep working")]

@@ -153,7 +153,8 @@ pub enum Refusal {
     /// Another leader's entry was committed in the place of the proposal.
     #[error("another leader's entry replaced the proposal")]
     Superseded,
-    /// The log is full, or too many commands are outstanding. Retry when some have completed.
+    /// The log is full, too many commands are outstanding, or the link to the leader is too busy to carry the
+    /// proposal in time. Retry when some commands have completed.
     #[error("the log is full or too many commands are outstanding")]
     Busy,
     /// A proposal, a snapshot or one of its chunks exceeds its limit.

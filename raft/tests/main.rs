@@ -13,6 +13,7 @@ mod limits;
 mod liveness;
 #[allow(unreachable_pub, reason = "the tests of the mutants call this as well")]
 mod node;
+mod overload;
 #[allow(unreachable_pub, reason = "the tests of the mutants call this as well")]
 mod reordered;
 mod settings;

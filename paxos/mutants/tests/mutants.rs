@@ -8,6 +8,10 @@ extern crate quorate_subjects_mutants as quorate_subjects;
 #[allow(deprecated, reason = "`Command::ChangeVoters` must keep working")]
 mod log_scenarios;
 
+#[path = "../../tests/log_overload.rs"]
+mod log_overload;
+#[path = "../../tests/registers_overload.rs"]
+mod registers_overload;
 #[path = "../../tests/registers_scenarios.rs"]
 mod scenarios;
 #[path = "../../tests/synod.rs"]

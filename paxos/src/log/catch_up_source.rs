@@ -90,7 +90,8 @@ impl Log {
             return;
         }
         let Some(prev) = self.slots.id_at(after) else { return };
-        let entries = Entries(self.slots.slice(after.next(), last));
+        // Each response costs a round trip, so it is as large as a message may be.
+        let entries = Entries(self.slots.slice_within(after.next(), last, self.slots.limits()));
         self.send(from, Body::Fetched { prev, entries }, out);
     }
 

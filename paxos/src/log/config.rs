@@ -43,6 +43,9 @@ pub struct Config {
     /// this and twice as long. A leader that gets no response from a quorum for this long steps down
     /// (CheckQuorum). Set it to several times `heartbeat` and the round-trip time: a shorter one causes
     /// needless elections, a longer one delays failover. Default: 300 ms.
+    ///
+    /// It must also exceed the time to send the largest command, or 256 KiB if that is more, to all followers:
+    /// heartbeats wait behind it.
     pub election_timeout: Duration,
     /// The interval at which a leader sends heartbeats. A longer one delays retransmissions. Default: 50 ms.
     pub heartbeat: Duration,

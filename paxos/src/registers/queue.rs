@@ -35,6 +35,11 @@ impl Queues {
         self.commands
     }
 
+    /// How many registers have a command.
+    pub(crate) fn running(&self) -> usize {
+        self.by_key.len()
+    }
+
     pub(crate) fn run(&mut self, key: &Bytes) -> Option<&mut Run> {
         self.by_key.get_mut(key).map(|queue| &mut queue.run)
     }

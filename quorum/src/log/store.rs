@@ -5,6 +5,9 @@ use core::hash::{Hash, Hasher};
 
 use super::{LogEntry, LogIndex, batch::Batch};
 
+/// It takes 210 ms at 10 Mbit/s.
+const PACKED_BYTES_MAX: usize = 256 << 10;
+
 /// The log after its base, in the batches that records and messages carry, so that all of them share the
 /// entries.
 #[derive(Clone, Debug)]
@@ -37,6 +40,16 @@ pub struct Limits {
     pub entries: usize,
     /// Their size.
     pub bytes: usize,
+}
+
+impl Limits {
+    /// The limits up to which entries are packed together; only a single entry makes a larger batch.
+    /// Heartbeats wait behind a batch, so it must cross a slow link within an election timeout.
+    #[inline]
+    #[must_use]
+    pub fn packed(self) -> Self {
+        Self { entries: self.entries, bytes: self.bytes.min(PACKED_BYTES_MAX) }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -220,13 +233,13 @@ impl<E: LogEntry> Store<E> {
     #[inline]
     pub fn seal(&mut self) -> (E::Index, Batch<E>) {
         let first = self.last_sealed().next();
-        let entries =
-            if self.unsealed.len() <= self.limits.entries && self.unsealed_bytes <= self.limits.bytes {
-                self.take_unsealed()
-            } else {
-                let fit = fitting(&self.unsealed, self.limits);
-                self.unsealed.drain(..fit).collect()
-            };
+        let limits = self.limits.packed();
+        let entries = if self.unsealed.len() <= limits.entries && self.unsealed_bytes <= limits.bytes {
+            self.take_unsealed()
+        } else {
+            self.take_first_unsealed(limits)
+        };
+
         self.unsealed_bytes -= entries.bytes_bound();
         self.store(first, self.last_sealed(), entries.clone());
         (first, entries)
@@ -243,6 +256,19 @@ impl<E: LogEntry> Store<E> {
         let mut entries = core::mem::replace(&mut self.unsealed, next);
         entries.shrink_to(2 * entries.len()); // the batch before may have been much larger
         Batch::many(entries, self.unsealed_bytes, Some(self.last.term), may_have_members)
+    }
+
+    /// Takes as many unsealed entries as the limits allow.
+    #[inline(never)]
+    fn take_first_unsealed(&mut self, limits: Limits) -> Batch<E> {
+        let fit = fitting(&self.unsealed, limits);
+        if fit.entries == 1 {
+            return Batch::one(self.unsealed.remove(0));
+        }
+
+        let may_have_members = self.members_at > self.last_sealed();
+        let entries = self.unsealed.drain(..fit.entries).collect();
+        Batch::many(entries, fit.bytes, Some(self.last.term), may_have_members)
     }
 
     /// Appends a batch that has a record.
@@ -299,8 +325,8 @@ impl<E: LogEntry> Store<E> {
         self.base = Key { term, index: upto };
     }
 
-    /// The entries from `first` to `last`, as many as the limits allow, but at least one if there is one.
-    /// Copies nothing if they are exactly one batch.
+    /// The entries from `first` to `last`, within the [packed](Limits::packed) limits, but at least one if
+    /// there is one. Copies nothing if they are exactly one batch.
     #[inline]
     pub fn slice(&self, first: E::Index, last: E::Index) -> Batch<E> {
         // The usual case: the last batch, or on a follower the one before it. It came as one record or
@@ -309,27 +335,32 @@ impl<E: LogEntry> Store<E> {
             [.., batch] | [.., batch, _] if batch.first == first && batch.last == last => {
                 batch.entries.clone()
             }
-            _ => self.older_slice(first, last),
+            _ => self.slice_within(first, last, self.limits.packed()),
         }
     }
 
+    /// Like [`slice`](Self::slice), with other limits.
     #[inline(never)]
-    fn older_slice(&self, first: E::Index, last: E::Index) -> Batch<E> {
-        let (first, last) = (first.max(self.base.index.next()), last.min(self.last.index));
-        let wanted = count(first, last.next()).min(self.limits.entries);
+    pub fn slice_within(&self, first: E::Index, last: E::Index, limits: Limits) -> Batch<E> {
+        let first = first.max(self.base.index.next());
+        let last = last.min(self.last.index);
+        let wanted = count(first, last.next()).min(limits.entries);
         if wanted == 0 {
             return Batch::new();
         }
+
+        // Sharing a batch is cheaper than copying it, even if a few more entries would fit.
         let batch = self.batches.get(self.place_of(first)).filter(|batch| batch.first == first);
-        match batch.map(|batch| &batch.entries) {
-            Some(entries) if entries.len() == wanted && entries.bytes_bound() <= self.limits.bytes => {
-                entries.clone()
-            }
-            _ => {
-                let fit = fitting(self.entries_from(first), Limits { entries: wanted, ..self.limits });
-                self.entries_from(first).take(fit).cloned().collect()
+        if let Some(Stored { entries, .. }) = batch {
+            let fits = entries.len() <= wanted && entries.bytes_bound() <= limits.bytes;
+            let is_enough = entries.len() == wanted || entries.bytes_bound() > limits.bytes / 2;
+            if fits && is_enough {
+                return entries.clone();
             }
         }
+
+        let fit = fitting(self.entries_from(first), Limits { entries: wanted, ..limits });
+        self.entries_from(first).take(fit.entries).cloned().collect()
     }
 
     /// Passes all entries that have a record to `append`, in batches with their first index. Without entries,
@@ -361,14 +392,17 @@ fn count<I: LogIndex>(first: I, end: I) -> usize {
     usize::try_from(end.get().saturating_sub(first.get())).unwrap_or(usize::MAX)
 }
 
-/// How many of the first entries the limits allow, but at least one if there is one.
-fn fitting<'a, E: LogEntry + 'a>(entries: impl IntoIterator<Item = &'a E>, limits: Limits) -> usize {
-    let mut bytes = 0_usize;
-    let fits = |(nth, entry): &(usize, &E)| {
-        bytes = bytes.saturating_add(entry.bytes_bound());
-        *nth == 0 || bytes <= limits.bytes
-    };
-    entries.into_iter().take(limits.entries).enumerate().take_while(fits).count()
+/// The number and size of the first entries that the limits allow, but at least one if there is one.
+fn fitting<'a, E: LogEntry + 'a>(entries: impl IntoIterator<Item = &'a E>, limits: Limits) -> Limits {
+    let mut fit = Limits { entries: 0, bytes: 0 };
+    for entry in entries.into_iter().take(limits.entries) {
+        let bytes = fit.bytes.saturating_add(entry.bytes_bound());
+        if bytes > limits.bytes && fit.entries > 0 {
+            break;
+        }
+        fit = Limits { entries: fit.entries + 1, bytes };
+    }
+    fit
 }
 
 #[cfg(test)]

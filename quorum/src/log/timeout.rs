@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use quorate_machine::Time;
 
-/// Exponential backoff for a request without a response: two heartbeats at first, then twice as long each
+/// Exponential backoff for a request without a payload: two heartbeats at first, then twice as long each
 /// time, so that a slow receiver is not flooded.
 #[derive(Clone, Copy, Debug)]
 pub struct Retry {

@@ -14,6 +14,7 @@ mod tests {
     pub(crate) mod limits;
     pub(crate) mod liveness;
     pub(crate) mod node;
+    pub(crate) mod overload;
     pub(crate) mod reordered;
 }
 
@@ -26,7 +27,7 @@ mod paper {
     pub(crate) mod transfer;
 }
 
-use std::fs;
+use std::{fs, panic::catch_unwind};
 
 use quorate_raft::{
     Raft,
@@ -63,6 +64,9 @@ const SIMULATIONS: &[hunt::Simulation] = &[
     ),
     ("endurance", endurance::plan, |mutant| Seeded::in_plans(mutant, endurance::Cluster::<Raft>::default())),
     // Property tests ignore the fault schedules.
+    ("busy links", plans::plan, |mutant| {
+        Seeded::by_story(mutant, "busy links", || catch_unwind(test_busy_links).is_err())
+    }),
     ("deterministic", plans::plan, |mutant| {
         Seeded::by_law(mutant, Cluster, "deterministic", laws::deterministic)
     }),
@@ -70,6 +74,15 @@ const SIMULATIONS: &[hunt::Simulation] = &[
         Seeded::by_law(mutant, Cluster, "total_on_garbage", laws::total_on_garbage)
     }),
 ];
+
+fn test_busy_links() {
+    overload::a_follower_forwards_a_burst_once();
+    overload::a_burst_of_small_writes_keeps_the_leader();
+    overload::a_burst_on_the_only_follower_keeps_the_leader();
+    overload::reads_do_not_wait_behind_a_backlog_of_writes();
+    overload::an_overloaded_follower_forwards_only_what_can_succeed();
+    overload::a_follower_forwards_its_queue_after_all_batches_were_rejected();
+}
 
 fn aimed_plan(seed: u64) -> Plan {
     members::Cluster.aimed_plan(seed)

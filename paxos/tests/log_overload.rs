@@ -1,0 +1,112 @@
+//! The log under bursts and overload on links of finite rate, with the default settings.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_machine::{Lab, NodeId, Tag};
+use quorate_paxos::{
+    Voters,
+    log::{Command, Config, Event, Log, Role},
+};
+use quorate_sim::overload::{
+    Clients, Cluster, Ended, IDS, Limits, Scenario, Workload, assert_recovers, mean_latency_with_loss,
+    scenarios,
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(crate) struct Proposals {
+    elections: usize,
+}
+
+impl Workload for Proposals {
+    type Node = Log;
+
+    fn start(&mut self, lab: &mut Lab<Log>, id: NodeId) {
+        let voters = Voters::majority(IDS).expect("three voters");
+        lab.start(id, Config::new(id, voters)).expect("the defaults are valid");
+    }
+
+    fn write(&mut self, lab: &mut Lab<Log>, id: NodeId, _: usize, payload: Bytes) -> Option<Tag> {
+        Some(lab.submit(id, Command::Propose(payload)))
+    }
+
+    fn read(&mut self, lab: &mut Lab<Log>, id: NodeId, _: usize) -> Option<Tag> {
+        Some(lab.submit(id, Command::Read))
+    }
+
+    fn on_event(&mut self, lab: &mut Lab<Log>, id: NodeId, event: Event, ended: &mut Ended) {
+        let node = lab.node(id).expect("it has emitted an event");
+        if matches!(event, Event::Committed { .. }) && node.should_compact() {
+            let upto = node.status().delivered;
+            lab.submit(id, Command::Compact { upto, parts: vec!["state".into()] });
+        }
+        if let Event::Role { role: Role::Leader, .. } = event {
+            self.elections += 1;
+        }
+        if let Some(tag) = event.tag() {
+            ended.push((tag, matches!(event, Event::Proposed { .. } | Event::Readable { .. })));
+        }
+    }
+
+    fn is_leader(node: &Log) -> bool {
+        node.status().role == Role::Leader
+    }
+
+    fn progress(node: &Log) -> u64 {
+        node.status().delivered.0
+    }
+}
+
+fn burst(cluster: &mut Cluster<Proposals>, writes: usize) {
+    for _ in 0..writes {
+        cluster.submit();
+    }
+}
+
+#[test]
+fn a_cluster_recovers_from_a_disturbance() {
+    assert_recovers::<Proposals>(scenarios::<Proposals>(120), Limits::BASIC);
+}
+
+#[test]
+pub(crate) fn a_follower_forwards_a_burst_once() {
+    let mut cluster = Cluster::<Proposals>::start(Scenario::lan(20.0, 20_000));
+    burst(&mut cluster, 200);
+    cluster.offer(50.0, 10 * SECOND);
+    cluster.run(SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert!(cluster.cost() < 1.65, "{}", cluster.cost());
+}
+
+#[test]
+pub(crate) fn a_burst_of_small_writes_keeps_the_leader() {
+    let scenario = Scenario { clients: Clients::OnLeader, ..Scenario::lan(20.0, 10_000) };
+    let mut cluster = Cluster::<Proposals>::start(scenario);
+    burst(&mut cluster, 256);
+    cluster.run(3 * SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert_eq!(cluster.workload.elections, 1);
+}
+
+/// The acknowledgements that the leader needs wait behind the forwarded proposals.
+#[test]
+pub(crate) fn a_burst_on_the_only_follower_keeps_the_leader() {
+    let mut cluster = Cluster::<Proposals>::start(Scenario::lan(20.0, 10_000));
+    let other_follower = NodeId((cluster.clients[0].0 + 1) % 3);
+    cluster.lab.crash(other_follower);
+    burst(&mut cluster, 256);
+    cluster.run(3 * SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert_eq!(cluster.workload.elections, 1);
+}
+
+#[test]
+fn lost_messages_are_retransmitted_soon() {
+    let mean = mean_latency_with_loss::<Proposals>(0..3, 100.0);
+    assert!(mean < Duration::from_millis(37), "{mean:?}");
+}

@@ -1,0 +1,88 @@
+//! Registers under bursts and overload on links of finite rate, with the default settings.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_machine::{Chance, Lab, NodeId, Tag};
+use quorate_paxos::{
+    Voters,
+    registers::{Command, Config, Event, Registers},
+};
+use quorate_sim::overload::{
+    Cluster, Ended, IDS, Limits, Scenario, Workload, assert_recovers, mean_latency_with_loss, scenarios,
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Each swap creates a register, so there are no conflicts. Reads fetch the first register.
+#[derive(Default)]
+pub(crate) struct Swaps;
+
+impl Workload for Swaps {
+    type Node = Registers;
+
+    fn start(&mut self, lab: &mut Lab<Registers>, id: NodeId) {
+        let voters = Voters::majority(IDS).expect("three voters");
+        lab.start(id, Config::new(id, voters)).expect("the defaults are valid");
+    }
+
+    fn write(&mut self, lab: &mut Lab<Registers>, id: NodeId, nth: usize, payload: Bytes) -> Option<Tag> {
+        let key = nth.to_string().into();
+        Some(lab.submit(id, Command::Swap { key, version: 0, value: Some(payload) }))
+    }
+
+    fn read(&mut self, lab: &mut Lab<Registers>, id: NodeId, _: usize) -> Option<Tag> {
+        Some(lab.submit(id, Command::Read { key: "0".into() }))
+    }
+
+    fn on_event(&mut self, _: &mut Lab<Registers>, _: NodeId, event: Event, ended: &mut Ended) {
+        if let Some(tag) = event.tag() {
+            ended.push((tag, matches!(event, Event::Value { .. })));
+        }
+    }
+}
+
+#[test]
+fn a_cluster_recovers_from_a_disturbance() {
+    let limits = Limits { recovery: 5, goodput: 0.8, ..Limits::BASIC };
+    assert_recovers::<Swaps>(scenarios::<Swaps>(120), limits);
+}
+
+#[test]
+pub(crate) fn values_cross_a_busy_link_once() {
+    let mut cluster = Cluster::<Swaps>::start(Scenario::lan(100.0, 100_000));
+    cluster.call(64, 5 * SECOND);
+    cluster.run(3 * SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert!(cluster.cost() < 1.2, "{}", cluster.cost());
+}
+
+#[test]
+fn a_small_swap_ends_soon_after_a_partition() {
+    let mut cluster = Cluster::<Swaps>::start(Scenario::lan(100.0, 100));
+    cluster.loss = Chance::ppm(1_000_000);
+    cluster.submit();
+    cluster.run(2 * SECOND);
+
+    cluster.loss = Chance::ppm(0);
+    cluster.run(SECOND / 5);
+    assert_eq!(cluster.failures(), 0);
+}
+
+#[test]
+fn lost_messages_are_retransmitted_soon() {
+    let mean = mean_latency_with_loss::<Swaps>(0..3, 100.0);
+    assert!(mean < Duration::from_millis(12), "{mean:?}");
+}
+
+#[test]
+pub(crate) fn large_values_that_are_lost_are_sent_again() {
+    let mut cluster = Cluster::<Swaps>::start(Scenario::lan(100.0, 100_000));
+    cluster.loss = Chance::ppm(200_000);
+    cluster.offer(20.0, 5 * SECOND);
+
+    cluster.loss = Chance::ppm(0);
+    cluster.run(2 * SECOND);
+    assert_eq!(cluster.failures(), 0);
+}

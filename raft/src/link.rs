@@ -1,0 +1,117 @@
+//! Windows that follow a link's rate, and so keep its queue short. Heartbeats, acknowledgements, reads and
+//! commit indexes wait in that queue, and a slow link takes seconds for `inflight_bytes_max`.
+
+use core::time::Duration;
+
+use quorate_machine::{Time, pacer::bytes_within};
+
+use crate::config::Config;
+
+/// Two batches, so that one is in transit while the other is acknowledged.
+const WINDOW_BYTES_MIN: usize = 512 << 10;
+
+/// What a leader has measured of the link to one follower. It times a round, which the follower echoes
+/// without waiting for its disk. So a slow disk does not reduce the window.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Link {
+    /// What the link carries in two election timeouts. That is twice the window of forwarded proposals,
+    /// behind which the follower's responses may wait.
+    window: usize,
+    timed: Option<TimedRound>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct TimedRound {
+    round: u64,
+    sent_at: Time,
+    /// The unacknowledged bytes that were sent before it.
+    bytes_ahead: usize,
+}
+
+impl Link {
+    pub(crate) const UNMEASURED: Self = Self { window: usize::MAX, timed: None };
+
+    pub(crate) const fn window(&self) -> usize {
+        self.window
+    }
+
+    /// Times this round, unless another is timed or too little is in flight. Returns whether it does.
+    pub(crate) fn start_timing(&mut self, now: Time, round: u64, bytes_ahead: usize) -> bool {
+        if self.timed.is_some() || bytes_ahead < WINDOW_BYTES_MIN {
+            return false;
+        }
+        self.timed = Some(TimedRound { round, sent_at: now, bytes_ahead });
+        true
+    }
+
+    #[inline]
+    pub(crate) fn on_echo(&mut self, now: Time, round: u64, election_timeout: Duration) {
+        let Some(timed) = self.timed.take_if(|timed| timed.round <= round) else { return };
+        let window =
+            bytes_within(election_timeout.saturating_mul(2), timed.bytes_ahead, now.since(timed.sent_at));
+        self.window = window.max(WINDOW_BYTES_MIN);
+    }
+}
+
+/// Limits a follower's forwarded proposals without a response to what its link carries in an election
+/// timeout.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ForwardWindow {
+    /// Zero until it is measured.
+    window: usize,
+    /// The latency of the batch that measured it.
+    latency: Duration,
+    in_flight: usize,
+    /// The size of the leader's appends. It wraps around.
+    received: usize,
+}
+
+/// The state of a [`ForwardWindow`] right after a batch was first sent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Departure {
+    at: Time,
+    bytes: usize,
+    in_flight: usize,
+    received: usize,
+}
+
+impl ForwardWindow {
+    pub(crate) fn has_capacity(&self) -> bool {
+        self.in_flight < self.window.max(WINDOW_BYTES_MIN)
+    }
+
+    pub(crate) fn on_sent(&mut self, now: Time, bytes: usize) -> Departure {
+        self.in_flight += bytes;
+        Departure { at: now, bytes, in_flight: self.in_flight, received: self.received }
+    }
+
+    #[inline]
+    pub(crate) fn on_append(&mut self, bytes: usize) {
+        self.received = self.received.wrapping_add(bytes);
+    }
+
+    /// The batch is no longer awaited.
+    pub(crate) fn release(&mut self, batch: Departure) {
+        self.in_flight -= batch.bytes;
+    }
+
+    /// The response may have waited behind the leader's appends, so the busier direction shows the rate.
+    /// Otherwise the clients of other nodes could starve those of this one.
+    pub(crate) fn on_response(&mut self, now: Time, batch: Departure, config: &Config) {
+        let carried = batch.in_flight.max(self.received.wrapping_sub(batch.received));
+        if carried < WINDOW_BYTES_MIN {
+            return;
+        }
+
+        self.latency = now.since(batch.at);
+        // With more, the leader's window would be full before an acknowledgement gets through.
+        self.window =
+            bytes_within(config.election_timeout, carried, self.latency).min(config.inflight_bytes_max);
+    }
+
+    /// How long a proposal may wait for the window. After that, it would time out during its two round trips.
+    pub(crate) fn wait_max(&self, outcome_timeout: Duration) -> Duration {
+        let needed = self.latency.saturating_mul(2).min(outcome_timeout / 4);
+        outcome_timeout.saturating_sub(needed)
+    }
+}

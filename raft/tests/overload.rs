@@ -1,0 +1,153 @@
+//! Bursts and overload on links of finite rate, with the default settings.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_machine::{Lab, NodeId, Tag};
+use quorate_raft::{
+    Config, Raft, Role, Voters,
+    node::{Command, Event, RaftNode},
+};
+use quorate_sim::overload::{
+    Clients, Cluster, Ended, IDS, Limits, Scenario, Workload, assert_recovers, mean_latency_with_loss,
+    scenarios,
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(crate) struct Proposals {
+    elections: usize,
+}
+
+impl Workload for Proposals {
+    type Node = RaftNode;
+
+    fn start(&mut self, lab: &mut Lab<RaftNode>, id: NodeId) {
+        let voters = Voters::majority(IDS).expect("three voters");
+        lab.start(id, Config::new(id, voters).into()).expect("the defaults are valid");
+    }
+
+    fn write(&mut self, lab: &mut Lab<RaftNode>, id: NodeId, _: usize, payload: Bytes) -> Option<Tag> {
+        Some(lab.submit(id, Command::Propose(payload)))
+    }
+
+    fn read(&mut self, lab: &mut Lab<RaftNode>, id: NodeId, _: usize) -> Option<Tag> {
+        Some(lab.submit(id, Command::Read))
+    }
+
+    fn on_event(&mut self, lab: &mut Lab<RaftNode>, id: NodeId, event: Event, ended: &mut Ended) {
+        if let Event::SnapshotNeeded { upto } = event {
+            lab.submit(id, Command::Compact { upto, state: "state".into() });
+        }
+        if let Event::Role { role: Role::Leader, .. } = event {
+            self.elections += 1;
+        }
+        if let Some(tag) = event.tag() {
+            ended.push((tag, matches!(event, Event::Proposed { .. } | Event::Readable { .. })));
+        }
+    }
+
+    fn is_leader(node: &RaftNode) -> bool {
+        node.status().role == Role::Leader
+    }
+
+    fn progress(node: &RaftNode) -> u64 {
+        node.status().committed.0
+    }
+}
+
+fn burst(cluster: &mut Cluster<Proposals>, writes: usize) {
+    for _ in 0..writes {
+        cluster.submit();
+    }
+}
+
+#[test]
+fn a_cluster_recovers_from_a_disturbance() {
+    assert_recovers::<Proposals>(scenarios::<Proposals>(120), Limits::BASIC);
+}
+
+#[test]
+pub(crate) fn a_follower_forwards_a_burst_once() {
+    let mut cluster = Cluster::<Proposals>::start(Scenario::lan(100.0, 100_000));
+    burst(&mut cluster, 60);
+    cluster.offer(50.0, 10 * SECOND);
+    cluster.run(SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert!(cluster.cost() < 1.55, "{}", cluster.cost());
+}
+
+#[test]
+pub(crate) fn a_burst_of_small_writes_keeps_the_leader() {
+    let scenario = Scenario { clients: Clients::OnLeader, ..Scenario::lan(20.0, 10_000) };
+    let mut cluster = Cluster::<Proposals>::start(scenario);
+    burst(&mut cluster, 256);
+    cluster.run(3 * SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert_eq!(cluster.workload.elections, 1);
+}
+
+/// The acknowledgements that the leader needs wait behind the forwarded proposals.
+#[test]
+pub(crate) fn a_burst_on_the_only_follower_keeps_the_leader() {
+    let mut cluster = Cluster::<Proposals>::start(Scenario::lan(20.0, 10_000));
+    let other_follower = NodeId((cluster.clients[0].0 + 1) % 3);
+    cluster.lab.crash(other_follower);
+    burst(&mut cluster, 256);
+    cluster.run(3 * SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert_eq!(cluster.workload.elections, 1);
+}
+
+#[test]
+pub(crate) fn reads_do_not_wait_behind_a_backlog_of_writes() {
+    let scenario = Scenario { clients: Clients::OnLeader, ..Scenario::lan(20.0, 100_000) };
+    let mut cluster = Cluster::<Proposals>::start(scenario);
+    cluster.offer(40.0, 4 * SECOND);
+    cluster.run(3 * SECOND);
+
+    let last_read = cluster.calls.iter().rfind(|call| !call.is_write).expect("there are reads");
+    assert!(last_read.latency().is_some_and(|latency| latency < SECOND), "{last_read:?}");
+}
+
+#[test]
+pub(crate) fn an_overloaded_follower_forwards_only_what_can_succeed() {
+    let mut cluster = Cluster::<Proposals>::start(Scenario::lan(50.0, 100_000));
+    cluster.offer(125.0, 15 * SECOND);
+
+    let goodput = cluster.goodput(4 * SECOND);
+    assert!(goodput > 50.0, "{goodput} of 62 writes per second");
+}
+
+#[test]
+pub(crate) fn a_follower_forwards_its_queue_after_all_batches_were_rejected() {
+    let mut lab = Lab::<Raft>::new();
+    for id in IDS {
+        let voters = Voters::majority(IDS).expect("three voters");
+        lab.start(id, Config::new(id, voters)).expect("the defaults are valid");
+    }
+    lab.run(2 * SECOND);
+
+    let leader = lab.node(IDS[0]).and_then(|node| node.status().leader).expect("it was elected");
+    lab.node_mut(leader).expect("it is up").reject_forwarded(true);
+    let follower = NodeId((leader.0 + 1) % 3);
+    let payload = Bytes::from(vec![7; 600_000]);
+    for _ in 0..100 {
+        lab.submit(follower, quorate_raft::Command::Propose(payload.clone()));
+    }
+    lab.run(SECOND);
+
+    let events = lab.take_events();
+    let rejections = events.iter().filter(|(_, event)| matches!(event, quorate_raft::Event::Refused { .. }));
+    assert_eq!(rejections.count(), 100);
+}
+
+#[test]
+fn lost_messages_are_retransmitted_soon() {
+    let mean = mean_latency_with_loss::<Proposals>(0..3, 100.0);
+    assert!(mean < Duration::from_millis(16), "{mean:?}");
+}
