@@ -8,6 +8,7 @@ mod late;
 mod laws;
 mod lost_participant;
 mod outcomes;
+mod overload;
 mod participant_down;
 mod scripts;
 mod stuck;

@@ -15,6 +15,7 @@ mod tests {
     pub(crate) mod late;
     pub(crate) mod lost_participant;
     pub(crate) mod outcomes;
+    pub(crate) mod overload;
     pub(crate) mod participant_down;
     pub(crate) mod scripts;
     pub(crate) mod stuck;

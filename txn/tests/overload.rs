@@ -1,0 +1,100 @@
+//! Two-phase commit under bursts and overload on links of finite rate, with the default settings.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_machine::{Chance, Lab, NodeId, Tag};
+use quorate_sim::overload::{
+    Cluster, Ended, IDS, Limits, Scenario, Workload, assert_recovers, mean_latency_with_loss, scenarios,
+};
+use quorate_txn::commit::{Command, Commit, Config, Event, Outcome, Vote};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// The two other nodes participate, and vote yes immediately.
+#[derive(Default)]
+pub(crate) struct Transactions {
+    /// A transaction that arrives now never gets a vote, as if it waited for a lock.
+    is_locked: bool,
+}
+
+impl Workload for Transactions {
+    type Node = Commit;
+
+    fn start(&mut self, lab: &mut Lab<Commit>, id: NodeId) {
+        lab.start(id, Config::new(id)).expect("the defaults are valid");
+    }
+
+    fn write(&mut self, lab: &mut Lab<Commit>, id: NodeId, _: usize, payload: Bytes) -> Option<Tag> {
+        let participants = IDS.into_iter().filter(|other| *other != id);
+        let shares = participants.map(|other| (other, payload.clone())).collect();
+        Some(lab.submit(id, Command::Begin { shares }))
+    }
+
+    fn on_event(&mut self, lab: &mut Lab<Commit>, id: NodeId, event: Event, ended: &mut Ended) {
+        match event {
+            Event::Prepare { txn, .. } if !self.is_locked => {
+                lab.submit(id, Command::Vote { txn, vote: Vote::Yes });
+            }
+            Event::Finish { txn, .. } => {
+                lab.submit(id, Command::Done { txn });
+            }
+            Event::Decided { tag, outcome, .. } => ended.push((tag, outcome == Outcome::Commit)),
+            Event::Refused { tag, .. } => ended.push((tag, false)),
+            Event::Prepare { .. } | Event::Recovered { .. } | Event::Noted { .. } => {}
+        }
+    }
+}
+
+#[test]
+fn a_cluster_recovers_from_a_disturbance() {
+    let limits = Limits { recovery: 5, goodput: 0.8, ..Limits::BASIC };
+    assert_recovers::<Transactions>(scenarios::<Transactions>(120), limits);
+}
+
+#[test]
+pub(crate) fn the_payloads_of_a_burst_are_sent_once() {
+    let mut cluster = Cluster::<Transactions>::start(Scenario::lan(40.0, 50_000));
+    for _ in 0..100 {
+        cluster.submit();
+    }
+    cluster.offer(50.0, 5 * SECOND);
+    cluster.run(SECOND);
+
+    assert_eq!(cluster.failures(), 0);
+    assert!(cluster.cost() < 1.05, "{}", cluster.cost());
+}
+
+#[test]
+fn a_transaction_that_waits_for_a_lock_does_not_delay_a_small_lost_one() {
+    let mut cluster = Cluster::<Transactions>::start(Scenario::lan(40.0, 1_000));
+    cluster.workload.is_locked = true;
+    cluster.submit();
+    cluster.run(2 * SECOND);
+
+    cluster.workload.is_locked = false;
+    cluster.loss = Chance::ppm(1_000_000);
+    cluster.submit();
+    cluster.run(SECOND / 10);
+
+    cluster.loss = Chance::ppm(0);
+    cluster.run(SECOND / 5);
+    assert_eq!(cluster.successes().count(), 1);
+}
+
+#[test]
+fn lost_messages_are_retransmitted_soon() {
+    let mean = mean_latency_with_loss::<Transactions>(0..3, 100.0);
+    assert!(mean < Duration::from_millis(63), "{mean:?}");
+}
+
+#[test]
+pub(crate) fn large_payloads_that_are_lost_are_sent_again() {
+    let mut cluster = Cluster::<Transactions>::start(Scenario::lan(100.0, 100_000));
+    cluster.loss = Chance::ppm(1_000_000);
+    cluster.offer(100.0, SECOND / 4);
+
+    cluster.loss = Chance::ppm(0);
+    cluster.run(2 * SECOND);
+    assert_eq!(cluster.failures(), 0);
+}
