@@ -24,6 +24,8 @@ mod limits;
 mod members;
 mod on_leader;
 mod operating;
+mod overload;
+mod overload_clients;
 mod pending_writes;
 mod persistent;
 mod persistent_archive;

@@ -1,0 +1,216 @@
+//! Admission control: a node proposes only what the cluster can commit in time.
+//!
+//! A proposal cannot be taken back. If it times out, it still costs its bytes and delays all later ones. So
+//! a node's uncommitted writes are limited to a window that follows the measured commit rate, and further
+//! writes wait here, in order. They are rejected only once a write is *overdue*: uncommitted three quarters of
+//! `outcome_timeout` after its submission. A wrong estimate of the rate therefore rejects nothing by itself.
+
+use alloc::collections::VecDeque;
+use core::time::Duration;
+
+use bytes::Bytes;
+use quorate_machine::{Tag, Time, pacer::bytes_within};
+use quorate_raft::Refusal;
+
+use crate::{
+    Query, Replicated,
+    pending::Writes,
+    protocol::{Out, Protocol},
+};
+
+/// How many writes are timed in the smallest window, if writes are small.
+const SAMPLES_PER_WINDOW: usize = 8;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Admission {
+    outcome_timeout: Duration,
+    /// No write is proposed while this many bytes are in flight.
+    window: usize,
+    window_min: usize,
+    window_max: usize,
+    /// The bytes of all `samples`, plus `unsampled`.
+    in_flight: usize,
+    /// What was proposed since the last sample. Always far less than the window.
+    unsampled: usize,
+    samples: VecDeque<Sample>,
+    waiting: VecDeque<Waiting>,
+    waiting_bytes: usize,
+    has_leader: bool,
+}
+
+/// A proposed write that is timed. It stands for all writes since the previous sample.
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    number: Tag,
+    submitted_at: Time,
+    proposed_at: Time,
+    /// The size of the writes that it stands for.
+    bytes: usize,
+    /// What was in flight right after it was proposed.
+    backlog: usize,
+}
+
+/// A write that has not been proposed.
+#[derive(Clone, Debug)]
+struct Waiting {
+    number: Tag,
+    submitted_at: Time,
+    payload: Bytes,
+}
+
+impl Admission {
+    pub(crate) fn new(raft: &quorate_raft::Config) -> Self {
+        // The leader would not send more than `inflight_bytes_max` anyway. A sole voter has no such limit.
+        let window = raft.inflight_bytes_max.max(raft.batch_bytes_max).max(raft.log_bytes_max / 32);
+        Self {
+            outcome_timeout: raft.outcome_timeout,
+            window,
+            window_min: raft.batch_bytes_max / 4,
+            // A forwarded write takes two round trips.
+            window_max: window.saturating_mul(2),
+            in_flight: 0,
+            unsampled: 0,
+            samples: VecDeque::new(),
+            waiting: VecDeque::new(),
+            waiting_bytes: 0,
+            has_leader: false,
+        }
+    }
+
+    /// False only if no write is timed, and so none waits.
+    #[inline]
+    pub(crate) fn is_active(&self) -> bool {
+        !self.samples.is_empty()
+    }
+
+    /// The time without a leader says nothing about the load.
+    pub(crate) fn on_leader_change(&mut self, now: Time, has_leader: bool) {
+        self.has_leader = has_leader;
+        for sample in &mut self.samples {
+            sample.submitted_at = now;
+            sample.proposed_at = now;
+        }
+    }
+
+    #[inline]
+    fn has_capacity(&self) -> bool {
+        self.in_flight < self.window
+    }
+
+    fn overdue_after(&self) -> Duration {
+        self.outcome_timeout / 4 * 3
+    }
+
+    fn is_overdue(&self, now: Time) -> bool {
+        self.samples.front().is_some_and(|oldest| now.since(oldest.submitted_at) > self.overdue_after())
+    }
+
+    #[inline]
+    fn on_proposed(&mut self, now: Time, write: &Waiting) {
+        self.in_flight += write.payload.len();
+        self.unsampled += write.payload.len();
+
+        if self.unsampled >= self.window_min / SAMPLES_PER_WINDOW {
+            self.samples.push_back(Sample {
+                number: write.number,
+                submitted_at: write.submitted_at,
+                proposed_at: now,
+                bytes: self.unsampled,
+                backlog: self.in_flight,
+            });
+            self.unsampled = 0;
+        }
+    }
+
+    /// Removes the samples that were committed or have failed.
+    fn collect_samples(&mut self, now: Time, writes: &mut Writes) {
+        while let Some(&sample) = self.samples.front() {
+            let is_committed = match writes.get_mut(sample.number) {
+                Some(write) if write.at.is_none() => return,
+                Some(_) => true,
+                None => false,
+            };
+
+            self.samples.pop_front();
+            self.in_flight -= sample.bytes;
+            self.resize_window(sample.backlog, now.since(sample.proposed_at), is_committed);
+        }
+    }
+
+    /// Aims at what is committed in half of the timeout. The rate of a prompt write is only a lower bound,
+    /// since the cluster may have been idle, so only an overdue write shrinks the window.
+    fn resize_window(&mut self, backlog: usize, latency: Duration, is_committed: bool) {
+        let aim =
+            bytes_within(self.outcome_timeout / 2, backlog, latency).clamp(self.window_min, self.window_max);
+
+        if latency >= self.outcome_timeout {
+            self.window = self.window_min;
+        } else if latency > self.overdue_after() {
+            self.window = self.window.min(aim);
+        } else if is_committed {
+            self.window = self.window.max(aim);
+        }
+    }
+
+    fn pop_waiting(&mut self) -> Option<Waiting> {
+        let write = self.waiting.pop_front()?;
+        self.waiting_bytes -= write.payload.len();
+        Some(write)
+    }
+}
+
+impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
+    /// Proposes a new write, lets it wait, or rejects it.
+    #[inline]
+    pub(crate) fn admit(&mut self, now: Time, number: Tag, payload: Bytes, out: &mut Out<S, Q>) {
+        let write = Waiting { number, submitted_at: now, payload };
+
+        // While there is capacity, no write waits, so this one overtakes none.
+        if self.admission.has_capacity() {
+            self.propose_admitted(now, write, out);
+        } else {
+            self.defer(now, write, out);
+        }
+    }
+
+    #[cold]
+    fn defer(&mut self, now: Time, write: Waiting, out: &mut Out<S, Q>) {
+        let bytes = write.payload.len();
+        let max = self.config.raft.proposal_bytes_max;
+
+        if bytes > max {
+            self.on_write_refused(now, write.number, write.payload, Refusal::TooLarge { bytes, max }, out);
+        } else if self.admission.in_flight + self.admission.waiting_bytes >= self.config.raft.log_bytes_max {
+            self.on_write_refused(now, write.number, write.payload, Refusal::Busy, out);
+        } else {
+            self.admission.waiting_bytes += bytes;
+            self.admission.waiting.push_back(write);
+            self.release_writes(now, out);
+        }
+    }
+
+    /// Proposes the waiting writes that fit into the window, and rejects the others if a write is overdue.
+    /// It runs after each step of Raft, and so at least once per heartbeat or election timeout.
+    pub(crate) fn release_writes(&mut self, now: Time, out: &mut Out<S, Q>) {
+        self.admission.collect_samples(now, &mut self.pending.writes);
+
+        // Without a leader, writes wait in Raft, which rejects them for the right reason.
+        while self.admission.has_capacity() || !self.admission.has_leader {
+            let Some(write) = self.admission.pop_waiting() else { return };
+            // This may follow a wake, which must leave a later deadline than `now`.
+            self.propose_admitted(now.next(), write, out);
+        }
+
+        if self.admission.is_overdue(now) {
+            while let Some(write) = self.admission.pop_waiting() {
+                self.on_write_refused(now, write.number, write.payload, Refusal::Busy, out);
+            }
+        }
+    }
+
+    #[inline]
+    fn propose_admitted(&mut self, now: Time, write: Waiting, out: &mut Out<S, Q>) {
+        self.admission.on_proposed(now, &write);
+        self.propose(now, write.number, write.payload, out);
+    }
+}

@@ -1,0 +1,124 @@
+//! Admission control: bursts and overload on links of finite rate, with the default settings.
+
+use std::time::Duration;
+
+use quorate_replica::Failure;
+use quorate_sim::depth::is_full;
+use quorate_sim::overload::{
+    Clients, Cluster, IDS, Limits, Scenario, Trigger, Workload, assert_recovers, scenarios,
+};
+
+use crate::overload_clients::{InDatabase, InMemory};
+
+const SECOND: Duration = Duration::from_secs(1);
+/// On the slowest links, the backlog that a node may not reject takes longer than 5 s to drain.
+const LIMITS: Limits = Limits { recovery: 7, recovery_after_overload: 7, goodput: 0.8, cost: 2.0 };
+
+/// The quick tier has fewer and larger writes.
+fn disturbances<W: Workload>(count: u64) -> impl Iterator<Item = Scenario> {
+    scenarios::<W>(count).map(|scenario| {
+        if is_full() { scenario } else { Scenario { mbit: 20.0, payload: 100_000, ..scenario } }
+    })
+}
+
+fn long_overloads<W: Workload>() -> impl Iterator<Item = Scenario> {
+    disturbances::<W>(6).map(|scenario| Scenario { trigger: Trigger::Overload(20), ..scenario })
+}
+
+#[test]
+fn a_state_in_memory_recovers_from_a_disturbance() {
+    assert_recovers::<InMemory>(disturbances::<InMemory>(36), LIMITS);
+}
+
+#[test]
+fn a_persistent_state_recovers_from_a_disturbance() {
+    assert_recovers::<InDatabase>(disturbances::<InDatabase>(24), LIMITS);
+}
+
+#[test]
+fn a_state_in_memory_keeps_working_under_overload() {
+    assert_recovers::<InMemory>(long_overloads::<InMemory>(), LIMITS);
+}
+
+#[test]
+fn a_persistent_state_keeps_working_under_overload() {
+    assert_recovers::<InDatabase>(long_overloads::<InDatabase>(), LIMITS);
+}
+
+#[test]
+pub(crate) fn the_window_shrinks_to_fit_a_slow_link() {
+    let scenario = Scenario {
+        clients: Clients::OnLeader,
+        trigger: Trigger::Overload(20),
+        ..Scenario::lan(10.0, 50_000)
+    };
+    assert_recovers::<InMemory>([scenario], LIMITS);
+}
+
+/// Its links carry 125 writes per second.
+fn cluster(clients: Clients) -> Cluster<InMemory> {
+    Cluster::start(Scenario { clients, ..Scenario::lan(100.0, 100_000) })
+}
+
+fn burst(cluster: &mut Cluster<InMemory>, writes: usize) {
+    for _ in 0..writes {
+        cluster.submit();
+    }
+}
+
+#[test]
+pub(crate) fn a_backlog_that_drains_in_time_is_not_rejected() {
+    for clients in InMemory::CLIENTS {
+        let mut cluster = cluster(*clients);
+        burst(&mut cluster, 270);
+        cluster.run(3 * SECOND);
+        assert_eq!(cluster.failures(), 0, "a burst {clients:?}");
+
+        cluster.call(270, 5 * SECOND);
+        assert_eq!(cluster.workload.callers.failures, [], "callers {clients:?}");
+    }
+}
+
+#[test]
+fn slow_disks_reject_no_waiting_caller() {
+    let mut cluster = cluster(Clients::OnLeader);
+    for id in IDS {
+        if id != cluster.clients[0] {
+            cluster.lab.delay_disk(id, 2 * SECOND);
+        }
+    }
+
+    cluster.call(48, 12 * SECOND);
+    assert_eq!(cluster.workload.callers.failures, []);
+}
+
+#[test]
+pub(crate) fn the_excess_of_a_huge_burst_is_rejected_and_never_sent() {
+    for clients in [Clients::OnLeader, Clients::OnFollower] {
+        let mut cluster = cluster(clients);
+        burst(&mut cluster, 1_000);
+        cluster.run(4 * SECOND);
+
+        let failures = &cluster.workload.callers.failures;
+        assert!(failures.iter().all(|failure| *failure == Failure::Busy), "{clients:?}: {failures:?}");
+        assert_eq!(failures.len(), cluster.failures(), "no write is outstanding");
+        let successes = cluster.successes().count();
+        assert!(successes > 280, "{successes} writes are less than the links carry in 2.25 s");
+        assert!(cluster.cost() < 1.55, "{}", cluster.cost());
+    }
+}
+
+#[test]
+fn writes_that_wait_for_a_leader_are_not_rejected_as_busy() {
+    let mut cluster = cluster(Clients::OnFollower);
+    for id in IDS {
+        if id != cluster.clients[0] {
+            cluster.lab.crash(id);
+        }
+    }
+    cluster.run(SECOND);
+
+    burst(&mut cluster, 200);
+    cluster.run(4 * SECOND);
+    assert_eq!(cluster.workload.callers.failures, vec![Failure::NoLeader; cluster.calls.len()]);
+}
