@@ -1,0 +1,128 @@
+//! Nodes with the default settings, on TCP connections of 100 Mbit/s.
+
+use std::{collections::VecDeque, io, net::SocketAddr, path::Path, time::Duration};
+
+use quorate_service::{Config, Node, Role, SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
+use quorate_sim::{depth::is_full, ports::free_addresses};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
+    net::{TcpListener, TcpStream},
+    task::JoinHandle,
+    time::{Instant, MissedTickBehavior, interval, sleep_until},
+};
+
+use crate::common::name;
+
+const TIME_PER_BYTE: Duration = Duration::from_nanos(80);
+/// The steady load takes 40 % of a link.
+const WRITE_BYTES: usize = 100_000;
+const WRITES_PER_SECOND: u32 = 50;
+const BURST_WRITES: u32 = 60;
+
+struct Discard;
+
+impl StateMachine for Discard {
+    type Command = String;
+    type Reply = ();
+
+    fn apply(&mut self, _: String) {}
+    fn snapshot(&mut self, _: &mut SnapshotWriter) {}
+    fn restore(&mut self, _: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        Ok(())
+    }
+}
+
+/// Copies at the rate of the link.
+async fn throttle(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin) -> io::Result<()> {
+    // Makes up for timers that fire late, which would lower the rate.
+    const CREDIT_MAX: Duration = Duration::from_millis(20);
+
+    let mut buffer = vec![0; 64 << 10];
+    let mut sent_at = Instant::now();
+    loop {
+        let bytes = from.read(&mut buffer).await?;
+        if bytes == 0 {
+            return to.shutdown().await;
+        }
+        sent_at = sent_at.max(Instant::now() - CREDIT_MAX) + TIME_PER_BYTE * u32::try_from(bytes).unwrap();
+        sleep_until(sent_at).await;
+        to.write_all(&buffer[..bytes]).await?;
+    }
+}
+
+async fn proxy(listener: TcpListener, node: SocketAddr) -> io::Result<()> {
+    loop {
+        let (mut near, _) = listener.accept().await?;
+        tokio::spawn(async move {
+            let mut far = TcpStream::connect(node).await?;
+            near.set_nodelay(true)?;
+            far.set_nodelay(true)?;
+            let (from_near, to_near) = near.split();
+            let (from_far, to_far) = far.split();
+            tokio::try_join!(throttle(from_near, to_far), throttle(from_far, to_near))
+        });
+    }
+}
+
+/// Three nodes, each behind a proxy.
+async fn start(folder: &Path) -> Vec<Node<Discard>> {
+    let addresses = free_addresses::<6>();
+    let (proxies, sockets) = addresses.split_at(3);
+    let mut nodes = Vec::new();
+    for ((id, address), socket) in (1..).zip(proxies).zip(sockets) {
+        let socket = socket.parse().unwrap();
+        tokio::spawn(proxy(TcpListener::bind(address).await.unwrap(), socket));
+
+        let members = (1..).zip(proxies.iter().map(String::as_str));
+        let mut config = Config::new(&name(folder), id, folder.join(id.to_string()), members).unwrap();
+        config.listen = socket;
+        nodes.push(Node::start(config, Discard).unwrap());
+    }
+    nodes
+}
+
+/// Does not wait for the outcome.
+fn write(node: &Node<Discard>) -> JoinHandle<bool> {
+    let node = node.clone();
+    tokio::spawn(async move { node.write("x".repeat(WRITE_BYTES)).await.is_ok() })
+}
+
+/// In a congestion collapse, no write succeeds for as long as the load lasts. A busy computer can fail some,
+/// too, so the load continues until enough have succeeded in a row.
+#[tokio::test]
+async fn a_follower_under_steady_load_recovers_from_a_burst() {
+    let folder = tempfile::tempdir().unwrap();
+    let nodes = start(folder.path()).await;
+    for node in &nodes {
+        while node.read(|_| ()).await.is_err() {}
+    }
+    let follower = nodes.iter().find(|node| node.watch().borrow().role != Role::Leader).unwrap();
+
+    for _ in 0..BURST_WRITES {
+        write(follower);
+    }
+    let mut ticks = interval(Duration::from_secs(1) / WRITES_PER_SECOND);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    for _ in 0..5 * WRITES_PER_SECOND {
+        ticks.tick().await;
+        write(follower);
+    }
+
+    let wanted = if is_full() { 200 } else { 25 };
+    let mut pending = VecDeque::new();
+    let mut outcomes = Vec::new();
+    while outcomes.iter().rev().take_while(|is_ok| **is_ok).count() < wanted {
+        let successes = outcomes.iter().filter(|is_ok| **is_ok).count();
+        assert!(outcomes.len() < 2_000, "{successes} of {} writes succeeded", outcomes.len());
+
+        ticks.tick().await;
+        pending.push_back(write(follower));
+        while pending.front().is_some_and(JoinHandle::is_finished) {
+            outcomes.push(pending.pop_front().unwrap().await.unwrap());
+        }
+    }
+
+    for node in &nodes {
+        node.stop().await.unwrap();
+    }
+}
