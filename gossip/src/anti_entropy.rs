@@ -1,5 +1,8 @@
 //! Anti-entropy. Every message carries a checksum of the sender's member table. A node that has missed
 //! updates notices the mismatch, and fetches the buckets of the table that differ.
+//!
+//! While updates spread, checksums differ anyway, so a node first waits for them to end. Under steady writes
+//! they never do, and it compares once per `heal_every`.
 
 use alloc::vec::Vec;
 
@@ -11,6 +14,9 @@ use crate::{claim::Claim, member_table::BUCKETS, message::Body, node::Gossip};
 const PAGES: usize = 16;
 /// Responses start at random rows, so some bring nothing new. One such round is allowed per this many rows.
 const ROWS_PER_ROUND: usize = 256;
+/// Under steady writes checksums may never match. Then joining ends once this many comparisons have found no
+/// new member.
+const FRUITLESS_MAX: u32 = 5;
 
 /// The progress of a comparison that takes several rounds.
 #[derive(Clone, Copy, Debug, Default, Hash)]
@@ -19,10 +25,11 @@ pub(crate) struct Comparison {
     live: usize,
     /// The rounds since that number last rose.
     idle_rounds: usize,
+    has_response: bool,
 }
 
 impl Gossip {
-    /// Starts a comparison with a node whose checksum differs, once neither has updates left to disseminate.
+    /// Starts a comparison with a node whose checksum differs. `is_quiet`: its message had no updates.
     pub(crate) fn compare(
         &mut self,
         now: Time,
@@ -33,9 +40,32 @@ impl Gossip {
         let is_quiet = is_quiet && self.updates.is_empty();
         if sum == self.table.sum() {
             self.finish_joining(now);
-        } else if (is_quiet || self.is_joining) && now >= self.compare_at {
-            self.comparison = Comparison { live: self.table.live(), idle_rounds: 0 };
+            // Under load, the other node may just have missed the same update.
+            if is_quiet {
+                self.differs_since = None;
+            }
+            return;
+        }
+
+        let differs_since = *self.differs_since.get_or_insert(now);
+        let is_overdue = now.since(differs_since) >= self.config.heal_every;
+        if (is_quiet || is_overdue || self.is_joining) && now >= self.compare_at {
+            self.count_fruitless_comparison(now);
+            self.differs_since = None;
+            self.comparison = Comparison { live: self.table.live(), idle_rounds: 0, has_response: false };
             self.request_comparison(now, with, out);
+        }
+    }
+
+    /// Evaluates a joining node's last comparison.
+    fn count_fruitless_comparison(&mut self, now: Time) {
+        let is_fruitless = self.comparison.has_response && self.table.live() <= self.comparison.live;
+        if !self.is_joining || !is_fruitless {
+            return;
+        }
+        self.fruitless_comparisons += 1;
+        if self.fruitless_comparisons >= FRUITLESS_MAX {
+            self.finish_joining(now);
         }
     }
 
@@ -90,12 +120,14 @@ impl Gossip {
     /// Continues a truncated comparison while it finds members. Under steady writes, or if this table is
     /// full, the tables of a large group never become equal.
     pub(crate) fn on_compared(&mut self, now: Time, from: NodeId, more: bool, out: &mut OutboxOf<Self>) {
+        self.comparison.has_response = true;
         if !more {
             return;
         }
         self.comparison.idle_rounds += 1;
         if self.table.live() > self.comparison.live {
-            self.comparison = Comparison { live: self.table.live(), idle_rounds: 0 };
+            self.comparison.live = self.table.live();
+            self.comparison.idle_rounds = 0;
         }
         if self.comparison.idle_rounds <= 1 + self.table.len() / ROWS_PER_ROUND {
             self.request_comparison(now, from, out);

@@ -40,8 +40,8 @@ pub struct Config {
     /// How often updates are gossiped, while there are any. Default: 200 ms, WAN 500 ms.
     #[doc(alias = "GossipInterval", alias = "gossip_interval", alias = "periodic_gossip")]
     pub gossip_every: Duration,
-    /// How often this node pings a few dead members and one seed address, to heal a partition. Default: 10 s,
-    /// WAN 30 s.
+    /// How often this node pings a few dead members and one seed address, to heal a partition. Also the
+    /// interval of anti-entropy while updates never pause. Default: 10 s, WAN 30 s.
     #[doc(alias = "periodic_announce_to_down_members", alias = "reconnect_interval")]
     pub heal_every: Duration,
     /// How long a node that is dead or has left is remembered. It should exceed the longest message delay and

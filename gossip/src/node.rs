@@ -75,8 +75,12 @@ pub struct Gossip {
     pub(crate) gone: BTreeMap<NodeId, Gone>,
     /// The earliest time for the next anti-entropy comparison.
     pub(crate) compare_at: Time,
+    /// The first mismatch of checksums since the last comparison, or since they matched in a quiet group.
+    pub(crate) differs_since: Option<Time>,
     pub(crate) comparison: Comparison,
-    /// Whether this node is still joining, that is, has not yet seen a matching checksum.
+    /// How many comparisons have found no new member while this node was joining.
+    pub(crate) fruitless_comparisons: u32,
+    /// Whether this node is still joining, that is, may not know all members yet.
     pub(crate) is_joining: bool,
     /// A node that may be sent to in this step even if it is not up, because the driver was given its
     /// address.
@@ -186,7 +190,9 @@ impl Gossip {
             forgotten: Vec::new(),
             gone: BTreeMap::new(),
             compare_at: now,
+            differs_since: None,
             comparison: Comparison::default(),
+            fruitless_comparisons: 0,
             is_joining: true,
             contact: None,
             predecessor: None,

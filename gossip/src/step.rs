@@ -50,6 +50,7 @@ impl Machine for Gossip {
         self.updates.digest(hasher);
         (&self.probe, &self.indirect_probes, self.local_health, self.number).hash(&mut hasher);
         (self.is_isolated, self.is_gossip_scheduled, self.comparison).hash(&mut hasher);
+        (self.differs_since.is_some(), self.fruitless_comparisons).hash(&mut hasher);
         (&self.seed_addresses, &self.forgotten).hash(&mut hasher);
         self.key_requests.keys().for_each(|node| node.hash(&mut hasher));
         (self.is_joining, self.probation, self.predecessor, self.joined_by).hash(&mut hasher);

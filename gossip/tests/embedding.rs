@@ -272,3 +272,43 @@ pub(crate) fn the_first_keys_are_complete_although_the_join_was_retried() {
     }
     assert_eq!(lab.node(seed).expect("it runs").published(publisher).count(), 3);
 }
+
+/// For a minute, every message has an update and another checksum. Returns in which seconds the node has
+/// requested a comparison.
+fn comparisons_under_steady_writes(node: &mut Stepper<Gossip>) -> Vec<u64> {
+    let mut seconds = Vec::new();
+    for tick in 1..600 {
+        let now = Time::ZERO + Duration::from_millis(100 * tick);
+        let writer = claim(2, tick, "address");
+        let message = |body| Message { sender: writer.clone(), sum: 0, body, claims: vec![writer.clone()] };
+        node.receive(now, writer.node, message(Body::News));
+
+        for sent in sent_at(node, 100 * tick) {
+            if let Body::Ping(number) = sent.body {
+                node.receive(now, writer.node, message(Body::Pong(number)));
+            } else if matches!(sent.body, Body::Compare(_)) {
+                node.receive(now, writer.node, message(Body::Compared { more: false }));
+                seconds.push(tick / 10);
+            }
+        }
+    }
+    seconds
+}
+
+#[test]
+pub(crate) fn steady_writes_do_not_stop_anti_entropy() {
+    let mut node = node_among(lan(), 1);
+    let sum = node.machine().summary().sum;
+    let agreement = Message { sender: claim(2, 0, "address"), sum, body: Body::News, claims: Vec::new() };
+    node.receive(Time::ZERO, NodeId(2), agreement);
+    sent_at(&mut node, 0);
+
+    assert_eq!(comparisons_under_steady_writes(&mut node), [10, 20, 30, 40, 50]);
+}
+
+/// A joining node compares once per second, and yields to any other process with its id.
+#[test]
+pub(crate) fn a_node_finishes_joining_under_steady_writes() {
+    let seconds = comparisons_under_steady_writes(&mut node_among(lan(), 1));
+    assert!(seconds.len() <= 12, "it has compared in the seconds {seconds:?}");
+}

@@ -9,5 +9,6 @@ mod files;
 mod fleet;
 mod groups;
 mod laws;
+mod overload;
 mod scenarios;
 mod swim;
