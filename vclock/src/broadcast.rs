@@ -10,6 +10,9 @@
 //!   differ exchange them ([`Message::Digest`]). If a message is missing for a whole interval, the member
 //!   requests it ([`Want`]) from any peer that has it, so repair works even if the sender is down. When all
 //!   members agree, no messages are sent.
+//! - What is only queued is not sent again. A member waits for the response to its request, and for a sender
+//!   whose messages are still arriving. A sender keeps what exceeds its
+//!   [send window](Config::repair_bytes_max) in its store.
 //! - A message that every member has on disk is [stable](crate::MatrixClock) ([`Event::Stable`]). The store
 //!   drops it once the application has provided a snapshot that includes it ([`Command::Compact`]).
 //! - A member that lacks dropped messages is sent the [`Snapshot`], and then the messages after it.
@@ -21,6 +24,10 @@
 //!   but late digests of that incarnation are ignored.
 //!
 //! # Limits
+//! - [`Event::Done`] is no backpressure:
+//!   [bound the broadcasts in flight](crate::guide#backpressure-in-causal-broadcast).
+//! - If a sender or the peer that was asked fails, a repair waits for ten digest intervals. A snapshot that
+//!   takes longer than that to arrive may be requested from other peers too.
 //! - A member that is down stops messages from becoming stable. Once a sender's window is full, its
 //!   broadcasts are rejected until that member recovers or is removed.
 //! - Full stores drain again once all members are connected and their applications compact. To allow this, a
@@ -66,10 +73,13 @@ mod deliver;
 mod durable;
 mod entry;
 mod event;
+mod flow_control;
+mod loss;
 mod members;
 mod message;
 mod persist;
 mod record;
+mod request;
 #[cfg(feature = "serde")]
 mod serial;
 mod state;

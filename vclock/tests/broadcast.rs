@@ -3,6 +3,7 @@
 mod full;
 mod group;
 mod invariants;
+mod overload;
 mod rules;
 mod script;
 

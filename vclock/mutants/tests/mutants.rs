@@ -22,6 +22,8 @@ mod group;
 mod invariants;
 #[path = "../../tests/text/logs.rs"]
 mod logs;
+#[path = "../../tests/broadcast/overload.rs"]
+mod overload_tests;
 #[path = "../../tests/text/parse.rs"]
 mod parse;
 #[path = "../../tests/text/serial.rs"]
@@ -34,6 +36,27 @@ mod time;
 use group::Group;
 use quorate_sim::hunt::{Generator, Hunt, Seeded};
 use quorate_vclock::mutants::{self, Check, plant};
+
+/// The tests that fail by panicking, with the signature of the others.
+mod overload {
+    macro_rules! checks {
+        ($($test:ident,)*) => {$(
+            pub(crate) fn $test() -> Result<String, String> {
+                crate::overload_tests::$test();
+                Ok(String::new())
+            }
+        )*};
+    }
+
+    checks! {
+        a_returning_member_is_sent_little_more_than_it_lacks,
+        lost_messages_are_repaired_promptly,
+        queued_messages_are_not_requested_from_another_member,
+        a_slow_link_is_bypassed,
+        a_burst_does_not_overflow_the_send_queue,
+        the_send_window_does_not_slow_a_fast_link,
+    }
+}
 
 /// The tests that `mutants.toml` names.
 const TESTS: &[(&str, Check)] = quorate_vclock::named_tests!();

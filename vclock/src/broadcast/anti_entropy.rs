@@ -1,6 +1,6 @@
-//! Anti-entropy: members exchange digests, and request missing messages.
+//! Anti-entropy: members exchange digests, and send each other the messages that they request.
 
-use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
+use alloc::{sync::Arc, vec::Vec};
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
@@ -12,25 +12,31 @@ use super::{
 use crate::{Dot, DotRange, VClock};
 
 /// The maximum number of ranges in one request.
-const RANGES_MAX: usize = 64;
+pub(super) const RANGES_MAX: usize = 64;
 
 impl Broadcast {
-    /// Sends a digest to each peer whose clock differs, and requests from one of them what has been missing
-    /// for an interval.
+    /// Sends a digest to each peer whose clock differs, and requests the overdue messages.
     pub(super) fn tick(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let delivered = self.buffer.delivered().clone();
         let known = self.matrix.known();
-        self.overdue.meet(&known);
-        let mut want = self.want();
         let mut all_agree = self.is_member() && delivered.descends(&known);
-        self.overdue = known;
-        for peer in self.peers() {
+        let peers = self.peers();
+        self.windows.retain(|peer, _| peers.contains(peer));
+        self.unacknowledged_bytes = 0;
+
+        self.detect_losses(known);
+        let mut wants = self.probes();
+        if let Some((peer, want)) = self.next_request() {
+            wants.insert(peer, want);
+        }
+
+        for peer in peers {
             let row = self.matrix.row(&self.origin_of(peer)).filter(|_| self.births.contains_key(&peer));
             // A peer that has never sent a digest may be behind or ahead.
             let is_behind = row.is_none_or(|row| !row.descends(&delivered));
-            let asked = want.take_if(|(asked, _)| *asked == peer).map(|(_, want)| want);
-            if is_behind || asked.is_some() || self.digests_sent.get(&peer) != Some(&delivered) {
-                self.send_digest(peer, is_behind, asked, out);
+            let needs_answer = is_behind || self.requests.contains_key(&peer);
+            if needs_answer || self.digests_sent.get(&peer) != Some(&delivered) {
+                self.send_digest(peer, needs_answer, wants.remove(&peer), out);
             }
             all_agree &= !is_behind;
         }
@@ -44,7 +50,10 @@ impl Broadcast {
         want: Option<Want>,
         out: &mut OutboxOf<Self>,
     ) {
-        let delivered = self.buffer.delivered().clone();
+        if want.is_some() {
+            self.counters.wants += 1;
+        }
+        let delivered = self.digest_for(to);
         self.digests_sent.insert(to, delivered.clone());
         out.send(to, Message::Digest { birth: self.origin.birth, delivered, answer, want });
     }
@@ -70,6 +79,7 @@ impl Broadcast {
         if birth != known {
             self.births.insert(from, birth);
             self.digests_sent.remove(&from);
+            self.requests.remove(&from);
         }
         let before = self.matrix.stable().clone();
         self.update_own_row(out);
@@ -80,55 +90,6 @@ impl Broadcast {
             self.tick_later();
         }
         true
-    }
-
-    /// Chooses a peer, round-robin, and builds a request for the messages that were already missing at the
-    /// last tick.
-    fn want(&mut self) -> Option<(NodeId, Want)> {
-        let (lacking, turn) = self.missing_ranges()?;
-        let sought = bounds(*lacking.first()?).0;
-        self.turn = self.turn.wrapping_add(1);
-        let row = |peer: NodeId| self.matrix.row(&self.origin_of(peer));
-        let has_it = |peer: &NodeId| row(*peer).is_some_and(|row| row.contains(&sought));
-        let candidates: Vec<_> = self.peers().into_iter().filter(has_it).collect();
-        let peer = *candidates.get(turn.checked_rem(candidates.len())?)?;
-        let its = row(peer)?;
-        let its = |range: DotRange<Origin>| {
-            DotRange::new(range.actor, range.first.get(), range.last.get().min(its.get(&range.actor)))
-        };
-        let ranges = lacking.into_iter().filter_map(its).collect();
-        self.counters.wants += 1;
-        Some((peer, Want { ranges, cut: self.cut() }))
-    }
-
-    /// The missing ranges in the order in which to request them, and the number of complete rotations so far.
-    ///
-    /// Each origin's next messages come first, because a full store accepts only these. Their order rotates,
-    /// because a response has a maximum size, and because some of them may be lost on all nodes.
-    fn missing_ranges(&self) -> Option<(Vec<DotRange<Origin>>, usize)> {
-        let delivered = self.buffer.delivered();
-        let lacking = self.overdue.diff(delivered).flat_map(|range| self.not_received(range.cloned()));
-        let (mut next, mut later): (Vec<_>, Vec<_>) =
-            lacking.partition(|range| range.first.get() - 1 == delivered.get(&range.actor));
-        if next.is_empty() {
-            core::mem::swap(&mut next, &mut later);
-        }
-        let count = next.len();
-        next.rotate_left(self.turn.checked_rem(count)?);
-        next.append(&mut later);
-        next.truncate(RANGES_MAX);
-        Some((next, self.turn / count))
-    }
-
-    /// The parts of the range that are neither on disk nor being written.
-    fn not_received(&self, range: DotRange<Origin>) -> Vec<DotRange<Origin>> {
-        let not_stored = self.not_stored(range).into_iter();
-        not_stored.flat_map(|range| gaps(range, &self.pending)).collect()
-    }
-
-    /// The parts of the range that are not in the store.
-    pub(super) fn not_stored(&self, range: DotRange<Origin>) -> Vec<DotRange<Origin>> {
-        gaps(range, &self.store)
     }
 
     /// Answers a request with the stored messages, and with the snapshot if some of them exist only there.
@@ -163,7 +124,7 @@ impl Broadcast {
                 entries.push(entry.clone());
             }
         }
-        for entries in batches(entries, self.config.batch_bytes_max) {
+        for entries in batches(entries, self.config.data_bytes_max()) {
             out.send(from, Message::Data { entries });
         }
     }
@@ -202,7 +163,11 @@ impl Broadcast {
     }
 
     /// Stores new messages. A message is delivered once it and all its causes are on disk.
-    pub(super) fn on_data(&mut self, entries: Vec<Arc<Entry>>, out: &mut OutboxOf<Self>) {
+    pub(super) fn on_data(&mut self, from: NodeId, entries: Vec<Arc<Entry>>, out: &mut OutboxOf<Self>) {
+        if let Some(request) = self.requests.get_mut(&from) {
+            request.on_data(&entries);
+        }
+
         let mut admission = self.admission(entries.iter().map(|entry| entry_bytes(entry)).sum());
         for entry in entries {
             let bytes = entry_bytes(&entry);
@@ -215,6 +180,7 @@ impl Broadcast {
             } else {
                 self.detect_impostor(&VClock::from_iter([entry.dot]), out);
                 self.add_to_batch(entry, bytes);
+                self.note_new_data(from);
             }
         }
     }
@@ -237,19 +203,6 @@ impl Broadcast {
             && entries.iter().all(|entry| self.is_valid(entry))
             && entries.iter().map(|entry| entry_bytes(entry)).sum::<usize>() <= self.config.store_bytes_max
     }
-}
-
-/// The parts of the range that are not in `held`.
-fn gaps(range: DotRange<Origin>, held: &BTreeMap<Dot<Origin>, Arc<Entry>>) -> Vec<DotRange<Origin>> {
-    let (first, last) = bounds(range);
-    let (mut gaps, mut from) = (Vec::new(), Some(range.first.get()));
-    for (dot, _) in held.range(first..=last) {
-        let before = from.and_then(|from| DotRange::new(range.actor, from, dot.counter.get() - 1));
-        gaps.extend(before);
-        from = dot.counter.get().checked_add(1);
-    }
-    gaps.extend(from.and_then(|from| DotRange::new(range.actor, from, range.last.get())));
-    gaps
 }
 
 pub(super) fn bounds(range: DotRange<Origin>) -> (Dot<Origin>, Dot<Origin>) {

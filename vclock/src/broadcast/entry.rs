@@ -90,6 +90,14 @@ pub(super) fn latest(clock: &VClock<Origin>, origin: Origin) -> Option<Dot<Origi
     Dot::new(origin, clock.get(&origin))
 }
 
+/// Lowers the origin's counter in the clock to at most `max`.
+pub(super) fn limit(clock: &mut VClock<Origin>, origin: Origin, max: u64) {
+    if clock.get(&origin) > max {
+        clock.retain(|dot| *dot.actor != origin);
+        clock.extend(Dot::new(origin, max));
+    }
+}
+
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.node, self.birth)

@@ -50,7 +50,8 @@ pub enum Event {
         /// The members, sorted by id.
         members: Vec<NodeId>,
     },
-    /// Every member has these messages on disk. No member will send a message that is concurrent with them.
+    /// Every member has these messages on disk. No later broadcast is concurrent with them, but an earlier
+    /// one may still be on its way.
     Stable {
         /// The clock of the stable messages.
         clock: VClock<Origin>,

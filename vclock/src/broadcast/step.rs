@@ -41,7 +41,8 @@ impl Machine for Broadcast {
         self.tags.keys().for_each(|dot| dot.hash(&mut hasher));
         self.unsynced.iter().for_each(|(_, mark)| mark.hash(&mut hasher));
         (&self.buffer, &self.matrix, &self.births, &self.digests_sent).hash(&mut hasher);
-        (&self.overdue, self.turn, &self.replay).hash(&mut hasher);
+        (&self.windows, self.unacknowledged_bytes, &self.active_links, &self.requests).hash(&mut hasher);
+        (&self.announced, &self.overdue, self.turn, &self.replay).hash(&mut hasher);
         (self.flush_at.is_some(), self.tick_at.is_some()).hash(&mut hasher);
     }
 }
@@ -56,7 +57,7 @@ impl Broadcast {
             return;
         }
         match message {
-            Message::Data { entries } => self.on_data(entries, out),
+            Message::Data { entries } => self.on_data(from, entries, out),
             Message::Digest { birth, delivered, answer, want } => {
                 if !self.on_digest(from, birth, &delivered, out) {
                     return;
@@ -65,11 +66,18 @@ impl Broadcast {
                 if let Some(want) = want {
                     self.on_want(from, &want, out);
                 }
+                self.continue_repair(from, out);
+                self.fill_window(from, out);
                 if answer {
                     self.send_digest(from, false, None, out);
                 }
             }
-            Message::Snapshot { snapshot, entries } => self.on_snapshot(snapshot, entries, out),
+            Message::Snapshot { snapshot, entries } => {
+                if let Some(request) = self.requests.get_mut(&from) {
+                    request.on_response();
+                }
+                self.on_snapshot(snapshot, entries, out);
+            }
         }
     }
 

@@ -1,0 +1,98 @@
+//! Sends this node's own messages, with a window of unacknowledged bytes for each peer.
+//!
+//! Without it, a burst would overflow the transport's queue. The peer could deliver nothing after the first
+//! gap, and the repairs would be dropped by the same full queue. So the backlog waits in the store.
+
+use alloc::{collections::VecDeque, vec::Vec};
+use core::num::NonZeroU64;
+
+use quorate_machine::{NodeId, OutboxOf};
+
+use super::{
+    entry::{Origin, batches, entry_bytes, limit},
+    message::Message,
+    state::Broadcast,
+};
+use crate::{Dot, VClock};
+
+/// A node that has stored this many bytes acknowledges them without waiting for its next tick.
+const ACKNOWLEDGE_BYTES: usize = 2 << 20;
+
+/// The send window for one peer.
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct Window {
+    /// The counter and size of each message that was sent and is not acknowledged, oldest first.
+    in_flight: VecDeque<(u64, usize)>,
+    /// The sum of these sizes.
+    bytes: usize,
+    /// The first message that waits for space in the window.
+    unsent: Option<Dot<Origin>>,
+}
+
+impl Window {
+    fn acknowledge(&mut self, upto: u64) {
+        let count = self.in_flight.partition_point(|(counter, _)| *counter <= upto);
+        for (_, bytes) in self.in_flight.drain(..count) {
+            self.bytes -= bytes;
+        }
+    }
+}
+
+impl Broadcast {
+    /// Sends this node's messages from `first` on, which have just become durable.
+    pub(super) fn send_own(&mut self, first: Dot<Origin>, out: &mut OutboxOf<Self>) {
+        for peer in self.peers() {
+            self.windows.entry(peer).or_default().unsent.get_or_insert(first);
+            self.fill_window(peer, out);
+        }
+    }
+
+    /// Sends as many waiting messages as the peer's window allows.
+    pub(super) fn fill_window(&mut self, peer: NodeId, out: &mut OutboxOf<Self>) {
+        let acknowledged = self.delivered_by(peer, self.origin);
+        let Some(window) = self.windows.get_mut(&peer) else { return };
+        window.acknowledge(acknowledged);
+
+        let Some(first) = window.unsent.take() else { return };
+        let last = Dot { counter: NonZeroU64::MAX, ..first };
+        let mut entries = Vec::new();
+        for (dot, entry) in self.store.range(first..=last) {
+            if dot.counter.get() <= acknowledged {
+                continue; // the peer has fetched it from another member
+            }
+            if window.bytes >= self.config.in_flight_bytes_max() {
+                window.unsent = Some(*dot);
+                break;
+            }
+            let bytes = entry_bytes(entry);
+            window.in_flight.push_back((dot.counter.get(), bytes));
+            window.bytes += bytes;
+            entries.push(entry.clone());
+        }
+
+        for entries in batches(entries, self.config.data_bytes_max()) {
+            out.send(peer, Message::Data { entries });
+        }
+    }
+
+    /// The clock in a digest for this peer. It omits the messages that wait for the window, which the peer
+    /// would otherwise request as lost.
+    pub(super) fn digest_for(&self, peer: NodeId) -> VClock<Origin> {
+        let mut clock = self.buffer.delivered().clone();
+        if let Some(unsent) = self.windows.get(&peer).and_then(|window| window.unsent) {
+            limit(&mut clock, self.origin, unsent.counter.get() - 1);
+        }
+        clock
+    }
+
+    /// Otherwise a sender would be limited to one window per digest interval.
+    pub(super) fn acknowledge_early(&mut self, out: &mut OutboxOf<Self>) {
+        if self.unacknowledged_bytes < ACKNOWLEDGE_BYTES {
+            return;
+        }
+        self.unacknowledged_bytes = 0;
+        for peer in self.peers() {
+            self.send_digest(peer, false, None, out);
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Loss detection: which missing messages are lost, and which are only queued.
+//!
+//! A sender's digest follows its messages on the link, so those that it names and that have not arrived are
+//! lost. Another member's digest proves nothing, because that member's link may just be ahead. It counts
+//! only if the sender's link delivers nothing new, or is far behind.
+
+use quorate_machine::NodeId;
+
+use super::{
+    entry::{Origin, limit},
+    state::Broadcast,
+};
+use crate::VClock;
+
+/// After this many ticks without progress, a node stops waiting for a peer and asks the others.
+pub(super) const IDLE_TICKS_MAX: u32 = 10;
+/// By how many ticks a sender's link may lag behind the other members' digests.
+const LAG_TICKS_MAX: u32 = 20;
+
+/// A link on which new messages have arrived recently.
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct ActiveLink {
+    /// The ticks since the last new message.
+    idle_ticks: u32,
+    /// The counter of the peer's latest message that any member was known to have, `lag_ticks` ago.
+    awaited: u64,
+    lag_ticks: u32,
+}
+
+impl Broadcast {
+    pub(super) fn note_new_data(&mut self, from: NodeId) {
+        self.active_links.entry(from).or_default().idle_ticks = 0;
+    }
+
+    /// Updates `overdue` at a tick. A message gets at least one interval, since a digest may overtake it.
+    pub(super) fn detect_losses(&mut self, known: VClock<Origin>) {
+        self.overdue.clone_from(&self.announced);
+        self.overdue.meet(&known);
+
+        for (peer, mut link) in core::mem::take(&mut self.active_links) {
+            link.idle_ticks += 1;
+            if link.idle_ticks > IDLE_TICKS_MAX {
+                continue;
+            }
+
+            let origin = self.origin_of(peer);
+            let sent = self.delivered_by(peer, origin);
+            if sent >= link.awaited {
+                link.awaited = known.get(&origin);
+                link.lag_ticks = 0;
+            }
+            if link.lag_ticks < LAG_TICKS_MAX {
+                link.lag_ticks += 1;
+                limit(&mut self.overdue, origin, sent);
+            }
+            self.active_links.insert(peer, link);
+        }
+
+        self.announced = known;
+    }
+}
