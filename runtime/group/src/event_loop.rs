@@ -19,7 +19,7 @@ use tokio::{
         mpsc::{self, error::TrySendError},
         oneshot, watch,
     },
-    task::JoinSet,
+    task::{JoinSet, yield_now},
     time::{Instant, sleep},
 };
 
@@ -94,7 +94,7 @@ impl EventLoop {
             let is_read = self.unread.is_empty();
             tokio::select! {
                 // Backpressure: unread events must not fill the memory.
-                _ = self.transport.socket.readable(), if is_read => self.receive(),
+                _ = self.transport.socket.readable(), if is_read => self.receive().await,
                 () = wait_for_capacity(&self.events), if !is_read => {}
                 Some(Ok(found)) = self.lookups.join_next() => self.transport.send_found(found),
                 request = self.requests.recv() => match request {
@@ -121,16 +121,18 @@ impl EventLoop {
         (self.events, self.unread)
     }
 
-    fn receive(&mut self) {
+    async fn receive(&mut self) {
         for _ in 0..BATCH {
             match self.transport.receive() {
                 Received::Message(message) => {
                     self.step(Input::Receive { from: message.sender.node, message });
                 }
                 Received::Nothing => {}
-                Received::Empty => break,
+                Received::Empty => return,
             }
         }
+        // Waiting for a socket that is already readable never yields to other tasks.
+        yield_now().await;
     }
 
     fn submit(&mut self, Request { command, outcome }: Request) {

@@ -237,6 +237,19 @@ impl Drop for Flood {
     }
 }
 
+/// This test and the member share a thread.
+#[tokio::test]
+async fn other_tasks_run_while_datagrams_are_queued() {
+    let (member, _) = start(1, "secret").await;
+    let socket = UdpSocket::bind(LOOPBACK).unwrap();
+    for _ in 0..200 {
+        socket.send_to(&[0], member.address()).unwrap();
+    }
+
+    let view = *member.watch().wait_for(|view| view.datagrams.wrong_length > 0).await.unwrap();
+    assert!(view.datagrams.wrong_length < 200, "the member has kept the thread until its socket was empty");
+}
+
 #[tokio::test]
 async fn a_flood_does_not_delay_what_is_due() {
     let (member, _) = start(1, "secret").await;
