@@ -17,6 +17,7 @@ mod peers;
 mod record;
 mod replicas;
 mod restore;
+mod retransmit;
 mod retry_queue;
 mod route;
 mod snapshots;

@@ -8,6 +8,7 @@ mod cluster;
 mod lab;
 mod nodes;
 mod operator;
+mod overload;
 mod pacing;
 mod placement;
 mod quiescence;

@@ -10,6 +10,7 @@ mod tests {
     pub(crate) mod cluster;
     pub(crate) mod lab;
     pub(crate) mod nodes;
+    pub(crate) mod overload;
     pub(crate) mod pacing;
     pub(crate) mod races;
     pub(crate) mod transactions;

@@ -8,9 +8,16 @@ use std::{
     time::Duration,
 };
 
-use quorate_machine::{NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{NodeId, OutboxOf, Rng, Tag, Time, pacer::Sent};
 
-use super::{Event, Node, Reply, command::Call, retry_queue::RetryQueue, timers::Timers, view::View};
+use super::{
+    Event, Node, Reply,
+    command::Call,
+    retransmit::{Flows, InFlight, Kind},
+    retry_queue::RetryQueue,
+    timers::Timers,
+    view::View,
+};
 use crate::{
     Error, Settings,
     directory::Table,
@@ -32,6 +39,7 @@ pub(super) struct Calls {
     timers: Timers,
     /// Two queues, indexed by [`Waiting::queue`].
     retry_queues: [RetryQueue; 2],
+    pub(super) flows: Flows,
     rng: Rng,
     /// The load of all pending calls, and of those that are stalled.
     pending: Load,
@@ -50,6 +58,8 @@ struct Waiting {
     tag: Tag,
     call: Call,
     attempts: u32,
+    /// `None` before the first attempt, and after a request to retry.
+    in_flight: Option<InFlight>,
     /// Whether it was asked to retry, and has not done so yet.
     is_rejected: bool,
     /// Whether a leader has reported that it needs a stale lock.
@@ -72,6 +82,7 @@ impl Calls {
             waiting: QueueMap::default(),
             timers: Timers::default(),
             retry_queues: Default::default(),
+            flows: Flows::default(),
             rng,
             pending: Load::default(),
             stalled: Load::default(),
@@ -114,6 +125,7 @@ impl Calls {
             tag,
             call,
             attempts: 0,
+            in_flight: None,
             is_rejected: false,
             needs_stale_lock: false,
             is_stalled: false,
@@ -166,7 +178,13 @@ impl Calls {
                 continue;
             }
             // A transaction that cannot commit would only lock keys in its other shards.
-            let request = request.filter(|(_, it)| !(is_unavailable && matches!(it, Request::Transact(_))));
+            let mut request =
+                request.filter(|(_, it)| !(is_unavailable && matches!(it, Request::Transact(_))));
+            if let Some((group, due)) = &request {
+                if !waiting.should_send(now, *group, due, &mut self.flows, view) {
+                    request = None;
+                }
+            }
             waiting.attempts = waiting.attempts.saturating_add(request.is_some().into());
             let heartbeats = if is_unavailable { u32::MAX } else { waiting.attempts.saturating_add(1) };
             let pause = heartbeat.saturating_mul(heartbeats).min(election_timeout / 2);
@@ -196,6 +214,10 @@ impl Calls {
             _ if answer == Answer::STALE_LOCK => self.on_stale_lock(now, call.number),
             Answer::Outcome(index, outcome) if !waiting.is_ahead_of(&view.table, &outcome) => {
                 if let Some(result) = waiting.complete(index, outcome) {
+                    if let Some(in_flight) = waiting.in_flight {
+                        let reply_bytes = result.iter().flatten().map(|reply| reply.0.len()).sum();
+                        self.flows.on_response(now, in_flight, reply_bytes, view);
+                    }
                     out.emit(Event::Done { tag: waiting.tag, result });
                     self.timers.cancel(waiting.due_at, call.number);
                     self.remove(now, call.number);
@@ -204,6 +226,9 @@ impl Calls {
             // A random backoff keeps conflicting transactions from colliding again.
             Answer::Outcome(..) | Answer::Again => {
                 let pause = view.config.settings.heartbeat / 64 * (1 << waiting.attempts.min(8));
+                if let Some(in_flight) = waiting.in_flight.take() {
+                    self.flows.on_response(now, in_flight, 0, view);
+                }
                 waiting.is_rejected = true;
                 self.retry_queues[waiting.queue()].join(call.number, &waiting.call);
                 let at = now + self.rng.span(pause / 4..pause);
@@ -311,6 +336,32 @@ impl Waiting {
     /// on their keys must not wait for that.
     fn queue(&self) -> usize {
         usize::from(self.needs_stale_lock)
+    }
+
+    /// Whether to send this request of the call now. If so, it counts as sent.
+    fn should_send(
+        &mut self,
+        now: Time,
+        group: GroupId,
+        request: &Request,
+        flows: &mut Flows,
+        view: &View,
+    ) -> bool {
+        let kind = match self.call {
+            // An operator's calls are few, and must not wait for the others.
+            Call::Edit(_) | Call::Refresh | Call::Export(..) => return true,
+            _ if self.is_stalled => Kind::Stalled,
+            Call::Read { .. } => Kind::Read,
+            Call::Write(_) if matches!(request, Request::Transact(_)) => Kind::Transaction,
+            Call::Write(_) => Kind::Write,
+        };
+
+        if let Some(in_flight) = self.in_flight.as_mut().filter(|it| it.group == group) {
+            in_flight.kind = kind;
+            return flows.should_resend(now, in_flight, self.bytes, view);
+        }
+        self.in_flight = Some(InFlight { group, kind, sent: Sent::at(now) });
+        true
     }
 
     /// Looks up the shards for each attempt, since ranges split. `None` while this node has no table.
