@@ -26,6 +26,8 @@ mod logs;
 mod overload_tests;
 #[path = "../../tests/text/parse.rs"]
 mod parse;
+#[path = "../../tests/broadcast/rules.rs"]
+mod rules_tests;
 #[path = "../../tests/text/serial.rs"]
 mod serial;
 #[path = "../../tests/sets/siblings.rs"]
@@ -37,18 +39,24 @@ use group::Group;
 use quorate_sim::hunt::{Generator, Hunt, Seeded};
 use quorate_vclock::mutants::{self, Check, plant};
 
-/// The tests that fail by panicking, with the signature of the others.
-mod overload {
-    macro_rules! checks {
-        ($($test:ident,)*) => {$(
-            pub(crate) fn $test() -> Result<String, String> {
-                crate::overload_tests::$test();
-                Ok(String::new())
-            }
-        )*};
-    }
+/// Gives tests that fail by panicking the signature of the others.
+macro_rules! checks {
+    ($module:ident: $($test:ident,)*) => {$(
+        pub(crate) fn $test() -> Result<String, String> {
+            crate::$module::$test();
+            Ok(String::new())
+        }
+    )*};
+}
 
-    checks! {
+mod rules {
+    checks! { rules_tests:
+        a_state_that_would_take_something_back_is_not_taken_without_it,
+    }
+}
+
+mod overload {
+    checks! { overload_tests:
         a_returning_member_is_sent_little_more_than_it_lacks,
         lost_messages_are_repaired_promptly,
         queued_messages_are_not_requested_from_another_member,
@@ -70,30 +78,19 @@ const MACHINE: &[(&str, &[&str])] = &[
     ("HearsTheDead", &["stable is everywhere", "stuck"]),
     ("PrunesUnstable", &["stuck"]),
     ("InstallForgets", &["causal order"]),
-    ("InstallTakesBack", &["stable is everywhere"]),
     ("RemovedHoldBack", &["stuck"]),
     ("FullStoresRefuse", &["stuck"]),
 ];
-
-/// Two snapshots that do not include each other meet on one node. Only one random plan in thousands does
-/// that.
-const INCOMPARABLE_STATES: &str = include_str!("../../tests/corpus/incomparable-states.plan");
 
 #[test]
 fn every_mutant_of_the_machine_is_caught_in_simulated_groups() {
     let seeded = |(mutant, by): &(&str, &'static [&'static str])| {
         let seeded = Seeded::in_plans(*mutant, Group).switched_on_by(plant);
         let seeded = by.iter().fold(seeded, |seeded, by| seeded.by(by));
-        if *mutant == "InstallTakesBack" {
-            seeded.only_with("incomparable states").within(1).times(1)
-        } else {
-            seeded.only_with("plans")
-        }
+        seeded.only_with("plans")
     };
     let mutants: Vec<_> = MACHINE.iter().map(seeded).collect();
-    let incomparable = |_| INCOMPARABLE_STATES.parse().expect("a plan");
-    let generators =
-        [Generator::new("plans", group::plan), Generator::new("incomparable states", incomparable)];
+    let generators = [Generator::new("plans", group::plan)];
     let hunted = Hunt { seeds: 5_000, hunts: 3, ..Hunt::default() }
         .run(&mutants, &generators)
         .unwrap_or_else(|escaped| panic!("{escaped}"));

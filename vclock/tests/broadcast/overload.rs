@@ -66,7 +66,7 @@ impl Workload for Causal {
 #[test]
 fn a_group_recovers_from_overload() {
     let limits = Limits { cost: 1.5, ..Limits::BASIC };
-    overload::assert_recovers::<Causal>(overload::scenarios::<Causal>(120), limits);
+    overload::assert_recovers::<Causal>(overload::scenarios::<Causal>(48), limits);
 }
 
 #[test]

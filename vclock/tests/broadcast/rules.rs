@@ -191,7 +191,7 @@ fn what_is_stable_and_in_the_snapshot_is_forgotten_and_comes_back_as_a_state() {
 /// If a snapshot lacks messages that exist only in this node's own snapshot, they must come with it.
 /// Otherwise installing it would lose them.
 #[test]
-fn a_state_that_would_take_something_back_is_not_taken_without_it() {
+pub(crate) fn a_state_that_would_take_something_back_is_not_taken_without_it() {
     let mut rig = Rig::new(|config| config.founders = vec![ONE, TWO]);
     rig.submit(say("ours"));
     let ours = rig.image.entries().next().cloned().expect("it is on disk");
