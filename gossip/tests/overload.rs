@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use quorate_gossip::{Builder, Command, Event, Gossip, Lab, NodeId, Tag};
-use quorate_sim::overload::{self, Ended, IDS, Limits, Workload};
+use quorate_sim::{
+    depth,
+    overload::{self, Ended, IDS, Limits, Scenario, Workload},
+};
 
 fn start_member(lab: &mut Lab<Gossip>, id: NodeId) {
     lab.resolve(|event| {
@@ -88,12 +91,18 @@ impl Workload for Keys {
     }
 }
 
+/// The quick tier has slower links, which take fewer writes to fill.
+fn scenarios<W: Workload>() -> impl Iterator<Item = Scenario> {
+    let mbit = if depth::is_full() { W::MBIT_MAX } else { 1.0 };
+    overload::scenarios::<W>(24).map(move |scenario| Scenario { mbit, ..scenario })
+}
+
 #[test]
 fn broadcasts_recover_from_overload() {
-    overload::assert_recovers::<Broadcasts>(overload::scenarios::<Broadcasts>(24), Limits::BASIC);
+    overload::assert_recovers::<Broadcasts>(scenarios::<Broadcasts>(), Limits::BASIC);
 }
 
 #[test]
 fn keys_recover_from_overload() {
-    overload::assert_recovers::<Keys>(overload::scenarios::<Keys>(24), Limits::BASIC);
+    overload::assert_recovers::<Keys>(scenarios::<Keys>(), Limits::BASIC);
 }

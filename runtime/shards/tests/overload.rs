@@ -73,7 +73,11 @@ impl Workload for Calls {
 
 #[test]
 fn a_cluster_recovers_from_overload() {
-    overload::assert_recovers::<Calls>(overload::scenarios::<Calls>(12), Limits::BASIC);
+    let scenarios = overload::scenarios::<Calls>(12).map(|scenario| {
+        // A slower link takes fewer writes to fill.
+        if depth::is_full() { scenario } else { Scenario { mbit: 4.0, payload: 20_000, ..scenario } }
+    });
+    overload::assert_recovers::<Calls>(scenarios, Limits::BASIC);
 }
 
 /// The burst has 20 MB, and the load after it is half of a link.
