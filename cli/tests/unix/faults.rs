@@ -142,3 +142,17 @@ fn each_port_logs_once_that_file_descriptors_are_exhausted() {
     assert_eq!(node.output().matches("cannot accept connections").count(), 3);
     set(cluster.port, "b");
 }
+
+#[test]
+fn a_peer_of_another_cluster_is_logged_once() {
+    let mut cluster = Faulty::new(3, "127.0.0.1");
+    let other = cluster.start(2);
+    other.wait_for("ready node=");
+    cluster.size = 2;
+    let node = cluster.start(1);
+
+    node.wait_for("belongs to another cluster");
+    // This takes as long as several notices of the peer.
+    node.wait_for("this node has no leader");
+    only_line_with(&node, "belongs to another cluster");
+}
