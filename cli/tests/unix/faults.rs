@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use crate::{
     command::set,
-    common::{Process, assert_contains, free_ports, quorate},
+    common::{Process, assert_contains, free_ports, quorate, wait_for_a_leader_among},
 };
 
 /// Nodes that run with `faults.c`. Their host name, or a file in their working directory, selects a fault.
@@ -155,4 +155,16 @@ fn a_peer_of_another_cluster_is_logged_once() {
     // This takes as long as several notices of the peer.
     node.wait_for("this node has no leader");
     only_line_with(&node, "belongs to another cluster");
+}
+
+#[test]
+fn a_suspended_peer_is_logged_while_it_is_suspended() {
+    let cluster = Faulty::new(2, "127.0.0.1");
+    let [node, peer] = [1, 2].map(|id| cluster.start(id));
+    wait_for_a_leader_among(&node, &[1, 2]);
+
+    peer.signal("STOP");
+    node.wait_for("its process may be suspended or hung node=1 peer=n2");
+    peer.signal("CONT");
+    node.wait_for("peer is sending again");
 }
