@@ -139,7 +139,7 @@ fn each_port_logs_once_that_file_descriptors_are_exhausted() {
 
     prlimit(pid, Resource::Nofile, enough).unwrap();
     node.wait_until("their end", |output| output.matches("accepting connections again").count() == 3);
-    assert_eq!(node.output().matches("cannot accept connections").count(), 3);
+    assert_eq!(node.output().matches("cannot accept connections node=1").count(), 3);
     set(cluster.port, "b");
 }
 

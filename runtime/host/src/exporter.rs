@@ -2,6 +2,7 @@
 
 use std::{io, pin::Pin, sync::Arc, time::Duration};
 
+use quorate_machine::NodeId;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -44,7 +45,7 @@ where
     F: Fn() -> String + Send + Sync + 'static,
 {
     require_loopback(listener.address()).map_err(io::Error::other)?;
-    serve(listener, Pages { metrics: Box::new(source), health: None, ready: None }).await
+    serve(listener, None, Pages { metrics: Box::new(source), health: None, ready: None }).await
 }
 
 /// Like [`serve_metrics`], and serves `GET /health` with status 200, or with status 503 and the error that
@@ -72,7 +73,8 @@ where
     F: Fn() -> String + Send + Sync + 'static,
     H: Fn() -> Result<(), String> + Send + Sync + 'static,
 {
-    serve(listener, Pages { metrics: Box::new(source), health: Some(Box::new(health)), ready: None }).await
+    serve(listener, None, Pages { metrics: Box::new(source), health: Some(Box::new(health)), ready: None })
+        .await
 }
 
 /// Like [`serve_public_metrics_and_health`], and serves `GET /ready` in the same way as `/health`. For
@@ -80,6 +82,7 @@ where
 #[doc(hidden)]
 pub async fn serve_metrics_and_probes<R: Future<Output = Result<(), String>> + Send + 'static>(
     listener: Listener,
+    node: NodeId,
     source: impl Fn() -> String + Send + Sync + 'static,
     health: impl Fn() -> Result<(), String> + Send + Sync + 'static,
     ready: impl Fn() -> R + Send + Sync + 'static,
@@ -89,11 +92,11 @@ pub async fn serve_metrics_and_probes<R: Future<Output = Result<(), String>> + S
         health: Some(Box::new(health)),
         ready: Some(Box::new(move || Box::pin(ready()))),
     };
-    serve(listener, pages).await
+    serve(listener, Some(node), pages).await
 }
 
-async fn serve(listener: Listener, pages: Pages) -> io::Result<()> {
-    let mut listener = RetryingListener::new(listener, None)?;
+async fn serve(listener: Listener, node: Option<NodeId>, pages: Pages) -> io::Result<()> {
+    let mut listener = RetryingListener::new(listener, node)?;
     let pages = Arc::new(pages);
     let mut exchanges = JoinSet::new();
     loop {

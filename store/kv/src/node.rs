@@ -141,7 +141,7 @@ pub struct Network {
 
 impl Network {
     /// Beyond loopback, clients need TLS and a password.
-    fn endpoint(&self, address: SocketAddr) -> Result<Endpoint, StartError> {
+    fn endpoint(&self, node: NodeId, address: SocketAddr) -> Result<Endpoint, StartError> {
         let tls = self.client_certificate.as_ref().map(quorate_tls::Server::open).transpose()?;
         let password = self.client_password.clone();
         let listener = match (&tls, &password) {
@@ -150,7 +150,7 @@ impl Network {
             _ if address.ip().is_loopback() => Listener::bind(address)?,
             _ => return Err(StartError::HalfProtected { address }),
         };
-        Ok(Endpoint { listener, tls, password })
+        Ok(Endpoint { node, listener, tls, password })
     }
 }
 
@@ -260,7 +260,7 @@ impl Node {
         let own = config.identity.node;
         let peer = network.listen.or_else(|| config.peers.get(&own).copied());
         let peer = peer.ok_or(StartError::NoOwnAddress { node: own.0 })?;
-        let clients = network.endpoint(config.client)?;
+        let clients = network.endpoint(own, config.client)?;
         let peers = network.nodes.listen(peer)?;
         let is_public = network.public_metrics;
         let metrics =
@@ -325,7 +325,7 @@ impl Node {
             let source = move || host.prometheus() + &clients() + &store();
             let probe = health.clone();
             let ready = move || probe.clone().check_ready(election_timeout);
-            tokio::spawn(serve_metrics_and_probes(listener, source, move || health.check(), ready))
+            tokio::spawn(serve_metrics_and_probes(listener, own, source, move || health.check(), ready))
         });
         let client = server.address();
         let host = tokio::spawn(host.run());

@@ -34,6 +34,7 @@ use std::{
 };
 
 use quorate_host::{Handle, Listener, RetryingListener, Sample};
+use quorate_machine::NodeId;
 use quorate_replica::Seen;
 use quorate_tls::Stream;
 use socket2::{SockRef, TcpKeepalive};
@@ -73,6 +74,7 @@ const KEEPALIVE_TIME: Duration = Duration::from_secs(300);
 /// Where clients connect, and what they need for it.
 #[derive(Debug)]
 pub(crate) struct Endpoint {
+    pub(crate) node: NodeId,
     pub(crate) listener: Listener,
     pub(crate) tls: Option<quorate_tls::Server>,
     pub(crate) password: Option<Password>,
@@ -138,9 +140,9 @@ impl Server {
         batch_bytes_max: usize,
         drain_max: Duration,
     ) -> std::io::Result<Self> {
-        let Endpoint { listener, tls, password } = endpoint;
+        let Endpoint { node, listener, tls, password } = endpoint;
         let address = listener.address();
-        let listener = RetryingListener::new(listener, None)?;
+        let listener = RetryingListener::new(listener, Some(node))?;
         let counters = Counters::default();
         limits.connections_max = descriptors::clients_max(limits.connections_max, peers_max);
         let budget = Arc::new(MemoryBudget::new(limits.command_bytes_max));
