@@ -31,8 +31,12 @@ async fn ready(State(node): Hallway) -> Result<(), Refused> {
     Ok(node.ready().await.map_err(Error::NotReady)?)
 }
 
-async fn status(State(node): Hallway) -> Result<Json<Value>, Refused> {
+/// 503 if this node knows no leader or is catching up. `/ready` detects more faults.
+async fn status(State(node): Hallway) -> Result<(StatusCode, Json<Value>), Refused> {
     let status = node.status().await?;
+    let is_current = status.leader.is_some() && !status.is_catching_up;
+    let code = if is_current { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+
     let body = json!({
         "leads": status.role == Role::Leader,
         "leader": status.leader,
@@ -45,7 +49,7 @@ async fn status(State(node): Hallway) -> Result<Json<Value>, Refused> {
         "snapshot_index": status.snapshot_index,
         "waiting": status.waiting,
     });
-    Ok(Json(body))
+    Ok((code, Json(body)))
 }
 
 async fn metrics(State(node): Hallway) -> Result<String, Refused> {

@@ -60,6 +60,7 @@ fn main() -> ExitCode {
             "restore::a_restore_can_be_retried_after_a_crash",
             restore::a_restore_can_be_retried_after_a_crash,
         ),
+        test("seats::a_node_without_a_leader_is_unavailable", seats::a_node_without_a_leader_is_unavailable),
         test("seats::bookings_survive_killed_nodes", seats::bookings_survive_killed_nodes),
         test("seats::bookings_survive_a_rolling_restart", seats::bookings_survive_a_rolling_restart),
     ])

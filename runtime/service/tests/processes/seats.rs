@@ -102,6 +102,17 @@ pub(crate) fn bookings_survive_killed_nodes() {
     service.finish();
 }
 
+pub(crate) fn a_node_without_a_leader_is_unavailable() {
+    let folder = tempfile::tempdir().unwrap();
+    let [http, peers @ ..] = free_addresses::<{ 1 + NODES }>();
+    crate::certificates::issue(folder.path(), "seats", NODES);
+    let _node = start_node(1, folder.path(), &http, &peers);
+
+    for path in ["/ready", "/status"] {
+        assert_eq!(client::ask(&http, "GET", path).0, 503, "{path}");
+    }
+}
+
 /// Follows the operating guide, and knows nothing but what the HTTP interface says.
 pub(crate) fn bookings_survive_a_rolling_restart() {
     let mut service = Service::start();
