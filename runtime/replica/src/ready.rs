@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Input, Tag, Time};
+use quorate_machine::{Input, NodeId, Tag, Time};
 use quorate_raft::Index;
 use thiserror::Error;
 
@@ -43,7 +43,7 @@ pub enum NotReady {
     /// Its state machine lags behind its log, or is stuck in a query.
     #[error("this node's state machine is too slow, or hangs")]
     StateLagging,
-    /// It has not taken the check in time, or too many are pending.
+    /// It has not taken the check in time, or too many commands are pending.
     #[error("this node does not answer in time; it is overloaded, or waits for its disk")]
     Unresponsive,
 }
@@ -79,8 +79,8 @@ pub(crate) struct ReadyCheck {
 
 impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     pub(crate) fn on_ready_check(&mut self, now: Time, tag: Tag, out: &mut Out<S, Q>) {
-        if self.admin.ready_checks.len() >= self.config.commands_max {
-            out.emit(Event::Failed { tag, failure: Failure::NotReady(NotReady::Unresponsive) });
+        if let Err(why) = self.may_begin_ready_check() {
+            out.emit(Event::Failed { tag, failure: Failure::NotReady(why) });
             return;
         }
 
@@ -96,6 +96,24 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
             query: self.pending.answering.front().copied(),
         });
         self.feed(now, Input::Submit { tag: request, command: quorate_raft::Command::Read }, out);
+    }
+
+    /// Without a leader, the read would outlast its check, and a caller that polls could fill Raft's queue.
+    fn may_begin_ready_check(&self) -> Result<(), NotReady> {
+        self.known_leader()?;
+        let is_raft_full = self.raft.status().outstanding >= self.config.raft.outstanding_max;
+        if is_raft_full || self.admin.ready_checks.len() >= self.config.commands_max {
+            return Err(NotReady::Unresponsive);
+        }
+        Ok(())
+    }
+
+    fn known_leader(&self) -> Result<NodeId, NotReady> {
+        match self.raft.status().leader {
+            Some(leader) => Ok(leader),
+            None if self.raft.knows_own_removal() => Err(NotReady::NotAMember),
+            None => Err(NotReady::NoLeader),
+        }
     }
 
     /// Ignores the reads of queries.
@@ -122,13 +140,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     /// The first thing that the check still waits for. Causes come before their effects.
     fn readiness(&self, check: &ReadyCheck) -> Result<(), NotReady> {
         let status = self.raft.status();
-        let Some(leader) = status.leader else {
-            return Err(if self.raft.knows_own_removal() {
-                NotReady::NotAMember
-            } else {
-                NotReady::NoLeader
-            });
-        };
+        let leader = self.known_leader()?;
         if status.durable < check.unsynced {
             return Err(NotReady::DiskStalled);
         }

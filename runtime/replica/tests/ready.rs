@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::{NodeId, Rng};
-use quorate_replica::{Change, Command, Failure, NotReady};
+use quorate_replica::{Change, Command, Config, Failure, NotReady};
 use quorate_sim::depth::scaled;
 
 use crate::{
-    databases::Cluster,
+    databases::{Cluster, config},
     ledger,
     operating::{execute, three},
     persistent::{ALL, SECOND, with_absent_follower},
@@ -163,4 +163,35 @@ fn a_follower_is_ready_once_it_has_caught_up() {
 
     cluster.run(4 * SECOND, 0);
     assert_eq!(execute(&mut cluster, absent, Command::CheckReady), Ok(()));
+}
+
+const OUTSTANDING_MAX: usize = 4;
+
+fn few_outstanding(id: NodeId) -> Config {
+    let mut config = config(id);
+    config.raft.outstanding_max = OUTSTANDING_MAX;
+    config
+}
+
+#[test]
+fn checks_without_a_leader_leave_no_reads_behind() {
+    let mut cluster = Cluster::with(1, few_outstanding, |ledger| ledger);
+    for _ in 0..OUTSTANDING_MAX {
+        assert_not_ready(&mut cluster, NodeId(1), NotReady::NoLeader);
+    }
+    assert_eq!(cluster.lab.node(NodeId(1)).unwrap().raft().status().outstanding, 0);
+}
+
+#[test]
+fn an_overloaded_node_does_not_blame_the_network() {
+    let mut cluster = Cluster::with(1, few_outstanding, |ledger| ledger);
+    cluster.run(SECOND, 0);
+    let leader = cluster.leader().unwrap();
+    for _ in 0..OUTSTANDING_MAX {
+        cluster.write(leader, 10);
+    }
+
+    assert_not_ready(&mut cluster, leader, NotReady::Unresponsive);
+    cluster.run(SECOND / 10, 0);
+    assert_eq!(execute(&mut cluster, leader, Command::CheckReady), Ok(()));
 }
