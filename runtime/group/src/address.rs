@@ -1,11 +1,12 @@
 //! Parsing and resolution of addresses.
 
 use std::{
-    io::ErrorKind,
-    net::{Ipv6Addr, SocketAddr},
+    io::{self, ErrorKind},
+    net::{Ipv6Addr, SocketAddr, ToSocketAddrs as _},
+    thread,
 };
 
-use tokio::net::lookup_host;
+use tokio::sync::oneshot;
 
 use crate::Error;
 
@@ -27,11 +28,25 @@ pub(crate) fn validate(address: &str) -> Result<(), Error> {
     }
 }
 
+/// Resolves a name on a detached thread, because a runtime that shuts down waits for its blocking tasks.
+pub(crate) async fn look_up(address: &str) -> io::Result<Vec<SocketAddr>> {
+    if let Ok(socket) = address.parse() {
+        return Ok(vec![socket]);
+    }
+
+    let name = address.to_owned();
+    let (result, found) = oneshot::channel();
+    thread::Builder::new().name("quorate-lookup".to_owned()).spawn(move || {
+        let _ = result.send(name.to_socket_addrs().map(Iterator::collect)); // fails if the member has stopped
+    })?;
+    found.await.map_err(io::Error::other)?
+}
+
 /// Resolves the advertised address of this member, whose socket is bound to `listen`.
 pub(crate) async fn resolve(address: &str, listen: SocketAddr) -> Result<SocketAddr, Error> {
     validate(address)?;
     let unknown = |source| Error::Unknown { address: address.to_owned(), source };
-    let found: Vec<_> = lookup_host(address).await.map_err(unknown)?.collect();
+    let found = look_up(address).await.map_err(unknown)?;
     if found.is_empty() {
         return Err(unknown(ErrorKind::NotFound.into()));
     }
@@ -51,7 +66,22 @@ pub(crate) const fn canonical(address: SocketAddr) -> SocketAddr {
 
 #[cfg(test)]
 mod tests {
-    use super::{can_receive, validate};
+    use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+    use super::{can_receive, look_up, validate};
+
+    #[test]
+    fn a_lookup_uses_no_thread_that_the_runtime_waits_for() {
+        static HAS_THREAD: AtomicBool = AtomicBool::new(false);
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .on_thread_start(|| HAS_THREAD.store(true, Relaxed))
+            .build()
+            .unwrap();
+
+        let found = runtime.block_on(look_up("localhost:1")).unwrap();
+        assert!(found[0].ip().is_loopback());
+        assert!(!HAS_THREAD.load(Relaxed));
+    }
 
     #[test]
     fn only_a_dual_stack_socket_receives_both_ip_versions() {

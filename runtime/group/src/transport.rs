@@ -10,12 +10,10 @@ use std::{
 };
 
 use quorate_gossip::Message;
-use tokio::{
-    net::{UdpSocket, lookup_host},
-    sync::broadcast,
-};
+use tokio::{net::UdpSocket, sync::broadcast};
 
 use crate::{
+    address::look_up,
     datagram::{DATAGRAM_BYTES_MAX, DropReason, Key, OTHER_SECRET},
     platform,
     view::Datagrams,
@@ -160,7 +158,8 @@ impl Lookup {
     const ADDRESSES_MAX: usize = 32;
 
     pub(crate) async fn begin(host: String, message: Message) -> Self {
-        let addresses = lookup_host(&host).await.map(|found| found.take(Self::ADDRESSES_MAX).collect());
+        let addresses =
+            look_up(&host).await.map(|found| found.into_iter().take(Self::ADDRESSES_MAX).collect());
         Self { host, message, addresses }
     }
 }
