@@ -267,7 +267,9 @@ impl<E: LogEntry> Store<E> {
         }
 
         let may_have_members = self.members_at > self.last_sealed();
-        let entries = self.unsealed.drain(..fit.entries).collect();
+        let later = self.unsealed.split_off(fit.entries);
+        let mut entries = core::mem::replace(&mut self.unsealed, later);
+        entries.shrink_to_fit();
         Batch::many(entries, fit.bytes, Some(self.last.term), may_have_members)
     }
 
@@ -349,12 +351,14 @@ impl<E: LogEntry> Store<E> {
             return Batch::new();
         }
 
-        // Sharing a batch is cheaper than copying it, even if a few more entries would fit.
-        let batch = self.batches.get(self.place_of(first)).filter(|batch| batch.first == first);
-        if let Some(Stored { entries, .. }) = batch {
+        // Sharing a batch is cheaper than copying it, even if some more entries would fit.
+        if let [batch, later @ ..] = &self.batches[self.place_of(first)..] {
+            let entries = &batch.entries;
+            let next_bytes = later.first().map_or(0, |next| next.entries.bytes_bound());
             let fits = entries.len() <= wanted && entries.bytes_bound() <= limits.bytes;
-            let is_enough = entries.len() == wanted || entries.bytes_bound() > limits.bytes / 2;
-            if fits && is_enough {
+            let is_large = entries.bytes_bound() + next_bytes.max(limits.bytes / 2) > limits.bytes;
+            let is_enough = entries.len() == wanted || is_large;
+            if batch.first == first && fits && is_enough {
                 return entries.clone();
             }
         }

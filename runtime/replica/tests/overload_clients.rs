@@ -49,7 +49,7 @@ impl Callers {
     /// Returns a write to submit again.
     fn on_event<R>(&mut self, event: &Event<R, ()>, ended: &mut Ended) -> Option<Write> {
         if let Event::Failed { failure, .. } = event {
-            self.failures.push(failure.clone());
+            self.failures.push(*failure);
         }
 
         let tag = event.tag()?;
@@ -175,7 +175,7 @@ impl Workload for InMemory {
     fn on_event(&mut self, lab: &mut Lab<Self::Node>, id: NodeId, event: EventOf<Self>, ended: &mut Ended) {
         match &event {
             Event::Applied { reply: Response::Opened(session), .. } => {
-                self.callers.idle_sessions.push(*session)
+                self.callers.idle_sessions.push(*session);
             }
             Event::Applied { reply, .. } => assert_eq!(*reply, Response::Reply(())),
             _ => {}
