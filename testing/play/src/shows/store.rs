@@ -91,12 +91,12 @@ impl Show for Copy {
     fn label(message: &Message) -> Label {
         let changes = match message {
             Message::Have { .. } => return Label::new(Kind::Yes, "Stored on disk."),
-            Message::Ask { .. } => return Label::new(Kind::Ask, "Anti-entropy: request for missed writes."),
+            Message::Ask { .. } => return Label::new(Kind::Ask, "Asks for the clock, or for missed writes."),
             Message::Tell(changes) | Message::Answer { changes, .. } => changes,
         };
         let values: Vec<_> = changes.keys.iter().flat_map(|change| values(&change.versions)).collect();
         if values.is_empty() {
-            return Label::new(Kind::Yes, "Anti-entropy: no missed writes.");
+            return Label::new(Kind::Yes, "Reports its clock.");
         }
         Label::data(&values, format!("Replicates {}.", listed(&values)))
     }
