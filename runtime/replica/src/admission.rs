@@ -152,6 +152,15 @@ impl Admission {
         }
     }
 
+    /// Takes the oldest waiting write if it has timed out while there is no leader.
+    fn pop_leaderless(&mut self, now: Time) -> Option<Waiting> {
+        let oldest = self.waiting.front()?;
+        if self.has_leader || now.since(oldest.submitted_at) < self.outcome_timeout {
+            return None;
+        }
+        self.pop_waiting()
+    }
+
     fn pop_waiting(&mut self) -> Option<Waiting> {
         let write = self.waiting.pop_front()?;
         self.waiting_bytes -= write.payload.len();
@@ -194,14 +203,17 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     pub(crate) fn release_writes(&mut self, now: Time, out: &mut Out<S, Q>) {
         self.admission.collect_samples(now, &mut self.pending.writes);
 
-        // Without a leader, writes wait in Raft, which rejects them for the right reason.
-        while self.admission.has_capacity() || !self.admission.has_leader {
+        while let Some(write) = self.admission.pop_leaderless(now) {
+            self.on_write_refused(now, write.number, write.payload, Refusal::NoLeader, out);
+        }
+
+        while self.admission.has_capacity() {
             let Some(write) = self.admission.pop_waiting() else { return };
             // This may follow a wake, which must leave a later deadline than `now`.
             self.propose_admitted(now.next(), write, out);
         }
 
-        if self.admission.is_overdue(now) {
+        if self.admission.has_leader && self.admission.is_overdue(now) {
             while let Some(write) = self.admission.pop_waiting() {
                 self.on_write_refused(now, write.number, write.payload, Refusal::Busy, out);
             }

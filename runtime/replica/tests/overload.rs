@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_machine::Chance;
 use quorate_replica::Failure;
 use quorate_sim::depth::is_full;
 use quorate_sim::overload::{
@@ -121,4 +122,19 @@ fn writes_that_wait_for_a_leader_are_not_rejected_as_busy() {
     burst(&mut cluster, 200);
     cluster.run(4 * SECOND);
     assert_eq!(cluster.workload.callers.failures, vec![Failure::NoLeader; cluster.calls.len()]);
+}
+
+#[test]
+fn a_burst_during_an_election_waits_for_admission() {
+    let mut cluster = cluster(Clients::OnAll);
+    cluster.loss = Chance::ppm(1_000_000);
+    cluster.run(SECOND);
+
+    burst(&mut cluster, 1_500);
+    cluster.loss = Chance::ppm(0);
+    cluster.run(4 * SECOND);
+
+    let failures = &cluster.workload.callers.failures;
+    let unknown = failures.iter().filter(|failure| **failure == Failure::Unknown).count();
+    assert!(unknown < 200, "{unknown} writes have timed out");
 }
