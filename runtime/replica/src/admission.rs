@@ -148,7 +148,9 @@ impl Admission {
         } else if latency > self.overdue_after() {
             self.window = self.window.min(aim);
         } else if is_committed {
-            self.window = self.window.max(aim);
+            // Slow disks can take more than half of the timeout, however little is in flight.
+            let probe = backlog.saturating_add(self.window_min).min(self.window_max);
+            self.window = self.window.max(aim).max(probe);
         }
     }
 

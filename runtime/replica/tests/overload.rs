@@ -138,3 +138,19 @@ fn a_burst_during_an_election_waits_for_admission() {
     let unknown = failures.iter().filter(|failure| **failure == Failure::Unknown).count();
     assert!(unknown < 200, "{unknown} writes have timed out");
 }
+
+#[test]
+fn the_window_grows_again_while_disks_are_slow() {
+    let mut cluster = cluster(Clients::OnLeader);
+    let leader = cluster.clients[0];
+    for (sync_millis, duration) in [(3_500, 4 * SECOND), (1_600, 20 * SECOND)] {
+        for id in IDS.into_iter().filter(|id| *id != leader) {
+            cluster.lab.delay_disk(id, Duration::from_millis(sync_millis));
+        }
+        cluster.offer(10.0, duration);
+    }
+
+    cluster.workload.callers.failures.clear();
+    cluster.offer(10.0, 5 * SECOND);
+    assert_eq!(cluster.workload.callers.failures, []);
+}
