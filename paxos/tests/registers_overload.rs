@@ -86,3 +86,17 @@ pub(crate) fn large_values_that_are_lost_are_sent_again() {
     cluster.run(2 * SECOND);
     assert_eq!(cluster.failures(), 0);
 }
+
+#[test]
+fn many_small_swaps_survive_a_partition() {
+    let mut cluster = Cluster::<Swaps>::start(Scenario::lan(100.0, 100));
+    cluster.loss = Chance::ppm(1_000_000);
+    for _ in 0..1_100 {
+        cluster.submit();
+    }
+    cluster.run(Duration::from_millis(1_600));
+
+    cluster.loss = Chance::ppm(0);
+    cluster.run(SECOND / 2);
+    assert_eq!(cluster.failures(), 0);
+}

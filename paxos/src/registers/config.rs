@@ -18,7 +18,7 @@ pub struct Config {
     pub voters: Voters,
     /// When a request without enough responses is retransmitted. Set it to several times the round-trip time
     /// plus the time of a disk sync. While more than 64 KiB are in flight, a request may only be queued, so it
-    /// is retransmitted once a later one has its responses, or else singly and with backoff.
+    /// is retransmitted once a later one has its responses, or else singly, with backoff if it is large.
     pub resend_after: Duration,
     /// The longest wait before a retry, after another node's command has preempted this one. Doubles with
     /// each further conflict, up to 64 times this value. Set it to about the time that a swap takes: with
