@@ -110,3 +110,16 @@ fn lost_messages_are_retransmitted_soon() {
     let mean = mean_latency_with_loss::<Proposals>(0..3, 100.0);
     assert!(mean < Duration::from_millis(37), "{mean:?}");
 }
+
+#[test]
+fn forwarded_batches_grow_on_a_long_and_fast_link() {
+    for (millis, payload, per_second) in [(130, 140_000, 30.0), (230, 10_000, 200.0)] {
+        let round_trip = Duration::from_millis(millis);
+        let mut cluster =
+            Cluster::<Proposals>::start(Scenario { round_trip, ..Scenario::lan(1_000.0, payload) });
+        cluster.offer(per_second, 10 * SECOND);
+        cluster.run(3 * SECOND);
+
+        assert_eq!(cluster.failures(), 0, "{round_trip:?}");
+    }
+}
