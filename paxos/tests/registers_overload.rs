@@ -100,3 +100,19 @@ fn many_small_swaps_survive_a_partition() {
     cluster.run(SECOND / 2);
     assert_eq!(cluster.failures(), 0);
 }
+
+/// Several reads of one register time out during each round trip.
+#[test]
+fn frequent_reads_of_one_register_succeed_after_a_long_partition() {
+    let scenario = Scenario { round_trip: Duration::from_millis(80), ..Scenario::lan(100.0, 100) };
+    let mut cluster = Cluster::<Swaps>::start(scenario);
+    cluster.offer(120.0, SECOND);
+    cluster.loss = Chance::ppm(1_000_000);
+    cluster.offer(120.0, 4 * SECOND);
+
+    cluster.loss = Chance::ppm(0);
+    let first = cluster.calls.len();
+    cluster.offer(120.0, 4 * SECOND);
+    cluster.run(3 * SECOND);
+    assert!(cluster.calls[first..].iter().all(|call| call.succeeded_at.is_some()));
+}

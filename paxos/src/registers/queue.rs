@@ -76,6 +76,18 @@ impl Queues {
         queue.sharing = if is_read(&queue.run.call) { reads } else { 0 };
     }
 
+    /// Replaces the running read by the next one that shares its attempt, if there is one. If each read that
+    /// timed out ended the attempt, none in a long queue would ever have time to complete its own.
+    pub(crate) fn pass_attempt_on(&mut self, key: &Bytes) -> bool {
+        let Some(queue) = self.by_key.get_mut(key).filter(|queue| queue.sharing > 0) else { return false };
+        let Some(next) = queue.waiting.pop_front() else { return false };
+
+        queue.run.call = next;
+        queue.sharing -= 1;
+        self.commands -= 1;
+        true
+    }
+
     /// Removes the reads that share the result of the running one.
     pub(crate) fn take_shared(&mut self, key: &Bytes) -> Vec<Tag> {
         let Some(queue) = self.by_key.get_mut(key) else { return Vec::new() };
