@@ -66,11 +66,11 @@ pub(crate) fn the_payloads_of_a_burst_are_sent_once() {
 }
 
 #[test]
-fn a_transaction_that_waits_for_a_lock_does_not_delay_a_small_lost_one() {
-    let mut cluster = Cluster::<Transactions>::start(Scenario::lan(40.0, 1_000));
+fn transactions_that_wait_for_a_lock_do_not_delay_a_small_lost_one() {
+    let mut cluster = Cluster::<Transactions>::start(Scenario::lan(40.0, 10_000));
     cluster.workload.is_locked = true;
-    cluster.submit();
-    cluster.run(2 * SECOND);
+    cluster.offer(10.0, 2 * SECOND);
+    cluster.run(SECOND / 10);
 
     cluster.workload.is_locked = false;
     cluster.loss = Chance::ppm(1_000_000);
