@@ -28,6 +28,8 @@ pub(crate) struct Admission {
     window: usize,
     window_min: usize,
     window_max: usize,
+    /// When a write last found the window full, or was overdue.
+    congested_at: Time,
     /// The bytes of all `samples`, plus `unsampled`.
     in_flight: usize,
     /// What was proposed since the last sample. Always far less than the window.
@@ -60,14 +62,15 @@ struct Waiting {
 
 impl Admission {
     pub(crate) fn new(raft: &quorate_raft::Config) -> Self {
-        // The leader would not send more than `inflight_bytes_max` anyway. A sole voter has no such limit.
-        let window = raft.inflight_bytes_max.max(raft.batch_bytes_max).max(raft.log_bytes_max / 32);
+        // The leader would not send more than `inflight_bytes_max` anyway.
+        let window = raft.inflight_bytes_max.max(raft.batch_bytes_max);
         Self {
             outcome_timeout: raft.outcome_timeout,
             window,
             window_min: raft.batch_bytes_max / 4,
             // A forwarded write takes two round trips.
             window_max: window.saturating_mul(2),
+            congested_at: Time::ZERO,
             in_flight: 0,
             unsampled: 0,
             samples: VecDeque::new(),
@@ -133,6 +136,9 @@ impl Admission {
 
             self.samples.pop_front();
             self.in_flight -= sample.bytes;
+            if now.since(sample.proposed_at) > self.overdue_after() {
+                self.congested_at = now;
+            }
             self.resize_window(sample.backlog, now.since(sample.proposed_at), is_committed);
         }
     }
@@ -152,6 +158,14 @@ impl Admission {
             let probe = backlog.saturating_add(self.window_min).min(self.window_max);
             self.window = self.window.max(aim).max(probe);
         }
+    }
+
+    /// A write has found the window full. Restores the initial window if what has shrunk it is long past.
+    fn on_full(&mut self, now: Time) {
+        if now.since(self.congested_at) > self.outcome_timeout {
+            self.window = self.window.max(self.window_max / 2);
+        }
+        self.congested_at = now;
     }
 
     /// Takes the oldest waiting write if it has timed out while there is no leader.
@@ -194,6 +208,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         } else if self.admission.in_flight + self.admission.waiting_bytes >= self.config.raft.log_bytes_max {
             self.on_write_refused(now, write.number, write.payload, Refusal::Busy, out);
         } else {
+            self.admission.on_full(now);
             self.admission.waiting_bytes += bytes;
             self.admission.waiting.push_back(write);
             self.release_writes(now, out);
@@ -209,7 +224,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
             self.on_write_refused(now, write.number, write.payload, Refusal::NoLeader, out);
         }
 
-        while self.admission.has_capacity() {
+        while self.admission.has_capacity() || self.is_sole_voter() {
             let Some(write) = self.admission.pop_waiting() else { return };
             // This may follow a wake, which must leave a later deadline than `now`.
             self.propose_admitted(now.next(), write, out);
@@ -220,6 +235,11 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
                 self.on_write_refused(now, write.number, write.payload, Refusal::Busy, out);
             }
         }
+    }
+
+    /// Its commits wait for no link, and a window would only limit what one sync can write.
+    fn is_sole_voter(&self) -> bool {
+        self.raft.members().voters().ids() == [self.config.raft.id]
     }
 
     #[inline]

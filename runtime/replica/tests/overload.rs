@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use quorate_machine::Chance;
-use quorate_replica::Failure;
+use quorate_machine::Lab;
+use quorate_replica::{Command, Config, Event, Failure, RaftConfig, Replica, Voters};
 use quorate_sim::depth::is_full;
 use quorate_sim::overload::{
     Clients, Cluster, IDS, Limits, Scenario, Trigger, Workload, assert_recovers, scenarios,
 };
 
-use crate::overload_clients::{InDatabase, InMemory};
+use crate::overload_clients::{InDatabase, InMemory, Sink};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// On the slowest links, the backlog that a node may not reject takes longer than 5 s to drain.
@@ -153,4 +154,38 @@ fn the_window_grows_again_while_disks_are_slow() {
     cluster.workload.callers.failures.clear();
     cluster.offer(10.0, 5 * SECOND);
     assert_eq!(cluster.workload.callers.failures, []);
+}
+
+#[test]
+fn an_old_timeout_does_not_limit_a_later_burst() {
+    let scenario = Scenario { clients: Clients::OnLeader, ..Scenario::lan(1_000.0, 100_000) };
+    let mut cluster = Cluster::<InMemory>::start(scenario);
+    let followers: Vec<_> = IDS.into_iter().filter(|id| *id != cluster.clients[0]).collect();
+    for (sync, writes) in [(4 * SECOND, 1), (SECOND, 70)] {
+        for id in &followers {
+            cluster.lab.delay_disk(*id, sync);
+        }
+        burst(&mut cluster, writes);
+        cluster.run(20 * SECOND);
+    }
+
+    assert_eq!(cluster.successes().count(), 70);
+}
+
+#[test]
+fn a_sole_voter_commits_a_large_burst_with_one_sync() {
+    let id = IDS[0];
+    let config = Config::new(RaftConfig::new(id, Voters::majority([id]).unwrap()));
+    let mut lab = Lab::<Replica<Sink, fn(&Sink)>>::new();
+    lab.start(id, (config, Sink::default())).unwrap();
+    lab.run(2 * SECOND);
+
+    lab.delay_disk(id, SECOND);
+    for _ in 0..30 {
+        lab.submit(id, Command::Write(vec![7; 1_000_000].into()));
+    }
+    lab.run(SECOND * 3 / 2);
+
+    let events = lab.take_events();
+    assert_eq!(events.iter().filter(|(_, event)| matches!(event, Event::Applied { .. })).count(), 30);
 }
