@@ -186,3 +186,19 @@ pub(crate) fn reads_do_not_download_the_writes_in_flight() {
     println!("{traffic:.1} bytes per byte written");
     assert!(traffic < 4.0, "{traffic} bytes per byte written");
 }
+
+/// A write takes more than half of its timeout, so one that has waited for the other half cannot succeed.
+#[test]
+pub(crate) fn writes_recover_from_a_stall_while_syncs_are_slow() {
+    let mut cluster = Cluster::<Quorums>::start(wan(1_000.0, 20));
+    for id in IDS {
+        cluster.lab.delay_disk(id, Duration::from_millis(900));
+    }
+    cluster.offer(20.0, 5 * SECOND);
+    assert!(cluster.goodput(2 * SECOND) > 15.0);
+
+    cluster.stall(IDS[0], 8 * SECOND);
+    cluster.offer(20.0, 35 * SECOND);
+    let goodput = cluster.goodput(5 * SECOND);
+    assert!(goodput > 18.0, "{goodput} of 20 writes per second succeed");
+}

@@ -157,12 +157,12 @@ impl Store {
                 let dot = next(&self.issued, origin);
 
                 if copies > 1 && dot.is_some() && refusal.is_none() {
-                    let is_late = due.since(now) < self.config.give_up_after / 2;
                     let window = self.window(*asked);
                     if window.is_full() {
                         *admission = Admission::Held(*asked);
                         return false;
                     }
+                    let is_late = due.since(now) < window.time_needed();
                     if is_late && matches!(admission, Admission::Held(_)) {
                         refusal = Some(Refusal::Busy);
                     } else {

@@ -17,6 +17,8 @@ pub(crate) struct Window {
     target: Duration,
     /// The latency without a queue.
     base: Duration,
+    /// The last latency; `Duration::MAX` after a timeout.
+    latest: Duration,
 }
 
 /// Bytes that occupy a window.
@@ -30,7 +32,7 @@ pub(crate) struct Sent {
 
 impl Window {
     pub(crate) const fn new(limit: usize, target: Duration) -> Self {
-        Self { limit, in_flight: 0, target, base: Duration::MAX }
+        Self { limit, in_flight: 0, target, base: Duration::MAX, latest: Duration::ZERO }
     }
 
     pub(crate) const fn in_flight(&self) -> usize {
@@ -39,6 +41,11 @@ impl Window {
 
     pub(crate) const fn is_full(&self) -> bool {
         self.in_flight >= self.limit
+    }
+
+    /// How long an acknowledgement may take for bytes that are sent now, with a margin of 50 %.
+    pub(crate) fn time_needed(&self) -> Duration {
+        self.target.max(self.latest).saturating_mul(3) / 2
     }
 
     pub(crate) const fn send(&mut self, now: Time, bytes: usize) -> Sent {
@@ -55,6 +62,7 @@ impl Window {
         if sent.ahead < LIMIT_MIN || latency < self.base {
             self.base = latency;
         }
+        self.latest = latency;
 
         let target = self.target.max(self.base.saturating_mul(2));
         let delivered = (sent.ahead + sent.bytes) as u128;
@@ -72,5 +80,6 @@ impl Window {
     pub(crate) fn on_timeout(&mut self, sent: Sent) {
         self.in_flight -= sent.bytes;
         self.limit = self.limit.saturating_sub(sent.bytes).max(LIMIT_MIN);
+        self.latest = Duration::MAX;
     }
 }
