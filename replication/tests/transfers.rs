@@ -342,3 +342,21 @@ pub(crate) fn a_full_transfer_does_not_begin_with_its_second_chunk() {
     lab.meet(&[1, 2]);
     assert_eq!(lab.values(2, "5"), [""; 0]);
 }
+
+/// Messages with keys take 300 ms longer than others, as on a transport with one stream per message.
+#[test]
+pub(crate) fn a_transfer_ends_although_probes_overtake_all_chunks() {
+    let mut lab = with_chunks_in_flight(1);
+    for _ in 0..2 * KEYS.len() {
+        let chunks = lab.flight.split_off(0);
+        for _ in 0..3 {
+            lab.work(Duration::from_millis(100));
+            lab.deliver(|envelope| !has_keys(envelope));
+        }
+        for chunk in chunks {
+            lab.receive(chunk.from, chunk.to, chunk.message);
+        }
+        lab.deliver(|envelope| !has_keys(envelope));
+    }
+    assert_eq!(lab.status(2).keys, KEYS.len());
+}

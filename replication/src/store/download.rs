@@ -29,6 +29,8 @@ pub(crate) struct Download {
     /// The sender.
     pub(crate) slot: usize,
     round: u64,
+    /// The round of the first request, which later ones have repeated.
+    first_round: u64,
     started_at: Time,
     stage: Stage,
     /// The ticket of the last chunk, until that is durable.
@@ -110,12 +112,19 @@ impl Store {
     fn request_chunks(&mut self, now: Time, slot: usize, resumes: bool, out: &mut OutboxOf<Self>) {
         let number = self.rounds.advance();
         let round = Kind::Transfer.round(number);
+        let first_round = match &self.download {
+            Some(earlier) if earlier.slot == slot && !matches!(earlier.stage, Stage::Broken) => {
+                earlier.first_round
+            }
+            _ => round,
+        };
         let chunks = if resumes { self.disk.chunks.as_ref() } else { None };
 
         self.ask(slot, round, chunks.map(|chunks| &chunks.end.upto), out);
         self.download = Some(Download {
             slot,
             round,
+            first_round,
             started_at: now,
             stage: chunks.map_or(Stage::First, |chunks| Stage::After(Box::new(chunks.end.clone()))),
             unsynced: None,
@@ -136,10 +145,10 @@ impl Store {
         out: &mut OutboxOf<Self>,
     ) {
         let Some(download) = self.download.as_ref().filter(|download| download.slot == slot) else { return };
-        if round != download.round {
+        if round != download.round && !self.is_next_chunk(download, round, changes) {
             // The sender responds in order, so the chunks that were requested earlier would have arrived.
             let is_later = self.rounds.number(round).is_some_and(|number| number > download.requested_in);
-            if is_later && !download.is_syncing() {
+            if Kind::of(round) == Kind::Probe && is_later && !download.is_syncing() {
                 self.start_download(now, slot, out);
             }
             return;
@@ -151,6 +160,19 @@ impl Store {
         }
         self.receive_buffered(out);
         self.finish_download(now, out);
+    }
+
+    /// Whether a response to an earlier request fits into the transfer. It was taken for lost, but only overtaken.
+    fn is_next_chunk(&self, download: &Download, round: u64, chunk: &Changes) -> bool {
+        let is_earlier = (download.first_round..download.round).contains(&round);
+        if !is_earlier || self.issued.includes(&chunk.seen) {
+            return false;
+        }
+        match &download.stage {
+            Stage::First => chunk.part.is_some() && self.has_base_state(chunk),
+            Stage::After(end) => end.is_continued_by(self.peers[download.slot].id, chunk),
+            Stage::Broken | Stage::Complete => false,
+        }
     }
 
     fn receive_chunk(&mut self, chunk: Changes, out: &mut OutboxOf<Self>) {
