@@ -360,3 +360,20 @@ pub(crate) fn a_transfer_ends_although_probes_overtake_all_chunks() {
     }
     assert_eq!(lab.status(2).keys, KEYS.len());
 }
+
+/// Node 3 hears from node 1, but cannot reach it. After 4 s without an acknowledgement, node 1 stops pushing.
+#[test]
+pub(crate) fn reads_do_not_keep_waiting_for_a_peer_that_gets_no_requests() {
+    let arrives = |envelope: &Envelope| (envelope.from, envelope.to) != (3, 1);
+    let mut lab = Lab::new(3);
+    for nth in 0..70 {
+        lab.write(1, put(nth.to_string(), Some("value"), Copies::One, &nobody()));
+        lab.work(Duration::from_millis(100));
+        lab.deliver(arrives);
+
+        let tag = lab.submit(3, get("0", Copies::Majority, &nobody()));
+        lab.deliver(arrives);
+        lab.flight.clear();
+        assert!(nth < 60 || matches!(lab.outcome(tag), Some(Event::Got { .. })), "read {nth} waits");
+    }
+}

@@ -34,7 +34,7 @@ impl Store {
         }
 
         if self.download.is_none() {
-            if let Some(slot) = self.choose_sender(now, |_| true) {
+            if let Some(slot) = self.choose_sender(now, |peer| !peer.is_unreachable) {
                 self.start_download(now, slot, out);
             }
         }
@@ -68,8 +68,8 @@ impl Store {
     }
 
     fn is_responsive(&self, now: Time, id: NodeId) -> bool {
-        let heard_at = self.peers.iter().find(|peer| peer.id == id).and_then(|peer| peer.heard_at);
-        heard_at.is_some_and(|at| now.since(at) < UNRESPONSIVE_AFTER)
+        let Some(peer) = self.peers.iter().find(|peer| peer.id == id) else { return false };
+        !peer.is_unreachable && peer.heard_at.is_some_and(|at| now.since(at) < UNRESPONSIVE_AFTER)
     }
 
     pub(crate) fn check_progress(&mut self, now: Time, out: &mut OutboxOf<Self>) {
@@ -101,6 +101,7 @@ impl Store {
         if download.is_sender_lost(&self.disk) {
             if let Some(slot) = self.choose_sender(now, |peer| peer.has_responded) {
                 self.peers[sender].inbox = Inbox::default();
+                self.peers[sender].is_unreachable = true;
                 self.start_download(now, slot, out);
             }
         }

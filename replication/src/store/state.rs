@@ -121,6 +121,8 @@ pub(crate) struct Peer {
     pub(crate) heard_at: Option<Time>,
     /// Whether it has responded to a request since the last check for progress.
     pub(crate) has_responded: bool,
+    /// Whether it was replaced as the sender of a transfer, and has not responded to a request since.
+    pub(crate) is_unreachable: bool,
     pub(crate) inbox: Inbox,
     pub(crate) unacked: Unacked,
     pub(crate) upload: Option<Upload>,
@@ -165,6 +167,7 @@ impl Peer {
             is_ack_due: false,
             heard_at: None,
             has_responded: false,
+            is_unreachable: false,
             inbox: Inbox::default(),
             unacked: Unacked::default(),
             upload: None,

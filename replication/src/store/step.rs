@@ -89,6 +89,7 @@ impl Store {
                 let mut delta = Delta { wants_ack: !changes.keys.is_empty(), ..Delta::new(changes) };
                 if let Some(number) = self.rounds.number(round) {
                     peer.has_responded = true;
+                    peer.is_unreachable = false;
                     delta.is_answer = true;
                     delta.answered = if vouches { number } else { 0 };
                     self.advance_download(now, slot, round, &delta.changes, out);
