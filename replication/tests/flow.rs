@@ -6,7 +6,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use quorate_machine::Chance;
 use quorate_replication::store::{Command, Copies};
-use quorate_sim::overload::{Cluster, IDS, Workload};
+use quorate_sim::overload::{Cluster, IDS, Scenario, Workload};
 
 use crate::{
     lab::nobody,
@@ -201,4 +201,11 @@ pub(crate) fn writes_recover_from_a_stall_while_syncs_are_slow() {
     cluster.offer(20.0, 35 * SECOND);
     let goodput = cluster.goodput(5 * SECOND);
     assert!(goodput > 18.0, "{goodput} of 20 writes per second succeed");
+}
+
+/// Each chunk silences its link for over a second. Versions up to 0.1.2 send such chunks for any values.
+#[test]
+pub(crate) fn large_chunks_do_not_make_the_senders_alternate() {
+    let mut cluster = after_outage(Scenario { payload: 2 * MB, ..wan(10.0, 20) }, 8);
+    assert_catches_up(&mut cluster, false, 12 * SECOND, 12 * MB);
 }

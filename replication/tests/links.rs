@@ -19,7 +19,7 @@ impl Workload for Quorums {
     type Node = Store;
 
     fn start(&mut self, lab: &mut Lab<Store>, id: NodeId) {
-        let config = Config { bytes_max: usize::MAX, value_bytes_max: 256 << 10, ..Config::new(id, IDS) };
+        let config = Config { bytes_max: usize::MAX, value_bytes_max: 2 << 20, ..Config::new(id, IDS) };
         lab.start(id, config).expect("the settings are valid");
     }
 

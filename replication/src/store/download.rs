@@ -42,6 +42,8 @@ pub(crate) struct Download {
     /// Whether a chunk has arrived since the last check.
     pub(crate) has_advanced: bool,
     pub(crate) unresponsive_for: Duration,
+    /// The shortest wait for an unresponsive sender.
+    patience: Duration,
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -74,7 +76,7 @@ impl Download {
             (Stage::After(_), Some(chunks)) => chunks.bytes,
             _ => 0,
         };
-        let patience = UNRESPONSIVE_AFTER + Duration::from_micros(bytes as u64);
+        let patience = self.patience + Duration::from_micros(bytes as u64);
         self.unresponsive_for >= patience.min(PATIENCE_MAX)
     }
 
@@ -119,6 +121,12 @@ impl Store {
             _ => round,
         };
         let chunks = if resumes { self.disk.chunks.as_ref() } else { None };
+        let patience = match &self.download {
+            None => UNRESPONSIVE_AFTER,
+            Some(earlier) if earlier.slot == slot => earlier.patience,
+            // A link is also silent while it carries a large chunk, so the senders could alternate forever.
+            Some(earlier) => earlier.patience.saturating_mul(2),
+        };
 
         self.ask(slot, round, chunks.map(|chunks| &chunks.end.upto), out);
         self.download = Some(Download {
@@ -132,6 +140,7 @@ impl Store {
             requested_in: number,
             has_advanced: false,
             unresponsive_for: Duration::ZERO,
+            patience,
         });
     }
 
