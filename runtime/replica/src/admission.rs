@@ -156,7 +156,9 @@ impl Admission {
         } else if is_committed {
             // Slow disks can take more than half of the timeout, however little is in flight.
             let probe = backlog.saturating_add(self.window_min).min(self.window_max);
-            self.window = self.window.max(aim).max(probe);
+            // A buffer can absorb a small backlog at a rate that does not last.
+            let doubled = backlog.saturating_mul(2);
+            self.window = self.window.max(aim.min(doubled)).max(probe);
         }
     }
 
