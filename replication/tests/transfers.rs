@@ -377,3 +377,83 @@ pub(crate) fn reads_do_not_keep_waiting_for_a_peer_that_gets_no_requests() {
         assert!(nth < 60 || matches!(lab.outcome(tag), Some(Event::Got { .. })), "read {nth} waits");
     }
 }
+
+#[test]
+pub(crate) fn a_transfer_sends_each_sibling_once() {
+    let mut lab = Lab::with(3, |config| config.message_bytes_max = 100);
+    for id in [1, 2, 1, 2] {
+        for key in KEYS {
+            lab.put(id, key, "value", &nobody());
+        }
+    }
+    lab.meet(&[1, 2]);
+
+    while !lab.flight.iter().any(has_keys) {
+        lab.pass();
+        lab.deliver(|envelope| envelope.from != 2 && !has_keys(envelope));
+    }
+    let mut chunks = 0;
+    while let Some(at) = lab.flight.iter().position(has_keys) {
+        let chunk = lab.flight.remove(at);
+        lab.receive(chunk.from, chunk.to, chunk.message);
+        lab.deliver(asks_for_next_part);
+        chunks += 1;
+    }
+
+    assert_eq!(chunks, KEYS.len());
+    for key in KEYS {
+        assert_eq!(lab.values(3, key), ["value"; 4]);
+    }
+}
+
+/// Node 3 gets one chunk from node 2.
+fn transfer_first_chunk(lab: &mut Lab) {
+    lab.flight.clear();
+    while !lab.flight.iter().any(asks_for_next_part) {
+        lab.pass();
+        lab.deliver(|envelope| envelope.from != 1 && envelope.to != 1 && !asks_for_next_part(envelope));
+    }
+    lab.flight.clear();
+}
+
+/// The first chunk covers the dot of the value that stays, but does not have its key.
+#[test]
+pub(crate) fn a_value_is_transferred_although_its_later_sibling_is_deleted() {
+    let mut lab = Lab::with(3, |config| config.message_bytes_max = 1);
+    lab.put(2, "key", "stays", &nobody());
+    lab.put(2, "other", "value", &nobody());
+    let seen = lab.put(2, "key", "goes", &nobody());
+    transfer_first_chunk(&mut lab);
+
+    lab.delete(2, "key", &seen);
+    lab.flight.clear();
+    lab.restart(2);
+    lab.restart(3);
+    lab.meet(&[2, 3]);
+    assert_eq!(lab.values(3, "key"), ["stays"]);
+}
+
+/// Node 2 starts from a backup with a tombstone that node 1 has purged. It loses that disk during a transfer,
+/// and recovers to the same clocks without the tombstone, so the transfer continues.
+#[test]
+pub(crate) fn a_value_is_transferred_although_a_tombstone_of_its_key_disappears() {
+    let mut lab = Lab::with(3, |config| config.message_bytes_max = 1);
+    let seen = KEYS.map(|key| lab.put(1, key, "stays", &nobody()));
+    let sibling = lab.put(2, "0", "goes", &nobody());
+    lab.delete(2, "0", &sibling);
+    let backup = lab.image(2);
+    lab.delete(1, "9", &seen[9]);
+    (0..3).for_each(|_| lab.meet(&[1, 2, 3]));
+
+    lab.wipe(3);
+    lab.start_from(2, backup);
+    lab.meet(&[1, 2]);
+    transfer_first_chunk(&mut lab);
+    assert_eq!(lab.status(2).deleted, 1);
+
+    lab.wipe(2);
+    lab.meet(&[1, 2]);
+    assert_eq!(lab.status(2).deleted, 0);
+    (0..3).for_each(|_| lab.meet(&[2, 3]));
+    assert_eq!(lab.values(3, "0"), ["stays"]);
+}

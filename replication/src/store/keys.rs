@@ -79,14 +79,19 @@ impl Keys {
     }
 
     /// Each key that has a version which `seen` lacks, once, in the order of the dots.
+    ///
+    /// A key is listed at its last missing value, so that the chunks with the dots of its other values do not
+    /// repeat it. It never waits for a tombstone, which can disappear without a new write.
     pub(crate) fn since<'a>(
         &'a self,
         seen: &'a Clock,
     ) -> impl Iterator<Item = (Dot, &'a Bytes, &'a Versions)> {
         self.dots.after(seen).filter_map(|(dot, entry)| {
             let Entry { key, versions } = self.entry(entry)?;
-            let first = versions.iter().find(|version| !seen.contains(version.dot))?;
-            (first.dot == dot).then_some((dot, key, versions))
+            let mut missing = versions.iter().filter(|version| !seen.contains(version.dot));
+            let first = missing.next()?;
+            let listed_at = missing.rfind(|version| version.value.is_some()).unwrap_or(first);
+            (listed_at.dot == dot).then_some((dot, key, versions))
         })
     }
 
