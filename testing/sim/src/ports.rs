@@ -21,7 +21,14 @@ pub fn free_addresses<const N: usize>() -> [String; N] {
         drop(listener.accept()?);
         Ok((listener, address))
     };
-    [(); N].map(|()| reserve().expect("a free port on loopback")).map(|(_, address)| address.to_string())
+    let reserved = [(); N].map(|()| reserve().expect("a free port on loopback"));
+
+    reserved.map(|(listener, address)| {
+        drop(listener);
+        // A process that another thread is spawning holds a copy of the listener until its `exec`.
+        while cfg!(unix) && TcpStream::connect(address).is_ok() {}
+        address.to_string()
+    })
 }
 
 /// Distinct UDP addresses on loopback, which are reserved until this process exits.
