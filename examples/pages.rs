@@ -19,7 +19,3 @@ struct Pictures;
 #[cfg(doctest)]
 #[doc = include_str!("../testing/sim/src/runner/hunt.md")]
 struct Hunt;
-
-#[cfg(doctest)]
-#[doc = include_str!("../machine/docs/tokio.md")]
-struct TokioDriver;

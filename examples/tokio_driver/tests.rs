@@ -1,12 +1,22 @@
-//! The driver of `machine/docs/tokio.md`, which users copy.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a driver reads the clock")]
 
-include!(concat!(env!("OUT_DIR"), "/tokio_driver.rs"));
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::SeqCst},
+    },
+};
 
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
-
+use quorate_machine::{Durable, NodeId, Tag, Time};
 use quorate_raft::node::{Builder, Command, Event, RaftNode};
+use tokio::sync::mpsc;
+
+use crate::{
+    client::{COMMAND_BYTES, Client, IN_FLIGHT_BYTES_MAX},
+    driver::{App, drive},
+    wal::Wal,
+};
 
 /// A WAL that always wants a checkpoint.
 struct Disk<R>(Arc<std::sync::Mutex<Vec<R>>>);
@@ -143,4 +153,60 @@ async fn a_burst_waits_in_front_of_the_state_machine() {
     for outcome in calls.join_all().await {
         assert!(matches!(outcome, Some(Event::Proposed { .. })), "{outcome:?}");
     }
+}
+
+#[tokio::test]
+async fn acknowledged_writes_survive_checkpoints_and_power_failures() {
+    let mut wals = crate::empty_wals();
+    let mut acknowledged = 0;
+    let mut unknown = 0;
+    let mut last_count = 0;
+
+    for _ in 0..3 {
+        let nodes = crate::start(wals).unwrap();
+        for turn in 0..100 {
+            match nodes[turn % 3].increment().await {
+                Some(Event::Proposed { .. }) => acknowledged += 1,
+                Some(Event::Unknown { .. }) => unknown += 1,
+                _ => {}
+            }
+
+            if let Some(count) = nodes[(turn + 1) % 3].read().await {
+                assert!((acknowledged..=acknowledged + unknown).contains(&count));
+                last_count = count;
+            }
+        }
+        wals = crate::cut_power(nodes).await.unwrap();
+    }
+
+    assert!(last_count > 100, "no read has seen the writes of an earlier start");
+    assert!(wals.iter().all(|wal| wal.checkpoint_len > 0));
+}
+
+struct FailingDisk;
+
+impl<R> Wal<R> for FailingDisk {
+    fn append(&mut self, _: R) -> io::Result<()> {
+        Ok(())
+    }
+    fn replace(&mut self, _: Vec<R>) -> io::Result<()> {
+        Ok(())
+    }
+    fn sync(&mut self) -> io::Result<()> {
+        Err(io::ErrorKind::StorageFull.into())
+    }
+    fn is_long(&self) -> bool {
+        false
+    }
+}
+
+#[tokio::test]
+async fn a_failed_sync_stops_the_node_and_acknowledges_nothing() {
+    let node = sole_voter().start(quorate_raft::Image::default(), 7, Time::ZERO).unwrap();
+    let (client, requests) = Client::<RaftNode>::new();
+    let driver = drive(node, FailingDisk, Observer(|_: &RaftNode| {}), mpsc::channel(1).1, requests);
+
+    let (stopped, outcome) = tokio::join!(driver, client.call(Command::Propose("x".into()), 1));
+    assert_eq!(stopped.err().unwrap().kind(), io::ErrorKind::StorageFull);
+    assert!(!matches!(outcome, Some(Event::Proposed { .. })));
 }
