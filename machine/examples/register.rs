@@ -110,20 +110,23 @@ impl Machine for Register {
 
 impl Register {
     fn on_write(&mut self, tag: Tag, value: u64, out: &mut OutboxOf<Self>) {
-        let next = self.latest.number.checked_add(1);
-        let Some(number) = next.filter(|_| self.is_writer() && self.waiting.is_none()) else {
-            return out.emit(Event::Refused { tag, value });
-        };
+        if !self.is_writer() || self.waiting.is_some() || self.latest.number == u64::MAX {
+            out.emit(Event::Refused { tag, value });
+            return;
+        }
+
         self.waiting = Some(tag);
         self.stored_by.clear();
         self.resend_at = None;
-        self.persist(Version { number, value }, out); // on_persisted sends it to the peers, not earlier
+        let version = Version { number: self.latest.number + 1, value };
+        self.persist(version, out); // on_persisted sends it to the peers, not earlier
     }
 
     fn on_store(&mut self, from: NodeId, version: Version, out: &mut OutboxOf<Self>) {
         if from != self.config.writer || self.is_writer() {
             return; // ignore an invalid message
         }
+
         if version.number > self.latest.number {
             self.persist(version, out); // on_persisted sends the response, not earlier
         } else if version.number <= self.durable.number {
@@ -141,13 +144,16 @@ impl Register {
         if !out.has_issued(ticket) {
             return;
         }
+
         let before = self.durable;
-        while self.unsynced.front().is_some_and(|(issued, _)| *issued <= ticket) {
-            self.durable = self.unsynced.pop_front().map_or(self.durable, |(_, version)| version);
+        let covered = self.unsynced.partition_point(|(issued, _)| *issued <= ticket);
+        for (_, version) in self.unsynced.drain(..covered) {
+            self.durable = version;
         }
         if self.durable == before {
             return; // a duplicate acknowledgement
         }
+
         if self.is_writer() {
             self.resend_at = Some(now); // the next Wake, which comes immediately, sends to the peers
             self.count(self.config.id, out); // the writer's own copy counts from now on
@@ -160,6 +166,7 @@ impl Register {
         if self.resend_at.is_none_or(|at| now < at) {
             return; // woken too early
         }
+
         for peer in self.config.members.iter().filter(|peer| **peer != self.config.id) {
             if !self.stored_by.contains(peer) {
                 out.send(*peer, Message::Store(self.latest));
@@ -173,12 +180,14 @@ impl Register {
             self.stored_by.push(node);
             self.stored_by.sort();
         }
+
         let on_disk_here = self.durable == self.latest;
         if on_disk_here && self.stored_by.len() > self.config.members.len() / 2 {
             if let Some(tag) = self.waiting.take() {
                 out.emit(Event::Written { tag, version: self.latest });
             }
         }
+
         if self.stored_by.len() == self.config.members.len() {
             self.resend_at = None;
         }
@@ -186,7 +195,8 @@ impl Register {
 
     fn persist(&mut self, version: Version, out: &mut OutboxOf<Self>) {
         self.latest = version;
-        self.unsynced.push_back((out.persist(version), version));
+        let ticket = out.persist(version);
+        self.unsynced.push_back((ticket, version));
     }
 
     fn is_writer(&self) -> bool {
@@ -238,11 +248,13 @@ fn main() -> Result<(), Infallible> {
         let resend_after = Duration::from_millis(5);
         lab.start(id, Config { id, writer: ids[0], members: ids.to_vec(), resend_after })?;
     }
+
     let mut sent = 0;
     lab.lose(move |_, _, _| {
         sent += 1;
         sent <= 2
     });
+
     let tag = lab.submit(ids[0], 42);
     let event = Event::Written { tag, version: Version { number: 1, value: 42 } };
     assert_eq!(lab.next_event(Duration::from_secs(1)), Some((ids[0], event)));

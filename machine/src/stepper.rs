@@ -21,7 +21,9 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(60 * 60);
 ///
 /// // A `Note` stores each text that it receives, and reports it once it is durable.
 /// let mut node = Stepper::new(Note::default());
-/// let (now, mut wal, mut events) = (Time::ZERO, Vec::new(), Vec::new());
+/// let now = Time::ZERO;
+/// let mut wal = Vec::new();
+/// let mut events = Vec::new();
 ///
 /// node.receive(now, NodeId(2), "hello");
 /// while let Some(effect) = node.poll(now) {
@@ -36,7 +38,8 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(60 * 60);
 ///         Effect::Emit(event) => events.push(event),
 ///     }
 /// }
-/// assert_eq!((wal, events), (vec!["hello"], vec![Event::Noted("hello")]));
+/// assert_eq!(wal, ["hello"]);
+/// assert_eq!(events, [Event::Noted("hello")]);
 /// // Now wait for the next message, for at most `node.timeout(now)`.
 /// ```
 #[doc(alias = "driver")]
@@ -142,7 +145,9 @@ impl<M: Durable> Stepper<M> {
     /// # use quorate_machine::{Effect, NodeId, Stepper, Time};
     /// # mod note { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/note.rs")); }
     /// # use note::{Event, Note};
-    /// # let (mut node, now, mut wal) = (Stepper::new(Note::default()), Time::ZERO, Vec::new());
+    /// # let mut node = Stepper::new(Note::default());
+    /// # let now = Time::ZERO;
+    /// # let mut wal = Vec::new();
     /// node.receive(now, NodeId(2), "hello");
     /// let ticket = node.checkpoint(|records| {
     ///     wal = records; // write a new file, sync it, and rename it
@@ -164,6 +169,7 @@ impl<M: Durable> Stepper<M> {
         let mut records = Vec::new();
         self.machine.checkpoint(&mut |record| records.push(record));
         replace_wal(records)?;
+
         self.effects.retain(|effect| !matches!(effect, Effect::Persist { .. }));
         Ok(self.out.issued())
     }
