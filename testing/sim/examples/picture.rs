@@ -1,5 +1,5 @@
 //! Draws a run in which a register sends its peers a version that is not on its own disk yet, and crashes.
-//! `cargo run -p quorate-sim --example picture -- failure.html failure.svg`
+//! `cargo run --example picture -- failure.html failure.svg`
 #![allow(clippy::print_stdout, reason = "an example says what it did")]
 
 use std::{env, error::Error, fs, path::Path};

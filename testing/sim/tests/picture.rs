@@ -249,7 +249,7 @@ fn the_picture_in_the_readme_is_of_today() {
     let kept = include_str!("../docs/failure.svg");
     assert!(
         kept == drawn,
-        "draw it again: cargo run -p quorate-sim --example picture -- testing/sim/docs/failure.svg"
+        "draw it again: cargo run --example picture -- testing/sim/docs/failure.svg"
     );
 }
 
