@@ -18,7 +18,8 @@ impl Serialize for Stamp {
 
 impl<'de> Deserialize<'de> for Stamp {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_bytes(Bytes)
+        // With `deserialize_bytes`, ciborium rejects what does not fit into its scratch buffer.
+        deserializer.deserialize_byte_buf(Bytes)
     }
 }
 
