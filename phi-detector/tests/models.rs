@@ -9,6 +9,7 @@ mod heartbeats;
 pub(crate) mod kinds;
 mod memories;
 mod properties;
+mod recovery;
 mod reference_values;
 mod requirements;
 mod tails;

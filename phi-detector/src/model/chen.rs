@@ -1,11 +1,13 @@
 //! Chen's estimator of heartbeat arrival times, and its configuration from QoS requirements.
 
+mod batches;
 mod configure;
 
 use core::time::Duration;
 
 use thiserror::Error;
 
+use self::batches::Batches;
 pub use self::configure::{ConfigureError, Network, Requirements};
 use crate::{
     Threshold,
@@ -32,8 +34,9 @@ use crate::{
 ///
 /// Unlike in the paper, a heartbeat that arrives within Δ/4 of the time that the previous one predicts is
 /// trusted for at least α, however late both are. So a sender that was stopped is trusted again from its
-/// second heartbeat. [`two_windows`](Self::two_windows) and [`unnumbered`](Self::unnumbered) trust every
-/// heartbeat, and have no such bound on the detection time.
+/// second heartbeat. If heartbeats arrive in batches, as when you read them on a timer, that takes a few
+/// batches, and α must exceed the time between two. [`two_windows`](Self::two_windows) and
+/// [`unnumbered`](Self::unnumbered) trust every heartbeat, and have no such bound on the detection time.
 ///
 /// ```
 /// use core::time::Duration;
@@ -159,12 +162,21 @@ impl Chen {
     /// is part of a shift of the schedule, and so must not be learned.
     fn track_backlog(&self, stats: &mut ChenStats, error: i128) -> bool {
         let exceeds_shift = error.unsigned_abs() > u128::from(self.shift);
-        let is_on_pace = error.unsigned_abs() <= u128::from(self.interval / 4);
+        let tolerance = i128::from(self.interval / 4);
+        let is_on_pace = error.abs() <= tolerance;
         let trusts_every_heartbeat = !self.numbered || self.two_windows || self.errors == 0;
         if is_on_pace || trusts_every_heartbeat {
-            (stats.backlog, stats.pending_shift) = (0, 0);
+            stats.clear_backlog();
+            stats.batches = Batches::default();
             return exceeds_shift;
         }
+
+        // The previous batch ended on the sender's schedule. This heartbeat is late relative to that.
+        let has_settled = stats.batches.observe(error, tolerance);
+        if has_settled {
+            stats.clear_backlog();
+        }
+
         let add = |sum: u64| u64::try_from((i128::from(sum) + error).clamp(0, BACKLOG_MAX)).unwrap_or(0);
         stats.backlog = add(stats.backlog);
         let is_shift = exceeds_shift || stats.pending_shift > 0;
@@ -196,6 +208,7 @@ pub struct ChenStats {
     backlog: u64,
     /// The part of the backlog that was not learned, because the schedule may have moved.
     pending_shift: u64,
+    batches: Batches,
     carried: i32,
     len: u16,
     next: u16,
@@ -211,6 +224,12 @@ impl ChenStats {
     /// The number of arrivals in the window, including the last one.
     pub const fn arrivals(&self) -> u32 {
         self.len as u32 + 1
+    }
+
+    /// Accepts the current delay as the sender's schedule.
+    fn clear_backlog(&mut self) {
+        self.backlog = 0;
+        self.pending_shift = 0;
     }
 
     /// Removes the oldest error.

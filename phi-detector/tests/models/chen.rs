@@ -242,3 +242,23 @@ pub(crate) fn horizons_stay_exact_after_any_backlog() -> Result<String, String> 
     }
     Ok("a hundred backlogs".into())
 }
+
+/// After a stall of 40 s, the network delivers six heartbeats every two seconds until it has caught up.
+#[test]
+pub(crate) fn a_queue_that_drains_in_batches_does_not_move_the_schedule() {
+    let mut peer = after_steady_heartbeats(2);
+    for sent in 1_001..=1_100 {
+        let batch = (sent - 1_001) / 6;
+        let arrival = sent.max(1_040 + 2 * batch);
+        assert_eq!(receive(&mut peer, arrival, sent), arrival.max(sent + 3), "heartbeat {sent}");
+    }
+}
+
+/// The receiver reads only every 20 s, which is longer than the shift.
+#[test]
+fn regular_batches_do_not_move_the_schedule() {
+    let mut peer = after_steady_heartbeats(30);
+    for sent in 1_001..=1_200_u64 {
+        assert_eq!(receive(&mut peer, sent.next_multiple_of(20), sent), sent + 31, "heartbeat {sent}");
+    }
+}
