@@ -11,11 +11,23 @@ pub struct Config {
     pub(crate) secret: String,
     /// Further secrets, for receiving only.
     pub(crate) accepted: Vec<String>,
+    pub(crate) encryption: Encryption,
     /// The settings that are not in `gossip`.
     pub(crate) builder: Builder,
     /// Intervals and limits, which must be the same on all members. `gossip.address` is the advertised host
     /// and port; if it is empty, the listen address is advertised.
     pub gossip: quorate_gossip::Config,
+}
+
+/// The settings for encryption. It is off by default.
+#[derive(Clone, Default)]
+pub(crate) struct Encryption {
+    /// The key for sending and receiving.
+    pub(crate) key: Option<[u8; 32]>,
+    /// Further keys, for receiving only.
+    pub(crate) accepted: Vec<[u8; 32]>,
+    /// Whether plaintext is accepted although there is a `key`.
+    pub(crate) accepts_plaintext: bool,
 }
 
 impl Config {
@@ -40,7 +52,14 @@ impl Config {
     /// ```
     pub fn from_builder(builder: Builder, listen: impl Into<String>, secret: impl Into<String>) -> Self {
         let gossip = builder.config().clone();
-        Self { listen: listen.into(), secret: secret.into(), accepted: Vec::new(), builder, gossip }
+        Self {
+            listen: listen.into(),
+            secret: secret.into(),
+            accepted: Vec::new(),
+            encryption: Encryption::default(),
+            builder,
+            gossip,
+        }
     }
 
     /// Also accepts datagrams that are authenticated with this secret. The member still sends with the secret
@@ -62,12 +81,65 @@ impl Config {
         self.accepted.push(secret.into());
         self
     }
+
+    /// Encrypts all messages with XChaCha20-Poly1305, and rejects plaintext. Members then need both the
+    /// secret and this key, which must be 32 random bytes, not a password. Datagrams [grow by 24
+    /// bytes](crate#wire-format).
+    ///
+    /// To switch a running group to encryption, restart the members one by one in three rounds, and finish
+    /// each round before the next:
+    ///
+    /// ```
+    /// # let config = || quorate_group::Config::new(1, "127.0.0.1:9301", "secret");
+    /// # let key = [1; 32];
+    /// let first = config().accept_key(key);
+    /// let second = config().encrypt(key).accept_plaintext();
+    /// let third = config().encrypt(key);
+    /// ```
+    #[must_use]
+    #[doc(alias = "SecretKey")]
+    pub const fn encrypt(mut self, key: [u8; 32]) -> Self {
+        self.encryption.key = Some(key);
+        self
+    }
+
+    /// Also accepts datagrams that are encrypted with this key. It is never used for sending.
+    ///
+    /// Rotating the key takes three rounds of restarts too:
+    ///
+    /// ```
+    /// # let config = || quorate_group::Config::new(1, "127.0.0.1:9301", "secret");
+    /// # let old = [1; 32];
+    /// # let new = [2; 32];
+    /// let first = config().encrypt(old).accept_key(new);
+    /// let second = config().encrypt(new).accept_key(old);
+    /// let third = config().encrypt(new);
+    /// ```
+    #[must_use]
+    #[doc(alias = "rotate", alias = "keyring")]
+    pub fn accept_key(mut self, key: [u8; 32]) -> Self {
+        self.encryption.accepted.push(key);
+        self
+    }
+
+    /// Also accepts datagrams that are only authenticated with the secret, while a group switches to or from
+    /// [encryption](Self::encrypt).
+    #[must_use]
+    #[doc(alias = "GossipVerifyIncoming")]
+    pub const fn accept_plaintext(mut self) -> Self {
+        self.encryption.accepts_plaintext = true;
+        self
+    }
 }
 
 impl fmt::Debug for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { listen, secret: _, accepted: _, builder, gossip } = self;
+        let Self { listen, secret: _, accepted: _, encryption, builder, gossip } = self;
         let gossip = &builder.clone().configure(|config| config.clone_from(gossip));
-        f.debug_struct("Config").field("listen", listen).field("gossip", gossip).finish_non_exhaustive()
+        f.debug_struct("Config")
+            .field("listen", listen)
+            .field("encrypts", &encryption.key.is_some())
+            .field("gossip", gossip)
+            .finish_non_exhaustive()
     }
 }

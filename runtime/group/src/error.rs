@@ -69,9 +69,9 @@ pub enum Error {
     /// No member has responded in time. This member keeps trying.
     #[error("no member has answered yet; is one running at these addresses?")]
     NobodyAnswered,
-    /// Only groups with a different secret have responded. This member keeps trying, in case another address
-    /// is right.
-    #[error("a group with another secret has answered")]
+    /// Only groups with a different secret or encryption key have responded, or only one side encrypts. This
+    /// member keeps trying, in case another address is right.
+    #[error("a group with another secret or encryption key has answered")]
     OtherSecret,
     /// The group already has a member with this id, so this one has stopped.
     #[error("another process is a member with this id")]

@@ -27,7 +27,7 @@ use crate::{
     address,
     event::Event,
     transport::{Lookup, Received, Transport},
-    view::View,
+    view::{MemberState, View},
 };
 
 /// The number of datagrams that are read before the deadline is checked again.
@@ -35,10 +35,10 @@ const BATCH: usize = 64;
 /// The maximum number of concurrent DNS lookups.
 const LOOKUPS_MAX: usize = 32;
 
-/// A command, and the channel for its outcome.
-pub(crate) struct Request {
-    pub(crate) command: Command,
-    pub(crate) outcome: oneshot::Sender<Result<(), Refusal>>,
+/// A call of a `Member`, and the channel for its outcome.
+pub(crate) enum Request {
+    Command(Command, oneshot::Sender<Result<(), Refusal>>),
+    Snapshot(oneshot::Sender<BTreeMap<NodeId, MemberState>>),
 }
 
 pub(crate) struct EventLoop {
@@ -47,7 +47,7 @@ pub(crate) struct EventLoop {
     epoch: Instant,
     transport: Transport,
     lookups: JoinSet<Lookup>,
-    /// The addresses of the live members.
+    /// The addresses of the live members, including this one.
     addresses: BTreeMap<NodeId, SocketAddr>,
     requests: mpsc::Receiver<Request>,
     /// The callers that wait for a pending command.
@@ -62,18 +62,20 @@ pub(crate) struct EventLoop {
 impl EventLoop {
     pub(crate) fn new(
         gossip: Gossip,
+        address: SocketAddr,
         transport: Transport,
         requests: mpsc::Receiver<Request>,
         events: mpsc::Sender<Event>,
         view: watch::Sender<View>,
     ) -> Self {
+        let addresses = BTreeMap::from([(gossip.summary().id, address)]);
         Self {
             gossip,
             out: Outbox::new(),
             epoch: Instant::now(),
             transport,
             lookups: JoinSet::new(),
-            addresses: BTreeMap::new(),
+            addresses,
             requests,
             callers: BTreeMap::new(),
             commands: 0,
@@ -91,6 +93,7 @@ impl EventLoop {
             if let Some(due) = due.filter(|due| timer.deadline() != *due) {
                 timer.as_mut().reset(due);
             }
+
             let is_read = self.unread.is_empty();
             tokio::select! {
                 // Backpressure: unread events must not fill the memory.
@@ -98,11 +101,12 @@ impl EventLoop {
                 () = wait_for_capacity(&self.events), if !is_read => {}
                 Some(Ok(found)) = self.lookups.join_next() => self.transport.send_found(found),
                 request = self.requests.recv() => match request {
-                    Some(request) => self.submit(request),
+                    Some(request) => self.on_request(request),
                     None => break,
                 },
                 () = timer.as_mut(), if due.is_some() => {}
             }
+
             // Check the deadline after every batch, so that a flood of datagrams cannot delay timers.
             if self.gossip.deadline().is_some_and(|due| due <= self.now()) {
                 self.step(Input::Wake);
@@ -110,6 +114,7 @@ impl EventLoop {
             self.deliver();
             self.publish_view();
         }
+
         let (events, unread) = self.end();
         for event in unread {
             let _ = events.send(event).await; // fails if the receiver was dropped
@@ -135,16 +140,33 @@ impl EventLoop {
         yield_now().await;
     }
 
-    fn submit(&mut self, Request { command, outcome }: Request) {
-        self.commands += 1;
-        let tag = Tag(self.commands);
-        self.callers.insert(tag, outcome);
-        self.step(Input::Submit { tag, command });
+    fn on_request(&mut self, request: Request) {
+        match request {
+            Request::Command(command, caller) => {
+                self.commands += 1;
+                let tag = Tag(self.commands);
+                self.callers.insert(tag, caller);
+                self.step(Input::Submit { tag, command });
+            }
+            Request::Snapshot(caller) => {
+                let _ = caller.send(self.snapshot()); // fails if the caller has dropped its future
+            }
+        }
+    }
+
+    fn snapshot(&self) -> BTreeMap<NodeId, MemberState> {
+        let mut members = BTreeMap::new();
+        for (&id, &address) in &self.addresses {
+            let keys = self.gossip.published(id).map(|(key, value)| (key.clone(), value.clone())).collect();
+            members.insert(id, MemberState { address, keys });
+        }
+        members
     }
 
     fn step(&mut self, input: InputOf<Gossip>) {
         let now = self.now();
         self.gossip.step(now, input, &mut self.out);
+
         let mut out = std::mem::take(&mut self.out);
         let mut contact = None;
         for effect in out.drain() {

@@ -33,5 +33,5 @@ pub use crate::{
     error::Error,
     event::Event,
     member::Member,
-    view::{Datagrams, View},
+    view::{Datagrams, MemberState, View},
 };

@@ -1,5 +1,5 @@
 use std::{
-    collections::hash_map::RandomState,
+    collections::{BTreeMap, hash_map::RandomState},
     hash::{BuildHasher, Hasher},
     net::SocketAddr,
     time::Duration,
@@ -7,15 +7,15 @@ use std::{
 
 use bytes::Bytes;
 use quorate_gossip::{Command, Refusal};
-use quorate_machine::Time;
+use quorate_machine::{NodeId, Time};
 use tokio::{
     sync::{broadcast, mpsc, oneshot, watch},
     time::timeout,
 };
 
 use crate::{
-    Config, Datagrams, Error, Event, View, address,
-    datagram::{Key, MESSAGE_BYTES_MAX},
+    Config, Datagrams, Error, Event, MemberState, View, address,
+    datagram::{Keyring, MESSAGE_BYTES_MAX},
     event_loop::{EventLoop, Request},
     platform,
     transport::Transport,
@@ -51,13 +51,15 @@ impl Member {
     /// # Errors
     /// If it cannot listen, or if the configuration is not valid.
     pub async fn start(config: Config) -> Result<(Self, mpsc::Receiver<Event>), Error> {
-        let Config { listen, secret, accepted, builder, mut gossip } = config;
+        let keyring = Keyring::new(&config);
+        let Config { listen, secret, accepted, builder, mut gossip, .. } = config;
         if secret.is_empty() || accepted.iter().any(String::is_empty) {
             return Err(Error::NoSecret);
         }
         if gossip.message_bytes_max > MESSAGE_BYTES_MAX {
             return Err(Error::Datagram { bytes: gossip.message_bytes_max, max: MESSAGE_BYTES_MAX });
         }
+
         address::validate(&listen)?;
         let failed = |source| Error::Listen { address: listen.clone(), source };
         let socket = platform::bind(&listen).await.map_err(failed)?;
@@ -77,14 +79,14 @@ impl Member {
         // predecessor.
         let seed = RandomState::new().build_hasher().finish();
         let gossip = builder.configure(|config| *config = gossip).start(seed, Time::ZERO)?;
+
         let (requests_in, requests) = mpsc::channel(REQUESTS_MAX);
         let (events, events_out) = mpsc::channel(EVENTS_MAX);
         let first = View { group: gossip.summary(), datagrams: Datagrams::default() };
         let (view, view_out) = watch::channel(first);
         let hint_senders = broadcast::Sender::new(HINTS_MAX);
-        let accepted = accepted.iter().map(|secret| Key::new(secret)).collect();
-        let transport = Transport::new(socket, local, Key::new(&secret), accepted, hint_senders.clone());
-        tokio::spawn(EventLoop::new(gossip, transport, requests, events, view).run());
+        let transport = Transport::new(socket, local, keyring, hint_senders.clone());
+        tokio::spawn(EventLoop::new(gossip, address, transport, requests, events, view).run());
         Ok((Self { requests: requests_in, view: view_out, address, hint_senders }, events_out))
     }
 
@@ -127,9 +129,11 @@ impl Member {
     ) -> Result<usize, Error> {
         let addresses: Vec<String> =
             addresses.into_iter().map(|address| address.as_ref().to_owned()).collect();
-        let (mut view, hint_senders) = (self.watch(), self.hint_senders.subscribe());
+        let mut view = self.watch();
+        let hint_senders = self.hint_senders.subscribe();
         let hints = view.borrow().datagrams.other_secret;
         self.join(&addresses).await?;
+
         let is_over = |view: &View| view.group.live > 0 || !view.group.is_member;
         let wait = async {
             tokio::select! {
@@ -138,6 +142,7 @@ impl Member {
             }
         };
         let error = timeout(patience, wait).await.ok().flatten();
+
         let View { group, datagrams } = *view.borrow();
         if group.live > 0 {
             Ok(group.live)
@@ -210,6 +215,34 @@ impl Member {
         self.request(Command::Leave).await
     }
 
+    /// Returns the live members, including this one and suspects, with their addresses and keys.
+    ///
+    /// The snapshot reflects all events so far, even unread ones. A member's keys arrive shortly after the
+    /// member itself. If you use only snapshots, drop the receiver of the events.
+    ///
+    /// ```
+    /// # use quorate_group::{Config, Error, Member, NodeId};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Error> {
+    /// let (member, events) = Member::start(Config::new(1, "127.0.0.1:0", "a long random text")).await?;
+    /// drop(events);
+    /// member.set("role", "cache").await?;
+    ///
+    /// let members = member.snapshot().await?;
+    /// assert_eq!(members[&NodeId(1)].keys["role".as_bytes()], "cache");
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// If this member has left, or was replaced.
+    #[doc(alias("members", "live_nodes", "state_snapshot"))]
+    pub async fn snapshot(&self) -> Result<BTreeMap<NodeId, MemberState>, Error> {
+        let (caller, reply) = oneshot::channel();
+        self.requests.send(Request::Snapshot(caller)).await.map_err(|_| Refusal::Gone)?;
+        Ok(reply.await.map_err(|_| Refusal::Gone)?)
+    }
+
     /// Subscribes to this member's summary of the group and its datagram counters.
     #[doc(alias("metrics", "stats"))]
     pub fn watch(&self) -> watch::Receiver<View> {
@@ -218,7 +251,7 @@ impl Member {
 
     async fn request(&self, command: Command) -> Result<(), Error> {
         let (outcome, reply) = oneshot::channel();
-        self.requests.send(Request { command, outcome }).await.map_err(|_| Refusal::Gone)?;
+        self.requests.send(Request::Command(command, outcome)).await.map_err(|_| Refusal::Gone)?;
         Ok(reply.await.unwrap_or(Err(Refusal::Gone))?)
     }
 }

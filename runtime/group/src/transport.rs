@@ -14,7 +14,7 @@ use tokio::{net::UdpSocket, sync::broadcast};
 
 use crate::{
     address::look_up,
-    datagram::{DATAGRAM_BYTES_MAX, DropReason, Key, OTHER_SECRET},
+    datagram::{DATAGRAM_BYTES_MAX, DropReason, Keyring, OTHER_SECRET},
     platform,
     view::Datagrams,
 };
@@ -25,12 +25,10 @@ const HINT_EVERY: Duration = Duration::from_millis(10);
 pub(crate) struct Transport {
     pub(crate) socket: UdpSocket,
     local: SocketAddr,
-    key: Key,
-    /// Further keys, for receiving only.
-    accepted: Vec<Key>,
+    keyring: Keyring,
     /// Reports each address that has sent a wrong-secret hint.
     hint_senders: broadcast::Sender<SocketAddr>,
-    datagram: Vec<u8>,
+    buffer: Vec<u8>,
     pub(crate) datagrams: Datagrams,
     /// When the last wrong-secret hint was sent.
     hinted: Option<Instant>,
@@ -49,17 +47,15 @@ impl Transport {
     pub(crate) fn new(
         socket: UdpSocket,
         local: SocketAddr,
-        key: Key,
-        accepted: Vec<Key>,
+        keyring: Keyring,
         hint_senders: broadcast::Sender<SocketAddr>,
     ) -> Self {
         Self {
             socket,
             local,
-            key,
-            accepted,
+            keyring,
             hint_senders,
-            datagram: Vec::new(),
+            buffer: Vec::new(),
             datagrams: Datagrams::default(),
             hinted: None,
         }
@@ -67,9 +63,9 @@ impl Transport {
 
     /// Sends without blocking, or drops the message.
     pub(crate) fn send(&mut self, message: &Message, to: SocketAddr) {
-        let is_sealed = self.key.seal(message, &mut self.datagram);
-        debug_assert!(is_sealed, "gossip limits the size of messages");
-        match self.socket.try_send_to(&self.datagram, platform::destination(self.local, to)) {
+        let destination = platform::destination(self.local, to);
+        let sealed = self.keyring.seal(message, &mut self.buffer);
+        match sealed.and_then(|datagram| self.socket.try_send_to(datagram, destination)) {
             Ok(_) => self.datagrams.sent += 1,
             Err(error) => {
                 count(&mut self.datagrams.unsent, || tracing::warn!(%to, %error, "cannot send a datagram"));
@@ -86,36 +82,41 @@ impl Transport {
             // Some systems report here that an earlier datagram was sent to a closed port.
             Err(_) => return Received::Nothing,
         };
-        match self.open(&datagram[..length]) {
+
+        match self.keyring.open(&datagram[..length]) {
             Ok(message) => {
                 self.datagrams.received += 1;
                 Received::Message(message)
             }
             Err(reason) => {
-                let counter = match reason {
-                    DropReason::Length => &mut self.datagrams.wrong_length,
-                    DropReason::Version => &mut self.datagrams.wrong_version,
-                    DropReason::Tag => &mut self.datagrams.wrong_tag,
-                    DropReason::Message => &mut self.datagrams.not_decoded,
-                    DropReason::OtherSecret => &mut self.datagrams.other_secret,
-                };
-                count(counter, || tracing::warn!(%from, "ignored a datagram: {reason}"));
-                if reason == DropReason::Tag {
-                    self.hint(from);
-                } else if reason == DropReason::OtherSecret {
-                    let _ = self.hint_senders.send(from); // fails if no join is waiting
-                }
+                self.on_dropped(from, reason);
                 Received::Nothing
             }
         }
     }
 
-    fn open(&self, datagram: &[u8]) -> Result<Message, DropReason> {
-        let mut results = [&self.key].into_iter().chain(&self.accepted).map(|key| key.open(datagram));
-        results.find(|result| !matches!(result, Err(DropReason::Tag))).unwrap_or(Err(DropReason::Tag))
+    fn on_dropped(&mut self, from: SocketAddr, reason: DropReason) {
+        let counter = match reason {
+            DropReason::Length => &mut self.datagrams.wrong_length,
+            DropReason::Version => &mut self.datagrams.wrong_version,
+            DropReason::Tag => &mut self.datagrams.wrong_tag,
+            DropReason::NoKey | DropReason::Key => &mut self.datagrams.not_decrypted,
+            DropReason::Plaintext => &mut self.datagrams.not_encrypted,
+            DropReason::Message => &mut self.datagrams.not_decoded,
+            DropReason::OtherSecret => &mut self.datagrams.other_secret,
+        };
+        count(counter, || tracing::warn!(%from, "ignored a datagram: {reason}"));
+
+        match reason {
+            DropReason::Tag | DropReason::NoKey | DropReason::Key | DropReason::Plaintext => self.hint(from),
+            DropReason::OtherSecret => {
+                let _ = self.hint_senders.send(from); // fails if no join is waiting
+            }
+            DropReason::Length | DropReason::Version | DropReason::Message => {}
+        }
     }
 
-    /// Notifies a process that its secret is wrong. Rate-limited, so that a flood is not reflected.
+    /// Notifies a process that its secret or key is wrong. Rate-limited, so that a flood is not reflected.
     fn hint(&mut self, to: SocketAddr) {
         if self.hinted.is_none_or(|last| last.elapsed() >= HINT_EVERY) {
             self.hinted = Some(Instant::now());
@@ -126,7 +127,11 @@ impl Transport {
     /// Sends the message to all addresses of a host that was looked up.
     pub(crate) fn send_found(&mut self, found: Lookup) {
         match found.addresses {
-            Ok(addresses) => addresses.into_iter().for_each(|to| self.send(&found.message, to)),
+            Ok(addresses) => {
+                for to in addresses {
+                    self.send(&found.message, to);
+                }
+            }
             Err(error) => {
                 let host = found.host;
                 count(

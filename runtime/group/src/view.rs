@@ -1,4 +1,17 @@
+use std::{collections::BTreeMap, net::SocketAddr};
+
+use bytes::Bytes;
 use quorate_gossip::Summary;
+
+/// A live member in a [snapshot](crate::Member::snapshot).
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct MemberState {
+    /// Its advertised address.
+    pub address: SocketAddr,
+    /// Its published keys, with their values.
+    pub keys: BTreeMap<Bytes, Bytes>,
+}
 
 /// A member's summary of its group, and its datagram counters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,8 +29,8 @@ pub struct View {
 pub struct Datagrams {
     /// Sent.
     pub sent: u64,
-    /// Not sent, because the operating system rejected it or its buffer was full. The protocol tolerates
-    /// loss.
+    /// Not sent, because it was too long, or the operating system rejected it or had a full buffer. The
+    /// protocol tolerates loss.
     pub unsent: u64,
     /// Not sent, because the host name could not be resolved.
     pub unknown_host: u64,
@@ -31,6 +44,10 @@ pub struct Datagrams {
     pub wrong_tag: u64,
     /// Ignored: authentic, but not decodable by this member.
     pub not_decoded: u64,
-    /// Hints received that the other side has a different secret.
+    /// Hints received that the other side has a different secret or encryption key.
     pub other_secret: u64,
+    /// Ignored: encrypted with a key or secret that this member does not have, or corrupt.
+    pub not_decrypted: u64,
+    /// Ignored: authentic, but this member rejects plaintext.
+    pub not_encrypted: u64,
 }

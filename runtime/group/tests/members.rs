@@ -80,6 +80,58 @@ async fn what_one_publishes_and_tells_reaches_the_other() {
 }
 
 #[tokio::test]
+async fn a_snapshot_has_the_live_members_with_their_current_keys() {
+    let [(one, mut events), (two, _)] = pair().await;
+    one.set("role", "proxy").await.unwrap();
+    two.set("job", "runs").await.unwrap();
+    events.recv().await.unwrap();
+    two.set("role", "cache").await.unwrap();
+    events.recv().await.unwrap();
+    two.unset("job").await.unwrap();
+    events.recv().await.unwrap();
+
+    let mut members = one.snapshot().await.unwrap();
+    for (id, member, role) in [(1, &one, "proxy"), (2, &two, "cache")] {
+        assert_eq!(members[&NodeId(id)].address, member.address());
+        assert_eq!(members[&NodeId(id)].keys, [("role".into(), role.into())].into());
+    }
+
+    two.leave().await.unwrap();
+    assert!(matches!(events.recv().await, Some(Event::Gone { .. })));
+    members.remove(&NodeId(2));
+    assert_eq!(one.snapshot().await.unwrap(), members);
+    assert!(matches!(two.snapshot().await, Err(Error::Refused(Refusal::Gone))));
+}
+
+#[tokio::test]
+async fn both_sides_report_a_wrong_or_missing_key() {
+    let start = |id, key: Option<u8>| match key {
+        Some(key) => Member::start(config(id, "secret").encrypt([key; 32])),
+        None => Member::start(config(id, "secret")),
+    };
+    for (group_key, own_key) in [(Some(1), Some(2)), (Some(1), None), (None, Some(2))] {
+        let (group, _) = start(1, group_key).await.unwrap();
+        let (new, _) = start(2, own_key).await.unwrap();
+        let joined = new.join_within(Duration::from_secs(60), [group.address().to_string()]).await;
+        assert_eq!(
+            joined.unwrap_err().to_string(),
+            "a group with another secret or encryption key has answered"
+        );
+
+        let datagrams = group.watch().borrow().datagrams;
+        assert_eq!(datagrams.received, 0);
+        assert_eq!(datagrams.not_decrypted > 0, own_key.is_some());
+        assert_eq!(datagrams.not_encrypted > 0, own_key.is_none());
+    }
+}
+
+#[test]
+fn debug_output_does_not_depend_on_the_keys() {
+    let debug = |key| format!("{:?}", config(1, "secret").encrypt(key).accept_key(key));
+    assert_eq!(debug([1; 32]), debug([2; 32]));
+}
+
+#[tokio::test]
 async fn a_group_with_another_secret_is_ignored() {
     let ((one, mut events), (stranger, _)) = (start(1, "secret").await, start(2, "another").await);
     stranger.join([one.address().to_string()]).await.unwrap();

@@ -10,9 +10,11 @@ use quorate_sim::{
     ports::free_udp_addresses,
 };
 
-/// Eight members that know each other.
+/// Members that know each other.
 #[derive(Default)]
 pub(crate) struct Group {
+    addresses: BTreeMap<u64, String>,
+    suspicion_multiplier: u32,
     processes: BTreeMap<u64, Process>,
     seen: BTreeMap<u64, Seen>,
 }
@@ -20,8 +22,10 @@ pub(crate) struct Group {
 /// What a member has reported.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
-    /// The members that are gone, in order.
-    pub(crate) gone: Vec<u64>,
+    /// The members that were declared dead, in order.
+    pub(crate) dead: Vec<u64>,
+    /// How many datagrams were plaintext or had another key, and were rejected for that.
+    pub(crate) rejected: u64,
     /// How many others are up.
     pub(crate) live: usize,
     /// How many others are gone and not forgotten.
@@ -31,18 +35,29 @@ pub(crate) struct Seen {
 }
 
 impl Group {
-    pub(crate) fn start() -> Self {
+    /// Starts up to eight members, without encryption.
+    pub(crate) fn start(size: u64, suspicion_multiplier: u32) -> Self {
         // The others keep sending to the port of a killed member, so no other test may get it.
-        let (mut group, addresses) = (Self::default(), free_udp_addresses::<8>());
-        for (id, address) in (1..).zip(&addresses) {
-            let join = (id > 1).then_some(&addresses[0]);
-            let process = Process::interactive(child("member").args([&id.to_string(), address]).args(join));
-            assert_eq!(process.line(), "ready");
-            group.processes.insert(id, process);
-            group.seen.insert(id, Seen::default());
+        let addresses = (1..).zip(free_udp_addresses::<8>()).collect();
+        let mut group = Self { addresses, suspicion_multiplier, ..Self::default() };
+        for id in 1..=size {
+            group.start_member(id, 0);
         }
         group.wait_for_agreement();
         group
+    }
+
+    /// Starts a member with the settings of a round. It joins the running member with the lowest id.
+    pub(crate) fn start_member(&mut self, id: u64, round: usize) {
+        let seed_address = self.processes.keys().next().map(|other| &self.addresses[other]);
+        let mut command = child("member");
+        command.args([id.to_string(), self.suspicion_multiplier.to_string(), round.to_string()]);
+        command.arg(&self.addresses[&id]).args(seed_address);
+
+        let process = Process::interactive(&mut command);
+        assert_eq!(process.line(), "ready");
+        self.processes.insert(id, process);
+        self.seen.insert(id, Seen::default());
     }
 
     /// Kills a member with SIGKILL.
@@ -52,7 +67,11 @@ impl Group {
 
     #[cfg(unix)]
     pub(crate) fn signal(&self, whom: impl Fn(u64) -> bool, signal: &str) {
-        self.processes.iter().filter(|(id, _)| whom(**id)).for_each(|(_, process)| process.signal(signal));
+        for (id, process) in &self.processes {
+            if whom(*id) {
+                process.signal(signal);
+            }
+        }
     }
 
     pub(crate) const fn seen(&self) -> &BTreeMap<u64, Seen> {
@@ -89,8 +108,9 @@ impl Seen {
     fn update(&mut self, report: &str) {
         let words: Vec<&str> = report.split(' ').collect();
         match words[..] {
-            ["gone", id] => self.gone.push(id.parse().unwrap()),
-            ["view", live, remembered, sum] => {
+            ["dead", id] => self.dead.push(id.parse().unwrap()),
+            ["view", live, remembered, sum, rejected] => {
+                self.rejected = rejected.parse().unwrap();
                 self.live = live.parse().unwrap();
                 self.remembered = remembered.parse().unwrap();
                 self.sum = sum.parse().unwrap();

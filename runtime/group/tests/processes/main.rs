@@ -1,4 +1,4 @@
-//! Eight processes, some of which are killed or stopped by signals.
+//! Groups of processes, some of which are killed, restarted, or stopped by signals.
 //!
 //! The members run this same program, so it has its own `main`.
 #![allow(
@@ -20,6 +20,7 @@ fn main() -> ExitCode {
     run_if_child("member", member::run);
     run_tests!([
         test("a_killed_member_is_reported_by_all_others", a_killed_member_is_reported_by_all_others),
+        test("rolling_restarts_encrypt_and_rotate_the_key", rolling_restarts_encrypt_and_rotate_the_key),
         // Only Unix has signals that suspend a process.
         #[cfg(unix)]
         test("members_that_were_forgotten_return", members_that_were_forgotten_return),
@@ -27,19 +28,44 @@ fn main() -> ExitCode {
 }
 
 fn a_killed_member_is_reported_by_all_others() {
-    let mut group = group::Group::start();
+    let mut group = group::Group::start(8, 4);
     group.kill(5);
-    group.wait_for("everybody misses the killed member", |id, seen| id == 5 || !seen.gone.is_empty());
+    group.wait_for("everybody misses the killed member", |id, seen| id == 5 || !seen.dead.is_empty());
     for (id, seen) in group.seen() {
         let expected: &[u64] = if *id == 5 { &[] } else { &[5] };
-        assert_eq!(seen.gone, expected, "what member {id} has reported as gone");
+        assert_eq!(seen.dead, expected, "what member {id} has reported as dead");
+    }
+}
+
+fn rolling_restarts_encrypt_and_rotate_the_key() {
+    // The suspicion timeout outlasts a restart on a busy host. Rejected datagrams show a mismatch long before.
+    let mut group = group::Group::start(3, 50);
+    for round in 1..member::ROUNDS.len() {
+        for id in 1..=3 {
+            group.kill(id);
+            group.start_member(id, round);
+            group.wait_for_agreement();
+            for seen in group.seen().values() {
+                assert!(seen.dead.is_empty() && seen.rejected == 0, "round {round}, member {id}: {seen:?}");
+            }
+        }
+    }
+
+    // Processes that send plaintext, or use the old key, can no longer join.
+    for (seed, round) in [(1, 0), (2, 4)] {
+        group.start_member(4, round);
+        group.wait_for("the join is rejected", |id, seen| id != seed || seen.rejected > 0);
+        assert!(group.seen()[&seed].live <= 2);
+        assert_eq!(group.seen()[&4].live, 0);
+        group.kill(4);
+        group.kill(seed); // the next process joins a member that has rejected nothing yet
     }
 }
 
 /// Half of the group is stopped until the others have forgotten it.
 #[cfg(unix)]
 fn members_that_were_forgotten_return() {
-    let mut group = group::Group::start();
+    let mut group = group::Group::start(8, 4);
     let is_stopped = |id: u64| id % 2 == 0;
     group.signal(is_stopped, "STOP");
     group.wait_for("half of the group is forgotten", |id, seen| {
