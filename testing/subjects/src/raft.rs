@@ -37,9 +37,11 @@ mod api {
     use quorate_machine::NodeId;
     use quorate_sim::View;
 
+    #[cfg(feature = "raft")]
+    pub(super) use quorate_raft::Message;
     pub(super) use quorate_raft::{
-        Command, Config, Entry, Event, Image, Index, LogId, Message, Payload, Raft as Log, Record, Refusal,
-        Role, Status, Term,
+        Command, Config, Entry, Event, Image, Index, LogId, Payload, Raft as Log, Record, Refusal, Role,
+        Status, Term,
     };
 
     pub(super) fn has_quorum(
