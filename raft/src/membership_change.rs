@@ -295,6 +295,8 @@ impl Raft {
             Body::Append { .. }
                 | Body::Snapshot { .. }
                 | Body::Commit { .. }
+                | Body::Forwarded { .. }
+                | Body::AnsweredRead { .. }
                 | Body::PreVote { .. }
                 | Body::PreVoted { .. }
                 | Body::Vote { .. }

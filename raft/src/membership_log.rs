@@ -39,7 +39,7 @@ pub(crate) struct MembershipLog {
     /// The position of `own_id` in `replicas`, or [`Self::NO_SLOT`]. Both are derived from `current`, by
     /// [`Self::list_replicas`] alone.
     own_slot: usize,
-    /// The index of the latest committed membership without this node that a leader has reported.
+    /// The index of the latest committed membership without this node that another node has reported.
     removed_at: Index,
 }
 
@@ -117,7 +117,7 @@ impl MembershipLog {
         self.removed_at = self.removed_at.max(at);
     }
 
-    /// Whether a leader has reported a removal of this node that its own log has not reached.
+    /// Whether another node has reported a removal of this node that its own log has not reached.
     pub(crate) fn is_reported_removed(&self, committed: Index) -> bool {
         self.removed_at > committed
     }

@@ -6,6 +6,8 @@
 //! committed change. Those entries may be compacted, so it also sends a notice, which lasts until the node
 //! restarts. The leader keeps no state for this: if a message is lost, the removed node sends pre-vote
 //! requests again.
+//!
+//! A node that was down may not know the leader, so followers send the notice too.
 
 use quorate_machine::NodeId;
 
@@ -29,16 +31,23 @@ impl Raft {
             && self.membership.slot_of(node) == MembershipLog::NO_SLOT
     }
 
-    /// Responds to a pre-vote request, if it comes from a removed node.
-    pub(crate) fn report_removal(&self, to: NodeId, out: &mut impl Effects) {
-        if !self.is_removed(to) {
+    /// Responds to a pre-vote request, if it comes from a removed node. Its log ends with `last`.
+    pub(crate) fn report_removal(&self, to: NodeId, last: LogId, out: &mut impl Effects) {
+        if self.membership.slot_of(to) != MembershipLog::NO_SLOT {
             return;
         }
+
+        // A node with later entries may have been added by one that this follower lacks.
+        let is_behind = self.log.id_at(self.committed).is_some_and(|committed| last <= committed);
+        let leads = self.leading().is_some();
         let at = self.members().at();
-        if at <= self.committed {
+        if at <= self.committed && (leads || is_behind) {
             self.notify(to, Notice::Removed { at }, out);
         }
-        self.notify(to, Notice::QuerySupport { supports: Support::ALL }, out);
+
+        if leads {
+            self.notify(to, Notice::QuerySupport { supports: Support::ALL }, out);
+        }
     }
 
     /// Sends a removed node the entries after `last` in its log. If the logs do not match there, it responds

@@ -1,6 +1,7 @@
 //! All tests of Raft in one program, so that what they share is compiled and linked once.
 
 mod codec;
+mod departures;
 mod disk;
 mod explore;
 mod figure_2;

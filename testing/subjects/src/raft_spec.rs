@@ -9,6 +9,7 @@
     expect(dead_code, reason = "the store has events of its own, and reports nothing")
 )]
 
+mod departures;
 mod elections;
 mod logs;
 mod membership;
@@ -98,6 +99,8 @@ struct Node {
     committed: Index,
     is_leader: bool,
     snapshot_on_disk: LogId,
+    /// How many messages of non-members it has ignored since its start.
+    ignored_messages: u64,
     in_term: InTerm,
     reads: reads::Reads,
     /// The term of the last leader that it has followed, and when it last received that leader's message.
@@ -155,11 +158,18 @@ impl Spec {
         let mut node = core::mem::take(self.nodes.entry(step.now.id).or_default());
         self.input(&mut node, step)?;
         self.transition(&mut node, step)?;
+        node.check_response(step)?;
+
+        let mut reports_removal = false;
         for output in outputs {
             self.election_output(&node, step, &output)?;
             self.replication_output(&node, step, &output)?;
             self.read_output(&mut node, step, &output)?;
+            self.departure_output(&node, step, &output)?;
+            reports_removal |= output.removal_notice().is_some();
         }
+        rule("every member notifies a removed node", reports_removal || !step.owes_removal_notice())?;
+
         self.nodes.insert(step.now.id, node);
         Ok(())
     }

@@ -1,0 +1,130 @@
+//! Nodes that are removed, and leaders that step down.
+#![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use quorate_raft::{
+    Body, Index, Lab, NodeId, Refusal, Role,
+    node::{Change, Command, Event, RaftNode},
+};
+
+use crate::node::{A, B, C, D, MILLI, SECOND, add, builder, cluster, node, outcome, rejection};
+
+fn write() -> Command {
+    Command::Propose("x".into())
+}
+
+fn add_learner(lab: &mut Lab<RaftNode>, id: NodeId) {
+    lab.submit(A, Command::ChangeMembership(vec![Change::AddLearner { id, address: "new".into() }]));
+    lab.run(SECOND);
+}
+
+/// The leader still responds when its followers' latest membership no longer has it.
+#[test]
+pub(crate) fn removing_the_leader_leaves_no_write_unknown() {
+    for changes in [vec![Change::Remove { id: A }], vec![Change::Remove { id: A }, add(D)]] {
+        let mut lab = cluster(|builder| builder);
+        for id in [A, B, C, D] {
+            lab.delay_disk(id, 5 * MILLI);
+        }
+
+        lab.submit(A, Command::ChangeMembership(changes));
+        for nth in 0..200 {
+            lab.submit_after(nth * MILLI, B, write());
+        }
+        lab.run(200 * MILLI);
+        assert_eq!(node(&lab, A).role(), Role::Follower);
+        lab.run(SECOND);
+
+        let events = lab.take_events();
+        let successes = events.iter().filter(|event| matches!(event, (B, Event::Proposed { .. })));
+        assert_eq!(successes.count(), 200);
+    }
+}
+
+/// `A` does not know `D`, so it asks only followers. Its uncommitted entries may reach beyond the change.
+#[test]
+pub(crate) fn a_replaced_node_learns_of_its_removal_while_its_replacement_leads() {
+    for uncommitted in [0, 50] {
+        let mut lab = cluster(|builder| builder);
+        lab.lose(|from, to, _| from == A || to == A);
+        for _ in 0..uncommitted {
+            lab.submit(A, write());
+        }
+        lab.run(2 * SECOND);
+        lab.crash(A);
+
+        let leader = node(&lab, B).status().leader.unwrap();
+        lab.submit(leader, Command::ChangeMembership(vec![Change::Remove { id: A }, add(D)]));
+        lab.submit_after(SECOND, leader, Command::TransferLeadership(Some(D)));
+        lab.run(2 * SECOND);
+        assert_eq!(node(&lab, D).role(), Role::Leader);
+
+        lab.lose(|_, _, _| false);
+        lab.start(A, builder(A)).unwrap();
+        lab.run(2 * SECOND);
+        assert_eq!(rejection(&mut lab, A, &write()), Refusal::NotAMember { node: A });
+    }
+}
+
+/// `C` has missed the addition of `D`, which has the log but no commit index.
+#[test]
+pub(crate) fn a_follower_that_is_behind_reports_no_removal_to_a_new_member() {
+    let mut lab = cluster(|builder| builder);
+    lab.lose(|_, to, _| to == C);
+    add_learner(&mut lab, D);
+
+    lab.crash(A);
+    lab.crash(B);
+    lab.lose(|_, _, _| false);
+    lab.start_with(D, |mut image, seed, now| {
+        image.committed = Index::ZERO;
+        builder(D).start(image, seed, now)
+    })
+    .unwrap();
+    lab.run(2 * SECOND);
+    assert_eq!(rejection(&mut lab, D, &write()), Refusal::NoLeader);
+}
+
+/// The removal of `D` reaches no follower's disk, and is lost with the leader.
+#[test]
+pub(crate) fn an_uncommitted_removal_is_not_reported() {
+    let mut lab = cluster(|builder| builder);
+    add_learner(&mut lab, D);
+    for id in [B, C] {
+        lab.delay_disk(id, 10 * SECOND);
+    }
+    lab.submit(A, Command::ProposeAll(vec!["x".into(); 10]));
+    lab.submit(A, Command::ChangeMembership(vec![Change::Remove { id: D }]));
+    lab.run(900 * MILLI);
+
+    lab.crash(A);
+    for id in [B, C] {
+        lab.start(id, builder(id)).unwrap();
+        lab.delay_disk(id, MILLI);
+    }
+    lab.run(10 * SECOND);
+
+    assert!(node(&lab, B).members().learners().contains(&D));
+    let read = outcome(&mut lab, D, Command::Read);
+    assert!(matches!(read, Event::Readable { .. }), "{read:?}");
+}
+
+/// `A` receives nothing from later leaders, so it repeats its `TimeoutNow` while `C` has a lease.
+#[test]
+pub(crate) fn a_repeated_invitation_does_not_end_a_later_lease() {
+    let mut lab = cluster(|builder| builder.lease_reads(true));
+    lab.lose(|_, to, message| to == A && matches!(message.body, Body::Append { .. }));
+    for (leader, successor) in [(A, B), (B, C)] {
+        lab.submit(leader, Command::TransferLeadership(Some(successor)));
+        lab.submit(successor, Command::Read);
+        lab.run(20 * MILLI);
+    }
+    outcome(&mut lab, C, Command::Read);
+
+    lab.lose(|from, to, _| from == C || to == C);
+    lab.run(40 * MILLI);
+    lab.submit(B, write());
+    lab.run(20 * MILLI);
+
+    let Event::Readable { index, .. } = outcome(&mut lab, C, Command::Read) else { panic!("no lease") };
+    assert!(node(&lab, B).status().committed <= index, "the read is stale");
+}

@@ -1,0 +1,67 @@
+//! Leaders that step down (thesis §3.10), and nodes that are removed (thesis §4.2.2).
+
+use quorate_machine::NodeId;
+use quorate_raft::{Body, Index, Message};
+
+use super::{Checked, NOTICE, Node, Output, Spec, Step, rule};
+
+impl Spec {
+    pub(super) fn departure_output(&self, node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
+        if let Some((removed, at)) = output.removal_notice() {
+            let entry = self.logs.entry(self.committed, at);
+            rule("a removal is committed before it is reported", entry.is_some())?;
+
+            let members = entry.and_then(|entry| self.logs.members(entry));
+            let is_member = members.is_some_and(|members| members.addresses().contains_key(&removed));
+            rule("no member is reported as removed", !is_member)?;
+        }
+
+        let Output::Send(_, Message { term, body }) = output else { return Ok(()) };
+        if matches!(
+            body,
+            Body::Forwarded { incarnation: NOTICE, .. } | Body::Commit { committed: Index::ZERO }
+        ) {
+            let has_led = self.logs.terms.get(term).is_some_and(|branch| branch.leader == step.now.id);
+            let still_leads = node.is_leader && node.term == *term;
+            rule("only a leader that has stepped down releases its followers", has_led && !still_leads)?;
+        }
+        Ok(())
+    }
+}
+
+impl Node {
+    /// A leader that is being removed still responds. Ignoring it is safe, but makes commands fail.
+    pub(super) fn check_response(&mut self, step: &Step<'_>) -> Checked {
+        let is_ignored = step.now.counters.strangers > self.ignored_messages;
+        self.ignored_messages = step.now.counters.strangers;
+
+        let Some((from, message)) = step.received else { return Ok(()) };
+        let is_response = matches!(message.body, Body::Forwarded { .. } | Body::AnsweredRead { .. });
+        let is_expected = is_response && step.now.leader == Some(from);
+        rule("a follower accepts the responses of its leader", !(is_expected && is_ignored))
+    }
+}
+
+impl Step<'_> {
+    /// Whether this is a pre-vote request of a node whose log ends before its committed removal.
+    pub(super) fn owes_removal_notice(&self) -> bool {
+        let Some((from, Message { term, body: Body::PreVote { last } })) = self.received else {
+            return false;
+        };
+        let members = self.raft.members();
+        let is_removed = members.at() <= self.now.committed && !members.addresses().contains_key(&from);
+        let is_behind = last.index < members.at() && Some(last.term) <= self.raft.term_at(self.now.committed);
+        *term == self.now.term && is_removed && is_behind
+    }
+}
+
+impl Output<'_> {
+    /// The receiver, and the index of the membership without it.
+    pub(super) const fn removal_notice(&self) -> Option<(NodeId, Index)> {
+        let Self::Send(to, message) = self else { return None };
+        match message.body {
+            Body::AnsweredRead { incarnation: NOTICE, sequence: 2, index } => Some((*to, index)),
+            _ => None,
+        }
+    }
+}
