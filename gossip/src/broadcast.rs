@@ -96,6 +96,14 @@ impl core::hash::Hash for Parent {
     }
 }
 
+/// How far a member has acknowledged this node's own broadcasts.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Progress {
+    /// The highest number that it has acknowledged.
+    pub(crate) number: u64,
+    last_ack: Time,
+}
+
 /// The broadcasts received from one origin, for deduplication.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Received {
@@ -229,6 +237,10 @@ impl Gossip {
         let is_own = matches!(broadcast.parent, Parent::Caller(_));
         for (subrange, delegate) in delegates {
             broadcast.unacked.push(subrange);
+            if is_own && broadcast.attempts > 0 && self.is_still_queued(now, errand, delegate) {
+                continue;
+            }
+
             // If only the link to a member is broken, another node can reach it. If most links are, finding
             // that node takes more tries.
             let is_detour = is_own && broadcast.attempts % 2 == 1;
@@ -254,6 +266,13 @@ impl Gossip {
         let wait = self.config.probe_timeout.saturating_mul(depth * broadcast.attempts.min(4));
         self.timers.add(now + wait, Timer::Tell(errand));
         self.broadcasts.insert(errand, broadcast);
+    }
+
+    /// Whether a member is still acknowledging earlier broadcasts, and has acknowledged no later one. Then
+    /// this one is probably not lost, and a copy would only keep a full link full.
+    fn is_still_queued(&self, now: Time, errand: Errand, member: NodeId) -> bool {
+        let Some(progress) = self.broadcast_progress.get(&member) else { return false };
+        progress.number < errand.number && now.since(progress.last_ack) < self.config.probe_timeout
     }
 
     /// Retries the unacknowledged subranges. They are halved, since a smaller subrange depends on fewer
@@ -298,7 +317,14 @@ impl Gossip {
     }
 
     /// Handles the acknowledgement of a subrange, which also covers all subranges within it.
-    pub(crate) fn on_told(&mut self, subrange: Errand, out: &mut OutboxOf<Self>) {
+    pub(crate) fn on_told(&mut self, now: Time, from: NodeId, subrange: Errand, out: &mut OutboxOf<Self>) {
+        if subrange.origin == self.config.id && subrange.number <= self.broadcast_number {
+            let progress =
+                self.broadcast_progress.entry(from).or_insert(Progress { number: 0, last_ack: now });
+            progress.number = progress.number.max(subrange.number);
+            progress.last_ack = now;
+        }
+
         let of_message =
             Errand { first: 0, last: 0, ..subrange }..=Errand { first: u64::MAX, last: u64::MAX, ..subrange };
         let mut done = Vec::new();

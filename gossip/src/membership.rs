@@ -211,6 +211,7 @@ impl Gossip {
     fn forget(&mut self, id: NodeId) {
         self.gone.remove(&id);
         self.updates.drop(id);
+        self.broadcast_progress.remove(&id);
         self.received.remove(&id);
         self.published.remove(&id);
         if let Some((status, address)) = self.table.get(id).map(|row| (row.status, row.address.clone())) {

@@ -5,7 +5,7 @@ use quorate_machine::{Agenda, Aside, Clock, Durable, NodeId, OutboxOf, Rng, Time
 
 use crate::{
     anti_entropy::Comparison,
-    broadcast::{Broadcast, Errand, Received},
+    broadcast::{Broadcast, Errand, Progress, Received},
     builder::{Builder, Tuning},
     claim::{Claim, Status, Version},
     config::{Config, ConfigError},
@@ -103,6 +103,7 @@ pub struct Gossip {
     /// The number of broadcasts that this node has started.
     pub(crate) broadcast_number: u64,
     pub(crate) broadcasts: BTreeMap<Errand, Broadcast>,
+    pub(crate) broadcast_progress: BTreeMap<NodeId, Progress>,
     pub(crate) received: BTreeMap<NodeId, Received>,
     /// The live members that joined most recently, the newest last.
     pub(crate) newest: Vec<NodeId>,
@@ -204,6 +205,7 @@ impl Gossip {
             tombstones: BTreeMap::new(),
             broadcast_number: 0,
             broadcasts: BTreeMap::new(),
+            broadcast_progress: BTreeMap::new(),
             received: BTreeMap::new(),
             newest: Vec::new(),
             is_full: false,

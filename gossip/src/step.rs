@@ -60,6 +60,9 @@ impl Machine for Gossip {
         for (node, suspicion) in &self.suspicions {
             (node, suspicion.suspected_by()).hash(&mut hasher);
         }
+        for (node, progress) in &self.broadcast_progress {
+            (node, progress.number).hash(&mut hasher);
+        }
     }
 }
 
@@ -114,7 +117,7 @@ impl Gossip {
                 self.on_keys(now, from, (node, life), Page::decode(after, upto, entries), out);
             }
             Body::Tell { errand, message } => self.on_tell(now, from, errand, message, out),
-            Body::Told(subrange) => self.on_told(subrange, out),
+            Body::Told(subrange) => self.on_told(now, from, subrange, out),
         }
     }
 
