@@ -231,15 +231,20 @@ impl Table {
 
     /// Up to `count` different live nodes other than `except`, each with the same probability.
     pub(crate) fn sample(&self, rng: &mut Rng, count: usize, except: Option<NodeId>) -> Vec<NodeId> {
-        let all = self.live.len();
-        let mut places = Vec::with_capacity(count + 1);
-        // R. Floyd's algorithm. One more is drawn, in case `except` is among them.
-        for last in all.saturating_sub(count + 1)..all {
-            let place = usize::try_from(rng.below(last as u64 + 1)).unwrap_or(0);
-            places.push(if places.contains(&place) { last } else { place });
+        let excluded = except.and_then(|id| self.get(id)).map_or(usize::MAX, |row| row.place as usize);
+        let candidates = if excluded < self.live.len() { self.live.len() - 1 } else { self.live.len() };
+        let candidate = |nth: usize| {
+            let place = if nth < excluded { nth } else { nth + 1 };
+            self.rows[self.live[place] as usize].id
+        };
+
+        // R. Floyd's algorithm. The set is uniformly random, but its order is not: do not truncate it.
+        let mut chosen = Vec::with_capacity(count);
+        for last in candidates.saturating_sub(count)..candidates {
+            let id = candidate(usize::try_from(rng.below(last as u64 + 1)).unwrap_or(0));
+            chosen.push(if chosen.contains(&id) { candidate(last) } else { id });
         }
-        let ids = places.into_iter().map(|place| self.rows[self.live[place] as usize].id);
-        ids.filter(|id| Some(*id) != except).take(count).collect()
+        chosen
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {

@@ -52,6 +52,37 @@ pub(crate) fn a_round_of_gossip_reaches_as_many_members_as_the_fanout() {
 }
 
 #[test]
+pub(crate) fn all_members_get_their_share_of_gossip_and_indirect_probes() {
+    let mut updates = BTreeMap::<NodeId, u32>::new();
+    let mut relays = BTreeMap::<NodeId, u32>::new();
+    for seed in 0..400 {
+        let mut node = Stepper::new(lan().start(seed, Time::ZERO).expect("valid settings"));
+        node.poll(Time::ZERO); // the first probe finds no member
+        for id in 2..8 {
+            receive(&mut node, claim(id, 0, "address"), Body::News, Vec::new());
+        }
+
+        for now in [SECOND / 5, SECOND, SECOND * 3 / 2].map(|elapsed| Time::ZERO + elapsed) {
+            while let Some(effect) = node.poll(now) {
+                let Effect::Send { to, message } = effect else { continue };
+                if let Body::Relay { target, .. } = message.body {
+                    assert_ne!(to, target);
+                    *relays.entry(to).or_default() += 1;
+                } else if message.body == Body::News {
+                    *updates.entry(to).or_default() += 1;
+                }
+            }
+        }
+    }
+
+    for counts in [updates, relays] {
+        let share = counts.values().sum::<u32>() / 6;
+        assert_eq!(counts.len(), 6, "{counts:?}");
+        assert!(counts.values().all(|count| count.abs_diff(share) < share / 5), "{counts:?}");
+    }
+}
+
+#[test]
 pub(crate) fn a_failed_probe_is_repeated_by_the_configured_number_of_members() {
     for (builder, count) in [(lan(), 3), (lan().indirect_probes(0), 0), (lan().indirect_probes(7), 7)] {
         let mut node = node_among(builder, 15);
@@ -78,6 +109,28 @@ fn lab(nodes: u64, builder: impl Fn(NodeId, String) -> Builder) -> Lab<Gossip> {
 fn next_gone(lab: &mut Lab<Gossip>) -> Option<Why> {
     let mut events = core::iter::from_fn(|| lab.next_event(100 * SECOND));
     events.find_map(|(_, event)| if let Event::Gone { why, .. } = event { Some(why) } else { None })
+}
+
+/// A receiver deduplicates within a window, and would acknowledge an older broadcast without delivering it.
+#[test]
+pub(crate) fn a_lost_broadcast_is_delivered_although_many_later_ones_overtake_it() {
+    let mut lab = lab(2, Builder::lan);
+    lab.run(10 * SECOND);
+    lab.take_events();
+
+    lab.lose(|_, _, message| matches!(message.body, Body::Tell { errand, .. } if errand.number == 1));
+    for nth in 0..100 {
+        lab.submit(NodeId(1), Command::Tell(nth.to_string().into()));
+        lab.run(SECOND / 100);
+    }
+    lab.lose(|_, _, _| false);
+    lab.run(10 * SECOND);
+
+    let events = lab.take_events();
+    let confirmed = events.iter().filter(|(_, event)| matches!(event, Event::Done { .. })).count();
+    let delivered = events.iter().filter(|(_, event)| matches!(event, Event::Told { .. })).count();
+    assert_eq!(delivered, confirmed);
+    assert_eq!(confirmed, 64, "the others are rejected");
 }
 
 #[test]
@@ -311,4 +364,34 @@ pub(crate) fn steady_writes_do_not_stop_anti_entropy() {
 pub(crate) fn a_node_finishes_joining_under_steady_writes() {
     let seconds = comparisons_under_steady_writes(&mut node_among(lan(), 1));
     assert!(seconds.len() <= 12, "it has compared in the seconds {seconds:?}");
+}
+
+/// The link takes 100 ms for each broadcast, so most wait longer than the retransmission timeout.
+#[test]
+pub(crate) fn only_the_lost_broadcast_is_resent_on_a_slow_link() {
+    let mut node = node_among(lan().suspicion_multiplier(64), 1);
+    for _ in 0..30 {
+        node.submit(Time::ZERO, Command::Tell("message".into()));
+    }
+
+    let mut link = Vec::new();
+    for (nth, millis) in (0..3_000).step_by(100).enumerate() {
+        for message in sent_at(&mut node, millis) {
+            if let Body::Tell { errand, .. } = message.body {
+                link.push(errand);
+            }
+        }
+        if link[nth].number != 2 {
+            let ack = Message {
+                sender: claim(2, 0, "address"),
+                sum: 0,
+                body: Body::Told(link[nth]),
+                claims: Vec::new(),
+            };
+            node.receive(Time::ZERO + Duration::from_millis(millis), NodeId(2), ack);
+        }
+    }
+
+    let resent: Vec<_> = link[30..].iter().map(|errand| errand.number).collect();
+    assert_eq!(resent, [2, 2]);
 }
