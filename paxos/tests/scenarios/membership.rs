@@ -289,3 +289,95 @@ pub fn a_former_leader_does_not_reject_what_it_has_appended() {
     lab.pass(ELECTION);
     assert_eq!((outcome(&lab, follower, tag), lab.applied(follower).len()), (Some("proposed"), 1));
 }
+
+/// The follower pauses right after its promise, so the new ballot's first heartbeat arrives before the overdue
+/// wake that would end the batch.
+#[test]
+pub fn an_overdue_batch_is_not_retransmitted_in_the_next_ballot() {
+    let mut lab = Lab::new(3);
+    let leader = lab.elect();
+    let [follower, _] = others(leader);
+    lab.pass(ELECTION);
+    lab.net.lose(|_, _, message| matches!(message.body, Body::Forwarded { .. }));
+    lab.propose(follower, "a");
+    lab.pass(Duration::from_millis(5));
+
+    let promised = |lab: &Lab| lab.net.disk(follower).expect("a known node").promised;
+    let old_ballot = promised(&lab);
+    lab.net.submit(leader, Command::ChangeVoters(voters(&[1, 2, 3])));
+    let deadline = lab.net.now() + ELECTION;
+    while promised(&lab) == old_ballot {
+        assert!(lab.net.now() < deadline, "the change begins a ballot");
+        lab.net.next_step(deadline);
+    }
+
+    lab.net.pause(follower);
+    lab.pass(ELECTION / 2);
+    lab.net.resume(follower);
+    lab.pass(3 * ELECTION);
+    assert_eq!(lab.applied(leader), ["a"]);
+}
+
+/// A follower proposes once per millisecond, while the leader or that follower is removed or replaced.
+#[test]
+pub fn a_removal_on_a_healthy_network_leaves_no_proposal_unknown() {
+    // The leader, the proposing follower, the other follower and a joining node.
+    for remaining in [&[1, 2][..], &[1, 2, 3], &[0, 2], &[2, 3]] {
+        for sync in [5, 40].map(Duration::from_millis) {
+            let mut lab = Lab::with(&[1, 2, 3, 4], &[1, 2, 3], |_| {});
+            let leader = lab.elect();
+            let [follower, third] = others(leader);
+            let nodes = [leader, follower, third, id(4)];
+            let ids: Vec<u64> = remaining.iter().map(|nth| nodes[*nth].0).collect();
+            lab.pass(ELECTION);
+            lab.net.delay(|_, _, _| Duration::from_millis(2));
+            lab.net.delay_disk(leader, Duration::from_millis(5));
+            lab.net.delay_disk(follower, sync);
+
+            lab.change_when_ready(leader, &ids);
+            let mut tags = Vec::new();
+            for _ in 0..100 {
+                tags.push(lab.propose(follower, "a"));
+                lab.pass(Duration::from_millis(1));
+            }
+            assert_eq!(*lab.log(third).voters(), voters(&ids));
+            lab.pass(5 * ELECTION);
+
+            let count = |kind| tags.iter().filter(|tag| outcome(&lab, follower, **tag) == Some(kind)).count();
+            let committed = lab.applied(third).len();
+            assert!(committed > 0);
+            assert_eq!(count("proposed"), committed, "{remaining:?}, {sync:?}");
+            assert_eq!(count("refused"), tags.len() - committed, "{remaining:?}, {sync:?}");
+        }
+    }
+}
+
+/// It does not know the leader, so it must learn of its removal from a follower.
+#[test]
+pub fn a_node_that_was_replaced_while_down_learns_of_it_while_its_replacement_leads() {
+    for is_compacted in [false, true] {
+        let mut lab = Lab::with(&[1, 2, 3, 4], &[1, 2, 3], |config| config.log_keep_entries = 0);
+        let replaced = lab.elect();
+        let stay = others(replaced);
+        lab.crash(replaced);
+        let leader = lab.elect();
+        lab.net.lose(|from, _, message| from != id(4) && matches!(message.body, Body::Ask | Body::Prepare));
+        lab.change_when_ready(leader, &[stay[0].0, stay[1].0, 4]);
+        lab.pass(10 * ELECTION);
+        if is_compacted {
+            for node in stay {
+                let upto = lab.status(node).delivered;
+                lab.net.submit(node, Command::Compact { upto, parts: vec!["a".into()] });
+            }
+        }
+
+        lab.net.lose(|_, _, _| false);
+        lab.start(replaced);
+        let tag = lab.propose(replaced, "a");
+        lab.pass(3 * ELECTION);
+
+        assert_eq!(lab.leader(), Some(id(4)));
+        let end = lab.events(replaced).iter().find(|event| event.tag() == Some(tag));
+        assert!(matches!(end, Some(Event::Refused { refusal: Refusal::NotAMember, .. })), "{end:?}");
+    }
+}
