@@ -30,10 +30,11 @@ pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
 /// The interface of the replicated log, for the files that several clusters share.
 mod api {
     use quorate_machine::NodeId;
+    #[cfg(feature = "paxos")]
+    pub(super) use quorate_paxos::log::Message;
     pub(super) use quorate_paxos::{
         log::{
-            Command, Config, Entry, Event, Image, Index, Log, LogId, Message, Payload, Record, Refusal, Role,
-            Status,
+            Command, Config, Entry, Event, Image, Index, Log, LogId, Payload, Record, Refusal, Role, Status,
         },
         synod::Ballot as Term,
     };
