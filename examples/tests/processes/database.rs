@@ -7,6 +7,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
+use quorate_sim::harness::Process;
 use tempfile::TempDir;
 
 /// The directory with the programs of PostgreSQL's server: where Debian installs them, or else in `PATH`.
@@ -69,6 +70,19 @@ impl Database {
         let answer = ask(&self.programs, self.port, sql).expect("an answer of the database");
         answer.lines().last().map_or(0, |line| line.parse().expect("a number"))
     }
+
+    /// Rolls back all prepared transactions, as an operator might.
+    pub(crate) fn roll_back_prepared(&self) {
+        let names = ask(&self.programs, self.port, "SELECT gid FROM pg_prepared_xacts").unwrap();
+        for name in names.lines() {
+            self.ask(&format!("ROLLBACK PREPARED '{name}'"));
+        }
+    }
+
+    /// Runs statements in the background.
+    pub(crate) fn spawn(&self, sql: &str) -> Process {
+        Process::start(psql(&self.programs, self.port, sql))
+    }
 }
 
 impl Drop for Database {
@@ -84,6 +98,11 @@ impl Drop for Database {
 
 /// Runs `psql`. Returns `None` if it fails.
 fn ask(programs: &Path, port: u16, sql: &str) -> Option<String> {
+    let output = psql(programs, port, sql).output().unwrap();
+    output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
+}
+
+fn psql(programs: &Path, port: u16, sql: &str) -> Command {
     let mut psql = Command::new(programs.join("psql"));
     psql.args([
         "--no-psqlrc",
@@ -93,8 +112,8 @@ fn ask(programs: &Path, port: u16, sql: &str) -> Option<String> {
         "--host=127.0.0.1",
         "--username=postgres",
     ]);
-    let output = psql.arg(format!("--port={port}")).args(["--command", sql, "postgres"]).output().unwrap();
-    output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
+    psql.arg(format!("--port={port}")).args(["--command", sql, "postgres"]);
+    psql
 }
 
 /// A program of the server for a data directory.

@@ -53,8 +53,12 @@ fn main() -> ExitCode {
     run_if_child("warehouse", warehouse::run_node);
     run_tests!([
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
-        // Needs PostgreSQL.
+        // These need PostgreSQL.
         test("transfers::no_money_is_lost_in_postgresql", || run(transfers::no_money_is_lost)).ignored(),
+        test("transfers::a_migration_of_the_accounts_ends", transfers::a_migration_of_the_accounts_ends)
+            .ignored(),
+        test("transfers::a_migration_of_the_commits_ends", transfers::a_migration_of_the_commits_ends)
+            .ignored(),
         test("trips::every_trip_is_booked_or_undone", || run(trips::every_trip_is_booked_or_undone)),
         test("warehouse::survives_kills_and_rejects_bad_requests", || {
             run(warehouse::survives_kills_and_rejects_bad_requests);

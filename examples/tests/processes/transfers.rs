@@ -2,7 +2,7 @@ use std::path::Path;
 
 use quorate_machine::{NodeId, Rng};
 use quorate_sim::{
-    harness::{Process, child},
+    harness::{Process, child, eventually},
     ports::free_addresses,
 };
 
@@ -26,42 +26,39 @@ pub(crate) async fn run_node(arguments: &[&str]) {
 /// Moves money from the accounts of one database to those of another, while the coordinator is killed many
 /// times, and each participant a few times. A killed participant is first restarted from the wrong directory.
 pub(crate) fn no_money_is_lost(kills: u32) {
-    let programs = database::programs();
-    let databases = [Database::start(&programs), Database::start(&programs)];
-    for database in &databases {
-        database.ask(
-            "CREATE TABLE account (owner text PRIMARY KEY, balance bigint NOT NULL CHECK (balance >= 0))",
-        );
-        database.ask("CREATE TABLE committed (name text PRIMARY KEY)");
-        database.ask(&format!(
-            "INSERT INTO account SELECT n, {BALANCE} FROM generate_series(1, {ACCOUNTS}) AS n"
-        ));
-        database.ask("INSERT INTO account VALUES ('poor', 0)");
-    }
+    let databases = [bank(), bank()];
     let folder = tempfile::tempdir().unwrap();
     let nodes = Nodes::new(folder.path(), &databases);
     let mut participants = [Some(nodes.start(2)), Some(nodes.start(3))];
-    let (mut rng, mut transfers, mut left_prepared) = (Rng::new(1), Transfers::default(), 0);
+    let mut rng = Rng::new(1);
+    let mut transfers = Transfers::default();
+    let mut left_prepared = 0;
+
     for nth in 0..kills {
         let mut coordinator = nodes.start(1);
         transfers.insist(&coordinator, 1);
         let typed = transfers.type_some(&coordinator);
-        (0..rng.below(typed)).for_each(|_| transfers.read_next(&coordinator));
+        for _ in 0..rng.below(typed) {
+            transfers.read_next(&coordinator);
+        }
+
         // Every other time a participant goes down, too.
         let down = usize::try_from(nth / 2 % 2).unwrap();
-        let participant = participants[down].take_if(|_| nth % 2 == 1);
         coordinator.kill();
-        if participant.map(drop).is_some() {
+        if nth % 2 == 1 {
+            participants[down] = None;
             let wrong = tempfile::tempdir().unwrap();
             let stranger = nodes.start_in(wrong.path(), 2 + down);
             stranger.lines().next().expect("it has cleaned up its database");
         }
+
         for line in coordinator.lines() {
             transfers.read(&line);
         }
         left_prepared += databases.iter().map(prepared).sum::<i64>();
         participants[down].get_or_insert_with(|| nodes.start(2 + down));
     }
+
     let coordinator = nodes.start(1);
     // Nothing stays locked.
     transfers.insist(&coordinator, ACCOUNTS);
@@ -70,7 +67,8 @@ pub(crate) fn no_money_is_lost(kills: u32) {
 
     let [first, second] =
         databases.each_ref().map(|database| database.ask("SELECT sum(balance)::bigint FROM account"));
-    let (moved, Transfers { typed, done, refused }) = (second - ACCOUNTS * BALANCE, transfers);
+    let moved = second - ACCOUNTS * BALANCE;
+    let Transfers { typed, done, refused } = transfers;
     println!(
         "transfers: {kills} kills of the coordinator, after which {} transactions were prepared on average. Of {typed} transfers {done} were \
          done, {refused} refused, and {} cut off; {moved} have taken effect. The total is {}, and {} prepared transactions are left.",
@@ -84,6 +82,102 @@ pub(crate) fn no_money_is_lost(kills: u32) {
         (done..=typed - refused).contains(&moved),
         "the outcomes that were reported are those in the databases"
     );
+}
+
+/// A migration waits for a prepared transfer, and the next transfer finds the migration ahead of it.
+pub(crate) fn a_migration_of_the_accounts_ends() {
+    let databases = [bank(), bank()];
+    let folder = tempfile::tempdir().unwrap();
+    let nodes = Nodes::new(folder.path(), &databases);
+    let participant = nodes.start(2);
+    let coordinator = nodes.start(1);
+    prepare_transfer(&databases[0], &coordinator);
+    let migration = Migration::start(&databases[0], "account");
+
+    coordinator.send("2 2 1");
+    participant.wait_for("lock timeout");
+
+    let _other_participant = nodes.start(3);
+    migration.finish();
+    coordinator.finish();
+    let total: i64 =
+        databases.iter().map(|database| database.ask("SELECT sum(balance)::bigint FROM account")).sum();
+    assert_eq!(total, 2 * ACCOUNTS * BALANCE);
+}
+
+/// A participant needs the table `committed` when it restarts, and for the outcome of a transaction that is no
+/// longer prepared.
+pub(crate) fn a_migration_of_the_commits_ends() {
+    let databases = [bank(), bank()];
+    let database = &databases[0];
+    let folder = tempfile::tempdir().unwrap();
+    let nodes = Nodes::new(folder.path(), &databases);
+
+    // Without the other participant, the transfer stays undecided until its vote times out.
+    eventually("a transfer in doubt", || {
+        let processes = [nodes.start(1), nodes.start(2)];
+        prepare_transfer(database, &processes[0]);
+        drop(processes);
+        let is_in_doubt = !nodes.start(2).line().starts_with("0 ");
+        is_in_doubt.then_some(())
+    });
+    database.roll_back_prepared();
+    let migration = Migration::start(database, "committed");
+
+    let participant = nodes.start(2);
+    participant.wait_for("in doubt");
+    let coordinator = nodes.start(1);
+    wait_for_row(database, "pg_stat_activity WHERE query LIKE 'SELECT FROM committed%'");
+    coordinator.send("2 2 1");
+    participant.wait_for("lock timeout");
+
+    migration.finish();
+    participant.wait_for("is Abort");
+}
+
+/// An `ALTER TABLE` that waits for its lock.
+struct Migration<'a> {
+    database: &'a Database,
+    psql: Process,
+}
+
+impl<'a> Migration<'a> {
+    /// A reader keeps it waiting until `finish`, even if a transfer that it waits for times out.
+    fn start(database: &'a Database, table: &str) -> Self {
+        database.ask(&format!("BEGIN; LOCK {table} IN ACCESS SHARE MODE; PREPARE TRANSACTION 'reader'"));
+        let psql = database.spawn(&format!("ALTER TABLE {table} ADD COLUMN note text"));
+        wait_for_row(database, "pg_locks WHERE NOT granted");
+        Self { database, psql }
+    }
+
+    fn finish(mut self) {
+        self.database.ask("ROLLBACK PREPARED 'reader'");
+        assert!(self.psql.wait().success());
+    }
+}
+
+fn prepare_transfer(database: &Database, coordinator: &Process) {
+    eventually("a prepared transfer", || {
+        coordinator.send("1 1 1");
+        (prepared(database) > 0).then_some(())
+    });
+}
+
+fn wait_for_row(database: &Database, rows: &str) {
+    let count = format!("SELECT count(*) FROM {rows}");
+    eventually(rows, || (database.ask(&count) > 0).then_some(()));
+}
+
+/// A database with the example's tables.
+fn bank() -> Database {
+    let database = Database::start(&database::programs());
+    database.ask(&format!(
+        "CREATE TABLE account (owner text PRIMARY KEY, balance bigint NOT NULL CHECK (balance >= 0));
+        CREATE TABLE committed (name text PRIMARY KEY);
+        INSERT INTO account SELECT n, {BALANCE} FROM generate_series(1, {ACCOUNTS}) AS n;
+        INSERT INTO account VALUES ('poor', 0)"
+    ));
+    database
 }
 
 fn prepared(database: &Database) -> i64 {
@@ -101,9 +195,13 @@ struct Transfers {
 impl Transfers {
     /// Begins a transfer from each account at once, and returns how many these are. One cannot succeed.
     fn type_some(&mut self, coordinator: &Process) -> u64 {
-        let owners = (1..=ACCOUNTS).map(|owner| owner.to_string()).chain(["poor".to_owned()]);
-        let count = owners.map(|owner| coordinator.send(format!("{owner} {owner} 1"))).count();
-        self.typed += i64::try_from(count).unwrap();
+        for owner in 1..=ACCOUNTS {
+            coordinator.send(format!("{owner} {owner} 1"));
+        }
+        coordinator.send("poor poor 1");
+
+        let count = ACCOUNTS + 1;
+        self.typed += count;
         count.try_into().unwrap()
     }
 
@@ -113,7 +211,9 @@ impl Transfers {
         let mut done_before = i64::MAX;
         while self.done.saturating_sub(done_before) < wanted {
             done_before = self.done;
-            (0..self.type_some(coordinator)).for_each(|_| self.read_next(coordinator));
+            for _ in 0..self.type_some(coordinator) {
+                self.read_next(coordinator);
+            }
         }
     }
 
@@ -122,8 +222,11 @@ impl Transfers {
     }
 
     fn read(&mut self, line: &str) {
-        self.done += i64::from(line.contains(" is done"));
-        self.refused += i64::from(line.contains(" is not done"));
+        if line.contains(" is done") {
+            self.done += 1;
+        } else if line.contains(" is not done") {
+            self.refused += 1;
+        }
     }
 }
 
