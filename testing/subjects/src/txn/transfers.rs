@@ -31,7 +31,8 @@ impl Subject for Transfers {
 
     /// With small limits, nodes are busy and forget early.
     fn config(&self, id: NodeId, plan: &Plan, _: &Account) -> Config {
-        let (vote_timeout, resend_after) = (Duration::from_millis(600), Duration::from_millis(100));
+        let vote_timeout = Duration::from_millis(600);
+        let resend_after = Duration::from_millis(100);
         let open_max = match plan.seed / 2 % 4 {
             0 => 1,
             1 => 4,
@@ -64,7 +65,8 @@ impl Subject for Transfers {
             (1..=3).map(NodeId).filter(|_| rng.below(4) > 0).map(|node| (node, 0)).collect();
         if let [first, .., last] = &mut shares[..] {
             let amount = i64::try_from(rng.below(80)).unwrap_or(0);
-            (first.1, last.1) = (-amount, amount);
+            first.1 = -amount;
+            last.1 = amount;
         } else if let [only] = &mut shares[..] {
             only.1 = RENAME;
         }
@@ -81,7 +83,7 @@ impl Subject for Transfers {
     quorate_sim::harness::encode_with_postcard!();
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(Atomicity::default())]
+        vec![Box::new(Atomicity::default()), Box::new(DurableCommits::default())]
     }
 
     fn marks(&self) -> &'static [&'static str] {
@@ -256,7 +258,8 @@ impl App<Commit> for Account {
             }
             Event::Prepare { txn, share } => {
                 let amount = amount(share);
-                let (is_rename, amount) = (amount == RENAME, if amount == RENAME { 0 } else { amount });
+                let is_rename = amount == RENAME;
+                let amount = if amount == RENAME { 0 } else { amount };
                 let reserved: i64 = self.held.values().filter(|amount| **amount < 0).sum();
                 // A participant that is asked again may vote differently.
                 let is_reluctant = answers.rng().below(if is_rename { 3 } else { 16 }) == 0;
@@ -318,6 +321,55 @@ impl Invariant<Transfers> for Atomicity {
                 if known != outcome {
                     return Err(format!("{} hears {event:?}, but others {known:?}", step.node));
                 }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// No message or event announces a commit before its decision is durable.
+#[derive(Debug, Default)]
+struct DurableCommits {
+    /// The transactions for which a coordinator has issued a commit record. A read-only one needs none.
+    recorded: BTreeSet<Txn>,
+    /// Only the first announcement is checked, since the decision is forgotten later.
+    announced: BTreeSet<Txn>,
+}
+
+impl DurableCommits {
+    /// The transaction whose commit this effect announces, if that needs a durable decision.
+    fn announced_by(&self, effect: &Effect<Message, Record, Event>) -> Option<Txn> {
+        match effect {
+            Effect::Send { message: Message { txn, body: Body::Finish(Outcome::Commit), .. }, .. }
+            | Effect::Emit(Event::Finish { txn, outcome: Outcome::Commit }) => Some(*txn),
+            Effect::Emit(Event::Decided { txn, outcome: Outcome::Commit, .. }) => {
+                self.recorded.get(txn).copied()
+            }
+            Effect::Send { .. } | Effect::Emit(_) | Effect::Persist { .. } => None,
+        }
+    }
+}
+
+impl Invariant<Transfers> for DurableCommits {
+    fn name(&self) -> &'static str {
+        "commits are durable before they are announced"
+    }
+
+    fn after(&mut self, view: &View<'_, Transfers>, step: &Step<'_, Transfers>) -> Result<(), String> {
+        let Some(durable) = view.node(step.node).map(quorate_sim::Node::image) else { return Ok(()) };
+        for effect in step.effects {
+            if let Effect::Persist { record: Record::Committed { number, .. }, .. } = effect {
+                self.recorded.insert(Txn { node: step.node, number: *number });
+            }
+        }
+
+        for effect in step.effects {
+            let Some(txn) = self.announced_by(effect) else { continue };
+            let is_first = self.announced.insert(txn);
+            let as_coordinator = txn.node == step.node && durable.committed.contains_key(&txn.number);
+            let as_only_participant = durable.held.get(&txn).is_some_and(|held| held.others.is_empty());
+            if is_first && !as_coordinator && !as_only_participant {
+                return Err(format!("{} announces the commit of {txn}, which is not on its disk", step.node));
             }
         }
         Ok(())
