@@ -1,6 +1,7 @@
 //! All tests of transactions in one program.
 
 mod cancel;
+mod compensations;
 mod costs;
 mod driver;
 mod generated;

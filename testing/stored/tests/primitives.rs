@@ -2,7 +2,7 @@
 //! cooperative termination. The `write.rs` of each release wrote them.
 #![allow(clippy::wildcard_enum_match_arm, reason = "a test matches only the events that it needs")]
 
-use std::time::Duration;
+use std::{sync::mpsc, time::Duration};
 
 use bytes::Bytes;
 use quorate_journal::ReadOnlyFolder;
@@ -132,6 +132,41 @@ fn an_executor_continues_a_generated_plan_and_a_cancellation() {
         outcomes,
         [(2, Err(Failure::Unrecorded)), (1, Ok(vec![Bytes::from("disk 3"), "today".into()]))]
     );
+}
+
+/// The sagas began with `Act::undoable`, whose compensation could not read the id.
+#[test]
+fn the_compensations_of_open_sagas_get_what_their_actions_took() {
+    use quorate_txn::saga::{
+        Act, Config, Job, NotDone, Script,
+        executor::{Event, Executor},
+    };
+    type Deleted = mpsc::Sender<(u32, Option<String>)>;
+
+    let refuse = |_, _: Job<u32>| async { Err::<u32, _>(NotDone::Refused) };
+    let create = |_, _: Job<u32, u32>| async { Ok("today".to_owned()) };
+    let delete = |deleted: Deleted, job: Job<u32, u32>, disk| async move {
+        deleted.send((job.takes, disk))?;
+        Ok(())
+    };
+    let script = Script::new("vm")
+        .stage([Act::undoable("id", refuse, |_, _| async { Ok(()) })])
+        .stage([Act::undoable_with_takes("disk", create, delete).takes("id")])
+        .stage([Act::pivot("boot", refuse)]);
+
+    let node = NODES[0];
+    let mut lab = stored::<Executor>("20208aa5/sagas", &[node]);
+    lab.start(node, Config::new(node, vec![script.plan()])).unwrap();
+    let (sender, deleted) = mpsc::channel();
+    while let Some((_, event)) = lab.next_event(SECOND) {
+        if let Event::Run(run) = event {
+            lab.submit(node, script.execute_now(sender.clone(), &run));
+        }
+    }
+
+    let deleted: Vec<_> = deleted.try_iter().collect();
+    assert_eq!(deleted, [(200, Some("disk 200".into())), (300, None), (100, Some("today".into()))]);
+    assert_eq!(lab.node(node).unwrap().open(), 0);
 }
 
 #[test]

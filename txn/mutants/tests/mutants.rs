@@ -10,6 +10,7 @@ mod hunt;
 #[path = "../../tests"]
 mod tests {
     pub(crate) mod cancel;
+    pub(crate) mod compensations;
     pub(crate) mod driver;
     pub(crate) mod generated;
     pub(crate) mod late;

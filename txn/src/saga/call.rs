@@ -102,7 +102,8 @@ impl Open {
             index: self.compiled.plan.steps()[step].index,
             input: self.input.clone(),
             takes: if undo {
-                self.results(iter::once(step))
+                // The taken steps still have their results, since they are compensated after this one.
+                self.results(iter::once(step).chain(self.compiled.takes(step)))
             } else {
                 self.results(self.compiled.takes(step))
             },

@@ -146,7 +146,9 @@ pub enum ConfigError {
         field: &'static str,
     },
     /// [`Sagas`](super::Sagas) was given a plan that only [`Executor`](super::executor::Executor) can run.
-    #[error("plan {plan} has indexed or generated steps, which need `Executor` instead of `Sagas`")]
+    #[error(
+        "plan {plan} has indexed, generated or `undoable_with_takes` steps, which need `Executor` instead of `Sagas`"
+    )]
     NeedsExecutor {
         /// The plan.
         plan: &'static str,

@@ -50,7 +50,7 @@ impl Durable for Sagas {
     }
 
     fn recover(config: Config, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
-        // `Run` has no field for the index, so a worker could not distinguish these steps.
+        // `Run` has no field for the index of a step, or for the results that a compensation takes.
         if let Some(plan) = config.plans.iter().find(|plan| plan.needs_executor()) {
             return Err(ConfigError::NeedsExecutor { plan: plan.name() }.into());
         }
@@ -205,7 +205,10 @@ impl From<Command> for executor::Command {
 fn old_event(event: executor::Event) -> Option<Event> {
     Some(match event {
         executor::Event::Started { tag, saga } => Event::Started { tag, saga },
-        executor::Event::Run(executor::Run { key, step, input, takes, attempt, .. }) => {
+        executor::Event::Run(executor::Run { key, step, input, mut takes, attempt, .. }) => {
+            if key.undo {
+                takes.entries.retain(|entry| entry.step == step);
+            }
             Event::Run(Run { key, step, input, takes: takes.into_values(), attempt })
         }
         executor::Event::Stuck { key } => Event::Stuck { key },

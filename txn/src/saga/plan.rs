@@ -36,6 +36,8 @@ pub struct Plan {
     ends: Vec<usize>,
     /// The first mismatch among the types of the script that has made this plan. Not part of the fingerprint.
     pub(super) type_error: Option<PlanError>,
+    /// Whether a compensation of that script reads what its step takes. Not part of the fingerprint.
+    pub(super) compensations_take: bool,
     origin: Origin,
 }
 
@@ -110,8 +112,8 @@ impl Step {
         self
     }
 
-    /// Adds a dependency: this step gets the results of all steps with that name, which must be in earlier
-    /// stages. They are compensated only after this one.
+    /// Adds a dependency: this step and its compensation get the results of all steps with that name, which
+    /// must be in earlier stages. They are compensated only after this one.
     #[doc(alias = "depends_on")]
     #[must_use]
     pub fn takes(mut self, step: &'static str) -> Self {
@@ -127,7 +129,14 @@ impl Plan {
     /// Creates a plan without steps. Its steps must not change while it has open sagas: give a changed plan a
     /// new name, and keep the old one.
     pub const fn new(name: &'static str) -> Self {
-        Self { name, steps: Vec::new(), ends: Vec::new(), type_error: None, origin: Origin::Fixed }
+        Self {
+            name,
+            steps: Vec::new(),
+            ends: Vec::new(),
+            type_error: None,
+            compensations_take: false,
+            origin: Origin::Fixed,
+        }
     }
 
     /// A plan whose steps depend on the saga's input. `generate` adds stages to the empty plan that it is
@@ -257,7 +266,7 @@ impl Plan {
     }
 
     pub(super) fn needs_executor(&self) -> bool {
-        self.generator().is_some() || self.steps.iter().any(|step| step.index > 0)
+        self.compensations_take || self.generator().is_some() || self.steps.iter().any(|step| step.index > 0)
     }
 
     /// The valid plan for this input, or `None` if this plan is the same for all inputs.

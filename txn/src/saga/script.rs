@@ -95,9 +95,9 @@ pub struct Act<C, I> {
 
 /// The arguments of a step's function.
 ///
-/// `T` is the type of the results that the step [takes](Act::takes): none, one, or a tuple of several. For a
-/// compensation it is an [`Option`] of its step's result, which is `None` if it is unknown whether the step
-/// has taken effect.
+/// `T` is the type of the results that the step [takes](Act::takes): none, one, or a tuple of several. For the
+/// compensation of [`Act::undoable`] it is an [`Option`] of its step's result, which is `None` if it is unknown
+/// whether the step has taken effect.
 #[doc(alias = "ActionContext")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -181,12 +181,21 @@ type BoxFuture = Pin<Box<dyn Future<Output = Result<Bytes, NotDone>> + Send>>;
 struct Functions<C, I> {
     act: Function<C, I>,
     undo: Option<Function<C, I>>,
+    /// Whether `undo` reads the results that the step takes, followed by the step's own.
+    undo_takes: bool,
     expects: Type,
     /// What other steps take: for an indexed act, `returns_all`.
     returns: Type,
     /// A `Vec` of the function's results.
     returns_all: Type,
     count: Option<Count>,
+}
+
+impl<C, I> Functions<C, I> {
+    /// Whether the function for this call reads the results that its step takes.
+    const fn reads_takes(&self, key: Key) -> bool {
+        !key.undo || self.undo_takes
+    }
 }
 
 impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
@@ -211,6 +220,7 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
             if self.plan.type_error.is_none() {
                 self.plan.type_error = argument.check_types(&earlier).err();
             }
+            self.plan.compensations_take |= functions.undo_takes;
             self.functions.push((functions, argument));
             steps.push(step);
         }
@@ -258,18 +268,12 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         run: &executor::Run,
     ) -> impl Future<Output = executor::Command> + Send + use<C, I> {
         let position = self.position_of(run.step);
-        let takes = position.and_then(|position| {
-            if run.key.undo {
-                return Some(own_result(run.takes.get(run.step)));
-            }
-            let taken = self.plan.steps()[position].takes.iter();
-            taken
-                .map(|step| self.value(&run.takes, self.position_of(step)?))
-                .collect::<Option<Vec<_>>>()
-                .map(|all| all.concat())
-        });
-        let job = Job { key: run.key, index: run.index, input: &*run.input, takes, attempt: run.attempt };
-        let (key, report) = (run.key, self.report(run.key, self.call(context, position, job)));
+        let takes = position.and_then(|position| self.taken(&run.takes, position));
+        let key = run.key;
+        let job = Job { key, index: run.index, input: &*run.input, takes, attempt: run.attempt };
+
+        let called = self.call(context, position, job, run.takes.get(run.step));
+        let report = self.report(key, called);
         async move { executor::Command::Report { key, report: report.await } }
     }
 
@@ -329,28 +333,47 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         Some([postcard::to_allocvec(&all().count()).ok()?, join(all())?].concat())
     }
 
+    /// The results that the act at `position` takes, as one tuple. `None` if an operator has settled one.
+    fn taken(&self, results: &Results, position: usize) -> Option<Vec<u8>> {
+        let mut tuple = Vec::new();
+        for step in &self.plan.steps()[position].takes {
+            tuple.extend(self.value(results, self.position_of(step)?)?);
+        }
+        Some(tuple)
+    }
+
     /// Calls the act at `position`. The job has the key of the call, the stored input, and no results if one is
-    /// settled.
+    /// settled. Only a compensation gets `own_result`.
     fn call(
         &self,
         context: C,
         position: Option<usize>,
         job: Job<&[u8], Option<Vec<u8>>>,
+        own_result: Option<&Bytes>,
     ) -> Result<BoxFuture, NotDone> {
         let Job { key, index, input, takes, attempt } = job;
         let input = input.strip_prefix(&*self.label);
-        let (Some(input), Some((functions, argument))) =
-            (input, position.and_then(|at| self.functions.get(at)))
-        else {
+        let act = position.and_then(|at| self.functions.get(at));
+        let (Some(input), Some((functions, argument))) = (input, act) else {
             return Err("the call belongs to another script".into());
         };
-        let function = if key.undo { functions.undo.as_ref() } else { Some(&functions.act) };
-        let takes = takes.ok_or("an operator has settled the step whose result is taken")?;
-        let job = Job { key: Key { undo: false, ..key }, index, input: decode(input)?, takes, attempt };
-        if !key.undo {
+
+        let input = decode(input)?;
+        let mut job = Job { key: Key { undo: false, ..key }, index, input, takes: Vec::new(), attempt };
+        if functions.reads_takes(key) {
+            job.takes = takes.ok_or("an operator has settled the step whose result is taken")?;
             argument.check_values(&job.takes)?;
         }
-        function.ok_or("the step has no compensation")?(context, job)
+        if !key.undo {
+            return (functions.act)(context, job);
+        }
+
+        match own_result {
+            Some(result) => job.takes.extend_from_slice(result),
+            None => job.takes.push(NONE),
+        }
+        let undo = functions.undo.as_ref().ok_or("the step has no compensation")?;
+        undo(context, job)
     }
 
     fn report(
@@ -405,10 +428,12 @@ impl<C, I: Serialize + DeserializeOwned> Script<C, I> {
         context: C,
         run: &legacy::Run,
     ) -> impl Future<Output = legacy::Command> + Send + use<C, I> {
-        let takes = if run.key.undo { Some(own_result(run.takes.first())) } else { join(run.takes.iter()) };
-        let job = Job { key: run.key, index: 0, input: &*run.input, takes, attempt: run.attempt };
-        let (key, report) =
-            (run.key, self.report(run.key, self.call(context, Some(run.key.step as usize), job)));
+        let key = run.key;
+        let takes = if key.undo { None } else { join(run.takes.iter()) };
+        let job = Job { key, index: 0, input: &*run.input, takes, attempt: run.attempt };
+
+        let called = self.call(context, Some(key.step as usize), job, run.takes.first());
+        let report = self.report(key, called);
         async move { legacy::Command::Report { key, report: report.await } }
     }
 
@@ -432,7 +457,8 @@ fn expand(mut plan: Plan, acts: &Plan, counts: &[Option<Count>], input: &[u8]) -
 }
 
 impl<C: 'static, I: 'static> Act<C, I> {
-    /// A compensable step: the action `act`, and its compensation `undo`.
+    /// A compensable step: the action `act`, and its compensation `undo`. If that needs the results of earlier
+    /// steps, use [`undoable_with_takes`](Self::undoable_with_takes).
     #[doc(alias("compensable", "compensation"))]
     pub fn undoable<T, R, F, G>(
         name: &'static str,
@@ -449,6 +475,57 @@ impl<C: 'static, I: 'static> Act<C, I> {
         Self { step: Step::undoable(name), functions }
     }
 
+    /// A compensable step whose compensation gets the same [`Job`] as its action, with the results that the
+    /// step [takes](Self::takes), also after a restart. Its third argument is the action's result, or `None`
+    /// if it is unknown whether the action has taken effect.
+    ///
+    /// The steps of the plan are those of [`undoable`](Self::undoable), so you can switch while sagas are open.
+    /// If a taken value does not match `T`, neither function is called, and the compensation is
+    /// [stuck](executor::Event::Stuck).
+    ///
+    /// ```
+    /// use quorate_txn::saga::{Act, Job, NotDone, Script};
+    ///
+    /// type DiskId = u64;
+    ///
+    /// async fn choose_id(_client: (), _: Job<()>) -> Result<DiskId, NotDone> {
+    ///     Ok(17)
+    /// }
+    ///
+    /// async fn create(_client: (), job: Job<(), DiskId>) -> Result<(), NotDone> {
+    ///     println!("PUT /disks/{}", job.takes);
+    ///     Ok(())
+    /// }
+    ///
+    /// async fn delete(_client: (), job: Job<(), DiskId>, _created: Option<()>) -> Result<(), NotDone> {
+    ///     println!("DELETE /disks/{}", job.takes);
+    ///     Ok(())
+    /// }
+    ///
+    /// let disk = Script::new("disk")
+    ///     .stage([Act::undoable("id", choose_id, |(), _| async { Ok(()) })])
+    ///     .stage([Act::undoable_with_takes("create", create, delete).takes("id")]);
+    /// assert_eq!(disk.plan().validate(), Ok(()));
+    /// ```
+    pub fn undoable_with_takes<T, R, F, G>(
+        name: &'static str,
+        act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static,
+        undo: impl Fn(C, Job<I, T>, Option<R>) -> G + Send + Sync + 'static,
+    ) -> Self
+    where
+        T: DeserializeOwned,
+        R: Serialize + DeserializeOwned,
+        F: Future<Output = Result<R, NotDone>> + Send + 'static,
+        G: Future<Output = Result<(), NotDone>> + Send + 'static,
+    {
+        let undo = function(move |context, job: Job<I, (T, Option<R>)>| {
+            let Job { key, index, input, takes: (takes, result), attempt } = job;
+            undo(context, Job { key, index, input, takes, attempt }, result)
+        });
+        let functions = Functions { undo: Some(undo), undo_takes: true, ..Self::pivot(name, act).functions };
+        Self { step: Step::undoable(name), functions }
+    }
+
     /// The pivot, or point of no return. If it fails permanently, all steps before it are compensated; if it
     /// succeeds, all steps after it are run.
     pub fn pivot<T, R, F>(name: &'static str, act: impl Fn(C, Job<I, T>) -> F + Send + Sync + 'static) -> Self
@@ -457,18 +534,16 @@ impl<C: 'static, I: 'static> Act<C, I> {
         R: Serialize + DeserializeOwned,
         F: Future<Output = Result<R, NotDone>> + Send + 'static,
     {
-        let (expects, returns, returns_all) = (Type::of::<T>(), Type::of::<R>(), Type::of::<Vec<R>>());
-        Self {
-            step: Step::pivot(name),
-            functions: Functions {
-                act: function(act),
-                undo: None,
-                expects,
-                returns,
-                returns_all,
-                count: None,
-            },
-        }
+        let functions = Functions {
+            act: function(act),
+            undo: None,
+            undo_takes: false,
+            expects: Type::of::<T>(),
+            returns: Type::of::<R>(),
+            returns_all: Type::of::<Vec<R>>(),
+            count: None,
+        };
+        Self { step: Step::pivot(name), functions }
     }
 
     /// A retriable step, which follows the pivot. It is retried until it succeeds.
@@ -574,16 +649,12 @@ where
 /// Each result is stored as an [`Option`], so that it differs from the empty one of a settled step. postcard
 /// writes `Some` as this byte and the value.
 const SOME: u8 = 1;
+const NONE: u8 = 0;
 
 /// Results as one tuple, which postcard writes as its fields. `None` if an operator has settled one of the
 /// steps.
 fn join<'a>(results: impl Iterator<Item = &'a Bytes>) -> Option<Vec<u8>> {
     Some(results.map(|result| result.strip_prefix(&[SOME])).collect::<Option<Vec<_>>>()?.concat())
-}
-
-/// What a compensation takes. postcard writes `None` as 0.
-fn own_result(result: Option<&Bytes>) -> Vec<u8> {
-    result.map_or_else(|| vec![0], |result| result.to_vec())
 }
 
 /// Converts a function's result to a report. Only an explicit rejection proves that the service has not

@@ -25,7 +25,7 @@ fn disks(input: &[u8]) -> Option<u32> {
 
 pub(super) fn plans() -> Vec<saga::Plan> {
     let vm = saga::Plan::from_input("vm", |plan, input| {
-        let disks = (0..disks(input)?).map(|n| Call::undoable("disk").indexed(n));
+        let disks = (0..disks(input)?).map(|n| Call::undoable("disk").indexed(n).takes("ip"));
         Some(plan.stage([Call::undoable("ip")]).stage(disks))
     });
     // It has no pivot, and its indexes descend.
@@ -33,7 +33,10 @@ pub(super) fn plans() -> Vec<saga::Plan> {
         let disks = (0..disks(input)?).rev().map(|n| Call::undoable("disk").indexed(n));
         Some(plan.stage(disks).stage([Call::undoable("catalog").takes("disk")]))
     });
-    vec![vm.stage([Call::pivot("boot").takes("disk")]).stage([Call::surely("dns")]), backup]
+    vec![
+        vm.stage([Call::pivot("boot").takes("disk")]).stage([Call::surely("dns")]),
+        backup.stage([Call::undoable("label").takes("catalog")]),
+    ]
 }
 
 impl Subject for Vms {
@@ -74,7 +77,7 @@ impl Subject for Vms {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(CancellationsHold::default()), Box::new(TrueOutcomes)]
+        vec![Box::new(CancellationsHold::default()), Box::new(TrueOutcomes), Box::new(TrueArguments)]
     }
 
     fn marks(&self) -> &'static [&'static str] {
@@ -89,6 +92,9 @@ impl Subject for Vms {
             match effect {
                 Effect::Persist { record: Record::Step { end, .. }, .. } if is_cancel => {
                     marks.hit(if *end == End::Unknown { CALLED } else { NOT_CALLED });
+                }
+                Effect::Emit(Event::Run(Run { step: "catalog", key, takes, .. })) if key.undo => {
+                    marks.hit(if takes.get("catalog").is_some() { TAKES_DONE } else { TAKES_UNKNOWN });
                 }
                 Effect::Emit(Event::CancelAccepted { .. }) if is_cancel => marks.hit(COMPENSATING),
                 Effect::Emit(Event::Ended { outcome, .. }) => marks.hit(match outcome {
@@ -131,8 +137,22 @@ const NOT_CALLED: &str = "a cancellation ended a step that was not called";
 const COMPENSATING: &str = "a saga was cancelled during its compensation";
 const TOO_LATE: &str = "a cancellation came too late";
 const INVALID: &str = "an input gave no valid plan";
-const MARKS: &[&str] =
-    &[COMPLETED, NO_DISKS, FAILED, CANCELLED, RESTARTED, CALLED, NOT_CALLED, COMPENSATING, TOO_LATE, INVALID];
+const TAKES_DONE: &str = "a step that takes results was compensated after it was done";
+const TAKES_UNKNOWN: &str = "a step that takes results was compensated after an unknown outcome";
+const MARKS: &[&str] = &[
+    COMPLETED,
+    NO_DISKS,
+    FAILED,
+    CANCELLED,
+    RESTARTED,
+    CALLED,
+    NOT_CALLED,
+    COMPENSATING,
+    TOO_LATE,
+    INVALID,
+    TAKES_DONE,
+    TAKES_UNKNOWN,
+];
 
 /// The services that one node calls, and its clients. They survive its crashes.
 #[derive(Clone, Debug, Default)]
@@ -183,7 +203,7 @@ impl Cloud {
         let existing = self.existing(saga).len();
         match outcome {
             Ok(results) => {
-                let others = if plan == "vm" { 3 } else { 1 };
+                let others = if plan == "vm" { 3 } else { 2 };
                 has_all_disks(results, input) && existing == others + results.all("disk").count()
             }
             Err(_) if existing > 0 => false,
@@ -199,7 +219,8 @@ impl App<Executor> for Cloud {
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, ()>) {
         let Event::Run(run) = event else { return };
-        let (saga, report) = (run.key.saga, self.act(run, answers.rng()));
+        let saga = run.key.saga;
+        let report = self.act(run, answers.rng());
         let soon = Duration::from_millis(answers.rng().below(170));
         answers.submit_after(soon, Command::Report { key: run.key, report });
         if answers.rng().below(8) == 0 {
@@ -244,8 +265,7 @@ impl Invariant<Vms> for CancellationsHold {
     }
 }
 
-/// A saga ends with all its effects and their results, or with no effect and a true reason. A step gets the
-/// results of all disks.
+/// A saga ends with all its effects and their results, or with no effect and a true reason.
 #[derive(Debug)]
 struct TrueOutcomes;
 
@@ -262,12 +282,52 @@ impl Invariant<Vms> for TrueOutcomes {
                     return Err(format!("{event:?}, but these exist: {:?}", cloud.existing(*saga)));
                 }
             }
-            if let Event::Run(Run { step: "boot" | "catalog", key, takes, input, .. }) = event {
-                if !key.undo && !has_all_disks(takes, input) {
-                    return Err(format!("{event:?} has the wrong disks"));
-                }
+        }
+        Ok(())
+    }
+}
+
+/// An action and its compensation get all results that their step takes, whatever crashes lie between them. The
+/// compensation also gets the result of its own step, at least if that is durable.
+#[derive(Debug)]
+struct TrueArguments;
+
+impl Invariant<Vms> for TrueArguments {
+    fn name(&self) -> &'static str {
+        "calls get their results"
+    }
+
+    fn after(&mut self, view: &View<'_, Vms>, step: &Step<'_, Vms>) -> Result<(), String> {
+        let Some(node) = view.node(step.node) else { return Ok(()) };
+        for event in events(step) {
+            let Event::Run(run) = event else { continue };
+            if !has_taken_results(run) {
+                return Err(format!("{run:?} lacks a result that its step takes"));
+            }
+            if run.key.undo && !has_own_result(run, node.image()) {
+                return Err(format!("{run:?} lacks the result of its own step"));
             }
         }
         Ok(())
     }
+}
+
+fn has_taken_results(run: &Run) -> bool {
+    let has = |step| run.takes.get(step) == Some(&resource(step, 0));
+    match (run.plan, run.step) {
+        (_, "boot" | "catalog") => has_all_disks(&run.takes, &run.input),
+        ("vm", "disk") => has("ip"),
+        (_, "label") => has("catalog"),
+        _ => true,
+    }
+}
+
+fn has_own_result(run: &Run, durable: &saga::Image) -> bool {
+    if let Some(result) = run.takes.get(run.step) {
+        return *result == resource(run.step, run.index);
+    }
+
+    let saga = durable.sagas.get(&run.key.saga.number);
+    let end = saga.and_then(|saga| saga.steps.get(run.key.step as usize));
+    !matches!(end, Some(End::Done(_)))
 }

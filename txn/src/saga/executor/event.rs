@@ -85,8 +85,8 @@ pub struct Run {
     pub index: u32,
     /// The saga's input.
     pub input: Bytes,
-    /// The results that the step [takes](crate::saga::Step::takes). A compensation gets the result of its own
-    /// step, or none if it is unknown whether the step has taken effect.
+    /// The results that the step [takes](crate::saga::Step::takes). A compensation gets the same ones, and also
+    /// the result of its own step, unless it is unknown whether the step has taken effect.
     pub takes: Results,
     /// The number of this attempt, from 1. It starts again after a restart.
     pub attempt: u32,

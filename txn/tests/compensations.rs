@@ -1,0 +1,91 @@
+//! What the compensations of a script receive.
+
+use std::sync::mpsc::{self, Sender};
+
+use quorate_machine::{Durable, Time};
+use quorate_txn::saga::{Act, Config, ConfigError, Image, Job, NotDone, Script, executor::Event};
+
+use super::driver::{Driver, config};
+
+/// The zone and the ids of all disks.
+type Taken = (u8, Vec<u32>);
+/// Receives the arguments of each call of `detach`.
+type Detached = Sender<(Taken, Option<String>)>;
+
+async fn nothing<R>(_: Detached, _: Job<i8, Option<R>>) -> Result<(), NotDone> {
+    Ok(())
+}
+
+async fn attach(_: Detached, job: Job<i8, Taken>) -> Result<String, NotDone> {
+    if job.input == 0 { Err("zone 0 never responds".into()) } else { Ok("attached".into()) }
+}
+
+async fn detach(detached: Detached, job: Job<i8, Taken>, result: Option<String>) -> Result<(), NotDone> {
+    detached.send((job.takes, result))?;
+    Ok(())
+}
+
+/// Runs a saga whose pivot fails, and restarts it after the call with this number, before its report is durable.
+fn run(zone: i8, restart_after: Option<usize>, detached: &Detached) -> Driver {
+    let choose_zone = |_, job: Job<i8>| async move { Ok(job.input) };
+    let create_disk = |_, job: Job<i8>| async move { Ok(500 + job.index) };
+    let boot = |_, _: Job<i8>| async { Err::<(), _>(NotDone::Refused) };
+    let script = Script::new("vm")
+        .stage([Act::undoable("zone", choose_zone, nothing)])
+        .stage([Act::undoable("disk", create_disk, nothing).indexed(|_| 2)])
+        .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone").takes("disk")])
+        .stage([Act::pivot("boot", boot)]);
+    let mut driver = Driver::new(Config { attempts_max: 1, ..config(script.plan()) });
+    driver.submit(script.begin(&zone).unwrap());
+
+    let mut answered = 0;
+    for call in 0.. {
+        driver.sync();
+        let Some(run) = driver.runs().nth(answered).cloned() else { break };
+        driver.submit(script.execute_now(detached.clone(), &run));
+        answered += 1;
+
+        if restart_after == Some(call) {
+            driver.restart();
+            answered = 0;
+        }
+    }
+    driver
+}
+
+#[test]
+pub(crate) fn a_compensation_gets_what_its_action_took() {
+    for (zone, result) in [(7, Some("attached".to_owned())), (0, None)] {
+        for restart_after in 0..10 {
+            let (sender, detached) = mpsc::channel();
+            let driver = run(zone, Some(restart_after), &sender);
+            assert!(matches!(driver.outcome(), Some(Err(_))));
+
+            let mut calls: Vec<_> = detached.try_iter().collect();
+            calls.dedup();
+            let taken = (zone.unsigned_abs(), vec![500, 501]);
+            assert_eq!(calls, [(taken, result.clone())], "restart after call {restart_after}");
+        }
+    }
+}
+
+/// As a `u8`, zone -1 would be zone 255.
+#[test]
+pub(crate) fn a_compensation_never_gets_a_changed_value() {
+    let (sender, detached) = mpsc::channel();
+    let driver = run(-1, None, &sender);
+
+    assert_eq!(detached.try_iter().next(), None);
+    assert!(driver.events.iter().any(|event| matches!(event, Event::Stuck { key } if key.undo)));
+}
+
+#[test]
+#[allow(deprecated, reason = "this tests the deprecated state machine")]
+fn the_deprecated_state_machine_rejects_compensations_that_take() {
+    let act =
+        Act::undoable_with_takes("disk", |(), _: Job<()>| async { Ok(()) }, |(), _, _| async { Ok(()) });
+    let plan = Script::new("vm").stage([act]).plan();
+
+    let started = quorate_txn::saga::Sagas::recover(config(plan), Image::default(), 0, Time::ZERO);
+    assert_eq!(started.err(), Some(ConfigError::NeedsExecutor { plan: "vm" }.into()));
+}
