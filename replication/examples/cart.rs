@@ -1,7 +1,7 @@
 //! A shopping cart on three nodes. Items are added on both sides of a partition, and none is lost.
 //!
 //! ```text
-//! cargo run -p quorate-replication --example cart
+//! cargo run --example cart
 //! ```
 #![allow(clippy::print_stdout, reason = "an example prints what happens")]
 
@@ -12,25 +12,31 @@ use quorate_replication::{
     store::{Command, Config, Copies, Event, RecoverError, Store},
 };
 
-/// Adds an item to the cart, or only reads the cart if `article` is `None`. This works during a partition
-/// too.
-fn shop(lab: &mut Lab<Store>, node: u64, article: Option<&str>) {
-    let (key, copies) = (Bytes::from("cart"), Copies::One);
-    let Some(Event::Got { values, seen, .. }) =
-        call(lab, node, Command::Get { key: key.clone(), copies, seen: Seen::default() })
-    else {
-        return println!("node {node} does not respond");
+/// Adds an item to the cart, or only reads the cart if `item` is `None`. This works during a partition too.
+fn shop(lab: &mut Lab<Store>, node: u64, item: Option<&str>) {
+    let get = Command::Get { key: "cart".into(), copies: Copies::One, seen: Seen::default() };
+    let Some(Event::Got { values, seen, .. }) = call(lab, node, get) else {
+        println!("node {node} does not respond");
+        return;
     };
-    let mut carts = BTreeSet::new();
-    for cart in &values {
-        println!("node {node} has the cart [{}]", String::from_utf8_lossy(cart));
-        carts.extend(cart.split(|byte| *byte == b' ').map(<[u8]>::to_vec)); // merge the siblings by union
+
+    // Merge the siblings by union.
+    let mut items = BTreeSet::new();
+    for value in &values {
+        let cart = String::from_utf8_lossy(value);
+        println!("node {node} has the cart [{cart}]");
+        items.extend(cart.split(' ').map(str::to_owned));
     }
-    carts.extend(article.map(|article| article.as_bytes().to_vec()));
-    let merged = Bytes::from(carts.into_iter().collect::<Vec<_>>().join(&b' '));
-    if article.is_some() || values.len() > 1 {
-        println!("node {node} stores   [{}]", String::from_utf8_lossy(&merged));
-        call(lab, node, Command::Put { key, value: Some(merged), copies, seen }); // replaces the carts that were read
+    if let Some(item) = item {
+        items.insert(item.to_owned());
+    }
+
+    if item.is_some() || values.len() > 1 {
+        let merged = Vec::from_iter(items).join(" ");
+        println!("node {node} stores   [{merged}]");
+        // With `seen`, the write replaces the carts that were read.
+        let value = Some(Bytes::from(merged));
+        call(lab, node, Command::Put { key: "cart".into(), value, copies: Copies::One, seen });
     }
 }
 
@@ -46,6 +52,7 @@ fn main() -> Result<(), RecoverError> {
     for id in ids {
         lab.start(id, Config::new(id, ids))?;
     }
+
     shop(&mut lab, 1, Some("milk"));
     lab.run(Duration::from_secs(1));
 
@@ -60,7 +67,10 @@ fn main() -> Result<(), RecoverError> {
     lab.run(Duration::from_secs(1));
     shop(&mut lab, 2, None);
     lab.run(Duration::from_secs(1));
+
     println!();
-    (1..=3).for_each(|node| shop(&mut lab, node, None));
+    for node in 1..=3 {
+        shop(&mut lab, node, None);
+    }
     Ok(())
 }

@@ -58,16 +58,21 @@ impl Clock {
     /// Whether this clock has seen all writes that `other` has seen.
     #[doc(alias("descends", "dominates"))]
     pub fn includes(&self, other: &Self) -> bool {
-        let is_ahead =
-            |((own, ours), (origin, theirs)): (&(Origin, _), &(Origin, _))| own == origin && ours >= theirs;
-        // Usually both have the same origins.
-        self.0.len() == other.0.len() && self.0.iter().zip(&other.0).all(is_ahead)
-            || other.iter().all(|dot| self.contains(dot))
+        // Usually both have the same origins, so that no search is needed.
+        if self.0.len() == other.0.len() {
+            let mut pairs = self.0.iter().zip(&other.0);
+            if pairs.all(|((own, ours), (origin, theirs))| own == origin && ours >= theirs) {
+                return true;
+            }
+        }
+        other.iter().all(|dot| self.contains(dot))
     }
 
     /// Adds all writes that the other clock has seen.
     pub fn merge(&mut self, other: &Self) {
-        other.iter().for_each(|dot| self.add(dot));
+        for dot in other.iter() {
+            self.add(dot);
+        }
     }
 
     /// Adds this write, and those of the same origin before it.
@@ -95,9 +100,9 @@ impl Clock {
     /// Keeps only the writes that both clocks have seen.
     pub(crate) fn intersect(&mut self, other: &Self) {
         self.0.retain(|(origin, count)| {
-            let theirs = other.get(*origin);
-            *count = NonZeroU64::new(theirs.min(count.get())).unwrap_or(*count);
-            theirs > 0
+            let Some(theirs) = NonZeroU64::new(other.get(*origin)) else { return false };
+            *count = theirs.min(*count);
+            true
         });
     }
 

@@ -19,7 +19,8 @@
 //! leader.append(log.len() as u64);
 //!
 //! // A follower fetches what it lacks, with one request in flight.
-//! let (mut copy, mut follower) = (vec![], Follower::default());
+//! let mut copy = Vec::new();
+//! let mut follower = Follower::default();
 //! while copy.len() < log.len() {
 //!     let question = follower.ask(); // sent to the leader
 //!     let answer = leader.answer(question, 2, |index| log.get(index as usize - 1).copied())?;

@@ -10,6 +10,9 @@ use quorate_vclock::{
 
 use crate::clock::{Clock, Dot, Dots, Origin};
 
+/// The shortest encoding of a dot: three varints.
+const DOT_BYTES_MIN: usize = 3;
+
 /// A session token (causal context): what a client has seen. Each response has a new one; pass it with the
 /// next command, to any node.
 ///
@@ -61,14 +64,12 @@ impl Seen {
     /// Encodes the token for a client in another process. With three nodes it takes 30 to 100 bytes, plus
     /// about 13 for each further key that the client uses.
     pub fn to_bytes(&self) -> Vec<u8> {
-        let names = self
-            .clock
-            .iter()
-            .map(|dot| quorate_vclock::Dot { actor: named(dot.actor), counter: dot.counter });
-        let mut bytes = names.collect::<VClock<_>>().to_bytes();
+        let clock: VClock<_> = self.clock.iter().map(to_wire).collect();
+        let mut bytes = clock.to_bytes();
+
         put_varint(self.read.len() as u64, &mut bytes);
         for dot in &self.read {
-            quorate_vclock::Dot { actor: named(dot.actor), counter: dot.counter }.encode(&mut bytes);
+            to_wire(*dot).encode(&mut bytes);
         }
         bytes
     }
@@ -80,14 +81,17 @@ impl Seen {
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(bytes, &Limits::default());
         let mut seen = Self::default();
-        VClock::decode_from(&mut reader)?.iter().for_each(|dot| {
+        for dot in &VClock::decode_from(&mut reader)? {
             seen.clock.add(Dot { actor: origin(*dot.actor), counter: dot.counter });
-        });
-        let read = (0..reader.count(3)?).map(|_| {
+        }
+
+        let count = reader.count(DOT_BYTES_MIN)?;
+        let read = (0..count).map(|_| {
             let dot = quorate_vclock::Dot::decode_from(&mut reader)?;
             Ok(Dot { actor: origin(dot.actor), counter: dot.counter })
         });
         seen.read = read.collect::<Result<_, _>>()?;
+
         match reader.remaining() {
             0 => Ok(seen),
             bytes => Err(reader.refused_here(Malformed::Trailing { bytes })),
@@ -95,8 +99,8 @@ impl Seen {
     }
 }
 
-const fn named(origin: Origin) -> (u64, u64) {
-    (origin.node.0, origin.life)
+const fn to_wire(dot: Dot) -> quorate_vclock::Dot<(u64, u64)> {
+    quorate_vclock::Dot { actor: (dot.actor.node.0, dot.actor.life), counter: dot.counter }
 }
 
 const fn origin((node, life): (u64, u64)) -> Origin {

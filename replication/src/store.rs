@@ -46,6 +46,5 @@ pub use self::{
 
 /// Removes the first item if the condition holds for it.
 fn pop_front_if<T>(queue: &mut VecDeque<T>, condition: impl Fn(&T) -> bool) -> Option<T> {
-    queue.front().filter(|first| condition(first))?;
-    queue.pop_front()
+    if condition(queue.front()?) { queue.pop_front() } else { None }
 }

@@ -26,7 +26,8 @@ fn pick(rng: &mut Rng, bound: usize) -> usize {
 
 /// A client writes or deletes a key. Usually it has read it before.
 fn write(lab: &mut Lab, rng: &mut Rng, number: usize, expected: &mut Expected) {
-    let (id, key) = (1 + rng.below(WRITERS), KEYS[pick(rng, KEYS.len())]);
+    let id = 1 + rng.below(WRITERS);
+    let key = KEYS[pick(rng, KEYS.len())];
     let (read, seen) = if rng.below(4) > 0 { lab.get(id, key) } else { (vec![], Seen::default()) };
     let left = expected.entry(key).or_default();
     left.retain(|value| !read.contains(value));
@@ -53,9 +54,12 @@ fn run(seed: u64) {
     let mut rng = Rng::new(seed);
     let message_bytes_max = [1, 30, 1_000_000][pick(&mut rng, 3)];
     let mut lab = Lab::with(NODES, |config| {
-        (config.message_bytes_max, config.siblings_max) = (message_bytes_max, 1_000);
+        config.message_bytes_max = message_bytes_max;
+        config.siblings_max = 1_000;
     });
-    let (mut copies, mut late, mut expected) = (Vec::new(), Vec::<Envelope>::new(), Expected::new());
+    let mut copies = Vec::new();
+    let mut late = Vec::<Envelope>::new();
+    let mut expected = Expected::new();
     for number in 0..200 {
         let other = WRITERS + 1 + rng.below(NODES - WRITERS);
         match rng.below(40) {
@@ -82,7 +86,9 @@ fn run(seed: u64) {
             _ => deliver(&mut lab, &mut rng, &mut late),
         }
     }
-    (0..10).for_each(|_| lab.meet(&[1, 2, 3, 4]));
+    for _ in 0..10 {
+        lab.meet(&[1, 2, 3, 4]);
+    }
     for (id, key) in (1..=NODES).flat_map(|id| KEYS.map(|key| (id, key))) {
         let values: BTreeSet<_> = lab.values(id, key).into_iter().collect();
         let expected = expected.get(key).cloned().unwrap_or_default();
@@ -92,5 +98,7 @@ fn run(seed: u64) {
 
 #[test]
 fn deleted_values_stay_deleted_and_no_write_is_lost() {
-    (0..depth::scaled(1_000)).for_each(run);
+    for seed in 0..depth::scaled(1_000) {
+        run(seed);
+    }
 }

@@ -12,7 +12,8 @@ use crate::lab::{KEYS, Lab, get, nobody, put, refusal, stored};
 #[test]
 pub(crate) fn a_deletion_without_a_read_is_rejected() {
     let mut lab = Lab::new(2);
-    let (_, other) = (lab.put(1, "key", "value", &nobody()), lab.put(1, "other", "value", &nobody()));
+    let _ = lab.put(1, "key", "value", &nobody());
+    let other = lab.put(1, "other", "value", &nobody());
     for seen in [nobody(), other] {
         let deletion = lab.run(1, put("key", None, Copies::One, &seen), &[1]);
         assert_eq!(refusal(&deletion), Some(Refusal::Unread));
@@ -104,7 +105,8 @@ pub(crate) fn a_key_has_one_tombstone_per_deleting_node() {
 pub(crate) fn steady_writes_of_a_key_do_not_starve_its_deletion() {
     let mut lab = Lab::new(3);
     let seen = stored(lab.run(1, put("key", Some("old"), Copies::All, &nobody()), &[1, 2, 3]));
-    let (tag, mut writer) = (lab.submit(1, put("key", None, Copies::Majority, &seen)), nobody());
+    let tag = lab.submit(1, put("key", None, Copies::Majority, &seen));
+    let mut writer = nobody();
     for _ in 0..10 {
         let sent = core::mem::take(&mut lab.flight);
         writer = lab.put(1, "key", "new", &writer);

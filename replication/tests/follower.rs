@@ -42,7 +42,7 @@ impl Process {
     fn step(&mut self, message: Message) -> Option<(usize, Message)> {
         let read = |index: u64| {
             let at = usize::try_from(index).ok()? - 1;
-            self.log.get(at).filter(|_| at >= self.compacted).copied()
+            if at >= self.compacted { self.log.get(at).copied() } else { None }
         };
         match (message, &mut self.role) {
             (Message::Question(from, question), Role::Leads(leader)) => {
@@ -68,7 +68,8 @@ impl Process {
                 let Ok(is_new) = follower.replace(base) else { return None };
                 self.accept(epoch);
                 if is_new {
-                    (self.compacted, self.log) = (state.len(), state);
+                    self.compacted = state.len();
+                    self.log = state;
                 }
             }
             _ => {}
@@ -84,7 +85,8 @@ impl Process {
     fn cut(&mut self, after: usize) {
         self.log.truncate(after);
         if after < self.compacted {
-            (self.compacted, self.role) = (0, Role::Follows(Follower::default()));
+            self.compacted = 0;
+            self.role = Role::Follows(Follower::default());
             self.log.clear();
             self.follow(self.newest);
         }
@@ -107,8 +109,11 @@ impl Process {
 fn run(seed: u64) -> u64 {
     let mut rng = Rng::new(seed);
     let new = || Process { log: vec![], compacted: 0, role: Role::Follows(Follower::default()), newest: 0 };
-    let (mut processes, mut network) = ([new(), new(), new()], Vec::<(usize, Message)>::new());
-    let (mut epoch, mut leads, mut written) = (0, 0, 0);
+    let mut processes = [new(), new(), new()];
+    let mut network = Vec::<(usize, Message)>::new();
+    let mut epoch = 0;
+    let mut leads = 0;
+    let mut written = 0;
     for step in 0..600 {
         let is_quiet = step >= 400;
         match rng.below(if is_quiet { 6 } else { 10 }) {
@@ -173,7 +178,8 @@ fn run(seed: u64) -> u64 {
             _ => {}
         }
         for (left, right) in [(0, 1), (0, 2), (1, 2)] {
-            let (left, right) = (&processes[left], &processes[right]);
+            let left = &processes[left];
+            let right = &processes[right];
             if left.last() == right.last() {
                 assert_eq!(left.log, right.log, "seed {seed}: the same last entry, but other logs");
             }

@@ -35,7 +35,8 @@ impl Lab {
     }
 
     pub(crate) fn with(nodes: u64, change: impl Fn(&mut Config)) -> Self {
-        let (flight, events) = (vec![], vec![]);
+        let flight = vec![];
+        let events = vec![];
         let mut lab =
             Self { net: quorate_machine::Lab::new(), configs: BTreeMap::new(), flight, events, bytes: 0 };
         lab.net.lose(|_, _, _| true);

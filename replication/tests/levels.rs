@@ -130,7 +130,8 @@ impl Sessions<'_> {
             let key = session.id;
             let value = self.written.entry(key).or_default();
             *value += 1;
-            let (value, copies) = (*value, self.level.writes);
+            let value = *value;
+            let copies = self.level.writes;
             let text = Some(value.to_string().into());
             (
                 Access::Write(key, value),
@@ -187,14 +188,17 @@ impl Sessions<'_> {
     }
 
     fn read_at_last(&mut self) -> Calls {
-        (0..5).for_each(|_| self.lab.meet(&[1, 2, 3]));
+        for _ in 0..5 {
+            self.lab.meet(&[1, 2, 3]);
+        }
         let writes = self.calls.iter().filter(|call| matches!(call.op, Access::Write(..)));
         let mut calls: Vec<_> = writes.cloned().collect();
         for (node, key) in (1..=NODES).flat_map(|node| (0..KEYS).map(move |key| (node, key))) {
             let found = self.lab.store(node).versions(key.to_string().as_bytes());
             let values: Vec<_> = found.iter().filter_map(|version| version.value.clone()).collect();
             let ret = RegisterRet::Value(numbers(&values).into_iter().max().unwrap_or(0));
-            let (called, process) = (self.now + 1 + key, SESSIONS + node);
+            let called = self.now + 1 + key;
+            let process = SESSIONS + node;
             calls.push(Interval { process, op: Access::Read(key), called, returned: Some((called, ret)) });
         }
         History::from_intervals(calls).expect("calls end after they begin")
@@ -208,9 +212,11 @@ fn numbers(values: &[bytes::Bytes]) -> Vec<u64> {
 
 fn run(level: &Level, seed: u64) -> Run {
     let lab = Lab::with(NODES, |config| {
-        (config.siblings_max, config.give_up_after) = (1_000, Duration::from_secs(3_600));
+        config.siblings_max = 1_000;
+        config.give_up_after = Duration::from_secs(3_600);
     });
-    let (rng, written) = (Rng::new(seed), BTreeMap::new());
+    let rng = Rng::new(seed);
+    let written = BTreeMap::new();
     let mut all = Sessions { level, lab, rng, now: 0, written, calls: vec![], covered: vec![] };
     let mut sessions: Vec<_> = (0..SESSIONS)
         .map(|id| Session { id, node: 1 + id % NODES, seen: Seen::default(), left: CALLS, open: None })

@@ -11,8 +11,10 @@ use crate::lab::{Lab, clock, clocks, get, nobody, put, refusal, stored};
 #[test]
 pub(crate) fn a_write_beyond_a_limit_is_rejected_with_the_reason() {
     let mut lab = Lab::with(1, |config| {
-        (config.siblings_max, config.bytes_max) = (2, 1_000);
-        (config.key_bytes_max, config.value_bytes_max) = (5, 10);
+        config.siblings_max = 2;
+        config.bytes_max = 1_000;
+        config.key_bytes_max = 5;
+        config.value_bytes_max = 10;
     });
     let mut write = |key, value, seen: &Seen| refusal(&lab.run(1, put(key, value, Copies::One, seen), &[1]));
     assert_eq!(write("longer", Some(""), &nobody()), Some(Refusal::TooLarge { bytes: 6, max: 5 }));
@@ -37,8 +39,10 @@ pub(crate) fn a_write_beyond_a_limit_is_rejected_with_the_reason() {
 pub(crate) fn nodes_with_other_limits_take_the_same_writes() {
     let mut lab = Lab::with(2, |config| {
         if config.id == NodeId(2) {
-            (config.key_bytes_max, config.value_bytes_max, config.siblings_max, config.bytes_max) =
-                (1, 1, 1, 1);
+            config.key_bytes_max = 1;
+            config.value_bytes_max = 1;
+            config.siblings_max = 1;
+            config.bytes_max = 1;
         }
     });
     lab.put(1, "key", "one", &nobody());

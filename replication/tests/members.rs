@@ -133,9 +133,11 @@ pub(crate) fn reads_of_majorities_find_all_writes_while_members_change() {
     for seed in 0..depth::scaled(200) {
         let mut rng = Rng::new(seed);
         let mut lab = Lab::with(5, |config| {
-            (config.give_up_after, config.siblings_max) = (Duration::from_millis(300), 1_000);
+            config.give_up_after = Duration::from_millis(300);
+            config.siblings_max = 1_000;
         });
-        let (mut members, mut expected) = (lab.all(), BTreeSet::new());
+        let mut members = lab.all();
+        let mut expected = BTreeSet::new();
         for _ in 0..30 {
             match rng.below(4) {
                 0 => changes += usize::from(change_any(&mut lab, &mut rng, &mut members, &mut expected)),

@@ -30,7 +30,9 @@ pub(crate) fn a_full_transfer_in_chunks_ends_while_others_write() {
             lab.put(1 + at as u64 % 2, key, "new", &seen[at])
         };
     }
-    (0..5).for_each(|_| lab.meet(&[1, 2, 3]));
+    for _ in 0..5 {
+        lab.meet(&[1, 2, 3]);
+    }
     for (at, key) in KEYS.into_iter().enumerate() {
         let values: &[&str] = if at % 3 == 0 { &[] } else { &["new"] };
         for id in 1..=3 {
@@ -74,7 +76,9 @@ pub(crate) fn a_transfer_starts_over_if_a_tombstone_is_purged_meanwhile() {
         let copy = lab.image(3);
         if has_copy {
             lab.delete(2, "0", &seen[0]);
-            (0..3).for_each(|_| lab.meet(&[1, 2, 3]));
+            for _ in 0..3 {
+                lab.meet(&[1, 2, 3]);
+            }
             assert_eq!(lab.status(1).keys, 3);
         }
         lab.delete(2, "1", &seen[1]);
@@ -106,7 +110,9 @@ pub(crate) fn a_transfer_starts_over_if_a_tombstone_is_purged_meanwhile() {
         lab.flight.clear();
         lab.receive(3, 1, next.message);
         lab.deliver_among(&[1, 3]);
-        (0..3).for_each(|_| lab.meet(&[1, 2, 3]));
+        for _ in 0..3 {
+            lab.meet(&[1, 2, 3]);
+        }
         let deleted = if has_copy { 2 } else { 1 };
         for key in &["0", "1", "2", "3"] {
             assert_eq!(lab.values(3, key), lab.values(1, key), "key {key}");
@@ -130,7 +136,9 @@ pub(crate) fn chunks_from_before_and_after_a_lost_disk_are_not_mixed() {
     lab.wipe(1);
     lab.put(1, "new", "value", &nobody());
     lab.flight.retain(asks_for_next_part);
-    (0..3).for_each(|_| lab.meet(&[1, 2]));
+    for _ in 0..3 {
+        lab.meet(&[1, 2]);
+    }
     for key in KEYS.into_iter().chain(["new"]) {
         assert_eq!(lab.values(1, key), lab.values(2, key), "key {key}");
     }
@@ -210,7 +218,9 @@ pub(crate) fn a_stalled_disk_gets_one_record_to_purge_a_tombstone() {
     let seen = lab.put(1, "key", "value", &nobody());
     lab.delete(1, "key", &seen);
     lab.delay_disk(1, Duration::MAX);
-    (0..20).for_each(|_| lab.pass());
+    for _ in 0..20 {
+        lab.pass();
+    }
     assert_eq!(lab.unsynced(1).count(), 1);
     lab.delay_disk(1, Duration::ZERO);
     assert_eq!(lab.status(1).keys, 0);
@@ -443,7 +453,9 @@ pub(crate) fn a_value_is_transferred_although_a_tombstone_of_its_key_disappears(
     lab.delete(2, "0", &sibling);
     let backup = lab.image(2);
     lab.delete(1, "9", &seen[9]);
-    (0..3).for_each(|_| lab.meet(&[1, 2, 3]));
+    for _ in 0..3 {
+        lab.meet(&[1, 2, 3]);
+    }
 
     lab.wipe(3);
     lab.start_from(2, backup);
@@ -454,6 +466,8 @@ pub(crate) fn a_value_is_transferred_although_a_tombstone_of_its_key_disappears(
     lab.wipe(2);
     lab.meet(&[1, 2]);
     assert_eq!(lab.status(2).deleted, 0);
-    (0..3).for_each(|_| lab.meet(&[2, 3]));
+    for _ in 0..3 {
+        lab.meet(&[2, 3]);
+    }
     assert_eq!(lab.values(3, "0"), ["stays"]);
 }

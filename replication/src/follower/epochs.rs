@@ -34,11 +34,12 @@ impl Epochs {
 
     /// Adds `entries` entries of `epoch`. An epoch below that of the last entry is treated as that epoch.
     pub fn append(&mut self, epoch: u64, entries: u64) {
-        let last = self.last();
-        let new = Place { epoch: epoch.max(last.epoch), index: last.index.saturating_add(entries) };
         if entries == 0 {
             return;
         }
+
+        let last = self.last();
+        let new = Place { epoch: epoch.max(last.epoch), index: last.index.saturating_add(entries) };
         if new.epoch == last.epoch {
             self.ends.pop();
         }
@@ -47,21 +48,26 @@ impl Epochs {
 
     /// The epoch that wrote this entry. `None` if there is none.
     pub(super) fn at(&self, index: u64) -> Option<u64> {
+        if index == 0 {
+            return None;
+        }
         let nth = self.ends.partition_point(|end| end.index < index);
-        self.ends.get(nth).filter(|_| index > 0).map(|end| end.epoch)
+        self.ends.get(nth).map(|end| end.epoch)
     }
 
     /// The last entry that was written in this epoch or before it.
     pub(super) fn end_of(&self, epoch: u64) -> Place {
         let after = self.ends.partition_point(|end| end.epoch <= epoch);
-        after.checked_sub(1).and_then(|nth| self.ends.get(nth)).copied().unwrap_or_default()
+        self.ends[..after].last().copied().unwrap_or_default()
     }
 
     /// Removes all entries after this index.
     pub(super) fn cut(&mut self, after: u64) {
-        let last = self.at(after).map(|epoch| Place { epoch, index: after });
+        let last_epoch = self.at(after);
         self.ends.retain(|end| end.index < after);
-        self.ends.extend(last);
+        if let Some(epoch) = last_epoch {
+            self.ends.push(Place { epoch, index: after });
+        }
     }
 }
 

@@ -86,6 +86,7 @@ impl Leader {
         if last.index >= upto || epoch > self.epoch || !self.has(last) {
             return None;
         }
+
         let mut epochs = self.epochs.clone();
         epochs.cut(upto);
         Some(Base { epoch: self.epoch, end: self.epochs.last().index, epochs })
@@ -105,6 +106,7 @@ impl Leader {
         if epoch > self.epoch {
             return Err(Fenced { old: self.epoch, new: epoch });
         }
+
         let reply = if self.has(last) {
             let indices = (1..=max as u64).map_while(|nth| last.index.checked_add(nth));
             let entries = indices.map_while(|index| Some((self.epochs.at(index)?, read(index)?)));

@@ -103,6 +103,7 @@ impl Follower {
         if asked != self.epochs.last() {
             return Ok(Change::Append(Vec::new()));
         }
+
         Ok(match reply {
             Reply::Append(entries) => {
                 for (epoch, _) in &entries {
@@ -127,6 +128,7 @@ impl Follower {
     pub fn replace(&mut self, base: Base) -> Result<bool, Fenced> {
         let Base { epoch, end, epochs } = base;
         self.on_leader_epoch(epoch, end)?;
+
         let is_new = epochs.last() > self.epochs.last();
         if is_new {
             self.epochs = epochs;

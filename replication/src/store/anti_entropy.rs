@@ -19,6 +19,8 @@ impl Store {
     /// One round of anti-entropy, which reveals any loss of messages.
     pub(crate) fn anti_entropy(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.purge(now, out);
+
+        // Pending commands, and a node that does not count towards read quorums yet, wait for several peers.
         if self.requests.is_empty() && self.vouches() {
             self.turn = (self.turn + 1) % self.peers.len().max(1);
             self.probe(self.turn, out);
@@ -38,16 +40,18 @@ impl Store {
     fn probe(&self, slot: usize, out: &mut OutboxOf<Self>) {
         let Some(peer) = self.peers.get(slot) else { return };
         // Versions up to 0.1.2 respond with data. This keeps them from repeating what a transfer will bring.
-        let after = self.download.is_some().then_some(&peer.known);
+        let after = if self.download.is_some() { Some(&peer.known) } else { None };
         self.ask(slot, Kind::Probe.round(self.rounds.latest), after, out);
     }
 
+    /// Sends a request of the kind that `round` encodes.
     pub(crate) fn ask(&self, slot: usize, round: u64, after: Option<&Clock>, out: &mut OutboxOf<Self>) {
         let Some(peer) = self.peers.get(slot) else { return };
         let after = after.cloned().map(Box::new);
         out.send(peer.id, Message::Ask { seen: self.disk.seen.clone(), after, round });
     }
 
+    /// Responds to a peer's request with this node's clock, one chunk, or a transfer.
     pub(crate) fn answer(
         &mut self,
         now: Time,
@@ -73,6 +77,7 @@ impl Store {
         if self.disk.keys.tombstones() == 0 {
             return;
         }
+
         let is_under_way = self.unsynced.iter().any(|(_, record)| matches!(record, Record::Purged { .. }));
         let restarts_transfer = self.peers.iter().any(|peer| peer.is_catching_up(now));
         if is_under_way || restarts_transfer {
@@ -80,7 +85,10 @@ impl Store {
         }
 
         let mut stable = self.disk.seen.clone();
-        self.peers.iter().for_each(|peer| stable.intersect(&peer.known));
+        for peer in &self.peers {
+            stable.intersect(&peer.known);
+        }
+
         for last in stable.iter() {
             if let Some(upto) = self.disk.keys.purgeable(last, PURGED_MAX) {
                 self.issue(Record::Purged { upto }, out);

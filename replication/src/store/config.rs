@@ -78,19 +78,22 @@ impl Config {
         {
             return Err(ConfigError::Members { id: self.id });
         }
-        let counts = [
-            ("compare_every", usize::from(!self.compare_every.is_zero())),
-            ("give_up_after", usize::from(!self.give_up_after.is_zero())),
-            ("requests_max", self.requests_max),
-            ("key_bytes_max", self.key_bytes_max),
-            ("siblings_max", self.siblings_max),
-            ("bytes_max", self.bytes_max),
-            ("message_bytes_max", self.message_bytes_max),
+
+        let settings = [
+            ("compare_every", self.compare_every.is_zero()),
+            ("give_up_after", self.give_up_after.is_zero()),
+            ("requests_max", self.requests_max == 0),
+            ("key_bytes_max", self.key_bytes_max == 0),
+            ("siblings_max", self.siblings_max == 0),
+            ("bytes_max", self.bytes_max == 0),
+            ("message_bytes_max", self.message_bytes_max == 0),
         ];
-        match counts.iter().find(|(_, count)| *count == 0) {
-            Some((field, _)) => Err(ConfigError::Zero { field }),
-            None => Ok(()),
+        for (field, is_zero) in settings {
+            if is_zero {
+                return Err(ConfigError::Zero { field });
+            }
         }
+        Ok(())
     }
 
     pub(crate) fn others(&self) -> impl Iterator<Item = NodeId> {

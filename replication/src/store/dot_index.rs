@@ -15,12 +15,20 @@ impl DotIndex {
         self.len
     }
 
+    fn find(&self, origin: Origin) -> Result<usize, usize> {
+        self.origins.binary_search_by(|(held, _)| held.cmp(&origin))
+    }
+
     pub(crate) fn add(&mut self, dot: Dot, entry: u32) {
-        let at = self.origins.binary_search_by(|(origin, _)| origin.cmp(&dot.actor)).unwrap_or_else(|at| {
-            self.origins.insert(at, (dot.actor, VecDeque::new()));
-            at
-        });
+        let at = match self.find(dot.actor) {
+            Ok(at) => at,
+            Err(at) => {
+                self.origins.insert(at, (dot.actor, VecDeque::new()));
+                at
+            }
+        };
         let Some((_, writes)) = self.origins.get_mut(at) else { return };
+
         self.len += 1;
         if writes.back().is_none_or(|(last, _)| last.counter < dot.counter) {
             writes.push_back((dot, entry));
@@ -33,7 +41,7 @@ impl DotIndex {
 
     /// The entry of this write's key. The key may have other versions by now.
     pub(crate) fn entry_of(&self, dot: Dot) -> Option<u32> {
-        let at = self.origins.binary_search_by(|(origin, _)| origin.cmp(&dot.actor)).ok()?;
+        let at = self.find(dot.actor).ok()?;
         let (_, writes) = self.origins.get(at)?;
         let at = writes.binary_search_by(|(held, _)| held.counter.cmp(&dot.counter)).ok()?;
         writes.get(at).map(|(_, entry)| *entry)

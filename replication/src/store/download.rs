@@ -114,6 +114,7 @@ impl Store {
     fn request_chunks(&mut self, now: Time, slot: usize, resumes: bool, out: &mut OutboxOf<Self>) {
         let number = self.rounds.advance();
         let round = Kind::Transfer.round(number);
+
         let first_round = match &self.download {
             Some(earlier) if earlier.slot == slot && !matches!(earlier.stage, Stage::Broken) => {
                 earlier.first_round
@@ -153,7 +154,11 @@ impl Store {
         changes: &Changes,
         out: &mut OutboxOf<Self>,
     ) {
-        let Some(download) = self.download.as_ref().filter(|download| download.slot == slot) else { return };
+        let Some(download) = &self.download else { return };
+        if download.slot != slot {
+            return;
+        }
+
         if round != download.round && !self.is_next_chunk(download, round, changes) {
             // The sender responds in order, so the chunks that were requested earlier would have arrived.
             let is_later = self.rounds.number(round).is_some_and(|number| number > download.requested_in);
@@ -228,6 +233,7 @@ impl Store {
         if !matches!(download.stage, Stage::After(_)) {
             return;
         }
+
         download.requested_in = self.rounds.latest;
         let Download { slot, round, .. } = *download;
         let has_gap = !download.early.is_empty();
@@ -249,7 +255,11 @@ impl Store {
     /// Ends a complete or broken transfer once it is durable. A request says only what is on disk, so an earlier
     /// one would fetch the same keys again.
     fn finish_download(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let Some(download) = self.download.as_ref().filter(|download| !download.is_syncing()) else { return };
+        let Some(download) = &self.download else { return };
+        if download.is_syncing() {
+            return;
+        }
+
         let Download { slot, started_at, .. } = *download;
         match download.stage {
             Stage::First | Stage::After(_) => {}

@@ -110,12 +110,14 @@ impl Image {
     pub(crate) fn apply(&mut self, record: &Record) -> Result<(), RecordError> {
         match record {
             Record::Born { origin, missing } => {
-                (self.origin, self.missing, self.others) = (Some(*origin), missing.clone(), missing.clone());
+                self.origin = Some(*origin);
+                self.missing.clone_from(missing);
+                self.others.clone_from(missing);
                 self.others.sort_unstable();
             }
             Record::Write { key, value, replaces } => {
-                let dot =
-                    self.origin.and_then(|origin| next(&self.seen, origin)).ok_or(RecordError::Unborn)?;
+                let origin = self.origin.ok_or(RecordError::Unborn)?;
+                let dot = next(&self.seen, origin).ok_or(RecordError::Unborn)?;
                 self.keys.write(key, Version { dot, value: value.clone() }, replaces);
                 self.seen.add(dot);
             }
@@ -148,11 +150,13 @@ impl Image {
     fn learn(&mut self, from: NodeId, changes: &Changes) {
         let earlier = if self.continues(from, changes) { self.chunks.take() } else { None };
         let Changes { since, seen, keys, .. } = changes;
-        if earlier.is_none() && changes.upto().is_none() && since.is_some() {
+        let is_whole_delta = earlier.is_none() && changes.upto().is_none() && since.is_some();
+        if is_whole_delta {
             for Change { key, versions } in keys {
                 self.keys.join(key, versions, &self.seen, seen);
             }
-            return self.seen.merge(seen);
+            self.seen.merge(seen);
+            return;
         }
 
         let end = ChunkEnd::of(from, changes);
@@ -165,6 +169,8 @@ impl Image {
             self.chunks = Some(chunks);
             return;
         }
+
+        // That was the last chunk.
         if chunks.since.is_none() {
             self.keys.join_absent(&chunks.keys, seen);
             self.purged.merge(&chunks.end.purged);
@@ -179,7 +185,7 @@ impl Image {
     pub(crate) fn chunk_for(&self, seen: &Clock, after: Option<&Clock>, bytes_max: usize) -> Changes {
         // A node that has missed a tombstone which this one has purged would keep the deleted value. So it
         // gets the full state, and drops the keys that are not in it.
-        let base = seen.includes(&self.purged).then_some(seen);
+        let base = if seen.includes(&self.purged) { Some(seen) } else { None };
         self.changes(after.or(base), after.is_some(), bytes_max)
     }
 
@@ -189,18 +195,24 @@ impl Image {
         let nothing = Clock::default();
         let start = since.unwrap_or(&nothing);
         let mut changes = Changes { since: since.cloned(), seen: self.seen.clone(), ..Changes::default() };
-        let (mut bytes, mut last, mut upto) = (0, None, None);
+
+        let mut bytes = 0;
+        let mut last = None;
+        let mut upto = None;
+        // Collecting from an iterator needs no allocation for a single key.
         let keys = self.keys.since(start).map_while(|(dot, key, versions)| {
-            let values = versions.iter().filter_map(|version| version.value.as_ref());
-            let size = values.fold(key.len() + 64 * versions.len(), |size, value| size + value.len());
-            if let Some(last) = last.filter(|_| bytes + size > bytes_max) {
-                upto = Some(self.upto(start, last));
-                return None;
+            bytes += message_size(key, versions);
+            if let Some(last) = last {
+                if bytes > bytes_max {
+                    upto = Some(self.upto(start, last));
+                    return None;
+                }
             }
-            (bytes, last) = (bytes + size, Some(dot));
+            last = Some(dot);
             Some(Change { key: key.clone(), versions: versions.clone() })
         });
         changes.keys = keys.collect();
+
         let is_full_state = since.is_none() && self.purged.len() > 0;
         if is_next_chunk || upto.is_some() || is_full_state {
             changes.part = Some(Box::new(Part { upto, purged: self.purged.clone() }));
@@ -214,7 +226,9 @@ impl Image {
     fn upto(&self, start: &Clock, last: Dot) -> Clock {
         let mut upto = start.clone();
         upto.intersect(&self.seen);
-        self.seen.iter().filter(|dot| dot.actor < last.actor).for_each(|dot| upto.add(dot));
+        for dot in self.seen.iter().filter(|dot| dot.actor < last.actor) {
+            upto.add(dot);
+        }
         upto.add(last);
         upto
     }
@@ -228,6 +242,7 @@ impl Image {
             changes = self.changes(Some(&upto), true, bytes_max);
         }
         record(learned(node, changes));
+
         if let Some(origin) = self.origin {
             record(Record::Born { origin, missing: self.others.clone() });
             for from in self.others.iter().filter(|node| !self.missing.contains(node)) {
@@ -235,6 +250,7 @@ impl Image {
                 record(Record::Learned { from: *from, is_answer: true, changes });
             }
         }
+
         let Some(Chunks { since, end, keys, .. }) = &self.chunks else { return };
         let ChunkEnd { from, upto, seen, purged } = end;
         let mut since = since.clone();
@@ -245,6 +261,14 @@ impl Image {
             since = Some(upto.clone());
         }
     }
+}
+
+/// The approximate size of a key and its versions in a message.
+fn message_size(key: &[u8], versions: &[Version]) -> usize {
+    const VERSION_OVERHEAD: usize = 64;
+    let values = versions.iter().filter_map(|version| version.value.as_ref());
+    let value_bytes: usize = values.map(Bytes::len).sum();
+    key.len() + VERSION_OVERHEAD * versions.len() + value_bytes
 }
 
 /// The next dot of an origin; `None` if its counter is exhausted.

@@ -85,6 +85,7 @@ impl Inbox {
         if before.is_some_and(|at| self.deltas[at].1 == delta) {
             return;
         }
+
         self.bytes += delta.changes.bytes();
         self.deltas.insert(before.map_or(0, |at| at + 1), (now, delta));
     }

@@ -56,7 +56,8 @@ impl Keys {
         for entry in self.index.drain() {
             index.insert_unique(hash(&entry), entry, hash);
         }
-        (self.index, self.secret) = (index, secret);
+        self.index = index;
+        self.secret = secret;
     }
 
     pub(crate) fn get(&self, key: &[u8]) -> &[Version] {
@@ -100,6 +101,7 @@ impl Keys {
         let entry = self.find(key);
         let stays = |held: &&Version| !replaces.contains(&held.dot) && !covers(&version, held);
         let held = self.versions_at(entry);
+
         let new = if held.iter().any(|held| stays(&held)) {
             sorted(held.iter().filter(stays).cloned(), [version.clone()])
         } else {
@@ -115,10 +117,12 @@ impl Keys {
     pub(crate) fn join(&mut self, key: &Bytes, theirs: &Versions, our_clock: &Clock, their_clock: &Clock) {
         let entry = self.find(key);
         let ours = self.versions_at(entry);
+
         let is_listed = |held: &Version| theirs.iter().any(|version| version.dot == held.dot);
         let is_needed = |held: &Version| held.value.is_none() && !theirs.iter().any(|new| covers(new, held));
         let stays = |held: &&Version| is_needed(held) || !their_clock.contains(held.dot) || is_listed(held);
         let is_new = |version: &&Version| !our_clock.contains(version.dot);
+
         let new = if ours.iter().any(|held| stays(&held)) || !theirs.iter().all(|version| is_new(&version)) {
             sorted(ours.iter().filter(stays).cloned(), theirs.iter().filter(is_new).cloned())
         } else {
@@ -144,11 +148,10 @@ impl Keys {
 
     /// Purges the tombstones of an origin up to this dot.
     pub(crate) fn purge(&mut self, upto: Dot) {
-        while let Some((dot, entry)) = self.tombstones.range(first(upto)..=upto).next() {
-            let (dot, at) = (*dot, *entry);
+        while let Some((&dot, &at)) = self.tombstones.range(first(upto)..=upto).next() {
             let Some(Entry { key, versions }) = self.entry(at) else { return };
-            let (key, stay) =
-                (key.clone(), versions.iter().filter(|held| held.dot != dot).cloned().collect());
+            let stay = versions.iter().filter(|held| held.dot != dot).cloned().collect();
+            let key = key.clone();
             self.set(&key, Some(at), stay);
         }
     }
@@ -163,6 +166,7 @@ impl Keys {
         let Some(held) = self.entries.get_mut(entry as usize) else { return };
         let old = mem::replace(&mut held.versions, new);
         let new = &held.versions;
+
         for version in old.iter().filter(|old| !new.iter().any(|new| new.dot == old.dot)) {
             self.versions -= 1;
             self.bytes -= size(key, version.value.as_ref());
@@ -178,14 +182,22 @@ impl Keys {
                 self.tombstones.insert(version.dot, entry);
             }
         }
+
         if new.is_empty() {
             self.remove(key);
         }
-        if self.dots.len() > 4 * self.versions + 64 {
-            let has = |dot, held: &Entry| held.versions.iter().any(|version| version.dot == dot);
-            self.dots
-                .retain(|dot, entry| self.entries.get(entry as usize).is_some_and(|held| has(dot, held)));
+        self.prune_dots();
+    }
+
+    /// Removes replaced versions from the index of dots, once they are most of it.
+    fn prune_dots(&mut self) {
+        if self.dots.len() <= 4 * self.versions + 64 {
+            return;
         }
+        self.dots.retain(|dot, entry| {
+            let Some(held) = self.entries.get(entry as usize) else { return false };
+            held.versions.iter().any(|version| version.dot == dot)
+        });
     }
 
     fn entry(&self, entry: u32) -> Option<&Entry> {
@@ -203,13 +215,14 @@ impl Keys {
 
     fn insert(&mut self, key: &Bytes) -> u32 {
         let new = Entry { key: key.clone(), versions: Versions::default() };
-        let entry = self.free.pop().unwrap_or_else(|| {
-            self.entries.push(Entry::default());
+        let entry = if let Some(entry) = self.free.pop() {
+            self.entries[entry as usize] = new;
+            entry
+        } else {
+            self.entries.push(new);
             u32::try_from(self.entries.len() - 1).unwrap_or(u32::MAX)
-        });
-        if let Some(free) = self.entries.get_mut(entry as usize) {
-            *free = new;
-        }
+        };
+
         let Self { entries, index, secret, .. } = self;
         let rehash = |entry: &u32| entries.get(*entry as usize).map_or(0, |entry| hash(*secret, &entry.key));
         index.insert_unique(hash(*secret, key), entry, rehash);

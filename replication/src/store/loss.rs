@@ -94,7 +94,9 @@ impl Store {
         } else if self.peers.iter().any(|peer| peer.has_responded) {
             download.unresponsive_for += interval;
         }
-        if mem::take(&mut download.has_advanced) || download.is_syncing() {
+
+        let has_advanced = mem::take(&mut download.has_advanced);
+        if has_advanced || download.is_syncing() {
             return;
         }
 

@@ -26,10 +26,15 @@ impl Pending {
 
     pub(crate) fn remove(&mut self, key: &Bytes, value: Option<&Bytes>) {
         self.bytes -= size(key, value);
+        if value.is_none() {
+            return;
+        }
+
         match self.writes.get_mut(key) {
-            _ if value.is_none() => {}
             Some(count) if *count > 1 => *count -= 1,
-            _ => _ = self.writes.remove(key),
+            _ => {
+                self.writes.remove(key);
+            }
         }
     }
 }

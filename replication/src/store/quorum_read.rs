@@ -3,8 +3,6 @@
 //! A quorum read waits until enough replicas agree. Merging their responses is not enough for
 //! linearizability: two reads could each return a different one of two new values.
 
-use core::mem;
-
 use quorate_machine::OutboxOf;
 
 use super::{
@@ -24,18 +22,18 @@ impl Store {
         is_repairing: &mut bool,
     ) -> Option<&[Version]> {
         let versions = self.disk.keys.get(key);
-        if copies > 1 {
-            // This node includes the state of each peer that has responded. So if such a peer has seen all
-            // these versions, it has no others.
-            let has_all = |peer: &Peer| versions.iter().all(|version| peer.included.contains(version.dot));
-            if self.responses(round, has_all) < copies {
-                if self.has_read_quorum(round, copies) && !mem::replace(is_repairing, true) {
-                    self.to_repair.extend(versions.iter().map(|version| version.dot));
-                }
-                return None;
-            }
+        // This node includes the state of each peer that has responded. So if such a peer has seen all these
+        // versions, it has no others.
+        let has_all = |peer: &Peer| versions.iter().all(|version| peer.included.contains(version.dot));
+        if copies == 1 || self.responses(round, has_all) >= copies {
+            return Some(versions);
         }
-        Some(versions)
+
+        if !*is_repairing && self.has_read_quorum(round, copies) {
+            *is_repairing = true;
+            self.to_repair.extend(versions.iter().map(|version| version.dot));
+        }
+        None
     }
 
     /// Whether this node includes the states that enough replicas had in this round or later.
@@ -45,8 +43,8 @@ impl Store {
 
     /// Counts this node, and the matching peers that have responded to this round.
     fn responses(&self, round: u64, matches: impl Fn(&Peer) -> bool) -> usize {
-        let peers = self.peers.iter().filter(|peer| peer.answered >= round && matches(peer));
-        usize::from(self.vouches()) + peers.count()
+        let peers = self.peers.iter().filter(|peer| peer.answered >= round && matches(peer)).count();
+        if self.vouches() { peers + 1 } else { peers }
     }
 
     /// Read repair: pushes this node's clock to each peer that lacks some of these writes. The peer fetches

@@ -6,7 +6,7 @@ use super::{
     inbox::Delta,
     message::{Changes, Message},
     record::Record,
-    state::Store,
+    state::{LaterState, Store},
 };
 use crate::clock::Clock;
 
@@ -37,7 +37,8 @@ impl Store {
         let state = delta.changes.seen.clone();
         let answered = delta.answered;
         self.apply(slot, delta, out);
-        if self.receive_buffered(out) && self.issued.includes(&state) {
+        let had_buffered = self.receive_buffered(out);
+        if had_buffered && self.issued.includes(&state) {
             self.include(slot, state, answered); // the peer has reported it after its buffered states
         }
     }
@@ -63,8 +64,12 @@ impl Store {
     }
 
     fn pop_buffered(&mut self) -> Option<(usize, Delta)> {
-        let mut peers = self.peers.iter_mut().enumerate();
-        peers.find_map(|(slot, peer)| Some((slot, peer.inbox.pop_ready(&self.issued)?)))
+        for (slot, peer) in self.peers.iter_mut().enumerate() {
+            if let Some(delta) = peer.inbox.pop_ready(&self.issued) {
+                return Some((slot, delta));
+            }
+        }
+        None
     }
 
     fn apply(&mut self, slot: usize, delta: Delta, out: &mut OutboxOf<Self>) {
@@ -76,17 +81,17 @@ impl Store {
         if wants_ack && !self.unsynced.is_empty() && self.disk.seen.includes(&state) {
             // The acknowledgement of a duplicate need not wait for later records.
             out.send(from, Message::Have { seen: self.disk.seen.clone() });
-        } else {
-            peer.is_ack_due |= wants_ack;
+        } else if wants_ack {
+            peer.is_ack_due = true;
         }
 
         let is_known = self.issued.includes(&state);
-        if is_known && !(is_answer && self.misses(from)) {
-            // There is nothing to record.
-        } else if self.unsynced.len() >= self.config.requests_max {
-            self.counters.dropped += 1;
-            return;
-        } else {
+        let needs_record = !is_known || (is_answer && self.misses(from));
+        if needs_record {
+            if self.unsynced.len() >= self.config.requests_max {
+                self.counters.dropped += 1;
+                return;
+            }
             if is_known {
                 changes = Changes::clock_only(changes.seen);
             }
@@ -129,16 +134,20 @@ impl Store {
     /// the round that the peer has responded to, or 0.
     fn include(&mut self, slot: usize, state: Clock, answered: u64) {
         let Some(peer) = self.peers.get_mut(slot) else { return };
-        match (self.unsynced.back(), peer.later.back_mut()) {
-            (None, _) => peer.include(state, answered),
-            (Some(_), None) if peer.included == state && answered <= peer.answered => {} // a duplicate
-            (Some((last, _)), Some((ticket, later, round)))
-                if last == ticket || *later == state && answered <= *round =>
-            {
-                *later = state;
-                *round = answered.max(*round);
+        let Some(&(ticket, _)) = self.unsynced.back() else {
+            peer.include(state, answered);
+            return;
+        };
+
+        match peer.later.back_mut() {
+            // Duplicates need not wait for later records.
+            None if peer.included == state && answered <= peer.answered => {}
+            Some(last) if last.ticket == ticket => {
+                last.state = state;
+                last.answered = last.answered.max(answered);
             }
-            (Some((last, _)), _) => peer.later.push_back((*last, state, answered)),
+            Some(last) if last.state == state && answered <= last.answered => {}
+            _ => peer.later.push_back(LaterState { ticket, state, answered }),
         }
     }
 

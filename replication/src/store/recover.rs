@@ -1,4 +1,4 @@
-use alloc::collections::VecDeque;
+use alloc::{collections::VecDeque, vec::Vec};
 
 use quorate_machine::{Aside, Clock, Durable, Rng, Time};
 use thiserror::Error;
@@ -46,13 +46,15 @@ impl Durable for Store {
         if image.origin.is_some_and(|origin| origin.node != config.id) {
             return Err(RecoverError::OtherNode);
         }
+
         let mut rng = Rng::new(seed);
         image.keys.rehash(rng.draw());
         let rounds = Rounds::new(&mut rng);
         let writes = Window::new(FIRST_WRITE_WINDOW, config.give_up_after / 3);
-        let mut peers: alloc::vec::Vec<_> = config.others().map(Peer::new).collect();
+        let mut peers: Vec<_> = config.others().map(Peer::new).collect();
         peers.sort_by_key(|peer| peer.id);
         let anti_entropy_at = now + config.compare_every;
+
         Ok(Self {
             config,
             time: Clock::starting(now),
@@ -67,7 +69,7 @@ impl Durable for Store {
             all_writes: writes,
             peers,
             requests: VecDeque::new(),
-            to_repair: alloc::vec::Vec::new(),
+            to_repair: Vec::new(),
             rounds,
             check_at: Some(now),
             ask_at: Some(now),
@@ -80,6 +82,8 @@ impl Durable for Store {
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
         self.disk.checkpoint(self.config.id, self.config.message_bytes_max, record);
-        self.unsynced.iter().for_each(|(_, unsynced)| record(unsynced.clone()));
+        for (_, unsynced) in &self.unsynced {
+            record(unsynced.clone());
+        }
     }
 }

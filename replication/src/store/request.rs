@@ -66,8 +66,10 @@ impl Hash for Request {
 impl Store {
     pub(crate) fn submit(&mut self, now: Time, tag: Tag, command: Command, out: &mut OutboxOf<Self>) {
         if let Err(refusal) = self.admit(&command) {
-            return out.emit(Event::Refused { tag, command, refusal });
+            out.emit(Event::Refused { tag, command, refusal });
+            return;
         }
+
         let mut request = Request {
             tag,
             due: now + self.config.give_up_after,
@@ -75,9 +77,11 @@ impl Store {
             stage: Stage::Waiting { command, is_repairing: false },
             admission: Admission::None,
         };
-        if self.proceed(now, &mut request, out) {
+        let is_complete = self.proceed(now, &mut request, out);
+        if is_complete {
             return;
         }
+
         if matches!((&request.stage, request.admission), (Stage::Waiting { .. }, Admission::None)) {
             self.ask_at = self.ask_at.or(Some(now)); // the next wake sends one round for all commands
         }
@@ -98,18 +102,21 @@ impl Store {
 
     /// Re-examines all pending commands after a change that they may be waiting for.
     pub(crate) fn advance_requests(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if !self.requests.is_empty() {
-            let mut requests = mem::take(&mut self.requests);
-            requests.retain_mut(|request| !self.proceed(now, request, out));
-            self.requests = requests;
-            let to_repair = mem::take(&mut self.to_repair);
-            self.read_repair(&to_repair, out);
+        if self.requests.is_empty() {
+            return;
         }
+
+        let mut requests = mem::take(&mut self.requests);
+        requests.retain_mut(|request| !self.proceed(now, request, out));
+        self.requests = requests;
+
+        let to_repair = mem::take(&mut self.to_repair);
+        self.read_repair(&to_repair, out);
     }
 
     /// Advances a command as far as possible. Returns whether it has completed.
     fn proceed(&mut self, now: Time, request: &mut Request, out: &mut OutboxOf<Self>) -> bool {
-        let Request { tag, due, round, stage, admission } = request;
+        let Request { tag, round, stage, admission, .. } = request;
         if matches!(*admission, Admission::Held(level) if self.window(level).is_full()) {
             return false;
         }
@@ -135,62 +142,90 @@ impl Store {
                 out.emit(Event::Got { tag: *tag, values, seen: self.seen(read, &seen.read) });
                 true
             }
-            Stage::Waiting { command: Command::Put { key, value, copies: asked, seen }, is_repairing } => {
-                let copies = asked.of(self.config.members.len());
-                let mut refusal = self.refusal(key, value.as_ref(), seen);
-                // These outcomes depend on the key's values, and this node may lag. So read the key first.
-                if value.is_none() && refusal.is_none() {
-                    // No completed write has replaced the client's value if it outlasts a quorum's responses.
-                    // The replicas need not agree, which steady writes of the key could prevent.
-                    if !self.has_read_quorum(*round, copies) {
-                        return false;
-                    }
-                } else if matches!(refusal, Some(Refusal::Unread | Refusal::Siblings { .. })) {
-                    let Some(versions) = self.read(*round, key, copies, is_repairing) else { return false };
-                    if value.is_none() && versions.iter().all(|version| version.value.is_none()) {
-                        let tombstones = versions.iter().map(|version| version.dot).collect();
-                        out.emit(Event::Stored { tag: *tag, seen: self.seen(tombstones, &seen.read) });
-                        return true;
-                    }
-                }
-                let Some(origin) = self.origin() else { return false };
-                let dot = next(&self.issued, origin);
+            Stage::Waiting { command: Command::Put { .. }, .. } => self.proceed_put(now, request, out),
+        }
+    }
 
-                if copies > 1 && dot.is_some() && refusal.is_none() {
-                    let window = self.window(*asked);
-                    if window.is_full() {
-                        *admission = Admission::Held(*asked);
-                        return false;
-                    }
-                    let is_late = due.since(now) < window.time_needed();
-                    if is_late && matches!(admission, Admission::Held(_)) {
-                        refusal = Some(Refusal::Busy);
-                    } else {
-                        *admission = Admission::Admitted(*asked, window.send(now, size(key, value.as_ref())));
-                    }
-                }
+    /// Issues or rejects a write, unless it must wait. Returns whether it has completed.
+    fn proceed_put(&mut self, now: Time, request: &mut Request, out: &mut OutboxOf<Self>) -> bool {
+        let Request { tag, due, round, stage, admission } = request;
+        let Stage::Waiting { command, is_repairing } = stage else { return false };
+        let Command::Put { key, value, copies: asked, seen } = command else { return false };
+        let copies = asked.of(self.config.members.len());
+        let mut refusal = self.refusal(key, value.as_ref(), seen);
 
-                let (Some(dot), None) = (dot, refusal) else {
-                    let (key, value, seen) = (mem::take(key), value.take(), mem::take(seen));
-                    let command = Command::Put { key, value, copies: *asked, seen };
-                    let refusal = refusal.unwrap_or(Refusal::Full);
-                    out.emit(Event::Refused { tag: *tag, command, refusal });
-                    return true;
-                };
-                let (key, value, mut replaces) = (mem::take(key), value.take(), mem::take(&mut seen.read));
-                let earlier = replaces.clone();
-                if replaces.len() > 1 {
-                    // The token may also list other keys, and values that are gone.
-                    let held = self.disk.keys.get(&key).iter().filter(|held| replaces.contains(&held.dot));
-                    replaces = held.map(|version| version.dot).collect();
-                }
-                self.issued.add(dot);
-                self.pending.add(&key, value.as_ref());
-                self.issue(Record::Write { key, value, replaces }, out);
-                *stage = Stage::Replicating { dot, copies, earlier };
-                false
+        // These outcomes depend on the key's values, and this node may lag. So read the key first.
+        if value.is_none() && refusal.is_none() {
+            // No completed write has replaced the client's value if it outlasts a quorum's responses.
+            // The replicas need not agree, which steady writes of the key could prevent.
+            if !self.has_read_quorum(*round, copies) {
+                return false;
+            }
+        } else if matches!(refusal, Some(Refusal::Unread | Refusal::Siblings { .. })) {
+            let Some(versions) = self.read(*round, key, copies, is_repairing) else { return false };
+            if value.is_none() && versions.iter().all(|version| version.value.is_none()) {
+                let tombstones = versions.iter().map(|version| version.dot).collect();
+                out.emit(Event::Stored { tag: *tag, seen: self.seen(tombstones, &seen.read) });
+                return true;
             }
         }
+
+        let Some(origin) = self.origin() else { return false };
+        let dot = next(&self.issued, origin);
+
+        // Admission control applies only to a write that will wait for other nodes.
+        if copies > 1 && dot.is_some() && refusal.is_none() {
+            let window = self.window(*asked);
+            if window.is_full() {
+                *admission = Admission::Held(*asked);
+                return false;
+            }
+            let is_late = due.since(now) < window.time_needed();
+            if is_late && matches!(admission, Admission::Held(_)) {
+                refusal = Some(Refusal::Busy);
+            } else {
+                *admission = Admission::Admitted(*asked, window.send(now, size(key, value.as_ref())));
+            }
+        }
+
+        let (Some(dot), None) = (dot, refusal) else {
+            let command = Command::Put {
+                key: mem::take(key),
+                value: value.take(),
+                copies: *asked,
+                seen: mem::take(seen),
+            };
+            let refusal = refusal.unwrap_or(Refusal::Full);
+            out.emit(Event::Refused { tag: *tag, command, refusal });
+            return true;
+        };
+
+        let earlier = mem::take(&mut seen.read);
+        self.issue_write(dot, mem::take(key), value.take(), &earlier, out);
+        *stage = Stage::Replicating { dot, copies, earlier };
+        false
+    }
+
+    /// Records a write, which replaces the values that its client has `read`.
+    fn issue_write(
+        &mut self,
+        dot: Dot,
+        key: Bytes,
+        value: Option<Bytes>,
+        read: &Dots,
+        out: &mut OutboxOf<Self>,
+    ) {
+        let replaces = if read.len() > 1 {
+            // The token may also list other keys, and values that are gone.
+            let held = self.disk.keys.get(&key).iter().map(|version| version.dot);
+            held.filter(|dot| read.contains(dot)).collect()
+        } else {
+            read.clone()
+        };
+
+        self.issued.add(dot);
+        self.pending.add(&key, value.as_ref());
+        self.issue(Record::Write { key, value, replaces }, out);
     }
 
     fn window(&mut self, level: Copies) -> &mut Window {
@@ -215,15 +250,17 @@ impl Store {
         let Some(value) = value else {
             // Deletes free space, so no size limit applies.
             let is_unread = !held.iter().any(|held| held.value.is_some() && seen.read.contains(&held.dot));
-            return is_unread.then_some(Refusal::Unread);
+            return if is_unread { Some(Refusal::Unread) } else { None };
         };
+
         let max = self.config.siblings_max;
         let stay = held.iter().filter(|held| held.value.is_some() && !seen.read.contains(&held.dot));
         if stay.count() + self.pending.of(key) >= max {
             return Some(Refusal::Siblings { max });
         }
+
         let bytes = self.disk.keys.bytes + self.pending.bytes + size(key, Some(value));
-        (bytes > self.config.bytes_max).then_some(Refusal::Full)
+        if bytes > self.config.bytes_max { Some(Refusal::Full) } else { None }
     }
 
     /// Ends the commands that have timed out.

@@ -33,12 +33,16 @@ use crate::clock::{Clock, Dot, Origin};
 /// use quorate_replication::{Command, Durable, Effect, Event, NodeId, Seen, Stepper, Store, Time};
 /// use quorate_replication::store::{Config, Copies, Image};
 ///
-/// let (id, seed, now) = (NodeId(1), 1_700_000_000, Time::ZERO);
-/// let mut node = Stepper::new(Store::recover(Config::new(id, [id]), Image::default(), seed, now)?);
-/// let (key, value) = ("cart".into(), Some("milk".into()));
-/// node.submit(now, Command::Put { key, value, copies: Copies::One, seen: Seen::default() });
+/// let config = Config::new(NodeId(1), [NodeId(1)]);
+/// let random_seed = 7;
+/// let now = Time::ZERO;
+/// let mut node = Stepper::new(Store::recover(config, Image::default(), random_seed, now)?);
 ///
-/// let (mut wal, mut events) = (Vec::new(), Vec::new());
+/// let value = Some("milk".into());
+/// node.submit(now, Command::Put { key: "cart".into(), value, copies: Copies::One, seen: Seen::default() });
+///
+/// let mut wal = Vec::new();
+/// let mut events = Vec::new();
 /// while let Some(effect) = node.poll(now) {
 ///     match effect {
 ///         Effect::Send { .. } => unreachable!("there is no other node"),
@@ -113,8 +117,8 @@ pub(crate) struct Peer {
     /// The latest round whose response this node's disk includes, if the peer counts towards read quorums. 0
     /// if there is none.
     pub(crate) answered: u64,
-    /// Later states and rounds, which this node's disk will include once these tickets are confirmed.
-    pub(crate) later: VecDeque<(Ticket, Clock, u64)>,
+    /// Oldest first.
+    pub(crate) later: VecDeque<LaterState>,
     /// Whether it is owed an acknowledgement.
     pub(crate) is_ack_due: bool,
     /// When its last message arrived.
@@ -126,6 +130,14 @@ pub(crate) struct Peer {
     pub(crate) inbox: Inbox,
     pub(crate) unacked: Unacked,
     pub(crate) upload: Option<Upload>,
+}
+
+/// What [`Peer::included`] and [`Peer::answered`] become once a record is durable.
+#[derive(Clone)]
+pub(crate) struct LaterState {
+    pub(crate) ticket: Ticket,
+    pub(crate) state: Clock,
+    pub(crate) answered: u64,
 }
 
 /// Omits the buffered keys.
@@ -145,8 +157,8 @@ impl Hash for Peer {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.id, &self.known, &self.included, self.answered, self.is_ack_due).hash(state);
         (&self.inbox, &self.upload).hash(state);
-        for (_, later, answered) in &self.later {
-            (later, answered).hash(state);
+        for later in &self.later {
+            (&later.state, later.answered).hash(state);
         }
     }
 }
@@ -209,7 +221,7 @@ impl Store {
 
     /// The origin of this node's writes; `None` while that is not durable.
     pub(crate) fn origin(&self) -> Option<Origin> {
-        self.disk.origin.filter(|_| !self.is_origin_pending)
+        if self.is_origin_pending { None } else { self.disk.origin }
     }
 
     /// Whether this node counts towards read quorums. After a disk loss, a single other node may hold a write
@@ -227,7 +239,7 @@ impl Store {
     /// How many nodes have this write on disk.
     pub(crate) fn replicas_with(&self, dot: Dot) -> usize {
         let others = self.peers.iter().filter(|peer| peer.known.contains(dot)).count();
-        usize::from(self.disk.seen.contains(dot)) + others
+        if self.disk.seen.contains(dot) { others + 1 } else { others }
     }
 
     pub(crate) fn issue(&mut self, record: Record, out: &mut OutboxOf<Self>) {

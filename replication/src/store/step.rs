@@ -10,7 +10,7 @@ use super::{
     event::{Command, Event},
     inbox::Delta,
     keys::size,
-    message::{Change, Changes, Message},
+    message::{Change, Changes, Message, Part, Version},
     pop_front_if,
     push::Batch,
     record::Record,
@@ -60,16 +60,19 @@ impl Store {
             self.counters.strangers += 1;
             return;
         };
+
         let seen = match &message {
             Message::Tell(changes) | Message::Answer { changes, .. } => &changes.seen,
             Message::Have { seen } | Message::Ask { seen, .. } => seen,
         };
         let is_new = |dot: &Dot| self.issued.get(dot.actor) == 0;
         let new = seen.iter().filter(is_new).count();
-        if new > 0 && self.issued.len() + new >= ORIGINS_MAX || !is_well_formed(seen, &message) {
+        let has_too_many_origins = new > 0 && self.issued.len() + new >= ORIGINS_MAX;
+        if has_too_many_origins || !is_well_formed(seen, &message) {
             self.counters.nonsense += 1;
             return;
         }
+
         self.detect_disk_loss(seen, out);
         let peer = &mut self.peers[slot];
         peer.known.clone_from(seen);
@@ -113,6 +116,7 @@ impl Store {
         if !seen.iter().any(|dot| lost(&dot)) {
             return;
         }
+
         if seen.iter().any(|dot| lost(&dot) && self.origin() == Some(dot.actor)) {
             let origin = self.draw_origin();
             self.begin(origin, out);
@@ -159,8 +163,8 @@ impl Store {
                     batch.bytes += bytes;
                     self.pending.remove(key, value.as_ref());
                 }
-                Record::Learned { changes, .. } => has_chunk |= changes.part.is_some(),
-                Record::Purged { .. } => {}
+                Record::Learned { changes, .. } if changes.part.is_some() => has_chunk = true,
+                Record::Learned { .. } | Record::Purged { .. } => {}
             }
             let applied = self.disk.apply(&record);
             debug_assert!(applied.is_ok(), "a record is only issued if it follows: {applied:?}");
@@ -168,10 +172,8 @@ impl Store {
         self.push(now, &batch, out);
 
         for peer in &mut self.peers {
-            while let Some((_, state, round)) =
-                pop_front_if(&mut peer.later, |(ticket, ..)| is_covered(*ticket))
-            {
-                peer.include(state, round);
+            while let Some(later) = pop_front_if(&mut peer.later, |later| is_covered(later.ticket)) {
+                peer.include(later.state, later.answered);
             }
         }
 
@@ -207,7 +209,7 @@ impl Store {
     }
 }
 
-/// Whether a message is well-formed.
+/// Whether a correct node with the clock `seen` could have sent this message.
 fn is_well_formed(seen: &Clock, message: &Message) -> bool {
     let is_clock = |clock: &Clock| clock.is_sorted() && clock.len() <= ORIGINS_MAX;
     let changes = match message {
@@ -215,19 +217,23 @@ fn is_well_formed(seen: &Clock, message: &Message) -> bool {
         Message::Ask { after, .. } => return is_clock(seen) && after.as_deref().is_none_or(is_clock),
         Message::Have { .. } => return is_clock(seen),
     };
+
     let Changes { since, part, keys, .. } = changes;
-    let mut clocks = part.iter().flat_map(|part| part.upto.iter().chain([&part.purged]));
+    let is_seen_clock = |clock: &Clock| is_clock(clock) && seen.includes(clock);
+    let is_valid_part = |part: &Part| part.upto.iter().all(is_seen_clock) && is_seen_clock(&part.purged);
+    let is_empty_chunk = changes.upto().is_some() && keys.is_empty();
     is_clock(seen)
-        && since.iter().all(is_clock)
-        && clocks.all(|clock| is_clock(clock) && seen.includes(clock))
-        && (changes.upto().is_none() || !keys.is_empty())
+        && since.as_ref().is_none_or(is_clock)
+        && part.as_deref().is_none_or(is_valid_part)
+        && !is_empty_chunk
         && has_each_write_once(keys)
-        && keys.iter().all(|change| {
-            let versions = &change.versions;
-            !versions.is_empty()
-                && versions.is_sorted_by(|left, right| left.dot < right.dot)
-                && versions.iter().all(|version| seen.contains(version.dot))
-        })
+        && keys.iter().all(|change| are_valid_versions(&change.versions, seen))
+}
+
+fn are_valid_versions(versions: &[Version], seen: &Clock) -> bool {
+    !versions.is_empty()
+        && versions.is_sorted_by(|left, right| left.dot < right.dot)
+        && versions.iter().all(|version| seen.contains(version.dot))
 }
 
 fn has_each_write_once(keys: &[Change]) -> bool {
@@ -236,6 +242,7 @@ fn has_each_write_once(keys: &[Change]) -> bool {
     if dots().is_sorted_by(is_ascending) {
         return true; // the usual case
     }
+
     let mut dots: Vec<_> = dots().collect();
     dots.sort_unstable();
     dots.is_sorted_by(is_ascending)
