@@ -44,7 +44,8 @@ pub struct Tally {
 impl Tally {
     /// Records a vote. Returns whether it counts: only the first vote of a voter does.
     pub fn record(&mut self, voters: &Voters, node: NodeId, granted: bool) -> bool {
-        voters.slot_of(node).is_some_and(|slot| self.record_slot(slot, granted))
+        let Some(slot) = voters.slot_of(node) else { return false };
+        self.record_slot(slot, granted)
     }
 
     /// The state of the election.

@@ -29,37 +29,42 @@ fn committed_by_enumeration<const N: usize>(cluster: &Cluster<N>) -> u64 {
 
 #[test]
 fn committed_equals_a_sort() {
-    fn law<const N: usize>(cluster: Cluster<N>) -> bool {
+    fn law<const N: usize>(cluster: Cluster<N>) {
         let voters = cluster.sides.voters();
         let by_slot: Vec<u64> = cluster.sides.all().places().map(|place| cluster.reached[place]).collect();
         let expected = committed_by_sorting(&cluster);
-        voters.committed(|node| cluster.reached[place(node)]) == expected
-            && voters.committed_by_slot(|slot| by_slot[slot]) == expected
-            && voters.committed_by_slot(|slot| Time::from_nanos(by_slot[slot])) == Time::from_nanos(expected)
+        assert_eq!(voters.committed(|node| cluster.reached[place(node)]), expected);
+        assert_eq!(voters.committed_by_slot(|slot| by_slot[slot]), expected);
+        assert_eq!(
+            voters.committed_by_slot(|slot| Time::from_nanos(by_slot[slot])),
+            Time::from_nanos(expected)
+        );
     }
     for_one_to_nine_voters!(law);
 }
 
 #[test]
 fn committed_is_the_highest_value_of_any_quorum() {
-    fn law<const N: usize>(cluster: Cluster<N>) -> bool {
+    fn law<const N: usize>(cluster: Cluster<N>) {
         let committed = cluster.sides.voters().committed(|node| cluster.reached[place(node)]);
-        committed == committed_by_enumeration(&cluster)
+        assert_eq!(committed, committed_by_enumeration(&cluster));
     }
     for_one_to_nine_voters!(law);
 }
 
 #[test]
 fn committed_never_falls_while_voters_advance() {
-    fn law<const N: usize>(cluster: Cluster<N>) -> bool {
+    fn law<const N: usize>(cluster: Cluster<N>) {
         let voters = cluster.sides.voters();
         let mut reached = cluster.reached;
         let mut committed = voters.committed(|node| reached[place(node)]);
-        cluster.arrivals.iter().filter(|(place, _)| *place < POOL).all(|&(who, far)| {
+        for &(who, far) in cluster.arrivals.iter().filter(|(place, _)| *place < POOL) {
             reached[who] = reached[who].saturating_add(if far { 1_000 } else { 1 });
-            let before = core::mem::replace(&mut committed, voters.committed(|node| reached[place(node)]));
-            committed == before || before < committed && committed <= reached[who]
-        })
+            let before = committed;
+            committed = voters.committed(|node| reached[place(node)]);
+            assert!(committed >= before);
+            assert!(committed == before || committed <= reached[who]);
+        }
     }
     for_one_to_nine_voters!(law);
 }
@@ -82,58 +87,64 @@ impl Arbitrary for Large {
 
 #[test]
 fn committed_of_large_clusters_equals_a_sort() {
-    fn law(large: Large) -> bool {
+    fn law(large: Large) {
         let nodes = |side: &[u64]| side.iter().copied().map(NodeId).collect::<Vec<_>>();
         let of = |side: &[u64]| by_sorting(side.iter().map(|id| reached(&large, NodeId(*id))).collect());
-        let (incoming, outgoing) = (nodes(&large.incoming), nodes(&large.outgoing));
+        let incoming = nodes(&large.incoming);
+        let outgoing = nodes(&large.outgoing);
         if outgoing.is_empty() {
             let voters = Voters::majority(incoming).unwrap();
-            return voters.committed(|node| reached(&large, node)) == of(&large.incoming);
+            assert_eq!(voters.committed(|node| reached(&large, node)), of(&large.incoming));
+        } else {
+            let voters = Voters::joint(outgoing, incoming).unwrap();
+            let expected = of(&large.incoming).min(of(&large.outgoing));
+            assert_eq!(voters.committed(|node| reached(&large, node)), expected);
         }
-        let voters = Voters::joint(outgoing, incoming).unwrap();
-        voters.committed(|node| reached(&large, node)) == of(&large.incoming).min(of(&large.outgoing))
     }
     fn reached(large: &Large, node: NodeId) -> u64 {
         large.reached[usize::try_from(node.0).unwrap()]
     }
-    check(law as fn(Large) -> bool);
+    check(law as fn(Large));
 }
 
 #[test]
 fn tally_is_lost_exactly_when_no_further_votes_can_win() {
-    fn law<const N: usize>(cluster: Cluster<N>) -> bool {
+    fn law<const N: usize>(cluster: Cluster<N>) {
         let all = cluster.sides.all();
         let those = |vote| all.places().filter(|p| cluster.votes[*p] == vote).fold(0, |set, p| set | 1 << p);
-        let (granted, missing) = (Set(those(Some(true))), Set(those(None)));
+        let granted = Set(those(Some(true)));
+        let missing = Set(those(None));
         let can_win = missing.subsets().any(|more| cluster.sides.decided_by(Set(granted.0 | more.0)));
         let expected = match (cluster.sides.decided_by(granted), can_win) {
             (true, _) => Outcome::Won,
             (false, true) => Outcome::Pending,
             (false, false) => Outcome::Lost,
         };
-        cluster.sides.voters().tally(|node| cluster.votes[place(node)]) == expected
+        assert_eq!(cluster.sides.voters().tally(|node| cluster.votes[place(node)]), expected);
     }
     for_one_to_nine_voters!(law);
 }
 
 #[test]
 fn tally_counts_only_first_votes_and_keeps_its_decision() {
-    fn law<const N: usize>(cluster: Cluster<N>) -> bool {
-        let (voters, all) = (cluster.sides.voters(), cluster.sides.all());
+    fn law<const N: usize>(cluster: Cluster<N>) {
+        let voters = cluster.sides.voters();
+        let all = cluster.sides.all();
         let mut first_votes = [None; POOL + 2];
         let mut tally = Tally::default();
-        cluster.arrivals.iter().all(|&(from, granted)| {
+        for &(from, granted) in &cluster.arrivals {
             let before = tally.outcome(&voters);
             let counts = all.has(from) && first_votes[from].is_none();
             let counted = tally.record(&voters, node(from), granted);
             first_votes[from] = first_votes[from].or(Some(granted));
             let outcome = tally.outcome(&voters);
-            counted == counts
-                && (before == Outcome::Pending || before == outcome)
-                && outcome == voters.tally(|node| first_votes[place(node)])
-                && tally.granted() == all.places().filter(|p| first_votes[*p] == Some(true)).count()
-                && tally.refused() == all.places().filter(|p| first_votes[*p] == Some(false)).count()
-        })
+
+            assert_eq!(counted, counts);
+            assert!(before == Outcome::Pending || before == outcome);
+            assert_eq!(outcome, voters.tally(|node| first_votes[place(node)]));
+            assert_eq!(tally.granted(), all.places().filter(|p| first_votes[*p] == Some(true)).count());
+            assert_eq!(tally.refused(), all.places().filter(|p| first_votes[*p] == Some(false)).count());
+        }
     }
     for_one_to_nine_voters!(law);
 }

@@ -72,7 +72,9 @@ impl<C: Proposed> Backlog<C> {
 
     /// Removes the first command.
     pub fn pop(&mut self) -> Option<Queued<C>> {
-        self.queue.pop_front().inspect(|queued| self.bytes -= queued.command.bytes_bound())
+        let queued = self.queue.pop_front()?;
+        self.bytes -= queued.command.bytes_bound();
+        Some(queued)
     }
 
     /// Removes the first command if it has waited for `timeout`.
@@ -82,6 +84,8 @@ impl<C: Proposed> Backlog<C> {
 
     /// Hashes the commands without tags and instants.
     pub fn digest(&self, mut hasher: &mut dyn Hasher) {
-        self.queue.iter().for_each(|queued| queued.command.hash(&mut hasher));
+        for queued in &self.queue {
+            queued.command.hash(&mut hasher);
+        }
     }
 }

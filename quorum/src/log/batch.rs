@@ -39,13 +39,11 @@ impl<E: LogEntry> Batch<E> {
     /// A batch of one entry.
     #[inline]
     pub fn one(entry: E) -> Self {
-        let (bytes_bound, term, may_have_members) =
-            (entry.bytes_bound(), Some(entry.term()), entry.is_membership());
         Self(Some(Arc::new(Inner {
             count: 1,
-            bytes_bound,
-            term,
-            may_have_members,
+            bytes_bound: entry.bytes_bound(),
+            term: Some(entry.term()),
+            may_have_members: entry.is_membership(),
             entries: Shape::One([entry]),
         })))
     }
@@ -57,7 +55,8 @@ impl<E: LogEntry> Batch<E> {
         term: Option<E::Term>,
         may_have_members: bool,
     ) -> Self {
-        let (count, entries) = (entries.len() as u64, Shape::Many(entries));
+        let count = entries.len() as u64;
+        let entries = Shape::Many(entries);
         Self(Some(Arc::new(Inner { count, bytes_bound, term, may_have_members, entries })))
     }
 
@@ -117,8 +116,11 @@ impl<E: LogEntry> From<Vec<E>> for Batch<E> {
         if entries.len() < 2 {
             return entries.pop().map_or_else(Self::new, Self::one);
         }
+
         let bytes_bound = entries.iter().map(E::bytes_bound).sum();
-        let term = entries.first().map(E::term).filter(|first| entries.iter().all(|it| it.term() == *first));
+        let first_term = entries[0].term();
+        let has_one_term = entries.iter().all(|entry| entry.term() == first_term);
+        let term = if has_one_term { Some(first_term) } else { None };
         let may_have_members = entries.iter().any(E::is_membership);
         Self::many(entries, bytes_bound, term, may_have_members)
     }

@@ -108,7 +108,8 @@ impl Capacity {
     /// less for some ids, so that not all nodes take their snapshots at the same time.
     pub fn compaction_bytes(&self, id: NodeId) -> usize {
         let bytes = self.snapshot.max(COMPACT_BYTES_MIN).min(self.max / 2);
-        bytes - bytes / 16 * usize::try_from(id.0 % 8).unwrap_or(0)
+        let sixteenths_less = usize::try_from(id.0 % 8).unwrap_or(0);
+        bytes - bytes / 16 * sixteenths_less
     }
 
     /// Whether at least `bytes` were delivered since the snapshot, or entries were rejected.

@@ -60,7 +60,9 @@ impl<M: DiskMark> Disk<M> {
     /// A record was issued with `ticket`.
     #[inline]
     pub fn expect(&mut self, ticket: Ticket, since: Time, mark: M) {
-        self.votes_unsynced += usize::from(mark.is_vote());
+        if mark.is_vote() {
+            self.votes_unsynced += 1;
+        }
         self.unsynced.push(Unsynced { ticket, since, mark });
     }
 
@@ -68,7 +70,9 @@ impl<M: DiskMark> Disk<M> {
     #[inline]
     pub fn next_covered(&mut self, upto: Ticket) -> Option<M> {
         let Unsynced { mark, .. } = self.unsynced.pop_if(|unsynced| unsynced.ticket <= upto)?;
-        self.votes_unsynced -= usize::from(mark.is_vote());
+        if mark.is_vote() {
+            self.votes_unsynced -= 1;
+        }
         Some(mark)
     }
 
@@ -95,6 +99,8 @@ impl<M: DiskMark> Disk<M> {
     /// Hashes the state without instants and tickets.
     pub fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.log, self.incarnation, self.committed).hash(&mut hasher);
-        self.unsynced.iter().for_each(|unsynced| unsynced.mark.hash(&mut hasher));
+        for unsynced in self.unsynced.iter() {
+            unsynced.mark.hash(&mut hasher);
+        }
     }
 }

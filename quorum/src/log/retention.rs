@@ -74,7 +74,10 @@ impl Retention {
     /// furthest one is progress.
     pub fn observe(&mut self, now: Time, id: NodeId, position: Position) {
         match self.peers.iter_mut().find(|peer| peer.id == id) {
-            Some(peer) if position > peer.position => (peer.position, peer.advanced_at) = (position, now),
+            Some(peer) if position > peer.position => {
+                peer.position = position;
+                peer.advanced_at = now;
+            }
             Some(_) => {}
             None => self.peers.push(Peer { id, position, advanced_at: now }),
         }
@@ -99,8 +102,13 @@ impl Retention {
         self.peers
             .retain(|peer| peer.position < Position::in_log(last) && now.since(peer.advanced_at) < stall);
 
-        let recent = last.saturating_sub(compaction.log_keep_entries).max(base);
-        let recent = if bytes_after(recent) > log_bytes_max / 2 { last } else { recent };
+        // The latest entries stay for any peer, unless they take too much space.
+        let mut recent = last.saturating_sub(compaction.log_keep_entries).max(base);
+        if bytes_after(recent) > log_bytes_max / 2 {
+            recent = last;
+        }
+
+        // Earlier ones stay for the peer that is furthest behind, within the bound.
         let bound = compaction.snapshot_bytes.saturating_add(log_bytes_max);
         let fits = |after: &u64| {
             (base..recent).contains(after) && bytes_after(*after).saturating_sub(bytes_after(last)) <= bound

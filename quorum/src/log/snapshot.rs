@@ -27,6 +27,7 @@ impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
         if number.checked_sub(self.count()).is_some_and(|ahead| (ahead as usize) < window) {
             self.early.insert(number, chunk);
         }
+
         while let Some(chunk) = self.early.remove(&self.count()) {
             self.bytes = self.bytes.saturating_add(OVERHEAD + chunk.as_ref().len());
             self.chunks.push(chunk);
@@ -53,7 +54,7 @@ impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
     /// the caller adds no more, so one window of chunks may exceed the limit.
     pub fn excess(&self, chunks_max: u32, chunk_bytes_max: usize) -> Option<(usize, usize)> {
         let max = chunk_bytes_max.saturating_add(OVERHEAD).saturating_mul(chunks_max as usize);
-        (self.bytes > max).then_some((self.bytes, max))
+        if self.bytes > max { Some((self.bytes, max)) } else { None }
     }
 }
 
@@ -92,14 +93,18 @@ impl<T: AsRef<[u8]> + Clone, const OVERHEAD: usize> Writer<T, OVERHEAD> {
     /// How many chunks the next batch needs at least, so that the snapshot is complete before the log is
     /// full. That is more if the log has grown fast since the last batch.
     pub fn pace(&mut self, log_bytes: usize, log_bytes_max: usize) -> usize {
-        let grown = log_bytes.saturating_sub(core::mem::replace(&mut self.log_bytes, log_bytes));
+        let grown = log_bytes.saturating_sub(self.log_bytes);
+        self.log_bytes = log_bytes;
+
         let capacity = log_bytes_max.saturating_sub(log_bytes) / 2;
-        (self.chunks.len() - self.written).saturating_mul(grown) / capacity.max(1)
+        let remaining = self.chunks.len() - self.written;
+        remaining.saturating_mul(grown) / capacity.max(1)
     }
 
     /// The next chunks with their numbers: at least so many bytes and chunks, if there are as many.
     pub fn next_batch(&mut self, bytes_min: usize, chunks_min: usize) -> Vec<(u32, T)> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         let first = u32::try_from(self.written).unwrap_or(u32::MAX);
         for (number, chunk) in (first..).zip(&self.chunks[self.written..]) {
             if bytes >= bytes_min && batch.len() >= chunks_min {
@@ -108,6 +113,7 @@ impl<T: AsRef<[u8]> + Clone, const OVERHEAD: usize> Writer<T, OVERHEAD> {
             bytes += OVERHEAD + chunk.as_ref().len();
             batch.push((number, chunk.clone()));
         }
+
         self.written += batch.len();
         batch
     }

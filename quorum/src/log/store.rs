@@ -83,8 +83,11 @@ impl<E: LogEntry> Store<E> {
             members_at: E::Index::default(),
             limits,
         };
+
         // One batch per entry: all entries together may be more than a message can carry.
-        entries.into_iter().for_each(|entry| log.extend(Batch::one(entry)));
+        for entry in entries {
+            log.extend(Batch::one(entry));
+        }
         log
     }
 
@@ -126,12 +129,14 @@ impl<E: LogEntry> Store<E> {
         if index >= self.last.index {
             return 0;
         }
+
         let first = index.max(self.base.index).next();
         let (begin, entries, offset) = match self.batches.get(self.place_of(first)) {
             Some(batch) => (batch.first, &*batch.entries, batch.offset.wrapping_sub(self.compacted_bytes)),
             None => (self.last_sealed().next(), &*self.unsealed, self.batch_bytes),
         };
-        self.bytes() - offset - entries.iter().take(count(begin, first)).map(E::bytes_bound).sum::<usize>()
+        let before_in_batch: usize = entries.iter().take(count(begin, first)).map(E::bytes_bound).sum();
+        self.bytes() - offset - before_in_batch
     }
 
     /// The value of [`bytes`](Self::bytes) without the entries after `index`.
@@ -203,11 +208,13 @@ impl<E: LogEntry> Store<E> {
     /// Appends a leader's new entries of one term, like [`push`](Self::push).
     #[expect(clippy::manual_inspect, reason = "`inspect` hides the exact length from `extend`")]
     pub fn push_all(&mut self, entries: impl Iterator<Item = E>) {
-        let (before, mut bytes) = (self.unsealed.len(), 0);
+        let before = self.unsealed.len();
+        let mut bytes = 0;
         self.unsealed.extend(entries.map(|entry| {
             bytes += entry.bytes_bound();
             entry
         }));
+
         self.unsealed_bytes += bytes;
         if let Some(first) = self.unsealed.get(before) {
             self.advance(first.term(), (self.unsealed.len() - before) as u64);
@@ -218,7 +225,8 @@ impl<E: LogEntry> Store<E> {
     #[inline]
     fn advance(&mut self, term: E::Term, count: u64) {
         if self.last.term != term {
-            (self.last.term, self.last_term_from) = (term, self.last.index.next());
+            self.last.term = term;
+            self.last_term_from = self.last.index.next();
         }
         self.last.index = self.last.index.plus(count);
     }
@@ -251,6 +259,7 @@ impl<E: LogEntry> Store<E> {
         if self.unsealed.len() == 1 {
             return self.unsealed.pop().map_or_else(Batch::new, Batch::one);
         }
+
         let may_have_members = self.members_at > self.last_sealed();
         let next = Vec::with_capacity(self.unsealed.len());
         let mut entries = core::mem::replace(&mut self.unsealed, next);
@@ -278,8 +287,10 @@ impl<E: LogEntry> Store<E> {
     pub fn extend(&mut self, entries: Batch<E>) {
         debug_assert!(self.unsealed.is_empty(), "a leader's own entries are in batches before it follows");
         if entries.common_term() != Some(self.last.term) {
-            return self.extend_by_new_terms(entries);
+            self.extend_by_new_terms(entries);
+            return;
         }
+
         let first = self.last.index.next();
         self.last.index = self.last.index.plus(entries.count());
         self.store(first, self.last.index, entries);
@@ -308,11 +319,16 @@ impl<E: LogEntry> Store<E> {
         debug_assert!(self.unsealed.is_empty(), "a leader's own entries are in batches before it follows");
         let index = first.previous().max(self.base.index);
         let Some(term) = self.term_at(index) else { return };
-        (self.last, self.last_term_from) = (Key { term, index }, self.last_term_from.min(index));
+        self.last = Key { term, index };
+        self.last_term_from = self.last_term_from.min(index);
+
         let cut = self.batches.split_off(self.place_of(index.next()));
         self.batch_bytes -= cut.iter().map(|batch| batch.entries.bytes_bound()).sum::<usize>();
-        if let Some(Stored { first, entries, .. }) = cut.first().filter(|batch| batch.first <= index) {
-            self.store(*first, index, entries.iter().take(count(*first, index.next())).cloned().collect());
+
+        // The first of these batches may begin with entries that stay.
+        if let Some(batch) = cut.first().filter(|batch| batch.first <= index) {
+            let kept = batch.entries.iter().take(count(batch.first, index.next()));
+            self.store(batch.first, index, kept.cloned().collect());
         }
     }
 
@@ -322,6 +338,7 @@ impl<E: LogEntry> Store<E> {
         let Some(term) = self.term_at(upto) else { return };
         let dropped = self.batches.drain(..self.place_of(upto.next()));
         let bytes = dropped.map(|batch| batch.entries.bytes_bound()).sum::<usize>();
+
         self.batch_bytes -= bytes;
         self.compacted_bytes = self.compacted_bytes.wrapping_add(bytes);
         self.base = Key { term, index: upto };
@@ -370,10 +387,12 @@ impl<E: LogEntry> Store<E> {
     /// Passes all entries that have a record to `append`, in batches with their first index. Without entries,
     /// it passes an empty batch if the record must carry a commit index.
     pub fn checkpoint(&self, committed: E::Index, mut append: impl FnMut(E::Index, Batch<E>)) {
-        let (mut first, last) = (self.base.index.next(), self.last_sealed());
+        let mut first = self.base.index.next();
+        let last = self.last_sealed();
         if last == self.base.index && committed.get() > 0 {
             append(first, Batch::new());
         }
+
         while first <= last {
             let entries = self.slice(first, last);
             let next = first.plus(entries.count());
@@ -387,7 +406,9 @@ impl<E: LogEntry + Hash> Store<E> {
     /// Hashes the base and the entries, however they are batched.
     pub fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.base.term, self.base.index).hash(&mut hasher);
-        self.entries().for_each(|entry| entry.hash(&mut hasher));
+        for entry in self.entries() {
+            entry.hash(&mut hasher);
+        }
     }
 }
 
@@ -453,10 +474,12 @@ mod tests {
     }
 
     /// `terms` begins with that of the base. They may decrease, as ballots do after a membership change.
-    fn equals_a_list(changes: Vec<(u8, u8, u16)>) -> bool {
+    fn equals_a_list(changes: Vec<(u8, u8, u16)>) {
         let mut log = Store::new((0, 0), [], Limits { entries: 5, bytes: usize::MAX });
-        let (mut base, mut terms) = (0, alloc::vec![0_u8]);
-        changes.into_iter().all(|(kind, amount, bits)| {
+        let mut base = 0;
+        let mut terms = alloc::vec![0_u8];
+
+        for (kind, amount, bits) in changes {
             let amount = usize::from(amount % 8);
             let held = amount.min(terms.len() - 1);
             match kind % 6 {
@@ -465,7 +488,8 @@ mod tests {
                     log.truncate(base + terms.len() as u64);
                 }
                 1 => {
-                    base += terms.drain(..held).count() as u64;
+                    terms.drain(..held);
+                    base += held as u64;
                     log.compact(base);
                 }
                 2 | 3 => {
@@ -482,18 +506,28 @@ mod tests {
                     }
                 }
             }
-            let expected = |index: u64| terms.get(usize::try_from(index.checked_sub(base)?).ok()?).copied();
-            let entries = &terms[1..];
-            log.entries().eq(entries)
-                && (0..log.last_index() + 2).all(|index| log.term_at(index) == expected(index))
-                && (log.base(), log.last().0) == ((terms[0], base), terms[entries.len()])
-                && *log.slice(base + 1, u64::MAX) == entries[..entries.len().min(5)]
-                && (0..=entries.len()).all(|nth| {
-                    log.bytes_after(base + nth as u64)
-                        == entries[nth..].iter().map(u8::bytes_bound).sum::<usize>()
-                })
-                && log.bytes() == log.batches.iter().map(|batch| batch.entries.bytes_bound()).sum::<usize>()
-        })
+            assert_has_terms(&log, base, &terms);
+        }
+    }
+
+    fn assert_has_terms(log: &Store<u8>, base: u64, terms: &[u8]) {
+        let entries = &terms[1..];
+        assert!(log.entries().eq(entries));
+        assert_eq!(log.base(), (terms[0], base));
+        assert_eq!(log.last().0, terms[entries.len()]);
+        assert_eq!(*log.slice(base + 1, u64::MAX), entries[..entries.len().min(5)]);
+
+        for index in 0..log.last_index() + 2 {
+            let expected = if index < base { None } else { terms.get(count(base, index)).copied() };
+            assert_eq!(log.term_at(index), expected);
+        }
+
+        for nth in 0..=entries.len() {
+            let bytes: usize = entries[nth..].iter().map(u8::bytes_bound).sum();
+            assert_eq!(log.bytes_after(base + nth as u64), bytes);
+        }
+        let batch_bytes: usize = log.batches.iter().map(|batch| batch.entries.bytes_bound()).sum();
+        assert_eq!(log.bytes(), batch_bytes);
     }
 
     #[test]
@@ -501,7 +535,7 @@ mod tests {
         QuickCheck::new()
             .rng(Gen::from_size_and_seed(60, 7))
             .tests(quorate_sim::depth::scaled(4_000))
-            .quickcheck(equals_a_list as fn(Vec<(u8, u8, u16)>) -> bool);
+            .quickcheck(equals_a_list as fn(Vec<(u8, u8, u16)>));
     }
 
     #[test]

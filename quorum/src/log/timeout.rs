@@ -45,6 +45,5 @@ pub fn oldest<T>(queue: &VecDeque<T>, since: impl Fn(&T) -> Time) -> Time {
 
 /// Removes and returns the first item if it satisfies the condition.
 pub fn pop_front_if<T>(queue: &mut VecDeque<T>, condition: impl Fn(&T) -> bool) -> Option<T> {
-    queue.front().filter(|first| condition(first))?;
-    queue.pop_front()
+    if condition(queue.front()?) { queue.pop_front() } else { None }
 }

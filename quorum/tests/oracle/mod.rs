@@ -136,6 +136,6 @@ macro_rules! for_one_to_nine_voters {
         for_one_to_nine_voters!($law: 1 2 3 4 5 6 7 8 9)
     };
     ($law:ident: $($n:literal)*) => {
-        $($crate::oracle::check($law::<$n> as fn($crate::oracle::Cluster<$n>) -> bool);)*
+        $($crate::oracle::check($law::<$n> as fn($crate::oracle::Cluster<$n>));)*
     };
 }
