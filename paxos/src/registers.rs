@@ -9,17 +9,17 @@
 //! use std::time::Duration;
 //!
 //! use quorate_paxos::registers::{Command, Config, Event, Registers};
-//! use quorate_paxos::{Bytes, Lab, NodeId, Voters};
+//! use quorate_paxos::{Lab, NodeId, Voters};
 //!
 //! let ids = [1, 2, 3].map(NodeId);
 //! let mut lab: Lab<Registers> = Lab::new();
 //! for id in ids {
 //!     lab.start(id, Config::new(id, Voters::majority(ids)?))?;
 //! }
+//!
 //! // The first process to ask becomes the owner.
 //! for (node, process) in [(ids[0], "process 7"), (ids[1], "process 8")] {
-//!     let (key, value) = (Bytes::from("owner"), Some(Bytes::from(process)));
-//!     lab.submit(node, Command::Swap { key, version: 0, value });
+//!     lab.submit(node, Command::Swap { key: "owner".into(), version: 0, value: Some(process.into()) });
 //!     match lab.next_event(Duration::from_secs(1)) {
 //!         Some((_, Event::Value { version: 1, .. })) => assert_eq!(process, "process 7"),
 //!         Some((_, Event::Stale { value, .. })) => assert_eq!(value, Some("process 7".into())),

@@ -18,9 +18,8 @@
 //! be chosen.
 //!
 //! ```
-//! use quorate_machine::NodeId;
 //! use quorate_paxos::synod::{Acceptor, Ballot, Proposer};
-//! use quorate_quorum::Voters;
+//! use quorate_paxos::{NodeId, Voters};
 //!
 //! let ids = [1, 2, 3].map(NodeId);
 //! let voters = Voters::majority(ids)?;
@@ -214,8 +213,11 @@ impl<V: Clone> Proposer<V> {
     /// Counts a promise, which comes with the acceptor's latest vote. Returns whether a quorum has promised.
     pub fn on_promise(&mut self, voters: &Voters, from: NodeId, vote: Option<Vote<V>>) -> bool {
         // Once a value is proposed, it must not change.
-        if self.value.is_none() && self.promises.record(voters, from, true) {
-            self.found = Vote::later(self.found.take(), vote);
+        if self.value.is_none() {
+            let counts = self.promises.record(voters, from, true);
+            if counts {
+                self.found = Vote::later(self.found.take(), vote);
+            }
         }
         self.promises.outcome(voters) == Outcome::Won
     }

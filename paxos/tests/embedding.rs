@@ -30,8 +30,11 @@ fn progress(lab: &Lab<Log>, leader: NodeId, id: NodeId) -> Progress {
 
 #[test]
 fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
-    let (mut lab, late) = (Lab::<Log>::new(), IDS[2]);
-    IDS[..2].iter().for_each(|id| lab.start(*id, config(*id)).unwrap());
+    let mut lab = Lab::<Log>::new();
+    let late = IDS[2];
+    for id in &IDS[..2] {
+        lab.start(*id, config(*id)).unwrap();
+    }
     lab.submit(IDS[0], Command::Propose("a".into()));
     lab.run(2 * SECOND);
     let leader = leader_of(&lab, &IDS).unwrap();
@@ -69,8 +72,10 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
     let ids: Vec<_> = (0..Voters::MAX as u64).map(|nth| NodeId(u64::MAX - nth)).collect();
     let voters = Voters::joint(ids.clone(), ids.clone()).unwrap();
     let config = |id| Config { voters: voters.clone(), ..config(id) }.with_max_message_bytes(LIMIT);
-    let (up, late) = (&ids[..33], ids[33]);
-    let (mut lab, largest) = (Lab::<Log>::new(), Rc::new(Cell::new(0)));
+    let up = &ids[..33];
+    let late = ids[33];
+    let mut lab = Lab::<Log>::new();
+    let largest = Rc::new(Cell::new(0));
     let measured = largest.clone();
     lab.lose(move |_, _, message| {
         measured.set(measured.get().max(postcard::to_allocvec(message).unwrap().len()));

@@ -31,7 +31,8 @@ impl Lab {
     }
 
     fn with(nodes: u64, change: fn(&mut Config)) -> Self {
-        let (net, configs) = (quorate_machine::Lab::new(), BTreeMap::new());
+        let net = quorate_machine::Lab::new();
+        let configs = BTreeMap::new();
         let mut lab = Self { net, configs, in_flight: vec![], events: vec![] };
         lab.net.lose(|_, _, _| true);
         for id in 1..=nodes {
@@ -496,7 +497,9 @@ pub(crate) fn the_highest_rounds_are_not_used_up_by_one_message() {
 #[test]
 pub(crate) fn limits_are_kept() {
     let mut lab = Lab::with(1, |config| {
-        (config.registers_max, config.outstanding_max, config.value_bytes_max) = (1, 1, 1);
+        config.registers_max = 1;
+        config.outstanding_max = 1;
+        config.value_bytes_max = 1;
     });
     let other = Command::Swap { key: Bytes::from_static(b"other"), version: 0, value: Some(text("x")) };
     let large = lab.run(1, swap(0, "xy"), &[1]);
@@ -610,7 +613,9 @@ pub(crate) fn a_stored_vote_is_a_promise() {
     let [lower, higher] = [5, 6].map(|round| Ballot { round, node: NodeId(2) });
     lab.send(2, 1, Body::Request(Request::Accept { ballot: higher, cell: Cell::default() }));
     let mut image = lab.image(1);
-    image.registers.values_mut().for_each(|acceptor| acceptor.promised = Ballot::ZERO);
+    for acceptor in image.registers.values_mut() {
+        acceptor.promised = Ballot::ZERO;
+    }
     lab.net.crash(NodeId(1));
     lab.net.replace_disk(NodeId(1), image);
     lab.restart(1);

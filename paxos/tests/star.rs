@@ -46,7 +46,8 @@ fn the_only_node_that_reaches_a_quorum_leads_soon() {
     let plan: Plan = include_str!("star.plan").parse().expect("a plan");
     let mut led_by_the_lost_node = 0;
     for seed in 0..depth::scaled(100) {
-        let (plan, mut watch) = (Plan { seed, ..plan.clone() }, Watch::default());
+        let plan = Plan { seed, ..plan.clone() };
+        let mut watch = Watch::default();
         let report = Run::new(&Cluster::default(), &plan).observed(&mut watch).go();
         assert!(report.verdict.is_passed(), "seed {seed}: {:?}", report.verdict);
         println!("seed {seed}: {:?} led, {:?} without a write", watch.leader, watch.pause);

@@ -100,7 +100,10 @@ pub(crate) fn at_most_one_value_is_chosen() {
     let mut outcomes = BTreeSet::new();
     // The quick tier stops after the states that are nearest to the start.
     let states_max = if depth::is_full() { usize::MAX } else { 2_000 };
-    while let Some(world) = open.pop_front().filter(|_| seen.len() < states_max) {
+    while let Some(world) = open.pop_front() {
+        if seen.len() >= states_max {
+            break;
+        }
         let chosen = world.chosen(&voters);
         assert!(chosen.len() <= 1, "{chosen:?} are chosen: {world:?}");
         outcomes.extend(chosen);

@@ -50,12 +50,15 @@ impl Config {
         if last.index.0 > u64::MAX / 2 || last.ballot.round > ROUNDS_AHEAD_MAX / 2 {
             return Err(RecoverError::InvalidStart { last });
         }
+
         let last = LogId { index: last.index.max(Index(1)), ..last };
         // The state begins an epoch, as a membership change does, so that joining nodes learn its voter.
         let epoch = Epoch { since: last.index, voters: Arc::new(self.voters.clone()) };
+
         // Recovery rejects this snapshot without chunks, until the last record replaces it.
         let empty = Snapshot::new(last, epoch.clone(), Vec::new());
         let mut records = alloc::vec![empty.record(last, false), Record::Promise(last.ballot)];
+
         let snapshot = Snapshot::new(last, epoch, split(state.into(), self.snapshot_part_bytes_max));
         record_chunks(snapshot.parts(), &mut |record| records.push(record));
         records.push(snapshot.record(last, false));

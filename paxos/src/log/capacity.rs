@@ -16,9 +16,8 @@ impl Log {
         // One snapshot should cover everything. So a leader waits until its whole log is delivered, and other
         // nodes until a replay has ended.
         let leads = matches!(self.state, State::Leader(_));
-        let waits =
-            self.delivered < if leads { self.slots.last_index() } else { self.committed.min(self.disk.log) };
-        self.capacity.is_exhausted(&self.slots) && !waits && self.compaction.is_none()
+        let due = if leads { self.slots.last_index() } else { self.committed.min(self.disk.log) };
+        self.capacity.is_exhausted(&self.slots) && self.delivered >= due && self.compaction.is_none()
     }
 
     /// Whether to pass the application's state to [`Command::Compact`](super::Command::Compact) now. Call it
@@ -31,7 +30,8 @@ impl Log {
     /// ```
     /// # use std::time::Duration;
     /// # use quorate_paxos::{Lab, NodeId, Voters, log::{Command, Config, Log}};
-    /// # let (id, mut lab) = (NodeId(1), Lab::<Log>::new());
+    /// # let id = NodeId(1);
+    /// # let mut lab = Lab::<Log>::new();
     /// lab.start(id, Config { log_bytes_max: 1000, ..Config::new(id, Voters::majority([id])?) })?;
     /// lab.submit(id, Command::Propose(vec![0; 600].into()));
     /// lab.run(Duration::from_secs(1));
@@ -71,7 +71,10 @@ impl Log {
 
     /// Call it when the log has been recovered, or compacted by a new snapshot.
     pub(crate) fn measure_log(&mut self) {
-        let snapshot = self.snapshot.as_ref().map_or((Index::ZERO, 0), |it| (it.last.index, it.bytes()));
+        let snapshot = match &self.snapshot {
+            Some(snapshot) => (snapshot.last.index, snapshot.bytes()),
+            None => (Index::ZERO, 0),
+        };
         self.capacity = Capacity::measure(&self.slots, snapshot, self.delivered, self.config.log_bytes_max);
     }
 }

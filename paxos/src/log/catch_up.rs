@@ -11,13 +11,22 @@ use super::{
     entry::Entries,
     epoch::Epoch,
     id::{Index, LogId},
-    message::{Body, chunk_bound},
+    message::{Body, Header, chunk_bound},
     snapshot::{Assembly, Snapshot},
     state::{Log, State},
 };
 
 /// How many snapshot chunks are sent per request. The receiver then requests more.
 pub(crate) const CHUNKS_PER_REQUEST: u32 = 16;
+
+/// The fields of a [`Body::Part`].
+pub(crate) struct Chunk {
+    pub(crate) last: LogId,
+    pub(crate) epoch: Epoch,
+    pub(crate) part: u32,
+    pub(crate) parts: u32,
+    pub(crate) bytes: Bytes,
+}
 
 /// A snapshot that is being fetched. Always from one node, because others may have split theirs differently.
 #[derive(Clone, Debug, Hash)]
@@ -30,6 +39,12 @@ pub(crate) struct Partial {
     /// other sender is preferred.
     is_restarted: bool,
     pub(crate) held: Assembly,
+}
+
+impl Partial {
+    fn is_of(&self, from: NodeId, last: LogId) -> bool {
+        self.from == from && self.last == last
+    }
 }
 
 /// The latest request, which is not retransmitted before its response is overdue.
@@ -55,14 +70,18 @@ impl Log {
     /// Requests the entries after this node's log from `to`, unless another transfer is in progress.
     pub(crate) fn fetch(&mut self, now: Time, to: NodeId, out: &mut OutboxOf<Self>) {
         if self.is_installing() {
-            return self.report_installing(now, out);
+            self.report_installing(now, out);
+            return;
         }
         if self.partial.as_ref().is_some_and(|partial| partial.is_restarted && partial.from != to) {
-            return self.request(now, to, out);
+            self.request(now, to, out);
+            return;
         }
+
         // A candidate needs the entries of one particular node.
         let is_bound = self.partial.is_some() || !matches!(self.state, State::Candidate(_));
-        if !(is_bound && self.source.is_some_and(|source| now < source.busy_until)) {
+        let is_source_busy = self.source.is_some_and(|source| now < source.busy_until);
+        if !is_bound || !is_source_busy {
             self.request(now, self.snapshot_source(now).unwrap_or(to), out);
         }
     }
@@ -96,7 +115,7 @@ impl Log {
         let source = self.source.filter(|source| source.node == partial.from)?;
         let invested = source.contact_at.since(*partial.since);
         let patience = self.config.election_timeout.saturating_mul(2).saturating_add(invested / 4);
-        (now.since(source.contact_at) < patience).then_some(source.node)
+        if now.since(source.contact_at) < patience { Some(source.node) } else { None }
     }
 
     /// The node that has sent something new within the longest election timeout, unless another one is
@@ -104,9 +123,8 @@ impl Log {
     pub(crate) fn recent_source(&self, now: Time) -> Option<NodeId> {
         let recent = self.config.election_timeout.saturating_mul(2);
         let is_reliable = self.partial.as_ref().is_none_or(|partial| !partial.is_restarted);
-        self.source
-            .filter(|source| is_reliable && now.since(source.contact_at) <= recent)
-            .map(|source| source.node)
+        let source = self.source?;
+        if is_reliable && now.since(source.contact_at) <= recent { Some(source.node) } else { None }
     }
 
     /// `node` has sent a chunk or new entries. If `more` will follow, waits twice as long as this response
@@ -117,6 +135,7 @@ impl Log {
         let patience = took.clamp(self.config.heartbeat, self.config.election_timeout).saturating_mul(2);
         let busy_until = if more { now + patience } else { now };
         self.source = Some(Source { node, contact_at: now, busy_until });
+
         if more && self.own_slot.is_none() && self.recent_source(now).is_some() {
             self.election_at = busy_until; // no heartbeat reminds this node to retry
         }
@@ -125,32 +144,36 @@ impl Log {
     /// Frees an incomplete snapshot if the log is already committed up to its last entry.
     #[cold]
     pub(crate) fn drop_obsolete_chunks(&mut self) {
-        self.partial.take_if(|partial| partial.last.index <= self.committed);
+        if self.partial.as_ref().is_some_and(|partial| partial.last.index <= self.committed) {
+            self.partial = None;
+        }
     }
 
     fn request(&mut self, now: Time, to: NodeId, out: &mut OutboxOf<Self>) {
         let after = self.known_from(to);
         let partial = self.partial.as_ref().filter(|partial| partial.from == to);
         let held = partial.map(|partial| (partial.last, partial.held.count()));
+
         let patience = self.config.heartbeat.saturating_mul(2);
         let same = |fetch: &Fetch| (fetch.to, fetch.after, fetch.held) == (to, after, held);
         if self.fetch.is_some_and(|fetch| same(&fetch) && now < fetch.at + patience) {
             return;
         }
+
         self.fetch = Some(Fetch { to, after, held, at: now });
         self.send(to, Body::Fetch { after, held }, out);
     }
 
     /// Up to where this node's log is known to equal that of `other`.
     fn known_from(&self, other: NodeId) -> Index {
-        match &self.state {
+        let matched = match &self.state {
             State::Follower(following) if self.leader == Some(other) => following.matched,
             State::Candidate(candidate) if candidate.fetches_from(other) => candidate.fetched(),
             State::Follower(_) | State::PreCandidate(_) | State::Candidate(_) | State::Leader(_) => {
                 Index::ZERO
             }
-        }
-        .max(self.committed)
+        };
+        matched.max(self.committed)
     }
 
     /// Fetches from a node with a higher commit index, unless this node's own leader will send the entries.
@@ -173,13 +196,16 @@ impl Log {
     pub(crate) fn on_fetched(
         &mut self,
         now: Time,
-        (from, committed): (NodeId, Index),
-        (prev, entries): (LogId, Entries),
+        header: Header,
+        prev: LogId,
+        entries: Entries,
         copies_vote: bool,
         out: &mut OutboxOf<Self>,
     ) {
+        let Header { from, committed, .. } = header;
         let end = prev.index.plus(entries.len() as u64);
-        let copies = copies_vote && matches!(&self.state, State::Candidate(it) if it.fetches_from(from));
+        let copies =
+            copies_vote && matches!(&self.state, State::Candidate(candidate) if candidate.fetches_from(from));
         if !self.is_valid_accept(prev, &entries) {
             self.counters.nonsense += 1;
             return;
@@ -188,17 +214,25 @@ impl Log {
             self.counters.stale += 1;
             return;
         }
-        if self.write(prev.index, entries, committed, out).is_none() {
-            return self.keep_source(now, from);
+
+        let written = self.write(prev.index, entries, committed, out);
+        if written.is_none() {
+            self.keep_source(now, from);
+            return;
         }
-        let (epoch, is_new) = (self.epoch(), committed.min(end) > self.committed);
+        let epoch = self.epoch();
+        let is_new = committed.min(end) > self.committed;
         self.advance_commit(now, committed.min(end), out);
+
         if copies && self.epoch() == epoch {
-            return self.on_log_fetched(now, from, end, out);
+            self.on_log_fetched(now, from, end, out);
+            return;
         }
         if !is_new || matches!(self.state, State::Candidate(_)) {
-            return self.fetch_committed(now, from, committed, out);
+            self.fetch_committed(now, from, committed, out);
+            return;
         }
+
         // A node's own leader sends the remaining entries without a request.
         let more = committed > end && self.leader != Some(from);
         self.on_source_progress(now, from, more);
@@ -207,14 +241,22 @@ impl Log {
         }
     }
 
-    pub(crate) fn on_part(
-        &mut self,
-        now: Time,
-        (from, committed): (NodeId, Index),
-        (last, epoch): (LogId, Epoch),
-        (part, parts, bytes): (u32, u32, Bytes),
-        out: &mut OutboxOf<Self>,
-    ) {
+    /// Whether a chunk of the snapshot up to `last` begins a transfer. An incomplete snapshot is replaced only if
+    /// its sender has dropped a snapshot, or is unresponsive.
+    fn begins_transfer(&self, now: Time, from: NodeId, last: LogId, part: u32) -> bool {
+        let Some(partial) = &self.partial else { return true };
+        if part != 0 || partial.is_of(from, last) {
+            return false;
+        }
+
+        let has_dropped =
+            if partial.from == from { partial.last.index < last.index } else { partial.is_restarted };
+        has_dropped || self.snapshot_source(now).is_none()
+    }
+
+    pub(crate) fn on_part(&mut self, now: Time, header: Header, chunk: Chunk, out: &mut OutboxOf<Self>) {
+        let Header { from, committed, .. } = header;
+        let Chunk { last, epoch, part, parts, bytes } = chunk;
         let fits = chunk_bound(&epoch.voters, &bytes) <= self.config.batch_bytes_max;
         if part >= parts || !fits || last.index > committed || last.index == Index::END {
             self.counters.nonsense += 1;
@@ -223,23 +265,18 @@ impl Log {
         if last.index <= self.committed || matches!(self.state, State::Leader(_)) || self.is_installing() {
             return;
         }
-        let same = |partial: &Partial| partial.from == from && partial.last == last;
-        // Another snapshot replaces an incomplete one only if that one's sender has dropped a snapshot, or is
-        // unresponsive.
-        let is_over = |partial: &Partial| {
-            let is_over =
-                if partial.from == from { partial.last.index < last.index } else { partial.is_restarted };
-            is_over || self.snapshot_source(now).is_none()
-        };
-        if self.partial.as_ref().is_none_or(|partial| part == 0 && !same(partial) && is_over(partial)) {
-            let (since, held) = (Aside::new(now), Assembly::new(Vec::new()));
+
+        if self.begins_transfer(now, from, last, part) {
+            let since = Aside::new(now);
+            let held = Assembly::new(Vec::new());
             let is_restarted = self.partial.as_ref().is_some_and(|partial| partial.from == from);
             self.partial = Some(Partial { from, last, since, is_restarted, held });
         }
         if self.refuses_snapshot().is_some() {
             return;
         }
-        let Some(partial) = self.partial.as_mut().filter(|partial| same(partial)) else { return };
+
+        let Some(partial) = self.partial.as_mut().filter(|partial| partial.is_of(from, last)) else { return };
         let held = partial.held.count();
         partial.held.insert(part, bytes, CHUNKS_PER_REQUEST as usize);
         let count = partial.held.count();
@@ -248,8 +285,10 @@ impl Log {
             self.install(Snapshot::new(last, self.epoch_to_install(epoch), parts), out);
             self.advance_commit(now, last.index, out);
         }
+
         self.on_source_progress(now, from, count < parts || self.leader != Some(from));
-        if count == parts || count / CHUNKS_PER_REQUEST > held / CHUNKS_PER_REQUEST {
+        let ends_request = count / CHUNKS_PER_REQUEST > held / CHUNKS_PER_REQUEST;
+        if count == parts || ends_request {
             self.request(now, from, out);
         }
     }

@@ -10,7 +10,7 @@ use super::{
     catch_up::CHUNKS_PER_REQUEST,
     entry::Entries,
     id::{Index, LogId},
-    message::Body,
+    message::{Body, Header},
     snapshot::Snapshot,
     state::{Log, State},
 };
@@ -52,18 +52,23 @@ impl Log {
     pub(crate) fn on_fetch(
         &mut self,
         now: Time,
-        (from, epoch, committed): (NodeId, Index, Index),
-        (after, held): (Index, Option<(LogId, u32)>),
+        header: Header,
+        after: Index,
+        held: Option<(LogId, u32)>,
         copies_vote: bool,
         out: &mut OutboxOf<Self>,
     ) {
+        let Header { from, epoch, committed, .. } = header;
         let base = self.slots.base().index;
         if self.own_slot.is_none() && after > self.committed.min(self.disk.log) {
-            self.send(from, Body::Nudge, out); // a membership change waits for a joining node that is up but behind
+            // A membership change waits for a joining node that is up but behind.
+            self.send(from, Body::Nudge, out);
         }
         if epoch > self.epoch() {
-            return self.fetch(now, from, out);
+            self.fetch(now, from, out);
+            return;
         }
+
         if after >= base {
             self.serving.end_transfer(from);
             if committed < self.committed {
@@ -72,16 +77,23 @@ impl Log {
                 self.serving.retention.release(from); // it has caught up, or only probes
             }
         }
-        if epoch == self.epoch() && self.rewind(now, from, after) {
-            return;
+
+        if epoch == self.epoch() {
+            let resends_as_leader = self.rewind(now, from, after);
+            if resends_as_leader {
+                return;
+            }
         }
         if self.durable_epoch < self.epoch() {
             return; // the requester would rely on this node to stay in its epoch
         }
+
         // A membership change probes with an old index, although its node needs no snapshot.
         if after.max(committed) < base {
-            return self.send_chunks(now, from, held, out);
+            self.send_chunks(now, from, held, out);
+            return;
         }
+
         let after = after.max(base);
         let last = if copies_vote { self.slots.last_sealed() } else { self.committed };
         // A response shows that this node has the log up to `after` on disk. A membership change waits for
@@ -89,6 +101,7 @@ impl Log {
         if after > last.min(self.disk.log) {
             return;
         }
+
         let Some(prev) = self.slots.id_at(after) else { return };
         // Each response costs a round trip, so it is as large as a message may be.
         let entries = Entries(self.slots.slice_within(after.next(), last, self.slots.limits()));
@@ -110,13 +123,16 @@ impl Log {
         let held_of = |snapshot: &Snapshot| held.filter(|(of, _)| *of == snapshot.last).map(|(_, held)| held);
         let begun = self.serving.end_transfer(to).filter(|snapshot| held_of(snapshot).is_some());
         let Some(snapshot) = begun.or_else(|| self.snapshot.clone()) else { return };
-        let (last, parts, held) = (snapshot.last, snapshot.count(), held_of(&snapshot).unwrap_or(0));
+
+        let last = snapshot.last;
+        let parts = snapshot.count();
+        let held = held_of(&snapshot).unwrap_or(0);
         let epoch = self.epoch_to_send(&snapshot.epoch);
-        for (part, bytes) in
-            (held..parts).zip(snapshot.parts().iter().skip(held as usize).take(CHUNKS_PER_REQUEST as usize))
-        {
+        let chunks = snapshot.parts().iter().skip(held as usize).take(CHUNKS_PER_REQUEST as usize);
+        for (part, bytes) in (held..parts).zip(chunks) {
             self.send(to, Body::Part { last, epoch: epoch.clone(), part, parts, bytes: bytes.clone() }, out);
         }
+
         self.serving.retention.observe(now, to, Position::in_snapshot(last.index.0, held));
         self.serving.transfers.push((to, snapshot));
     }
@@ -124,7 +140,9 @@ impl Log {
     /// Removes the entries that a new snapshot up to `last` includes, except the latest ones and those still
     /// needed by a node that is catching up.
     pub(crate) fn trim_log(&mut self, last: Index, snapshot_bytes: usize) {
-        let (now, retention) = (self.clock.latest(), &mut self.serving.retention);
+        let now = self.clock.latest();
+        let retention = &mut self.serving.retention;
+
         // A follower fetches only until its leader takes over. Then its progress shows in what it accepts.
         if let State::Leader(leading) = &self.state {
             for (node, peer) in self.epochs.current().voters.ids().iter().zip(&leading.peers) {
@@ -133,6 +151,7 @@ impl Log {
                 }
             }
         }
+
         let compaction = Compaction {
             base: self.slots.base().index.0,
             last: last.0,

@@ -37,6 +37,7 @@ impl Log {
             Ok(last) => last,
             Err(refusal) => return Err((Command::Compact { upto, parts }, refusal)),
         };
+
         let snapshot = Snapshot::new(last, self.epochs.at(upto).clone(), parts);
         self.complete_compaction(out);
         let writer = Writer::new(snapshot.parts.clone(), self.capacity.used(&self.slots));
@@ -47,11 +48,13 @@ impl Log {
 
     fn check_snapshot(&self, upto: Index, parts: &[Bytes]) -> Result<LogId, Refusal> {
         let out_of_range = Refusal::OutOfRange { upto, delivered: self.delivered };
-        let latest = self.compaction.as_ref().map(|it| &it.snapshot).or(self.snapshot.as_ref());
+        let unfinished = self.compaction.as_ref().map(|compaction| &compaction.snapshot);
+        let latest = unfinished.or(self.snapshot.as_ref());
         let before = latest.map_or(Index::ZERO, |snapshot| snapshot.last.index);
         if upto <= before || upto > self.delivered || parts.is_empty() {
             return Err(out_of_range);
         }
+
         let max = self.config.snapshot_part_bytes_max;
         if let Some(bytes) = parts.iter().map(Bytes::len).find(|bytes| *bytes > max) {
             return Err(Refusal::TooLarge { bytes, max });
@@ -61,7 +64,8 @@ impl Log {
 
     /// A batch of the snapshot up to `last` is durable.
     pub(crate) fn continue_compaction(&mut self, last: Index, out: &mut OutboxOf<Self>) {
-        if let Some(compaction) = self.compaction.as_mut().filter(|it| it.snapshot.last.index == last) {
+        let Some(compaction) = &mut self.compaction else { return };
+        if compaction.snapshot.last.index == last {
             let chunks_min =
                 compaction.writer.pace(self.capacity.used(&self.slots), self.config.log_bytes_max);
             self.write_batch(chunks_min, out);
@@ -79,13 +83,16 @@ impl Log {
         let mut batch = compaction.writer.next_batch(self.config.batch_bytes_max, chunks_min);
         // The last record of a batch has the ticket. In the last batch, that is the record of the snapshot.
         let end = if compaction.writer.is_complete() { None } else { batch.pop() };
+
         for (part, bytes) in batch {
             out.note(Record::Part { part, bytes });
         }
         if let Some((part, bytes)) = end {
             self.compaction = Some(compaction);
-            return self.persist(Record::Part { part, bytes }, Mark::Chunks(last.index), out);
+            self.persist(Record::Part { part, bytes }, Mark::Chunks(last.index), out);
+            return;
         }
+
         let Compaction { tag, snapshot, .. } = compaction;
         self.trim_log(last.index, snapshot.bytes());
         self.epochs.compact(last.index);

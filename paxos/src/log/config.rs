@@ -19,7 +19,8 @@ use super::{
 /// use quorate_paxos::{NodeId, Voters, log::Config};
 ///
 /// let lan = Config::new("n1".parse()?, Voters::majority([1, 2, 3].map(NodeId))?);
-/// let (election_timeout, heartbeat) = (Duration::from_secs(1), Duration::from_millis(150));
+/// let election_timeout = Duration::from_secs(1);
+/// let heartbeat = Duration::from_millis(150);
 /// let wan = Config { election_timeout, heartbeat, ..lan };
 /// wan.validate()?;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -161,6 +162,7 @@ impl Config {
         let snapshot_bytes = self.snapshot_part_bytes_max.saturating_mul(self.snapshot_parts_max as usize);
         self.batch_bytes_max = bytes;
         self.proposal_bytes_max = self.payload_bytes_max();
+
         // Each chunk travels with the voters, of which a membership change can add more.
         let part_bytes = self.payload_bytes_max().saturating_sub(VOTERS_BYTES_MAX);
         if part_bytes < self.snapshot_part_bytes_max {
@@ -179,30 +181,38 @@ impl Config {
         if !self.joins && !self.voters.contains(self.id) {
             return Err(ConfigError::NotAVoter { id: self.id });
         }
-        let (heartbeat, election_timeout) = (self.heartbeat, self.election_timeout);
+
+        let Self { heartbeat, election_timeout, log_bytes_max, .. } = *self;
         if heartbeat.is_zero() || heartbeat.saturating_mul(2) > election_timeout {
             return Err(ConfigError::HeartbeatTooSlow { heartbeat, election_timeout });
         }
+
         let needed = self.proposal_bytes_max.max(self.snapshot_part_bytes_max);
         if needed > self.payload_bytes_max() {
             return Err(ConfigError::BatchTooSmall { batch_bytes_max: self.batch_bytes_max, needed });
         }
-        let counts = [
-            ("disk_timeout", usize::from(!self.disk_timeout.is_zero())),
-            ("outcome_timeout", usize::from(!self.outcome_timeout.is_zero())),
-            ("proposal_bytes_max", self.proposal_bytes_max),
-            ("batch_entries_max", self.batch_entries_max),
-            ("inflight_bytes_max", self.inflight_bytes_max),
-            ("log_bytes_max", self.log_bytes_max),
-            ("outstanding_max", self.outstanding_max),
-            ("snapshot_part_bytes_max", self.snapshot_part_bytes_max),
-            ("snapshot_parts_max", self.snapshot_parts_max as usize),
+
+        let settings = [
+            ("disk_timeout", self.disk_timeout.is_zero()),
+            ("outcome_timeout", self.outcome_timeout.is_zero()),
+            ("proposal_bytes_max", self.proposal_bytes_max == 0),
+            ("batch_entries_max", self.batch_entries_max == 0),
+            ("inflight_bytes_max", self.inflight_bytes_max == 0),
+            ("log_bytes_max", self.log_bytes_max == 0),
+            ("outstanding_max", self.outstanding_max == 0),
+            ("snapshot_part_bytes_max", self.snapshot_part_bytes_max == 0),
+            ("snapshot_parts_max", self.snapshot_parts_max == 0),
         ];
-        if let Some((field, _)) = counts.iter().find(|(_, count)| *count == 0) {
-            return Err(ConfigError::Zero { field });
+        for (field, is_zero) in settings {
+            if is_zero {
+                return Err(ConfigError::Zero { field });
+            }
         }
-        let (log_bytes_max, needed) = (self.log_bytes_max, Entry::OVERHEAD_BYTES);
-        if log_bytes_max < needed { Err(ConfigError::LogTooSmall { log_bytes_max, needed }) } else { Ok(()) }
+
+        if log_bytes_max < Entry::OVERHEAD_BYTES {
+            return Err(ConfigError::LogTooSmall { log_bytes_max, needed: Entry::OVERHEAD_BYTES });
+        }
+        Ok(())
     }
 
     /// The largest proposal or snapshot chunk that fits into one message or record.

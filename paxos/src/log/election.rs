@@ -56,15 +56,19 @@ impl Log {
         if matches!(self.state, State::Candidate(_)) && self.is_only_voter() {
             // It waits only for its disk, and a new ballot would wait longer.
             self.randomize_election_timer(now);
-            return self.retransmit_prepare(now, out);
+            self.retransmit_prepare(now, out);
+            return;
         }
+
         self.leader = None;
         self.randomize_election_timer(now);
         self.reads.on_leader_change();
         self.flush_soon(now);
         if self.own_slot.is_none() {
-            return self.poll_voters(now, out);
+            self.poll_voters(now, out);
+            return;
         }
+
         self.counters.elections += 1;
         let mut tally = Tally::default();
         tally.record(self.voters(), self.config.id, true);
@@ -78,12 +82,16 @@ impl Log {
     /// may have been replaced and stopped, so it also polls those in its configuration.
     fn poll_voters(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if let Some(source) = self.recent_source(now) {
-            return self.fetch(now, source, out);
+            self.fetch(now, source, out);
+            return;
         }
-        let (latest, given) = (self.epochs.current().voters.ids(), self.config.voters.ids());
+
+        let latest = self.epochs.current().voters.ids();
+        let given = self.config.voters.ids();
         let any = self.rng.below((latest.len() + given.len()) as u64);
-        let node = usize::try_from(any).ok().and_then(|any| latest.iter().chain(given).nth(any)).copied();
-        if let Some(node) = node.filter(|node| *node != self.config.id) {
+        let Ok(nth) = usize::try_from(any) else { return };
+        let Some(&node) = latest.iter().chain(given).nth(nth) else { return };
+        if node != self.config.id {
             self.fetch(now, node, out);
         }
     }
@@ -112,6 +120,7 @@ impl Log {
         if self.seen.round == u64::MAX {
             return; // there is no higher round
         }
+
         self.raise_ballot(self.seen.next(self.config.id), out);
         self.leader = None;
         self.state = State::Candidate(Candidate::default());
@@ -121,8 +130,8 @@ impl Log {
     }
 
     pub(crate) fn on_own_promise(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let found = (self.vote, self.slots.last_sealed());
-        if self.count_promise(self.config.id, found) {
+        let counts = self.count_promise(self.config.id, self.vote, self.slots.last_sealed());
+        if counts {
             self.send_to_all(&Body::Prepare, out);
             self.adopt_highest_log(now, out);
         }
@@ -132,23 +141,32 @@ impl Log {
         &mut self,
         now: Time,
         from: NodeId,
-        found: (Vote, Index),
+        vote: Vote,
+        last: Index,
         out: &mut OutboxOf<Self>,
     ) {
         // Until its own promise is on disk, a candidate has sent no requests.
         let has_asked =
             matches!(&self.state, State::Candidate(candidate) if candidate.promises.granted() > 0);
-        if has_asked && self.count_promise(from, found) {
+        if !has_asked {
+            return;
+        }
+
+        let counts = self.count_promise(from, vote, last);
+        if counts {
             self.adopt_highest_log(now, out);
         }
     }
 
     /// Counts a promise. Returns whether it matters: only the first one of each voter does, until a quorum
     /// has promised.
-    fn count_promise(&mut self, node: NodeId, (vote, last): (Vote, Index)) -> bool {
+    fn count_promise(&mut self, node: NodeId, vote: Vote, last: Index) -> bool {
         let State::Candidate(candidate) = &mut self.state else { return false };
-        let counts = candidate.fetched.is_none()
-            && candidate.promises.record(&self.epochs.current().voters, node, true);
+        if candidate.fetched.is_some() {
+            return false;
+        }
+
+        let counts = candidate.promises.record(&self.epochs.current().voters, node, true);
         if counts {
             candidate.record_promise(HighestVote { vote, last, node });
         }
@@ -163,8 +181,10 @@ impl Log {
         if candidate.promises.outcome(&self.epochs.current().voters) != Outcome::Won {
             return;
         }
+
         if highest.node == self.config.id {
-            return self.become_leader(now, self.slots.last_sealed(), out);
+            self.become_leader(now, self.slots.last_sealed(), out);
+            return;
         }
         candidate.fetched = Some(self.committed);
         self.fetch(now, highest.node, out);
@@ -177,6 +197,7 @@ impl Log {
         candidate.fetched = candidate.fetched.max(Some(end));
         let is_all = candidate.highest.is_some_and(|highest| end >= highest.last);
         self.reset_election_timer(now);
+
         if is_all {
             self.become_leader(now, end, out);
         } else {
@@ -192,6 +213,7 @@ impl Log {
         self.state = State::Leader(LeaderState::new(self.voters().len(), found, now));
         self.leader = Some(self.config.id);
         self.counters.leaderships += 1;
+
         self.reads.on_leader_change();
         self.on_follower_command(now);
         self.emit_role(out);
@@ -202,10 +224,10 @@ impl Log {
     pub(crate) fn retransmit_prepare(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.heartbeat_at = now + self.config.heartbeat;
         let State::Candidate(candidate) = &self.state else { return };
-        match candidate.highest.filter(|_| candidate.fetched.is_some()) {
-            Some(highest) => self.fetch(now, highest.node, out),
-            None if candidate.promises.granted() > 0 => self.send_to_all(&Body::Prepare, out),
-            None => {}
+        match candidate.highest {
+            Some(highest) if candidate.fetched.is_some() => self.fetch(now, highest.node, out),
+            _ if candidate.promises.granted() > 0 => self.send_to_all(&Body::Prepare, out),
+            _ => {}
         }
     }
 

@@ -59,8 +59,9 @@ impl Epochs {
     /// Records the membership changes among new entries.
     pub(crate) fn extend<'a>(&mut self, first: Index, entries: impl IntoIterator<Item = &'a Entry>) {
         for (nth, entry) in entries.into_iter().enumerate() {
+            let Some(voters) = entry.payload.voters() else { continue };
             let since = first.plus(nth as u64);
-            if let Some(voters) = entry.payload.voters().filter(|_| since > self.latest()) {
+            if since > self.latest() {
                 self.list.push(Epoch { since, voters: voters.clone() });
             }
         }
@@ -95,15 +96,17 @@ impl Epochs {
     /// Advances to the epoch in effect after `committed`. Returns the epoch that this ends, if any.
     pub(crate) fn advance(&mut self, committed: Index) -> Option<Epoch> {
         let next = self.at(committed).clone();
-        let ended = (next.since != self.current.since).then(|| core::mem::replace(&mut self.current, next));
+        let mut ended = None;
+        if next.since != self.current.since {
+            ended = Some(core::mem::replace(&mut self.current, next));
+        }
         self.find_next();
         ended
     }
 
     fn find_next(&mut self) {
-        let current = self.current.since;
-        self.next =
-            self.list.iter().map(|epoch| epoch.since).find(|since| *since > current).unwrap_or(Index::END);
+        let next = self.list.iter().find(|epoch| epoch.since > self.current.since);
+        self.next = next.map_or(Index::END, |epoch| epoch.since);
     }
 }
 
@@ -143,10 +146,12 @@ impl Log {
                 self.send_in(ended.since, *peer, Body::Commit, out);
             }
         }
+
         self.own_slot = self.voters().slot_of(self.config.id);
         self.flush_soon(now); // a removed node rejects the commands that wait
         self.complete_changes(out);
         self.become_follower(now, out);
+
         // The entry that set the voters was recorded before its commit, so its record does not show that.
         self.record_commit(Mark::Epoch(self.epoch()), out);
         out.emit(Event::Voters { epoch: self.epochs.current().clone() });

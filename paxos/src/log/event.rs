@@ -18,7 +18,8 @@ use crate::synod::Ballot;
 /// ```
 /// # use std::time::Duration;
 /// # use quorate_paxos::{Lab, NodeId, Voters, log::{Command, Config, Event, Index, Log, Refusal, Role}};
-/// # let (ids, mut lab) = ([1, 2, 3].map(NodeId), Lab::<Log>::new());
+/// # let ids = [1, 2, 3].map(NodeId);
+/// # let mut lab = Lab::<Log>::new();
 /// # for id in ids { lab.start(id, Config::new(id, Voters::majority(ids)?))?; }
 /// let write = lab.submit(NodeId(2), Command::ProposeAll(vec!["a".into(), "b".into()]));
 /// lab.run(Duration::from_secs(2));
@@ -65,15 +66,18 @@ pub enum Command {
 /// ```
 /// # use std::time::Duration;
 /// # use quorate_paxos::{Lab, NodeId, Voters, log::{Command, Config, Event, Index, Log, Refusal, Role}};
-/// # let (ids, mut lab) = ([1, 2, 3].map(NodeId), Lab::<Log>::new());
+/// # let ids = [1, 2, 3].map(NodeId);
+/// # let mut lab = Lab::<Log>::new();
 /// # for id in ids { lab.start(id, Config::new(id, Voters::majority(ids)?))?; }
 /// lab.submit(NodeId(1), Command::Propose("x".into()));
 /// let mut state = Vec::new();
 /// while let Some((id, event)) = lab.next_event(Duration::from_secs(1)) {
+///     if id != NodeId(3) {
+///         continue;
+///     }
 ///     match event {
-///         _ if id != NodeId(3) => {}
 ///         Event::Committed { entries, .. } => {
-///             state.extend(entries.iter().filter_map(|it| it.payload.data().cloned()));
+///             state.extend(entries.iter().filter_map(|entry| entry.payload.data().cloned()));
 ///         }
 ///         Event::Restore { snapshot } => state = snapshot.parts().to_vec(),
 ///         _ => {} // outcomes of commands, and changes of role or membership

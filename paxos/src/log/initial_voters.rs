@@ -50,9 +50,12 @@ impl Log {
     /// instead of its contacts, which turns no receiver into a voter.
     pub(crate) fn epoch_to_send(&self, own: &Epoch) -> Epoch {
         let has_contacts = own.is_initial() && !own.voters.contains(self.config.id);
-        match has_contacts.then(|| Voters::majority([self.config.id])) {
-            Some(Ok(voters)) => Epoch { since: Index::ZERO, voters: Arc::new(voters) },
-            Some(Err(_)) | None => own.clone(),
+        if !has_contacts {
+            return own.clone();
+        }
+        match Voters::majority([self.config.id]) {
+            Ok(voters) => Epoch { since: Index::ZERO, voters: Arc::new(voters) },
+            Err(_) => own.clone(),
         }
     }
 }
@@ -64,6 +67,7 @@ pub(crate) fn repair(image: &mut Image, config: &Config) {
     if !snapshot.epoch.is_initial() || snapshot.last == LogId::ZERO {
         return;
     }
+
     let stored = &snapshot.epoch.voters;
     let are_contacts = if stored.contains(config.id) {
         let is_joining = image.promised == Ballot::ZERO && !config.voters.contains(config.id);

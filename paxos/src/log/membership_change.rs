@@ -11,7 +11,10 @@ use super::{
     message::Body,
     state::Log,
 };
-use crate::{shared::backlog::Queued, shared::timeout::Retry, synod::Ballot};
+use crate::{
+    shared::{backlog::Queued, timeout::Retry},
+    synod::Ballot,
+};
 
 /// A change that this node has proposed. The old voters have committed it, but the new ones may not know that
 /// yet.
@@ -40,6 +43,7 @@ impl Log {
         let retry = Retry::new(now, self.config.heartbeat);
         self.expire_at = self.expire_at.min(retry.at());
         self.proposals.change = Some(Change { tag, at, since, known_by: Tally::default(), retry });
+
         self.query_new_voters(at.index, out);
         if self.durable_epoch == at.index {
             self.count_new_voter(self.config.id, at.index, out);
@@ -53,11 +57,14 @@ impl Log {
 
     /// A node has shown that it has durably recorded all epochs up to `epoch`.
     pub(crate) fn count_new_voter(&mut self, node: NodeId, epoch: Index, out: &mut OutboxOf<Self>) {
-        let Some(change) = self.proposals.change.as_mut().filter(|change| epoch >= change.at.index) else {
+        let Some(change) = &mut self.proposals.change else { return };
+        if epoch < change.at.index {
             return;
-        };
+        }
+
         let voters = &self.epochs.current().voters;
-        if change.known_by.record(voters, node, true) && change.known_by.outcome(voters) == Outcome::Won {
+        let counts = change.known_by.record(voters, node, true);
+        if counts && change.known_by.outcome(voters) == Outcome::Won {
             self.report_change(out);
         }
     }
@@ -72,7 +79,8 @@ impl Log {
     /// one. Waiting changes were based on the previous voters, and would revert this one.
     pub(crate) fn complete_changes(&mut self, out: &mut OutboxOf<Self>) {
         self.report_change(out);
-        while self.reject_unready(Refusal::Outdated, out) {}
+        self.reject_all_unready(Refusal::Outdated, out);
+
         for _ in 0..self.proposals.queued.len() {
             let Some(queued) = self.proposals.queued.pop() else { return };
             let Queued { tag, command, .. } = queued;
@@ -94,17 +102,20 @@ impl Log {
     /// Rejects the commands that a removed node has not sent: no leader or quorum will respond to it.
     #[cold]
     pub(crate) fn reject_waiting(&mut self, out: &mut OutboxOf<Self>) {
-        while self.reject_unready(Refusal::NotAMember, out) {}
+        self.reject_all_unready(Refusal::NotAMember, out);
         while let Some(Queued { tag, command, .. }) = self.proposals.queued.pop() {
             out.emit(Event::Refused { tag, command, refusal: Refusal::NotAMember });
         }
-        while self.reject_read(Refusal::NotAMember, out) {}
+        while self.reads.len() > 0 {
+            self.reject_read(Refusal::NotAMember, out);
+        }
     }
 
     /// Retransmits, or gives up after `outcome_timeout`.
     pub(crate) fn expire_change(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let timeout = self.config.outcome_timeout;
         let Some(change) = &mut self.proposals.change else { return };
+
         if change.since + timeout <= now {
             let tag = change.tag;
             self.proposals.change = None;

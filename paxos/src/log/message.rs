@@ -1,4 +1,5 @@
 use bytes::Bytes;
+use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 
 use super::{
@@ -22,6 +23,15 @@ pub struct Message {
     pub committed: Index,
     /// The content.
     pub body: Body,
+}
+
+/// The sender of a received [`Message`], and its fields other than the body.
+#[derive(Clone, Copy)]
+pub(crate) struct Header {
+    pub(crate) from: NodeId,
+    pub(crate) epoch: Index,
+    pub(crate) ballot: Ballot,
+    pub(crate) committed: Index,
 }
 
 /// The kinds of message. Requests are named in the imperative, responses in the past tense.
@@ -144,24 +154,24 @@ impl Message {
 
     /// An upper bound of the message's encoded size, in bytes.
     pub fn bytes_bound(&self) -> usize {
-        Self::OVERHEAD_BYTES
-            + match &self.body {
-                Body::Accept { entries, .. }
-                | Body::Fetched { entries, .. }
-                | Body::Forward { entries, .. } => entries.bytes_bound(),
-                Body::Part { epoch, bytes, .. } => chunk_bound(&epoch.voters, bytes),
-                Body::Ask
-                | Body::Answered { .. }
-                | Body::Prepare
-                | Body::Promised { .. }
-                | Body::Accepted { .. }
-                | Body::Commit
-                | Body::Fetch { .. }
-                | Body::Forwarded { .. }
-                | Body::AskRead { .. }
-                | Body::AnsweredRead { .. }
-                | Body::Nudge => 0,
+        let content = match &self.body {
+            Body::Accept { entries, .. } | Body::Fetched { entries, .. } | Body::Forward { entries, .. } => {
+                entries.bytes_bound()
             }
+            Body::Part { epoch, bytes, .. } => chunk_bound(&epoch.voters, bytes),
+            Body::Ask
+            | Body::Answered { .. }
+            | Body::Prepare
+            | Body::Promised { .. }
+            | Body::Accepted { .. }
+            | Body::Commit
+            | Body::Fetch { .. }
+            | Body::Forwarded { .. }
+            | Body::AskRead { .. }
+            | Body::AnsweredRead { .. }
+            | Body::Nudge => 0,
+        };
+        Self::OVERHEAD_BYTES + content
     }
 }
 

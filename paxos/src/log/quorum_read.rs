@@ -11,13 +11,10 @@ use quorate_quorum::{Outcome, Tally};
 use super::{
     event::{Command, Event, Refusal},
     id::Index,
-    message::Body,
+    message::{Body, Header},
     state::Log,
 };
-use crate::{
-    shared::timeout::{Retry, oldest},
-    synod::Ballot,
-};
+use crate::shared::timeout::{Retry, oldest};
 
 /// The reads that wait on this node. Those that arrive while a request is open share the next one.
 #[derive(Clone, Debug, Default)]
@@ -64,8 +61,11 @@ impl Reads {
     /// The ballot or the voters have changed: the index that a quorum reported may never be committed, or
     /// others may have committed more. All waiting reads move to the next request.
     pub(crate) fn on_leader_change(&mut self) {
-        (self.query, self.confirmed) = (None, 0);
-        self.waiting.iter_mut().for_each(|read| read.index = None);
+        self.query = None;
+        self.confirmed = 0;
+        for read in &mut self.waiting {
+            read.index = None;
+        }
     }
 
     fn pop(&mut self) -> Option<Waiting> {
@@ -80,7 +80,9 @@ impl Reads {
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.waiting.len(), self.confirmed, self.sequence).hash(&mut hasher);
-        self.waiting.iter().for_each(|read| read.index.hash(&mut hasher));
+        for read in &self.waiting {
+            read.index.hash(&mut hasher);
+        }
         if let Some(query) = &self.query {
             (query.reads, &query.responses, query.upto).hash(&mut hasher);
         }
@@ -96,6 +98,7 @@ impl Log {
         if self.outstanding() >= self.config.outstanding_max {
             return Err((Command::Read, Refusal::Busy));
         }
+
         self.start_command_timer(now);
         self.reads.waiting.push_back(Waiting { tag, since: now, index: None });
         self.flush_soon(now);
@@ -109,22 +112,24 @@ impl Log {
         if reads == 0 || self.reads.query.is_some() || !self.disk.incarnation {
             return;
         }
+
         self.reads.sequence += 1;
         let retry = Retry::new(now, self.config.heartbeat);
-        let (responses, upto) = (Tally::default(), Index::ZERO);
-        self.reads.query = Some(Query { reads, responses, upto, retry });
+        self.reads.query = Some(Query { reads, responses: Tally::default(), upto: Index::ZERO, retry });
         self.send_query(out);
         self.count_read(now, self.config.id, self.reach(), out);
     }
 
     fn send_query(&self, out: &mut OutboxOf<Self>) {
-        let (incarnation, sequence) = (self.incarnation, self.reads.sequence);
+        let incarnation = self.incarnation;
+        let sequence = self.reads.sequence;
         self.send_to_all(&Body::AskRead { incarnation, sequence }, out);
     }
 
     /// Retransmits the open request if a response is overdue.
     pub(crate) fn retransmit_query(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if self.reads.query.as_mut().is_some_and(|query| query.retry.is_due(now)) {
+        let Some(query) = &mut self.reads.query else { return };
+        if query.retry.is_due(now) {
             self.send_query(out);
         }
     }
@@ -133,7 +138,8 @@ impl Log {
         &mut self,
         now: Time,
         from: NodeId,
-        (incarnation, sequence): (u64, u64),
+        incarnation: u64,
+        sequence: u64,
         out: &mut OutboxOf<Self>,
     ) {
         self.on_follower_command(now);
@@ -148,16 +154,18 @@ impl Log {
     pub(crate) fn on_answered_read(
         &mut self,
         now: Time,
-        (from, ballot): (NodeId, Ballot),
-        query: (u64, u64),
+        header: Header,
+        incarnation: u64,
+        sequence: u64,
         upto: Index,
         out: &mut OutboxOf<Self>,
     ) {
+        let Header { from, ballot, .. } = header;
         // Since this node has voted, its log has everything that lower ballots of this epoch have committed.
         // Their other entries may never be committed.
         let is_past = self.vote.epoch == self.epoch() && ballot < self.vote.ballot;
         let upto = if is_past { upto.min(self.slots.last_sealed()) } else { upto };
-        if query == (self.incarnation, self.reads.sequence) {
+        if incarnation == self.incarnation && sequence == self.reads.sequence {
             self.count_read(now, from, upto, out);
         }
     }
@@ -165,18 +173,24 @@ impl Log {
     fn count_read(&mut self, now: Time, from: NodeId, upto: Index, out: &mut OutboxOf<Self>) {
         let Some(query) = &mut self.reads.query else { return };
         let voters = &self.epochs.current().voters;
-        if !query.responses.record(voters, from, true) {
+        let counts = query.responses.record(voters, from, true);
+        if !counts {
             return;
         }
         query.upto = query.upto.max(upto);
         if query.responses.outcome(voters) != Outcome::Won {
             return;
         }
-        let (reads, index) = (query.reads, query.upto);
+
+        let reads = query.reads;
+        let index = query.upto;
         self.reads.query = None;
         let confirmed = self.reads.confirmed;
-        self.reads.waiting.range_mut(confirmed..confirmed + reads).for_each(|read| read.index = Some(index));
+        for read in self.reads.waiting.range_mut(confirmed..confirmed + reads) {
+            read.index = Some(index);
+        }
         self.reads.confirmed += reads;
+
         self.flush_soon(now); // others may wait for the next query
         self.complete_reads(out);
     }
@@ -194,17 +208,14 @@ impl Log {
     }
 
     pub(crate) fn expire_reads(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        while self.reads.oldest() + self.config.outcome_timeout <= now {
-            if !self.reject_read(Refusal::Unconfirmed, out) {
-                return;
-            }
+        while self.reads.len() > 0 && self.reads.oldest() + self.config.outcome_timeout <= now {
+            self.reject_read(Refusal::Unconfirmed, out);
         }
     }
 
-    /// Rejects the oldest read. False if there is none.
-    pub(crate) fn reject_read(&mut self, refusal: Refusal, out: &mut OutboxOf<Self>) -> bool {
-        let Some(Waiting { tag, .. }) = self.reads.pop() else { return false };
+    /// Rejects the oldest read.
+    pub(crate) fn reject_read(&mut self, refusal: Refusal, out: &mut OutboxOf<Self>) {
+        let Some(Waiting { tag, .. }) = self.reads.pop() else { return };
         out.emit(Event::Refused { tag, command: Command::Read, refusal });
-        true
     }
 }

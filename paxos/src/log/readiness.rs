@@ -9,7 +9,10 @@
 //! quorum larger and not help to reach it. Those that do not respond may be started later.
 
 use alloc::collections::{BTreeSet, VecDeque};
-use core::hash::{Hash, Hasher};
+use core::{
+    hash::{Hash, Hasher},
+    time::Duration,
+};
 
 use quorate_machine::{NodeId, OutboxOf, Tag, Time};
 use quorate_quorum::Voters;
@@ -23,7 +26,7 @@ use super::{
     message::Body,
     state::Log,
 };
-use crate::{shared::backlog::Queued, shared::timeout::oldest};
+use crate::shared::{backlog::Queued, timeout::oldest};
 
 /// Turns a [`Body::Fetch`] into a probe: it names a snapshot that no node sends. Versions up to 0.1.1 ignore
 /// it, and respond without a write.
@@ -69,13 +72,19 @@ impl Readiness {
         oldest(&self.waiting, |change| change.since)
     }
 
+    fn is_overdue(&self, now: Time, timeout: Duration) -> bool {
+        self.waiting.front().is_some_and(|change| change.since + timeout <= now)
+    }
+
     fn pop(&mut self) -> Option<Waiting> {
         self.round = None;
         self.waiting.pop_front()
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
-        self.waiting.iter().for_each(|change| change.voters.hash(&mut hasher));
+        for change in &self.waiting {
+            change.voters.hash(&mut hasher);
+        }
         self.round.as_ref().map(|round| (round.target, &round.ready, &round.alive)).hash(&mut hasher);
         self.probed_by.hash(&mut hasher);
     }
@@ -94,24 +103,35 @@ impl Log {
     pub(crate) fn probe_voters(
         &mut self,
         now: Time,
-        (leader, committed): (NodeId, Index),
+        leader: NodeId,
+        committed: Index,
         out: &mut OutboxOf<Self>,
     ) {
         let Config { election_timeout, disk_timeout, heartbeat, .. } = self.config;
         let Readiness { waiting, round, .. } = &mut self.proposals.readiness;
         let Some(voters) = waiting.front().map(|change| change.voters.clone()) else { return };
-        round.take_if(|round| round.began_at + election_timeout + disk_timeout <= now);
-        let (ready, alive) = (BTreeSet::new(), BTreeSet::new());
-        let round =
-            round.get_or_insert(Round { target: committed, ready, alive, began_at: now, probe_at: now });
+
+        if round.as_ref().is_some_and(|round| round.began_at + election_timeout + disk_timeout <= now) {
+            *round = None;
+        }
+        let round = round.get_or_insert(Round {
+            target: committed,
+            ready: BTreeSet::new(),
+            alive: BTreeSet::new(),
+            began_at: now,
+            probe_at: now,
+        });
+
         // A leader up to version 0.1.1 does not respond to its follower's probe. Any other one has responded
         // or stepped down by now.
         if leader != self.config.id && round.began_at + disk_timeout + election_timeout / 2 <= now {
             round.ready.insert(leader);
         }
+
         if round.probe_at <= now {
             round.probe_at = now + heartbeat;
-            let (target, ready) = (round.target, round.ready.clone());
+            let target = round.target;
+            let ready = round.ready.clone();
             for node in voters.ids() {
                 self.invite(*node, out);
                 if !ready.contains(node) {
@@ -176,8 +196,10 @@ impl Log {
     }
 
     pub(crate) fn count_alive(&mut self, node: NodeId) {
-        let is_probing = self.is_probing(node);
-        if let Some(round) = self.proposals.readiness.round.as_mut().filter(|_| is_probing) {
+        if !self.is_probing(node) {
+            return;
+        }
+        if let Some(round) = &mut self.proposals.readiness.round {
             round.alive.insert(node);
         }
     }
@@ -195,6 +217,7 @@ impl Log {
     fn queue_if_ready(&mut self, now: Time) {
         let Readiness { waiting, round: Some(round), .. } = &self.proposals.readiness else { return };
         let Some(Waiting { voters, .. }) = waiting.front() else { return };
+
         let has_waited = round.began_at + self.config.election_timeout <= now;
         let is_down = |id: &NodeId| has_waited && !round.alive.contains(id);
         let mut joining = voters.ids().iter().filter(|id| !self.epochs.current().voters.contains(**id));
@@ -202,6 +225,7 @@ impl Log {
         if is_any_behind || !voters.has_quorum(|id| round.ready.contains(&id)) {
             return;
         }
+
         let Some(Waiting { tag, voters, .. }) = self.proposals.readiness.pop() else { return };
         self.proposals.queued.push(Queued { tag, command: Command::ChangeVoters(voters), since: now });
         self.flush_soon(now);
@@ -210,17 +234,20 @@ impl Log {
     /// Rejects the changes that have waited for `outcome_timeout`.
     pub(crate) fn expire_unready(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         let refusal = if self.leader.is_some() { Refusal::NotReady } else { Refusal::NoLeader };
-        while self.proposals.readiness.oldest() + self.config.outcome_timeout <= now {
-            if !self.reject_unready(refusal, out) {
-                return;
-            }
+        while self.proposals.readiness.is_overdue(now, self.config.outcome_timeout) {
+            self.reject_unready(refusal, out);
         }
     }
 
-    /// Rejects the oldest waiting change. False if there is none.
-    pub(crate) fn reject_unready(&mut self, refusal: Refusal, out: &mut OutboxOf<Self>) -> bool {
-        let Some(Waiting { tag, voters, .. }) = self.proposals.readiness.pop() else { return false };
+    pub(crate) fn reject_all_unready(&mut self, refusal: Refusal, out: &mut OutboxOf<Self>) {
+        while self.proposals.readiness.len() > 0 {
+            self.reject_unready(refusal, out);
+        }
+    }
+
+    /// Rejects the oldest waiting change.
+    fn reject_unready(&mut self, refusal: Refusal, out: &mut OutboxOf<Self>) {
+        let Some(Waiting { tag, voters, .. }) = self.proposals.readiness.pop() else { return };
         out.emit(Event::Refused { tag, command: Command::ChangeVoters(voters), refusal });
-        true
     }
 }

@@ -82,13 +82,13 @@ impl Record {
 
     /// An upper bound of the record's encoded size, in bytes.
     pub fn bytes_bound(&self) -> usize {
-        Self::OVERHEAD_BYTES
-            + match self {
-                Self::Append { entries, .. } => entries.bytes_bound(),
-                Self::Part { bytes, .. } => bytes.len(),
-                Self::Snapshot { epoch, .. } => super::entry::voters_bound(&epoch.voters),
-                Self::Incarnation(_) | Self::Promise(_) | Self::Vote { .. } => 0,
-            }
+        let content = match self {
+            Self::Append { entries, .. } => entries.bytes_bound(),
+            Self::Part { bytes, .. } => bytes.len(),
+            Self::Snapshot { epoch, .. } => super::entry::voters_bound(&epoch.voters),
+            Self::Incarnation(_) | Self::Promise(_) | Self::Vote { .. } => 0,
+        };
+        Self::OVERHEAD_BYTES + content
     }
 }
 
@@ -182,10 +182,12 @@ impl Image {
     }
 
     fn ballot_at(&self, index: Index) -> Option<Ballot> {
-        match usize::try_from(index.0.checked_sub(self.base.index.0)?).ok()?.checked_sub(1) {
-            Some(nth) => Some(self.entries.get(nth)?.ballot),
-            None => Some(self.base.ballot),
+        let offset = index.0.checked_sub(self.base.index.0)?;
+        if offset == 0 {
+            return Some(self.base.ballot);
         }
+        let nth = usize::try_from(offset - 1).ok()?;
+        self.entries.get(nth).map(|entry| entry.ballot)
     }
 
     /// A snapshot is committed, and so is the entry that began the epoch of a vote. An image from the
@@ -208,8 +210,8 @@ impl Image {
                 self.promised = ballot;
             }
             Record::Append { first, entries, committed } => {
-                let ends = first.0.checked_add(entries.len() as u64).is_some();
-                if first == Index::ZERO || !ends || !self.reaches(first.previous()) {
+                let overflows = first.0.checked_add(entries.len() as u64).is_none();
+                if first == Index::ZERO || overflows || !self.reaches(first.previous()) {
                     return Err(RecordError::Gap { first, base: self.base.index, last: self.last() });
                 }
                 self.truncate(first.previous());
@@ -243,6 +245,7 @@ impl Image {
         if !self.reaches(last) {
             return Err(RecordError::Gap { first: last.next(), base: self.base.index, last: self.last() });
         }
+
         self.truncate(last);
         self.vote = vote;
         // No node votes in an epoch before the entry that begins it is committed.
@@ -265,18 +268,22 @@ impl Image {
         if base.index > last || last == Index::END || (keep && !self.reaches(base.index)) {
             return Err(RecordError::Unfit { last });
         }
+
         if keep {
             let dropped = base.index.distance_from(self.base.index);
             self.entries.drain(..usize::try_from(dropped).unwrap_or(usize::MAX));
         } else {
             self.entries.clear();
         }
+
         // The record of the initial voters takes precedence. An older release followed it with snapshots that
         // had another node's contacts.
-        let initial = self.snapshot.take().filter(|before| before.last == LogId::ZERO);
-        if let Some(initial) = initial.filter(|_| snapshot.epoch.is_initial()) {
-            snapshot.epoch = initial.epoch;
+        if let Some(before) = self.snapshot.take() {
+            if before.last == LogId::ZERO && snapshot.epoch.is_initial() {
+                snapshot.epoch = before.epoch;
+            }
         }
+
         self.base = base;
         self.committed = self.committed.max(last);
         self.snapshot = Some(snapshot);

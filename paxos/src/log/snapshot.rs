@@ -83,6 +83,7 @@ impl Log {
     /// is on disk.
     pub(crate) fn install(&mut self, snapshot: Snapshot, out: &mut OutboxOf<Self>) {
         self.complete_compaction(out);
+
         let last = snapshot.last;
         let keep = self.slots.contains(last);
         if keep {
@@ -91,6 +92,7 @@ impl Log {
             self.truncate(self.slots.base().index.next(), out);
             self.slots = Slots::new(last, [], self.slots.limits());
         }
+
         self.epochs.restart(last.index, snapshot.epoch.clone());
         self.counters.installs += 1;
         record_chunks(snapshot.parts(), &mut |record| out.note(record));

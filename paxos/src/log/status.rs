@@ -97,7 +97,8 @@ impl Log {
     /// ```
     /// # use std::time::Duration;
     /// # use quorate_paxos::{Lab, NodeId, Voters, log::{Command, Config, Event, Index, Log, Refusal, Role}};
-    /// # let (ids, mut lab) = ([1, 2, 3].map(NodeId), Lab::<Log>::new());
+    /// # let ids = [1, 2, 3].map(NodeId);
+    /// # let mut lab = Lab::<Log>::new();
     /// # for id in ids { lab.start(id, Config::new(id, Voters::majority(ids)?))?; }
     /// lab.crash(NodeId(3));
     /// lab.submit(NodeId(1), Command::Propose("x".into()));
@@ -125,7 +126,8 @@ impl Log {
     /// ```
     /// # use std::time::Duration;
     /// # use quorate_paxos::{Lab, NodeId, Voters, log::{Command, Config, Event, Index, Log, Refusal, Role}};
-    /// # let (ids, mut lab) = ([1, 2, 3].map(NodeId), Lab::<Log>::new());
+    /// # let ids = [1, 2, 3].map(NodeId);
+    /// # let mut lab = Lab::<Log>::new();
     /// # for id in ids { lab.start(id, Config::new(id, Voters::majority(ids)?))?; }
     /// lab.run(Duration::from_secs(2));
     /// let leader = lab.node(NodeId(1)).unwrap().status().leader.expect("elected by now");
@@ -155,7 +157,7 @@ impl Log {
     /// The ballot of the leader that proposed the entry at `index`. `None` if the log does not hold it; the
     /// last compacted entry is still known.
     pub fn ballot_at(&self, index: Index) -> Option<Ballot> {
-        self.slots.term_at(index).filter(|_| index <= self.slots.last_sealed())
+        if index <= self.slots.last_sealed() { self.slots.term_at(index) } else { None }
     }
 
     /// The entries in the log that have a record, with their indices.

@@ -22,6 +22,7 @@ impl Registers {
             self.counters.full += 1;
             return;
         }
+
         match request {
             Request::Read { incarnation, sequence } => {
                 let vote = self.acceptor(&key).and_then(|acceptor| acceptor.vote.clone());
@@ -50,14 +51,19 @@ impl Registers {
         let acceptor = self.stored.registers.entry(key.clone()).or_default();
         let is_first = acceptor.vote.is_none();
         let is_repeated = acceptor.vote.as_ref().is_some_and(|vote| vote.ballot == ballot);
+
         if !is_repeated {
             if let Err(Outdated { promised }) = acceptor.accept(ballot, cell.clone()) {
-                return self.deliver(from, key, Answer::Outdated { ballot, promised }, out);
+                self.deliver(from, key, Answer::Outdated { ballot, promised }, out);
+                return;
             }
-            self.written += usize::from(is_first);
+            if is_first {
+                self.written += 1;
+            }
             let vote = Vote { ballot, value: cell };
             self.persist(key.clone(), Record::Vote { key: key.clone(), vote }, out);
         }
+
         self.answer(from, key, Answer::Accepted { ballot }, out);
     }
 }

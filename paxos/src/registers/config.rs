@@ -87,19 +87,22 @@ impl Config {
         if !self.voters.contains(self.id) {
             return Err(ConfigError::NotAVoter { id: self.id });
         }
-        let counts = [
-            ("resend_after", usize::from(!self.resend_after.is_zero())),
-            ("backoff", usize::from(!self.backoff.is_zero())),
-            ("outcome_timeout", usize::from(!self.outcome_timeout.is_zero())),
-            ("key_bytes_max", self.key_bytes_max),
-            ("registers_max", self.registers_max),
-            ("outstanding_max", self.outstanding_max),
-            ("unsynced_max", self.unsynced_max),
+
+        let settings = [
+            ("resend_after", self.resend_after.is_zero()),
+            ("backoff", self.backoff.is_zero()),
+            ("outcome_timeout", self.outcome_timeout.is_zero()),
+            ("key_bytes_max", self.key_bytes_max == 0),
+            ("registers_max", self.registers_max == 0),
+            ("outstanding_max", self.outstanding_max == 0),
+            ("unsynced_max", self.unsynced_max == 0),
         ];
-        match counts.iter().find(|(_, count)| *count == 0) {
-            Some((field, _)) => Err(ConfigError::Zero { field }),
-            None => Ok(()),
+        for (field, is_zero) in settings {
+            if is_zero {
+                return Err(ConfigError::Zero { field });
+            }
         }
+        Ok(())
     }
 }
 

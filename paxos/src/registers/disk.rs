@@ -12,6 +12,7 @@ use super::{
     record::{Image, Record},
     state::Registers,
 };
+use crate::shared::timeout::pop_front_if;
 
 /// The records that are not durable yet, and the responses that wait for them.
 #[derive(Clone, Debug, Default)]
@@ -70,6 +71,7 @@ impl Registers {
         if !out.has_issued(upto) {
             return;
         }
+
         while let Some(durable) = self.disk.next_covered(upto) {
             match durable {
                 Unsynced::Rounds(rounds) => {
@@ -103,8 +105,7 @@ impl Disk {
 
     /// Removes and returns the oldest record that an acknowledgement of `upto` covers.
     fn next_covered(&mut self, upto: Ticket) -> Option<Unsynced> {
-        self.unsynced.front().filter(|(ticket, _)| *ticket <= upto)?;
-        let (ticket, durable) = self.unsynced.pop_front()?;
+        let (ticket, durable) = pop_front_if(&mut self.unsynced, |(ticket, _)| *ticket <= upto)?;
         if let Unsynced::Register { key, .. } = &durable {
             if self.latest.get(key) == Some(&ticket) {
                 self.latest.remove(key);

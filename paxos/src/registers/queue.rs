@@ -91,8 +91,8 @@ impl Queues {
     /// Removes the reads that share the result of the running one.
     pub(crate) fn take_shared(&mut self, key: &Bytes) -> Vec<Tag> {
         let Some(queue) = self.by_key.get_mut(key) else { return Vec::new() };
-        let reads = queue.waiting.drain(..core::mem::take(&mut queue.sharing));
-        let tags: Vec<Tag> = reads.map(|call| call.tag).collect();
+        let tags: Vec<Tag> = queue.waiting.drain(..queue.sharing).map(|call| call.tag).collect();
+        queue.sharing = 0;
         self.commands -= tags.len();
         tags
     }
@@ -107,7 +107,8 @@ impl Queues {
     /// Makes every register due whose command has not begun.
     pub(crate) fn wake_idle(&mut self, now: Time) {
         let idle = self.by_key.iter().filter(|(_, queue)| queue.run.is_idle());
-        for key in idle.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+        let keys: Vec<Bytes> = idle.map(|(key, _)| key.clone()).collect();
+        for key in keys {
             self.set_due(&key, now);
         }
     }

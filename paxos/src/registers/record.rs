@@ -78,22 +78,27 @@ impl Image {
                 if number < self.incarnation || rounds < self.rounds {
                     return Err(RecordError::Incarnation { number, rounds });
                 }
-                (self.incarnation, self.rounds, self.voters) = (number, rounds, voters);
-                Ok(())
+                self.incarnation = number;
+                self.rounds = rounds;
+                self.voters = voters;
             }
             Record::Promise { key, ballot } => {
-                self.registers.entry(key).or_default().prepare(ballot).map(drop).map_err(rejected(ballot))
+                let acceptor = self.registers.entry(key).or_default();
+                acceptor.prepare(ballot).map_err(rejected(ballot))?;
             }
             Record::Vote { key, vote: Vote { ballot, value } } => {
-                self.registers.entry(key).or_default().accept(ballot, value).map_err(rejected(ballot))
+                let acceptor = self.registers.entry(key).or_default();
+                acceptor.accept(ballot, value).map_err(rejected(ballot))?;
             }
         }
+        Ok(())
     }
 
     /// Calls `record` with records that add up to this image.
     pub(crate) fn describe(&self, record: &mut dyn FnMut(Record)) {
         let Self { incarnation: number, rounds, voters, .. } = *self;
         record(Record::Incarnation { number, rounds, voters });
+
         for (key, Acceptor { promised, vote }) in &self.registers {
             if let Some(vote) = vote {
                 record(Record::Vote { key: key.clone(), vote: vote.clone() });

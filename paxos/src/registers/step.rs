@@ -53,12 +53,14 @@ impl Registers {
             self.counters.nonsense += 1;
             return;
         }
+
         let (round, _) = body.content();
         if round > self.highest.saturating_add(ROUNDS_AHEAD_MAX) {
             self.counters.leaps += 1;
             return;
         }
         self.highest = self.highest.max(round);
+
         match body {
             Body::Answer(answer) => self.on_answer(from, &key, answer, out),
             Body::Request(_) if self.disk.unsynced() >= self.config.unsynced_max => self.counters.busy += 1,
@@ -73,18 +75,24 @@ impl Registers {
             Body::Request(Request::Prepare { ballot } | Request::Accept { ballot, .. })
                 if ballot.node != from || ballot.round == 0
         );
-        let value = body.content().1.and_then(|cell| cell.value.as_ref());
+        let (_, cell) = body.content();
+        let value = cell.and_then(|cell| cell.value.as_ref());
         is_foreign
             || key.len() > self.config.key_bytes_max
             || value.is_some_and(|value| value.len() > self.config.value_bytes_max)
     }
 
     fn on_wake(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if self.starts_at.take().is_some() {
+        if self.starts_at.is_some() {
+            self.starts_at = None;
             self.start(out);
         }
+
         // At `Time::MAX` nothing can be rescheduled for later, so the loop would not end.
-        while let Some(key) = self.queues.agenda().peek_due(now).filter(|_| now < Time::MAX) {
+        if now == Time::MAX {
+            return;
+        }
+        while let Some(key) = self.queues.agenda().peek_due(now) {
             self.on_timeout(now, &key.clone(), out);
         }
     }

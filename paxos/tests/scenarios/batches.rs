@@ -15,7 +15,9 @@ const CHUNKS: usize = 100;
 fn cluster() -> (Lab, NodeId) {
     let mut lab = Lab::with(&[1, 2, 3, 4], &[1, 2, 3], |config| {
         *config = config.clone().with_max_message_bytes(2_000);
-        (config.snapshot_part_bytes_max, config.log_bytes_max, config.log_keep_entries) = (1_000, 10_000, 0);
+        config.snapshot_part_bytes_max = 1_000;
+        config.log_bytes_max = 10_000;
+        config.log_keep_entries = 0;
     });
     let leader = lab.elect();
     lab.propose(leader, "a");
@@ -70,7 +72,9 @@ pub fn a_checkpoint_between_two_batches_keeps_the_written_chunks() {
     let (mut lab, leader) = cluster();
     compact(&mut lab, leader, 2);
     let mut wal = lab.net.disk(leader).expect("a valid WAL").clone();
-    lab.net.unsynced(leader).for_each(|record| Log::absorb(&mut wal, record.clone()).expect("a valid WAL"));
+    for record in lab.net.unsynced(leader) {
+        Log::absorb(&mut wal, record.clone()).expect("a valid WAL");
+    }
     let mut checkpoint = Image::default();
     lab.log(leader)
         .checkpoint(&mut |record| Log::absorb(&mut checkpoint, record).expect("a valid checkpoint"));

@@ -16,7 +16,8 @@ const CHUNK: &[u8] = &[0; 100];
 /// node that is down.
 fn with_a_large_state() -> (Lab, NodeId, NodeId) {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| {
-        (config.log_bytes_max, config.log_keep_entries) = (LOG_BYTES, 0);
+        config.log_bytes_max = LOG_BYTES;
+        config.log_keep_entries = 0;
     });
     let leader = lab.elect();
     let down = id(leader.0 % 3 + 1);
@@ -35,7 +36,8 @@ fn write(lab: &mut Lab, leader: NodeId, seconds: u32) {
         lab.pass(Duration::from_millis(25));
         for node in [1, 2, 3, 4].map(id) {
             if let Some(log) = lab.net.node(node).filter(|log| log.should_compact()) {
-                let (upto, parts) = (log.status().delivered, vec![Bytes::from_static(CHUNK); CHUNKS]);
+                let upto = log.status().delivered;
+                let parts = vec![Bytes::from_static(CHUNK); CHUNKS];
                 lab.net.submit(node, Command::Compact { upto, parts });
             }
         }
@@ -53,7 +55,8 @@ pub fn a_node_catches_up_although_a_transfer_outlasts_many_compactions() {
             lab.start(node);
         }
         write(&mut lab, leader, 6);
-        let (status, end) = (lab.status(node), lab.status(leader).committed);
+        let status = lab.status(node);
+        let end = lab.status(leader).committed;
         assert!(end.distance_from(status.delivered) < 30, "{status:?} of {end}");
         assert_eq!(status.counters.installs, 1);
     }
@@ -81,10 +84,13 @@ pub fn a_joining_node_leaves_a_sender_that_keeps_restarting() {
 #[test]
 pub fn an_incomplete_snapshot_is_freed_when_the_entries_arrive() {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| {
-        (config.log_keep_entries, config.snapshot_part_bytes_max, config.snapshot_parts_max) = (0, 100, 1);
+        config.log_keep_entries = 0;
+        config.snapshot_part_bytes_max = 100;
+        config.snapshot_parts_max = 1;
     });
     let leader = lab.elect();
-    let (node, other) = (id(leader.0 % 3 + 1), id((leader.0 + 1) % 3 + 1));
+    let node = id(leader.0 % 3 + 1);
+    let other = id((leader.0 + 1) % 3 + 1);
     lab.net.lose(move |from, to, _| (from, to) == (leader, node));
     lab.propose(leader, "a");
     lab.pass(ELECTION / 3);
@@ -148,7 +154,8 @@ pub fn a_slow_disk_needs_one_snapshot() {
         let (mut lab, leader, node) = with_a_slow_disk(joins);
         lab.net.delay_disk(node, Duration::ZERO);
         write(&mut lab, leader, 6);
-        let (status, end) = (lab.status(node), lab.status(leader).committed);
+        let status = lab.status(node);
+        let end = lab.status(leader).committed;
         assert!(end.distance_from(status.delivered) < 30, "{status:?} of {end}");
         assert_eq!(status.counters.installs, 1, "{node}");
     }

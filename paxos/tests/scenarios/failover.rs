@@ -22,7 +22,9 @@ pub fn proposals_of_an_old_ballot_delay_no_outcome() {
     lab.pass(ELECTION);
     lab.net.lose(move |from, _, message| from == old && has_entries(message));
     for node in others(old) {
-        (0..5).for_each(|_| _ = lab.propose(node, "old"));
+        for _ in 0..5 {
+            lab.propose(node, "old");
+        }
     }
     lab.pass(ELECTION / 30);
     lab.crash(old);
@@ -39,7 +41,9 @@ pub fn restarts_do_not_raise_the_limit_of_the_uncommitted_log() {
     lab.net.lose(|_, _, message| has_entries(message));
     for _ in 0..4 {
         let leader = lab.elect();
-        (0..20).for_each(|_| _ = lab.net.submit(leader, Command::Propose(vec![0; 200].into())));
+        for _ in 0..20 {
+            lab.net.submit(leader, Command::Propose(vec![0; 200].into()));
+        }
         lab.pass(ELECTION);
         assert!((1_000..=2_000).contains(&lab.status(leader).log_bytes));
         lab.crash(leader);
@@ -86,7 +90,9 @@ pub fn a_node_in_a_crash_loop_does_not_keep_winning_with_a_fixed_seed() {
                 .expect("a valid node");
         };
         let mut net = quorate_machine::Lab::new();
-        [1, 2, 3].map(id).into_iter().for_each(|node| start(&mut net, node));
+        for node in [1, 2, 3].map(id) {
+            start(&mut net, node);
+        }
         let first = next_leader(&mut net);
         let wins_again = |_: &u32| {
             net.run(Duration::from_millis(20));

@@ -70,8 +70,8 @@ pub fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
         (at(5), Some(Snapshot::new(at(5), snapshot(at(5)).epoch, Vec::new())), 5),
         (at(5), None, 0),
     ] {
-        let (config, image) =
-            (Config::new(id(1), voters(&[1])), Image { base, snapshot, ..Image::default() });
+        let config = Config::new(id(1), voters(&[1]));
+        let image = Image { base, snapshot, ..Image::default() };
         let error = Log::recover(config, image, 1, Time::ZERO).err();
         assert_eq!(error, Some(RecoverError::Record(RecordError::Unfit { last: Index(last) })), "{base:?}");
     }

@@ -137,11 +137,15 @@ pub fn a_removed_node_that_returns_only_polls() {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 5);
     let removed = lab.elect();
     lab.net.lose(move |from, to, _| from == removed || to == removed);
-    (0..20).for_each(|_| _ = lab.propose(removed, "lost"));
+    for _ in 0..20 {
+        lab.propose(removed, "lost");
+    }
     lab.pass(4 * ELECTION);
     let stay = others(removed);
     assert_eq!(change(&mut lab, stay[0], &stay.map(|node| node.0)), Some("proposed"));
-    (0..10).for_each(|_| _ = lab.propose(stay[0], "a"));
+    for _ in 0..10 {
+        lab.propose(stay[0], "a");
+    }
     lab.pass(ELECTION);
     for node in stay {
         let upto = lab.status(node).delivered;
@@ -195,7 +199,9 @@ pub fn a_joining_node_keeps_commands_until_it_is_a_voter() {
 pub fn a_change_waits_until_the_new_voters_have_the_log() {
     let mut lab = Lab::with(&[1], &[1], |config| config.batch_entries_max = 1);
     lab.elect();
-    (0..120).for_each(|_| _ = lab.propose(id(1), "a"));
+    for _ in 0..120 {
+        lab.propose(id(1), "a");
+    }
     lab.pass(ELECTION);
     lab.net.delay(|_, _, _| Duration::from_millis(10)); // fetching takes 2.4 s
     lab.join(id(2), &[1]);
@@ -213,7 +219,9 @@ pub fn a_change_waits_until_the_new_voters_have_the_log() {
 pub fn a_joining_node_gets_no_vote_while_it_is_far_behind() {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.batch_entries_max = 1);
     let leader = lab.elect();
-    (0..250).for_each(|_| _ = lab.propose(leader, "a"));
+    for _ in 0..250 {
+        lab.propose(leader, "a");
+    }
     lab.pass(ELECTION);
     lab.net.delay(|_, _, _| Duration::from_millis(10)); // fetching takes 5 s
     lab.join(id(4), &[others(leader)[0].0]);

@@ -46,7 +46,8 @@ pub fn a_lost_message_of_any_kind_is_repaired() {
         let case = format!("{name} {nth} of {nodes} nodes");
         let ids: Vec<u64> = (1..=nodes).collect();
         let mut lab = Lab::with(&ids, &ids, |config| config.log_keep_entries = 0);
-        let (kind, mut seen) = (discriminant(&sample.body), 0);
+        let kind = discriminant(&sample.body);
+        let mut seen = 0;
         lab.net.lose(move |_, _, message| {
             let is_it = discriminant(&message.body) == kind;
             seen += u32::from(is_it);
@@ -249,7 +250,9 @@ pub fn the_new_voters_can_go_on_without_the_old_ones() {
         lab.pass(Duration::from_millis(1));
     }
     assert_eq!(outcome(&lab, leader, change), Some("proposed"));
-    [1, 2, 3].map(id).into_iter().for_each(|node| lab.crash(node));
+    for node in [1, 2, 3].map(id) {
+        lab.crash(node);
+    }
     for node in [4, 5, 6].map(id) {
         lab.crash(node);
         lab.start(node);
@@ -334,7 +337,9 @@ pub fn a_log_that_was_larger_has_capacity_after_a_restart() {
     for log_bytes_max in [1 << 20, 10_000] {
         let mut lab = Lab::new(1);
         lab.elect();
-        (0..100).for_each(|_| _ = lab.net.submit(id(1), Command::Propose(vec![0; 100].into())));
+        for _ in 0..100 {
+            lab.net.submit(id(1), Command::Propose(vec![0; 100].into()));
+        }
         lab.pass(ELECTION);
         let upto = lab.status(id(1)).last.index;
         lab.net.submit(id(1), Command::Compact { upto, parts: vec!["state".into()] });
@@ -352,7 +357,8 @@ pub fn a_log_that_was_larger_has_capacity_after_a_restart() {
 #[test]
 pub fn a_full_log_has_capacity_after_its_snapshot() {
     let mut lab = Lab::with(&[1], &[1], |config| {
-        (config.log_bytes_max, config.snapshot_parts_max) = (1_000, 1);
+        config.log_bytes_max = 1_000;
+        config.snapshot_parts_max = 1;
     });
     lab.elect();
     let propose = |lab: &mut Lab, bytes| {
@@ -400,10 +406,12 @@ pub fn a_node_takes_snapshots_up_to_its_limit() {
         }
         lab.pass(ELECTION);
         lab.adjust(id(3), |config| {
-            (config.snapshot_part_bytes_max, config.snapshot_parts_max) = (part_bytes, parts);
+            config.snapshot_part_bytes_max = part_bytes;
+            config.snapshot_parts_max = parts;
         });
         lab.pass(10 * ELECTION);
-        let (has_it, refuses) = (lab.status(id(3)).delivered, lab.log(id(3)).refuses_snapshot());
+        let has_it = lab.status(id(3)).delivered;
+        let refuses = lab.log(id(3)).refuses_snapshot();
         assert_eq!(
             (has_it > Index::ZERO, refuses.is_none()),
             (takes, takes),

@@ -42,7 +42,8 @@ fn adopting() -> (Lab, Ballot) {
     let mut lab = started();
     lab.pass(2 * ELECTION);
     receive(&mut lab, 2, ballot(5, 2), 0, Body::Answered { free: true });
-    let (own, vote) = (lab.status(id(1)).ballot, Vote { epoch: Index::ZERO, ballot: ballot(5, 2) });
+    let own = lab.status(id(1)).ballot;
+    let vote = Vote { epoch: Index::ZERO, ballot: ballot(5, 2) };
     receive(&mut lab, 2, own, 0, Body::Promised { vote, last: Index(1) });
     (lab, own)
 }

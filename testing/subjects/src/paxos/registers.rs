@@ -63,7 +63,8 @@ impl Subject for Cluster {
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
         // The first three commands compete for one register: two swaps of the same version, and a read.
-        let (key, version) = (name(if k < 3 { 0 } else { rng.below(KEYS) }), rng.below(5));
+        let key = name(if k < 3 { 0 } else { rng.below(KEYS) });
+        let version = rng.below(5);
         match (k, rng.below(8)) {
             (0 | 1, _) => Command::Swap { key, version: 0, value: Some(bytes(k)) },
             (2, _) | (_, 0..5) => Command::Read { key },
@@ -448,7 +449,8 @@ impl Scripted for Cluster {
     }
 
     fn golden(&self) -> Option<Golden> {
-        let (key, ballot) = (name(7), Ballot { round: 300, node: NodeId(2) });
+        let key = name(7);
+        let ballot = Ballot { round: 300, node: NodeId(2) };
         let cell = Cell { version: 5, value: Some(bytes(9)), origin: ballot };
         let vote = Vote { ballot, value: cell.clone() };
         let requests = [
@@ -539,7 +541,8 @@ fn some_body(g: &mut Gen, node: &Registers, key: &Bytes) -> Body {
         origin: some_ballot(g, voted.value.origin),
     };
     let vote = (below(g, 4) > 0).then(|| Vote { ballot: some_ballot(g, voted.ballot), value: cell.clone() });
-    let (incarnation, sequence) = (near(g, node.status().incarnation), 1 + below(g, 12));
+    let incarnation = near(g, node.status().incarnation);
+    let sequence = 1 + below(g, 12);
     match below(g, 8) {
         0 => Body::Request(Request::Read { incarnation, sequence }),
         1 => Body::Request(Request::Prepare { ballot }),

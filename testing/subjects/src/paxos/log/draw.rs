@@ -104,7 +104,8 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
             Body::Promised { vote, last: scene.index(g) }
         }
         4..8 => {
-            let (prev, entries) = (scene.id(g), scene.entries(g));
+            let prev = scene.id(g);
+            let entries = scene.entries(g);
             Body::Accept { prev, entries, found: scene.index(g) }
         }
         8 => Body::Accepted { upto: scene.index(g) },
@@ -114,7 +115,8 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
             Body::Fetch { after: scene.index(g), held }
         }
         11 => {
-            let (prev, entries) = (scene.id(g), scene.entries(g));
+            let prev = scene.id(g);
+            let entries = scene.entries(g);
             Body::Fetched { prev, entries }
         }
         12 | 13 => {

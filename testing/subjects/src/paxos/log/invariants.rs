@@ -37,8 +37,8 @@ fn no_overfilling(cluster: Cluster) -> Box<dyn Invariant<Cluster>> {
         let log = view.node(step.node).and_then(Node::machine);
         let leader = log.filter(|log| appends && step.kind == StepKind::Wake && log.role() == Role::Leader);
         let Some(log) = leader else { return Ok(()) };
-        let (snapshot, config) =
-            (log.status().snapshot.index, cluster.configure(step.node, view.plan(), Index::ZERO));
+        let snapshot = log.status().snapshot.index;
+        let config = cluster.configure(step.node, view.plan(), Index::ZERO);
         let proposals =
             log.entries().filter(|(index, entry)| *index > snapshot && entry.payload.data().is_some());
         let bytes: usize = proposals.map(|(_, entry)| entry.bytes_bound()).sum();

@@ -35,7 +35,8 @@ fn detour(seed: u64) -> Plan {
     let mut rng = Rng::new(seed).fork(0x6465_746f);
     let mut plan = generate::calm(seed, &Bounds { nodes: 5..=5, disks_lost_max: 0, ..plans::churn() });
     let node = NodeId(1 + rng.below(3));
-    let (from, to) = (NodeSet::EMPTY.with(node), NodeSet::first(3).without(node));
+    let from = NodeSet::EMPTY.with(node);
+    let to = NodeSet::first(3).without(node);
     plan.faults.push((Trigger::At(Time::ZERO), Fault::Cut { from, to, both: true, span: plan.safety }));
     let soon = Trigger::AfterPersist { node, nth: 3 + rng.below(4) };
     let down = Duration::from_millis(1 + rng.below(100));

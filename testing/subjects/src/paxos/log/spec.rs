@@ -265,7 +265,8 @@ impl Turn<'_> {
 
     /// The real node is in the abstract state.
     fn end(&mut self, log: &Log) -> Checked {
-        let (status, state) = (log.status(), self.state());
+        let status = log.status();
+        let state = self.state();
         let is_recorded =
             (status.ballot, status.vote, status.last) == (state.promised, state.vote, state.log);
         rule(is_recorded, "a node records each change of its promise, vote and log")?;

@@ -33,7 +33,8 @@ impl Turn<'_> {
 
     /// Phase 1b: the response has the latest vote, and all of the log that the node may have acknowledged.
     pub(super) fn report(&mut self, to: NodeId, vote: Vote, last: Index) -> Checked {
-        let (state, disk) = (self.state(), self.disk());
+        let state = self.state();
+        let disk = self.disk();
         rule(to == state.promised.node, "a promise is sent to the owner of its ballot")?;
         rule(disk.promised == state.promised, "a promise is sent once it is durable")?;
         rule(
@@ -41,7 +42,7 @@ impl Turn<'_> {
             "a promise reports the latest vote, once it is durable",
         )?;
         rule(last >= self.node.storage.promised_log, "a promise reports the whole log")?;
-        let log = self.entry(last).filter(|_| last <= self.durable());
+        let log = if last <= self.durable() { self.entry(last) } else { None };
         let report = Report { vote, log: log.ok_or("a promise reports only durable entries")? };
         if let Some(campaign) = self.campaigns.get_mut(&state.promised) {
             campaign.sent.push((self.id, report));
@@ -104,13 +105,16 @@ impl Turn<'_> {
             rule(is_leaders, "a vote is for a prefix of the leader's log")?;
         }
         let state = &mut self.node.storage.state;
-        (state.vote, state.log, state.committed) = (vote, log, state.committed.max(vote.epoch));
+        state.vote = vote;
+        state.log = log;
+        state.committed = state.committed.max(vote.epoch);
         Ok(last)
     }
 
     /// Phase 2b: the response, which the leader counts towards a commit.
     pub(super) fn acknowledge(&self, to: NodeId, upto: Index) -> Checked {
-        let (ballot, disk) = (self.state().promised, self.disk());
+        let ballot = self.state().promised;
+        let disk = self.disk();
         rule(to == ballot.node, "a node acknowledges only to the leader of its promise")?;
         rule(disk.promised == ballot, "an acknowledgement waits for the promise to be durable")?;
         rule(upto <= self.durable(), "only durable entries are acknowledged")?;

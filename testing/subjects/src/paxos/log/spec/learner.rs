@@ -85,7 +85,8 @@ impl Turn<'_> {
         rule(keep == self.holds(last), "a snapshot keeps the entries after it, if they continue it")?;
         rule(keep || base == last, "an empty log begins at its snapshot")?;
         let state = &mut self.node.storage.state;
-        (state.snapshot, state.base) = (last.index, base.index);
+        state.snapshot = last.index;
+        state.base = base.index;
         state.committed = state.committed.max(last.index);
         state.log = if keep { state.log } else { last };
         Ok(if keep { Index::END } else { before.base })

@@ -42,7 +42,8 @@ impl Turn<'_> {
     pub(super) fn begin_ballot(&mut self, ballot: Ballot) {
         let state = self.state();
         let received = vec![(self.id, Report { vote: state.vote, log: state.log })];
-        let (epoch, incarnation) = (self.node.epoch, state.incarnation);
+        let epoch = self.node.epoch;
+        let incarnation = state.incarnation;
         self.campaigns.insert(ballot, Campaign { epoch, incarnation, sent: Vec::new(), received });
     }
 
@@ -50,7 +51,10 @@ impl Turn<'_> {
     fn campaign(&self) -> Option<&Campaign> {
         let state = self.state();
         let is_own = state.promised.node == self.id && self.disk().promised == state.promised;
-        let campaign = self.campaigns.get(&state.promised).filter(|_| is_own)?;
+        if !is_own {
+            return None;
+        }
+        let campaign = self.campaigns.get(&state.promised)?;
         ((campaign.epoch, campaign.incarnation) == (self.node.epoch, state.incarnation)).then_some(campaign)
     }
 
@@ -96,7 +100,8 @@ impl Turn<'_> {
 
     /// Phase 2a, for all entries at once: the node votes for `found`, and leads.
     pub(super) fn lead(&mut self, ballot: Ballot, found: LogId) -> Checked {
-        let (history, epoch) = (&*self.history, self.node.epoch);
+        let history = &*self.history;
+        let epoch = self.node.epoch;
         rule(self.has_promises(|_| true), "a leader has the promises of a quorum of its epoch")?;
         // If a higher ballot has superseded the best log meanwhile, this ballot can choose nothing new.
         let is_adopted = |best: Report| {
@@ -149,7 +154,9 @@ impl Turn<'_> {
 
     /// A log is chosen once a quorum of its epoch has voted for it in one ballot.
     pub(super) fn commit(&mut self, ballot: Ballot) -> Checked {
-        let (history, branch, index) = (&*self.history, self.branch(ballot)?, self.committed);
+        let history = &*self.history;
+        let branch = self.branch(ballot)?;
+        let index = self.committed;
         let log = history.prefix(branch.log, index).ok_or("a leader commits its own log")?;
         rule(index >= branch.found.index, "a commit covers all that the leader has adopted")?;
         let own = (self.disk().vote.ballot == ballot).then(|| self.durable());

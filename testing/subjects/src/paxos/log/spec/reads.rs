@@ -67,7 +67,8 @@ impl Turn<'_> {
     pub(super) fn query(&mut self, number: (u64, u64)) -> Checked {
         self.use_incarnation(number.0)?;
         let own = Answer { from: self.id, promised: self.state().promised, upto: self.reach() };
-        let (began, epoch) = (self.now, self.node.epoch);
+        let began = self.now;
+        let epoch = self.node.epoch;
         self.reader().queries.entry(number).or_insert_with(|| Query { began, epoch, answers: vec![own] });
         Ok(())
     }
@@ -105,7 +106,7 @@ impl Turn<'_> {
     fn required(&self, answer: &Answer) -> Index {
         let vote = self.state().vote;
         let is_past = vote.epoch == self.node.epoch && answer.promised < vote.ballot;
-        let branch = self.history.branches.get(&vote.ballot).filter(|_| is_past);
+        let branch = if is_past { self.history.branches.get(&vote.ballot) } else { None };
         branch.map_or(answer.upto, |branch| answer.upto.min(branch.found.index))
     }
 }

@@ -99,7 +99,9 @@ impl Turn<'_> {
         let is_recorded =
             self.disk() == state || self.node.storage.pending.iter().any(|it| it.after == state);
         rule(is_recorded, "a node recovers its durable records, and a prefix of the others")?;
-        let (pending, promised_log, recovered) = (VecDeque::new(), state.log.index, self.committed);
+        let pending = VecDeque::new();
+        let promised_log = state.log.index;
+        let recovered = self.committed;
         *self.node = Node {
             storage: Storage { state, disk: state, pending, promised_log, recovered },
             epoch: self.history.epoch_after(self.committed),
