@@ -73,7 +73,9 @@ fn a_monitor_reserves_nothing(reserved: usize) -> u64 {
     }
     let mut out = OutboxOf::<Monitor<Normal<Window>>>::new();
     // The outbox belongs to the caller, and keeps its memory.
-    (0..2_000).for_each(|_| out.send(NodeId(1), Message::Heartbeat(Stamp::default())));
+    for _ in 0..2_000 {
+        out.send(NodeId(1), Message::Heartbeat(Stamp::default()));
+    }
     out.drain();
     let bytes = moved(|| watch_all(&mut monitor, &mut out, Time::ZERO));
     assert_eq!(bytes == 0, reserved > 0, "{bytes} bytes to watch {PEERS} peers");
@@ -105,7 +107,9 @@ fn a_monitor_reserves_nothing(reserved: usize) -> u64 {
             stamp.sequence += 1;
             let message = Message::Heartbeat(*stamp);
             monitor.step(now, Input::Receive { from: NodeId(peer + 1), message }, &mut out);
-            out.drain().for_each(|effect| assert!(!matches!(effect, Effect::Persist { .. })));
+            for effect in out.drain() {
+                assert!(!matches!(effect, Effect::Persist { .. }));
+            }
         }
     });
     assert_eq!(bytes, 0);

@@ -1,9 +1,4 @@
 //! Detectors from one interval, and `is_available`.
-#![allow(
-    clippy::unwrap_used,
-    clippy::unnecessary_wraps,
-    reason = "a test fails loudly; the mutants need a `Result`"
-)]
 
 use core::time::Duration;
 
@@ -27,7 +22,8 @@ fn an_interval_of_a_second_gives_the_model_of_akka() {
 #[test]
 fn three_lost_heartbeats_are_tolerated_at_every_scale() {
     for interval in [Duration::from_micros(1), Duration::from_millis(37), SECOND, SECOND * 4 * 3600] {
-        let (mut peer, mut now): (Detector, _) = (Detector::for_interval(interval).unwrap(), Time::ZERO);
+        let mut peer = Detector::for_interval(interval).unwrap();
+        let mut now = Time::ZERO;
         for beats in 1..=200 {
             now = now + interval;
             peer.heartbeat(now);
@@ -50,9 +46,11 @@ fn intervals_out_of_range_are_named_in_the_error() {
     }
 }
 
-pub(crate) fn availability_ends_when_phi_reaches_the_threshold() -> Result<String, String> {
+#[test]
+pub(crate) fn availability_ends_when_phi_reaches_the_threshold() {
     for phi in [0.5, 3.0, 8.0, 100.0] {
-        let (mut peer, threshold) = (Detector::for_interval(SECOND).unwrap(), Threshold::new(phi).unwrap());
+        let mut peer = Detector::for_interval(SECOND).unwrap();
+        let threshold = Threshold::new(phi).unwrap();
         assert!(peer.is_available(Time::MAX, &threshold), "φ is 0 before the first heartbeat");
         peer.excuse(Time::ZERO);
         let deadline = peer.deadline(&threshold).unwrap();
@@ -62,10 +60,4 @@ pub(crate) fn availability_ends_when_phi_reaches_the_threshold() -> Result<Strin
         peer.heartbeat(deadline);
         assert!(peer.is_available(deadline, &threshold));
     }
-    Ok("four thresholds".into())
-}
-
-#[test]
-fn is_available_agrees_with_phi() {
-    availability_ends_when_phi_reaches_the_threshold().unwrap();
 }

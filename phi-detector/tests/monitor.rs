@@ -1,5 +1,4 @@
 //! The monitor, by itself and in simulated clusters under every fault of the fault model.
-#![allow(clippy::panic, clippy::print_stdout, reason = "a test says what it reached, and fails loudly")]
 
 mod cluster;
 mod invariants;
@@ -39,85 +38,6 @@ fn healthy_clusters_have_no_suspicions() {
     println!("{tally}");
 }
 
-fn report(check: fn() -> Result<String, String>) {
-    println!("{}", check().expect("it holds"));
-}
-
-#[test]
-fn the_timer_queue_is_an_ordered_set() {
-    report(timer_queue_model::the_timer_queue_is_an_ordered_set);
-}
-
-#[test]
-fn moves_are_bounded() {
-    report(timer_queue_model::moves_are_bounded);
-}
-
-#[test]
-fn a_poller_sees_the_same() {
-    report(poller::a_poller_sees_the_same);
-}
-
-#[test]
-fn late_wakes_report_in_order() {
-    report(poller::late_wakes_report_in_order);
-}
-
-#[test]
-fn heartbeats_are_a_beat_apart() {
-    report(rounds::heartbeats_are_a_beat_apart);
-}
-
-#[test]
-fn missed_rounds_are_left_out() {
-    report(rounds::missed_rounds_are_left_out);
-}
-
-#[test]
-fn no_heartbeat_before_its_generation_is_durable() {
-    report(rounds::no_heartbeat_before_its_generation_is_durable);
-}
-
-#[test]
-fn a_pause_is_no_longer_than_the_run() {
-    report(rules::a_pause_is_no_longer_than_the_run);
-}
-
-#[test]
-fn a_reused_entry_is_cleared() {
-    report(rules::a_reused_entry_is_cleared);
-}
-
-#[test]
-fn a_local_pause_causes_no_suspicion() {
-    report(rules::a_local_pause_causes_no_suspicion);
-}
-
-#[test]
-fn any_sign_of_life_counts() {
-    report(rules::any_sign_of_life_counts);
-}
-
-#[test]
-fn generations_only_increase() {
-    report(rules::generations_only_increase);
-}
-
-#[test]
-fn a_slower_peer_is_trusted_again() {
-    report(rules::a_slower_peer_is_trusted_again);
-}
-
-#[test]
-fn overdue_heartbeats_do_not_end_a_suspicion() {
-    report(rules::overdue_heartbeats_do_not_end_a_suspicion);
-}
-
-#[test]
-fn no_wake_is_spurious() {
-    report(rules::no_wake_is_spurious);
-}
-
 #[test]
 fn debug_shows_no_samples() {
     use core::time::Duration;
@@ -130,7 +50,8 @@ fn debug_shows_no_samples() {
         monitor::{Command, Config, Duty, Monitor},
     };
 
-    let (ms, node) = (Duration::from_millis, NodeId(0));
+    let ms = Duration::from_millis;
+    let node = NodeId(0);
     let model = Normal::new(Window::new(1_000, ms(10_000)).unwrap(), ms(50), ms(1_000)).unwrap();
     let mut lab: Lab<Monitor<_>> = Lab::new();
     lab.start(node, Config::new(node, model, vec![Threshold::new(8.0).unwrap()])).unwrap();

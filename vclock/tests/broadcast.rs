@@ -28,30 +28,3 @@ fn a_group_delivers_everything_in_causal_order() {
     println!("{tally}");
     depth::assert_marks(&tally);
 }
-
-#[test]
-fn full_stores_empty_when_members_meet() {
-    reached(full::full_stores_empty_when_members_meet());
-}
-
-#[test]
-fn messages_without_their_causes_block_no_member() {
-    reached(full::messages_without_their_causes_block_no_member());
-}
-
-#[test]
-fn the_largest_message_is_repaired() {
-    reached(full::the_largest_message_is_repaired());
-}
-
-#[test]
-fn changes_of_members_do_not_fill_the_store() {
-    reached(full::changes_of_members_do_not_fill_the_store());
-}
-
-#[test]
-fn first_messages_fit_into_full_clocks() {
-    reached(full::first_messages_fit_into_full_clocks());
-}
-
-use crate::reached;

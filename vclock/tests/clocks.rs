@@ -13,33 +13,6 @@ use quorate_vclock::{
     Causality, DenseClock, Dot, DotRange, Gap, Overflow, SlotError, VClock, frontier, sort_causally,
 };
 
-use crate::reached;
-
-#[test]
-fn comparing_is_what_entries_say() {
-    reached(checks::comparing_is_what_entries_say());
-}
-
-#[test]
-fn a_merge_is_the_least_upper_bound() {
-    reached(checks::a_merge_is_the_least_upper_bound());
-}
-
-#[test]
-fn small_clocks_are_a_distributive_lattice() {
-    reached(checks::small_clocks_are_a_distributive_lattice());
-}
-
-#[test]
-fn a_diff_is_what_the_other_lacks() {
-    reached(checks::a_diff_is_what_the_other_lacks());
-}
-
-#[test]
-fn clocks_are_happened_before() {
-    reached(checks::clocks_are_happened_before());
-}
-
 fn hash_of(clock: &VClock<&str>) -> u64 {
     let mut hasher = DefaultHasher::new();
     clock.hash(&mut hasher);
@@ -77,7 +50,8 @@ fn equal_clocks_are_equal_however_they_came_about() {
 /// than the other.
 #[test]
 fn zeros_do_not_break_antisymmetry() {
-    let (zero, empty) = (VClock::from([("a", 0)]), VClock::new());
+    let zero = VClock::from([("a", 0)]);
+    let empty = VClock::new();
     assert_eq!((zero.compare(&empty), zero == empty), (Causality::Equal, true));
 }
 
@@ -184,14 +158,16 @@ fn a_dense_clock_is_a_vector_clock_of_its_slots() {
     let dense = |clock: &VClock<u8>| DenseClock::from([clock.get(&0), clock.get(&1), clock.get(&2)]);
     for left in &checks::small() {
         for right in &checks::small() {
-            let (mut a, b) = (dense(left), dense(right));
+            let mut a = dense(left);
+            let b = dense(right);
             assert_eq!(a.compare(&b), left.compare(right));
             assert_eq!(a.descends(&b), left.descends(right));
             assert_eq!(a.partial_cmp(&b), left.partial_cmp(right));
             let mut meet = a;
             meet.meet(&b);
             a.merge(&b);
-            let (mut join, mut bound) = (left.clone(), left.clone());
+            let mut join = left.clone();
+            let mut bound = left.clone();
             join.merge(right);
             bound.meet(right);
             assert_eq!((a, meet), (dense(&join), dense(&bound)));

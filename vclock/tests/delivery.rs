@@ -6,23 +6,6 @@ use quorate_vclock::{
     CausalBuffer, CausalMessage, Dot, MatrixClock, MemberError, NotRetired, NotStable, Received, VClock,
 };
 
-use crate::reached;
-
-#[test]
-fn delivery_is_a_linear_extension() {
-    reached(checks::delivery_is_a_linear_extension());
-}
-
-#[test]
-fn missing_is_what_is_lacking() {
-    reached(checks::missing_is_what_is_lacking());
-}
-
-#[test]
-fn stable_is_what_every_row_has() {
-    reached(checks::stable_is_what_every_row_has());
-}
-
 fn message(actor: &str, counter: u64, after: &[(&str, u64)]) -> CausalMessage<String, ()> {
     let after = after.iter().map(|(actor, counter)| ((*actor).to_owned(), *counter)).collect();
     CausalMessage { dot: Dot::new(actor.to_owned(), counter).expect("counted from 1"), after, payload: () }

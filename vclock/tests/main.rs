@@ -3,7 +3,7 @@
     clippy::panic,
     clippy::print_stdout,
     clippy::unwrap_used,
-    reason = "a test prints what it reached, and fails by panicking"
+    reason = "a test prints the case that it tries, and fails by panicking"
 )]
 
 mod broadcast;
@@ -12,9 +12,3 @@ mod delivery;
 mod sets;
 mod text;
 mod time;
-
-/// Prints the summary of a check.
-#[track_caller]
-fn reached(check: Result<String, String>) {
-    println!("{}", check.unwrap_or_else(|broken| panic!("{broken}")));
-}

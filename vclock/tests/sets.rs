@@ -7,49 +7,12 @@ mod siblings;
 
 use quorate_vclock::{CausalContext, Dot, DotRange, Gap, Overflow, VClock};
 
-use crate::reached;
-
 fn dot(actor: char, counter: u64) -> Dot<char> {
     Dot::new(actor, counter).expect("dots count from 1")
 }
 
 fn range(actor: char, first: u64, last: u64) -> DotRange<char> {
     DotRange::new(actor, first, last).expect("ranges rise")
-}
-
-#[test]
-fn small_contexts_are_sets_of_dots() {
-    reached(contexts::small_contexts_are_sets_of_dots());
-}
-
-#[test]
-fn contexts_are_sets_of_dots() {
-    reached(contexts::contexts_are_sets_of_dots());
-}
-
-#[test]
-fn two_replicas_are_sets_of_dots() {
-    reached(siblings::two_replicas_are_sets_of_dots());
-}
-
-#[test]
-fn replicas_are_sets_of_dots() {
-    reached(siblings::replicas_are_sets_of_dots());
-}
-
-#[test]
-fn stale_writes_do_not_multiply() {
-    reached(siblings::stale_writes_do_not_multiply());
-}
-
-#[test]
-fn a_replica_that_forgot_does_not_repeat_a_dot() {
-    reached(siblings::a_replica_that_forgot_does_not_repeat_a_dot());
-}
-
-#[test]
-fn gaps_close() {
-    reached(contexts::gaps_close());
 }
 
 #[test]
@@ -113,7 +76,8 @@ fn a_range_above_a_gap_is_bounded() {
 #[test]
 fn a_difference_that_is_too_long_changes_nothing() {
     let mut context = CausalContext::from(VClock::from([('a', 1 << 40)]));
-    let (before, first) = (context.clone(), [dot('a', 1)].into_iter().collect());
+    let before = context.clone();
+    let first = [dot('a', 1)].into_iter().collect();
     let refused = context.subtract(&first).unwrap_err();
     assert_eq!(refused.range, range('a', 2, 1 << 40));
     assert_eq!(context, before);

@@ -6,5 +6,3 @@ mod hlc;
 mod itc;
 mod lamport;
 mod system;
-
-use crate::reached;

@@ -40,13 +40,13 @@ mod statistics {
 }
 
 use cluster::Cluster;
-use quorate_phi_detector::mutants::{self, Check, plant};
+use quorate_phi_detector::mutants::{self, plant};
 use quorate_sim::hunt::{Generator, Hunt, Seeded};
 
 use self::{models::*, monitor::*, statistics::*};
 
 /// The tests that `mutants.toml` names.
-const TESTS: &[(&str, Check)] = quorate_phi_detector::named_tests!();
+const TESTS: &[(&str, fn())] = quorate_phi_detector::named_tests!();
 
 /// Mutants of the monitor, and the invariants that catch each in simulated clusters.
 const MACHINE: &[(&str, &[&str])] = &[

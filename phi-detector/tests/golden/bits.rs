@@ -8,42 +8,41 @@ use quorate_phi_detector::Threshold;
 use super::kinds::{Peer, Trace, all};
 
 /// For each model, trace and number of heartbeats: φ after some silences, and some horizons.
-fn text() -> Result<String, String> {
+fn text() -> String {
     const LENGTHS: [usize; 3] = [1, 300, 1_500];
     const SILENCES: [u64; 5] = [50_000_000, 130_000_000, 777_777_777, 10_000_000_000, 86_400_000_000_000];
-    let levels = [0.5, 3.0, 8.0, 500.0].map(Threshold::new);
+    let levels = [0.5, 3.0, 8.0, 500.0].map(|phi| Threshold::new(phi).unwrap());
     let mut text = String::new();
     for (name, model) in all() {
         for trace in [Trace::Jitter, Trace::Losses, Trace::Wild] {
-            let (mut peer, mut rng) = (Peer::new(model), Rng::new(99));
+            let mut peer = Peer::new(model);
+            let mut rng = Rng::new(99);
             for nth in 1..=LENGTHS[2] {
                 peer.observes(trace.sample(&mut rng, nth, LENGTHS[2]));
                 if !LENGTHS.contains(&nth) {
                     continue;
                 }
                 let phis = SILENCES.map(|silence| format!("{:016x}", peer.phi(silence).to_bits()));
-                let mut horizons = vec![];
-                for level in &levels {
-                    let level = level.as_ref().map_err(ToString::to_string)?;
-                    horizons.push(peer.horizon(level).to_string());
-                }
+                let horizons = levels.map(|level| peer.horizon(&level).to_string());
                 writeln!(text, "{name}; {trace:?}; {nth}; {}; {}", phis.join(" "), horizons.join(" "))
-                    .map_err(|error| error.to_string())?;
+                    .unwrap();
             }
         }
     }
-    Ok(text)
+    text
 }
 
 /// Compares with the golden file. The current text is written next to the other test output, in case a change
 /// is intended.
-pub(crate) fn phi_is_the_same_to_the_bit() -> Result<String, String> {
-    let (is, was) = (text()?, include_str!("phi.txt"));
-    if is == was {
-        return Ok(format!("{} peers", was.lines().count()));
+#[test]
+pub(crate) fn phi_is_the_same_to_the_bit() {
+    let actual = text();
+    let golden = include_str!("phi.txt");
+    let copy = Path::new(env!("CARGO_TARGET_TMPDIR")).join("phi.txt");
+    fs::write(&copy, &actual).unwrap();
+
+    for (actual, golden) in actual.lines().zip(golden.lines()) {
+        assert_eq!(actual, golden, "compare {} with tests/golden/phi.txt", copy.display());
     }
-    let left = Path::new(env!("CARGO_TARGET_TMPDIR")).join("phi.txt");
-    fs::write(&left, &is).map_err(|error| error.to_string())?;
-    let first = is.lines().zip(was.lines()).find(|(is, was)| is != was);
-    Err(format!("of tests/golden/phi.txt and {}: {first:?}", left.display()))
+    assert_eq!(actual.len(), golden.len());
 }

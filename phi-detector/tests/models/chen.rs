@@ -33,7 +33,9 @@ impl Arrivals {
         if learned == Learned::Dropped {
             // The schedule has moved, so move all earlier arrivals with it.
             let shift = next.0 - at - self.interval * (next.1 - number);
-            self.seen.iter_mut().for_each(|(at, _)| *at += shift);
+            for (at, _) in &mut self.seen {
+                *at += shift;
+            }
             let back = self.seen.back_mut().expect("one is always there");
             *back = next;
         } else {
@@ -59,11 +61,11 @@ fn due_times_n(model: &Chen, stats: &ChenStats, interval: u64) -> i128 {
     n * i128::from(interval) - i128::from(stats.errors()) * i128::from(model.unit())
 }
 
-pub(crate) fn expectations_are_those_of_all_arrivals() -> Result<String, String> {
-    let (mut exact, mut shifts) = (0, 0);
+#[test]
+pub(crate) fn expectations_are_those_of_all_arrivals() {
     for (samples, shift) in [(1, 1_600), (2, 1_600), (7, 2_000), (1_000, 1_600), (50, 3_600_000)] {
         let model = Chen::new(samples, ms(100), ms(10)).and_then(|m| m.with_shift(ms(shift)));
-        let model = model.map_err(|error| error.to_string())?;
+        let model = model.unwrap();
         let mut chance = Rng::new(u64::from(samples));
         for trace in Trace::ALL {
             let mut ring = vec![0; model.slots()];
@@ -73,27 +75,26 @@ pub(crate) fn expectations_are_those_of_all_arrivals() -> Result<String, String>
                 let sample = trace.sample(&mut chance, nth, 3_000);
                 let learned = model.observe(&mut stats, &mut ring, sample);
                 arrivals.arrive(sample, learned);
-                let (is, naive) = (due_times_n(&model, &stats, Trace::INTERVAL), arrivals.due_times_n());
+                let is = due_times_n(&model, &stats, Trace::INTERVAL);
+                let naive = arrivals.due_times_n();
                 let n = i128::from(stats.arrivals());
                 // If the unit is more than a nanosecond, each arrival may be off by less than a unit.
                 let may = if model.unit() == 1 { 0 } else { n * i128::from(model.unit()) };
-                if arrivals.seen.len() as i128 != n && samples > 1 || (is - naive).abs() > may {
-                    return Err(format!("{samples}, {trace:?}, {nth}: {is} and {naive}, of {n}"));
-                }
-                if learned == Learned::Dropped { shifts += 1 } else { exact += 1 }
+                assert_eq!(arrivals.seen.len() as i128, n, "{samples}, {trace:?}, {nth}");
+                assert!((is - naive).abs() <= may, "{samples}, {trace:?}, {nth}: {is} and {naive}, of {n}");
             }
         }
     }
-    Ok(format!("{exact} arrivals, {shifts} moves of the schedule"))
 }
 
-pub(crate) fn a_million_arrivals_do_not_drift() -> Result<String, String> {
+#[test]
+fn a_million_arrivals_do_not_drift() {
     let count: usize = depth::scaled(1_000_000);
-    let mut reached = vec![];
     for shift in [2_000, 86_400_000] {
         let model = Chen::new(100, ms(100), ms(10)).and_then(|m| m.with_shift(ms(shift)));
-        let model = model.map_err(|error| error.to_string())?;
-        let (mut chance, mut ring) = (Rng::new(1), vec![0; model.slots()]);
+        let model = model.unwrap();
+        let mut chance = Rng::new(1);
+        let mut ring = vec![0; model.slots()];
         let mut stats = model.start(&mut ring);
         let mut arrivals = Arrivals::new(Trace::INTERVAL, 100);
         for nth in 0..count {
@@ -101,29 +102,26 @@ pub(crate) fn a_million_arrivals_do_not_drift() -> Result<String, String> {
             let learned = model.observe(&mut stats, &mut ring, sample);
             arrivals.arrive(sample, learned);
         }
-        let (is, naive) = (due_times_n(&model, &stats, Trace::INTERVAL), arrivals.due_times_n());
+        let is = due_times_n(&model, &stats, Trace::INTERVAL);
+        let naive = arrivals.due_times_n();
         let may = if model.unit() == 1 { 0 } else { 100 * i128::from(model.unit()) };
-        if (is - naive).abs() > may {
-            return Err(format!("{is} and {naive}"));
-        }
-        reached.push(format!("off by {} of {may} allowed", is - naive));
+        assert!((is - naive).abs() <= may, "{is} and {naive}");
     }
-    Ok(format!("{}, in hundredths of a nanosecond", reached.join(", ")))
 }
 
 /// Losses that show in the sequence numbers do not change the expected arrival.
-pub(crate) fn lost_heartbeats_are_no_lateness() -> Result<String, String> {
-    let model = Chen::new(100, ms(100), ms(10)).map_err(|error| error.to_string())?;
+#[test]
+pub(crate) fn lost_heartbeats_are_no_lateness() {
+    let model = Chen::new(100, ms(100), ms(10)).unwrap();
     let mut ring = vec![0; model.slots()];
     let mut stats = model.start(&mut ring);
     for missed in [0, 3, 1, 0, 1_000_000, 7, u32::MAX] {
         let interval = Trace::INTERVAL * (u64::from(missed) + 1);
         model.observe(&mut stats, &mut ring, Sample { interval, missed });
-        let horizon = model.horizon(&stats, &Threshold::new(3.0).map_err(|error| error.to_string())?);
-        if horizon != 130_000_000 {
-            return Err(format!("after {missed} lost ones the horizon is {horizon}"));
-        }
+        let horizon = model.horizon(&stats, &Threshold::new(3.0).unwrap());
+        assert_eq!(horizon, 130_000_000, "after {missed} lost ones the horizon is {horizon}");
     }
+
     // Without numbers, the model derives the same from the arrival times.
     let model = model.unnumbered();
     let mut stats = model.start(&mut ring);
@@ -131,34 +129,31 @@ pub(crate) fn lost_heartbeats_are_no_lateness() -> Result<String, String> {
         let interval = Trace::INTERVAL * (missed + 1) + late;
         model.observe(&mut stats, &mut ring, Sample { interval, missed: 0 });
     }
+
     // Five arrivals, two of them before the schedule moved by 20 ms.
     let due = model.expected(&stats);
-    if (due - (100_000_000.0 - 2.0 * 20_000_000.0 / 5.0)).abs() > 1e-6 {
-        return Err(format!("the next one is due after {due}"));
-    }
-    Ok("seven runs of losses with numbers, three without".into())
+    assert!(
+        (due - (100_000_000.0 - 2.0 * 20_000_000.0 / 5.0)).abs() <= 1e-6,
+        "the next one is due after {due}"
+    );
 }
 
 /// If heartbeats become slower, the last arrival predicts the later time. If they become faster, all arrivals
 /// together do.
-pub(crate) fn the_later_of_two_windows_counts() -> Result<String, String> {
-    let one = Chen::new(20, ms(100), ms(10)).map_err(|error| error.to_string())?;
+#[test]
+pub(crate) fn the_later_of_two_windows_counts() {
+    let one = Chen::new(20, ms(100), ms(10)).unwrap();
     let both = one.two_windows();
-    let alone = Chen::new(1, ms(100), ms(10)).map_err(|error| error.to_string())?;
+    let alone = Chen::new(1, ms(100), ms(10)).unwrap();
     let mut chance = Rng::new(2);
     let mut ring = vec![0; one.slots()];
     let mut stats = one.start(&mut ring);
-    let (mut last, mut all) = (0, 0);
     for nth in 0..1_000 {
         one.observe(&mut stats, &mut ring, Trace::Jitter.sample(&mut chance, nth, 1_000));
-        let (window, single) = (one.expected(&stats), alone.expected(&ChenStats::default()));
-        let due = both.expected(&stats);
-        if due < window || due < single || (due > window && due > single) {
-            return Err(format!("{due}, but the windows say {window} and {single}"));
-        }
-        if due > window { last += 1 } else { all += 1 }
+        let window = one.expected(&stats);
+        let single = alone.expected(&ChenStats::default());
+        assert_eq!(both.expected(&stats), window.max(single));
     }
-    Ok(format!("{last} times the last arrival was later, {all} times all of them"))
 }
 
 /// A detector with this margin in seconds that has received 1,000 heartbeats, one per second and each on
@@ -180,67 +175,67 @@ fn receive(peer: &mut Detector<Chen>, second: u64, sequence: u64) -> u64 {
 
 /// The sender crashes after heartbeat 1,020. Its last 20 heartbeats trickle out of a queue, alone or in
 /// bursts, with gaps below and above the shift of 16 s.
-pub(crate) fn overdue_heartbeats_do_not_hide_a_crash() -> Result<String, String> {
+#[test]
+pub(crate) fn overdue_heartbeats_do_not_hide_a_crash() {
     for (margin, gap, burst) in [(18, 15, 1), (18, 3, 1), (18, 15, 4), (30, 20, 1), (30, 25, 2)] {
         let mut peer = after_steady_heartbeats(margin);
         let mut delays = 0;
         for nth in 1..=20_u64 {
-            let (sent, arrival) = (1_000 + nth, 1_000 + gap * nth.div_ceil(burst));
+            let sent = 1_000 + nth;
+            let arrival = 1_000 + gap * nth.div_ceil(burst);
             delays += arrival - sent;
             let bound = sent + 1 + margin + delays / 100;
             let deadline = receive(&mut peer, arrival, sent);
-            if deadline > bound.max(arrival) {
-                return Err(format!("{burst} every {gap} s: heartbeat {sent} is trusted until {deadline}"));
-            }
+            assert!(
+                deadline <= bound.max(arrival),
+                "{burst} every {gap} s: heartbeat {sent} is trusted until {deadline}"
+            );
         }
     }
-    Ok("five queues".into())
 }
 
 /// The network stalls for longer than the shift, and then delivers all heartbeats together.
-pub(crate) fn a_burst_after_a_stall_does_not_move_the_schedule() -> Result<String, String> {
+#[test]
+pub(crate) fn a_burst_after_a_stall_does_not_move_the_schedule() {
     let mut peer = after_steady_heartbeats(2);
     for sent in 1_001..=1_050 {
         let arrival = sent.max(1_040);
         let deadline = receive(&mut peer, arrival, sent);
-        if deadline != arrival.max(sent + 3) {
-            return Err(format!("heartbeat {sent} is trusted until {deadline}"));
-        }
+        assert_eq!(deadline, arrival.max(sent + 3), "heartbeat {sent} is trusted until {deadline}");
     }
-    Ok("a stall of 40 s".into())
 }
 
 /// The sender is stopped, and then continues with the next number.
-pub(crate) fn a_resumed_sender_is_trusted_from_its_second_heartbeat() -> Result<String, String> {
+#[test]
+pub(crate) fn a_resumed_sender_is_trusted_from_its_second_heartbeat() {
     for pause in [5, 15, 17, 3_600] {
         let mut peer = after_steady_heartbeats(2);
         receive(&mut peer, 1_001 + pause, 1_001);
         for sent in 1_002..=1_200 {
             let deadline = receive(&mut peer, sent + pause, sent);
-            if !(2..=3).contains(&(deadline - sent - pause)) {
-                return Err(format!("after {pause} s, heartbeat {sent} is trusted until {deadline}"));
-            }
+            assert!(
+                (2..=3).contains(&(deadline - sent - pause)),
+                "after {pause} s, heartbeat {sent} is trusted until {deadline}"
+            );
         }
     }
-    Ok("pauses below and above the shift".into())
 }
 
 /// A backlog of centuries cancels against a threshold that is as large, and must not cost the horizon its
 /// precision.
-pub(crate) fn horizons_stay_exact_after_any_backlog() -> Result<String, String> {
-    let model = Chen::new(8, ms(100), ms(10_000_000)).map_err(|error| error.to_string())?;
-    let threshold = Threshold::new(1e6).map_err(|error| error.to_string())?;
+#[test]
+fn horizons_stay_exact_after_any_backlog() {
+    let model = Chen::new(8, ms(100), ms(10_000_000)).unwrap();
+    let threshold = Threshold::new(1e6).unwrap();
     let mut ring = vec![0; model.slots()];
     for short in 0..100 {
         let mut stats = model.start(&mut ring);
         model.observe(&mut stats, &mut ring, Sample { interval: 10_u64.pow(19) - short * 777, missed: 0 });
         let horizon = model.horizon(&stats, &threshold);
         let before = quorate_phi_detector::grain::coarse(horizon.saturating_sub(1));
-        if model.phi(&stats, horizon) < 1e6 || model.phi(&stats, before) >= 1e6 {
-            return Err(format!("the horizon {horizon} is not exact"));
-        }
+        assert!(model.phi(&stats, horizon) >= 1e6, "the horizon {horizon} is not exact");
+        assert!(model.phi(&stats, before) < 1e6, "the horizon {horizon} is not exact");
     }
-    Ok("a hundred backlogs".into())
 }
 
 /// After a stall of 40 s, the network delivers six heartbeats every two seconds until it has caught up.

@@ -19,12 +19,9 @@ fn at(millis: u64) -> Time {
     Time::ZERO + ms(millis)
 }
 
-fn near(what: &str, is: f64, expected: f64, within: f64) -> Result<(), String> {
-    if (is - expected).abs() <= within { Ok(()) } else { Err(format!("{what} is {is}, not {expected}")) }
-}
-
-fn holds(what: &str, holds: bool) -> Result<(), String> {
-    if holds { Ok(()) } else { Err(format!("it does not hold that {what}")) }
+#[track_caller]
+fn near(what: &str, actual: f64, expected: f64, within: f64) {
+    assert!((actual - expected).abs() <= within, "{what} is {actual}, not {expected}");
 }
 
 /// A detector that has received heartbeats at these times, in milliseconds.
@@ -54,7 +51,8 @@ fn logistic(y: f64) -> f64 {
     if y > 0.0 { -(odds / (1.0 + odds)).log10() } else { -(1.0 - 1.0 / (1.0 + odds)).log10() }
 }
 
-pub(crate) fn phi_is_what_akka_means() -> Result<String, String> {
+#[test]
+fn phi_is_what_akka_means() {
     let later = |y: f64| 1.0 - 10_f64.powf(-gauss::phi(y));
     for (y, cdf) in [
         (0.0, 0.5),
@@ -65,8 +63,9 @@ pub(crate) fn phi_is_what_akka_means() -> Result<String, String> {
         (3.5, 0.99977),
         (4.0, 0.99997),
     ] {
-        near("the share that is earlier", later(y), cdf, 1e-4)?;
+        near("the share that is earlier", later(y), cdf, 1e-4);
     }
+
     // The approximation gives 38, 10.8 and 15.3 for the last ones.
     for (millis, phi) in [
         (0, 0.0),
@@ -79,67 +78,67 @@ pub(crate) fn phi_is_what_akka_means() -> Result<String, String> {
         (2_000, 23.118),
     ] {
         let peer = heard(akka(NO_PAUSE), &(0..=1_100).map(|beat| beat * 1_000).collect::<Vec<_>>());
-        near("φ", peer.phi(at(1_100_000 + millis)), phi, 1e-3)?;
+        near("φ", peer.phi(at(1_100_000 + millis)), phi, 1e-3);
     }
+
     // Where the approximation is accurate, both agree.
     for y in [-1.0, 0.0, 1.0, 2.0] {
-        near("the approximation", logistic(y), gauss::phi(y), 5e-3)?;
+        near("the approximation", logistic(y), gauss::phi(y), 5e-3);
     }
-    Ok("fifteen values, and four of the approximation".into())
 }
 
-pub(crate) fn akka_suspects_when_it_would() -> Result<String, String> {
-    let mut worst = 0.0_f64;
+#[test]
+fn akka_suspects_when_it_would() {
     for threshold in [0.1, 0.301_03, 0.5, 1.0, 3.0, 5.0, 8.0, 10.0, 12.0, 16.0] {
         let settings = Akka { threshold, ..Akka::default() };
-        let y = settings.threshold().map_err(|error| error.to_string())?.deviations();
-        worst = worst.max((logistic(y) - threshold).abs());
-        near("φ by the approximation at its threshold", logistic(y), threshold, 1e-9)?;
+        let y = settings.threshold().unwrap().deviations();
+        near("φ by the approximation at its threshold", logistic(y), threshold, 1e-9);
     }
+
     // Beyond that, the approximated probability cannot be distinguished from 1. Here there is no such limit.
     for (threshold, phi) in [(8.0, 7.062_41), (100.0, 46.108_67), (300.0, 97.841_44), (1000.0, 220.371)] {
         let settings = Akka { threshold, ..Akka::default() };
-        near("φ", settings.threshold().map_err(|error| error.to_string())?.phi(), phi, 1e-3)?;
+        near("φ", settings.threshold().unwrap().phi(), phi, 1e-3);
     }
-    Ok(format!("ten thresholds, at most {worst:.0e} off by its own formula"))
 }
 
-pub(crate) fn akka_cases() -> Result<String, String> {
+#[test]
+fn akka_cases() {
     let threshold = |settings: Akka| settings.threshold().expect("a threshold");
     let is_available = |peer: &Detector<Normal>, settings: Akka, millis: u64| {
         peer.deadline(&threshold(settings)).is_some_and(|deadline| at(millis) < deadline)
     };
 
-    holds("there is no φ before the first heartbeat", heard(akka(NO_PAUSE), &[]).phi(at(5_000)) == 0.0)?;
+    assert_eq!(heard(akka(NO_PAUSE), &[]).phi(at(5_000)), 0.0, "there is no φ before the first heartbeat");
     let once = heard(akka(NO_PAUSE), &[0]);
-    near("φ of one heartbeat after its estimate", once.phi(at(1_000)), 0.301, 1e-3)?;
-    near("after twice that", once.phi(at(2_000)), 4.499, 1e-3)?;
-    holds("after thrice φ is large", once.phi(at(3_000)) > 15.0)?;
-    holds("φ is above 0 after two", heard(akka(NO_PAUSE), &[0, 100]).phi(at(200)) > 0.0)?;
+    near("φ of one heartbeat after its estimate", once.phi(at(1_000)), 0.301, 1e-3);
+    near("after twice that", once.phi(at(2_000)), 4.499, 1e-3);
+    assert!(once.phi(at(3_000)) > 15.0, "after thrice φ is large");
+    assert!(heard(akka(NO_PAUSE), &[0, 100]).phi(at(200)) > 0.0, "φ is above 0 after two");
 
     let three = Akka { threshold: 3.0, ..NO_PAUSE };
     let missed = heard(akka(three), &[0, 1_000, 1_100]);
-    holds("it is available", is_available(&missed, three, 1_200))?;
-    holds("it is dead when heartbeats are missed", !is_available(&missed, three, 8_200))?;
+    assert!(is_available(&missed, three, 1_200), "it is available");
+    assert!(!is_available(&missed, three, 8_200), "it is dead when heartbeats are missed");
 
     let paused = Akka::default();
     let mut outage = heard(akka(paused), &(0..1_000).map(|beat| beat * 1_000).collect::<Vec<_>>());
-    holds("a pause of five minutes is noticed", !is_available(&outage, paused, 999_000 + 300_000))?;
+    assert!(!is_available(&outage, paused, 999_000 + 300_000), "a pause of five minutes is noticed");
     let mut now = 999_000 + 300_100;
     outage.heartbeat(at(now));
-    holds("it is not learned", outage.counts().dropped == 1)?;
-    holds("it is back", is_available(&outage, paused, now + 900))?;
+    assert_eq!(outage.counts().dropped, 1, "it is not learned");
+    assert!(is_available(&outage, paused, now + 900), "it is back");
     now += 1_000;
     outage.heartbeat(at(now));
-    holds("a pause of seven seconds is noticed", !is_available(&outage, paused, now + 7_000))?;
+    assert!(!is_available(&outage, paused, now + 7_000), "a pause of seven seconds is noticed");
     now += 7_100;
     outage.heartbeat(at(now));
-    holds("and it is back again", is_available(&outage, paused, now + 900))?;
+    assert!(is_available(&outage, paused, now + 900), "and it is back again");
 
     let accepted = heard(akka(paused), &[0, 1_000, 2_000, 3_000]);
-    holds("a few may be missing", is_available(&accepted, paused, 7_000))?;
+    assert!(is_available(&accepted, paused, 7_000), "a few may be missing");
     let failing = heard(akka(paused), &[0, 1_000, 2_000, 3_000, 4_000, 5_000, 6_000]);
-    holds("but not many", !is_available(&failing, paused, 11_000))?;
+    assert!(!is_available(&failing, paused, 11_000), "but not many");
 
     let short = Akka { max_sample_size: 3, ..NO_PAUSE };
     let mut forgetting = heard(akka(short), &[0, 100, 200, 300]);
@@ -147,15 +146,17 @@ pub(crate) fn akka_cases() -> Result<String, String> {
     for beat in [1_000, 1_500, 2_000, 2_500] {
         forgetting.heartbeat(at(beat));
     }
-    near("φ when the old ones are forgotten", forgetting.phi(at(3_000)), before, 1e-9)?;
-    Ok("startup, misses, an outage of five minutes, accepted pauses, short windows".into())
+    near("φ when the old ones are forgotten", forgetting.phi(at(3_000)), before, 1e-9);
 }
 
 /// Akka does not learn an interval at whose end the peer was suspected. The model does, unless it is excused.
-pub(crate) fn excuse_gives_akkas_timeouts() -> Result<String, String> {
+#[test]
+fn excuse_gives_akkas_timeouts() {
     let settings = Akka::default();
-    let threshold = settings.threshold().map_err(|error| error.to_string())?;
-    let (mut plain, mut excusing) = (heard(akka(settings), &[0]), heard(akka(settings), &[0]));
+    let threshold = settings.threshold().unwrap();
+    let mut plain = heard(akka(settings), &[0]);
+    let mut excusing = heard(akka(settings), &[0]);
+
     // Akka's rule, in milliseconds.
     let mut history = vec![750.0, 1_250.0];
     let akkas_phi = |history: &[f64], silence: f64| {
@@ -167,6 +168,7 @@ pub(crate) fn excuse_gives_akkas_timeouts() -> Result<String, String> {
     let timeout = |peer: &Detector, now| {
         peer.deadline(&threshold).map_or(0.0, |deadline| deadline.since(now).as_secs_f64() * 1e3)
     };
+
     let mut now = at(0);
     // The first three pauses are too long, and the last one is tolerated.
     for interval in [[1_000_u32; 300].as_slice(), &[5_000, 1_000, 4_800, 5_200, 1_000, 4_000]].concat() {
@@ -179,18 +181,21 @@ pub(crate) fn excuse_gives_akkas_timeouts() -> Result<String, String> {
         }
         excusing.heartbeat(now);
         plain.heartbeat(now);
-        near("Akka's φ at the deadline", akkas_phi(&history, timeout(&excusing, now)), 8.0, 1e-3)?;
+        near("Akka's φ at the deadline", akkas_phi(&history, timeout(&excusing, now)), 8.0, 1e-3);
     }
-    let (plain, excusing) = (timeout(&plain, now), timeout(&excusing, now));
-    holds("without `excuse`, pauses are learned", plain > excusing + 1_000.0)?;
-    Ok(format!("{excusing:.0} ms as in Akka, {plain:.0} ms without `excuse`"))
+
+    let plain = timeout(&plain, now);
+    let excusing = timeout(&excusing, now);
+    assert!(plain > excusing + 1_000.0, "without `excuse`, pauses are learned");
 }
 
 /// Means and variances from the tests of Akka's heartbeat history.
-pub(crate) fn windows_are_what_akka_remembers() -> Result<String, String> {
+#[test]
+fn windows_are_what_akka_remembers() {
     let remembered = |samples: u16, intervals: &[u64]| {
         let window = Window::new(samples, ms(1_000)).expect("a window");
-        let (mut stats, mut ring) = (WindowStats::default(), vec![0; window.slots()]);
+        let mut stats = WindowStats::default();
+        let mut ring = vec![0; window.slots()];
         for interval in intervals {
             window.push(&mut stats, &mut ring, interval * 1_000_000);
         }
@@ -204,32 +209,34 @@ pub(crate) fn windows_are_what_akka_remembers() -> Result<String, String> {
         (3, &[100, 110, 90, 140, 80], 103.333_333, 688.888_889),
     ] {
         let (is_mean, is_variance) = remembered(samples, intervals);
-        near("the mean", is_mean, mean, 1e-4)?;
-        near("the variance", is_variance, variance, 1e-2)?;
+        near("the mean", is_mean, mean, 1e-4);
+        near("the variance", is_variance, variance, 1e-2);
     }
-    Ok("five histories".into())
 }
 
-pub(crate) fn cassandra_cases() -> Result<String, String> {
+#[test]
+pub(crate) fn cassandra_cases() {
     let settings = Cassandra { sample_size: 4, ..Cassandra::default() };
     let peer = heard(settings.model().expect("a model"), &[111, 222, 333, 444, 555]);
-    near("φ after one mean", peer.phi(at(666)), 0.4342, 1e-4)?;
-    near("φ after 22", peer.phi(at(3_000)), 9.566, 1e-3)?;
-    let convict = settings.threshold().map_err(|error| error.to_string())?;
+    near("φ after one mean", peer.phi(at(666)), 0.4342, 1e-4);
+    near("φ after 22", peer.phi(at(3_000)), 9.566, 1e-3);
+    let convict = settings.threshold().unwrap();
     let deadline = peer.deadline(&convict).map(Time::as_nanos);
-    near("the conviction, in means", convict.nats(), 18.4207, 1e-4)?;
-    holds("it is convicted after 18.42 means", deadline == Some(555_000_000 + 2_044_695_563))?;
+    near("the conviction, in means", convict.nats(), 18.4207, 1e-4);
+    assert_eq!(deadline, Some(555_000_000 + 2_044_695_563), "it is convicted after 18.42 means");
+
     // After a single heartbeat, the long initial interval applies.
     let once = heard(Cassandra::default().model().expect("a model"), &[0]);
-    holds("36.8 s after the first", once.deadline(&convict).map(Time::as_nanos) == Some(36_841_361_488))?;
+    assert_eq!(once.deadline(&convict).map(Time::as_nanos), Some(36_841_361_488), "36.8 s after the first");
+
     // An interval that is too long does not change the mean.
     let mut away = heard(settings.model().expect("a model"), &[111, 222, 333, 444, 555]);
     away.heartbeat(at(2_556));
-    near("the mean", away.model().expected(away.stats()), 111e6, 16.0)?;
-    Ok("one window of four, one first value, one interval that is too long".into())
+    near("the mean", away.model().expected(away.stats()), 111e6, 16.0);
 }
 
-pub(crate) fn chitchat_cases() -> Result<String, String> {
+#[test]
+fn chitchat_cases() {
     // Versions without a prior: the initial interval is one of those in the window.
     let settings = Chitchat {
         sampling_window_size: 10,
@@ -240,30 +247,30 @@ pub(crate) fn chitchat_cases() -> Result<String, String> {
     };
     let theirs = |peer: &Detector<_>, millis: u64| peer.phi(at(millis)) * LN_10;
     let mut peer = heard(settings.model().expect("a model"), &[0, 3_000]);
-    near("φ at once", theirs(&peer, 3_000), 0.0, 1e-12)?;
-    near("φ after a second", theirs(&peer, 4_000), 1.0 / 2.5, 1e-12)?;
+    near("φ at once", theirs(&peer, 3_000), 0.0, 1e-12);
+    near("φ after a second", theirs(&peer, 4_000), 1.0 / 2.5, 1e-12);
     peer.heartbeat(at(9_000));
-    near("φ after an interval that is too long", theirs(&peer, 11_000), 2.0 / 2.5, 1e-12)?;
+    near("φ after an interval that is too long", theirs(&peer, 11_000), 2.0 / 2.5, 1e-12);
 
     // Versions with a prior: (Σ + 5 · 5 s) / (n + 5).
     let settings = Chitchat::default();
-    let suspect = settings.threshold().map_err(|error| error.to_string())?;
+    let suspect = settings.threshold().unwrap();
     let mut peer = heard(settings.model().expect("a model"), &[0]);
-    holds("alive after a second", peer.phi(at(1_000)) < suspect.phi())?;
-    holds("dead after forty", peer.phi(at(40_001)) >= suspect.phi())?;
+    assert!(peer.phi(at(1_000)) < suspect.phi(), "alive after a second");
+    assert!(peer.phi(at(40_001)) >= suspect.phi(), "dead after forty");
     peer.heartbeat(at(1_000));
-    near("φ by the mean of a second and the prior", theirs(&peer, 2_000), 6.0 / 26.0, 1e-9)?;
+    near("φ by the mean of a second and the prior", theirs(&peer, 2_000), 6.0 / 26.0, 1e-9);
     for beat in 2..=2_000 {
         peer.heartbeat(at(beat * 1_000));
     }
-    near("the mean of a full window", peer.model().expected(peer.stats()) / 1e9, 1_025.0 / 1_005.0, 1e-6)?;
-    holds("dead after fifty seconds", peer.phi(at(2_050_000)) >= suspect.phi())?;
-    near("its 8 in decades", suspect.phi(), 3.474, 1e-3)?;
-    Ok("with and without a prior".into())
+    near("the mean of a full window", peer.model().expected(peer.stats()) / 1e9, 1_025.0 / 1_005.0, 1e-6);
+    assert!(peer.phi(at(2_050_000)) >= suspect.phi(), "dead after fifty seconds");
+    near("its 8 in decades", suspect.phi(), 3.474, 1e-3);
 }
 
 /// Both systems apply their maximum only to measured intervals.
-pub(crate) fn initial_intervals_may_exceed_the_maximum() -> Result<String, String> {
+#[test]
+fn initial_intervals_may_exceed_the_maximum() {
     let cassandra = Cassandra { sample_size: 3, initial_value: ms(30_000), ..Cassandra::default() };
     let chitchat = Chitchat { initial_interval: ms(30_000), ..Chitchat::default() };
     // The second interval is above both maximums, and is not learned.
@@ -272,38 +279,39 @@ pub(crate) fn initial_intervals_may_exceed_the_maximum() -> Result<String, Strin
         (cassandra.model(), [30.0, 31.0 / 2.0, 31.0 / 2.0, 32.0 / 3.0, 1.0, 1.0]),
         (chitchat.model(), [30.0, 151.0 / 6.0, 151.0 / 6.0, 152.0 / 7.0, 153.0 / 8.0, 154.0 / 9.0]),
     ] {
-        let mut peer = Detector::new(model.map_err(|error| error.to_string())?);
+        let mut peer = Detector::new(model.unwrap());
         for (beat, mean) in beats.into_iter().zip(means) {
             peer.heartbeat(at(beat));
-            near("the mean", peer.model().expected(peer.stats()) / 1e9, mean, 1e-6)?;
+            near("the mean", peer.model().expected(peer.stats()) / 1e9, mean, 1e-6);
         }
     }
-    Ok("in the window, and as a prior".into())
 }
 
 /// Invalid settings are rejected, not adjusted.
-pub(crate) fn settings_beyond_our_limits_are_rejected() -> Result<String, String> {
+#[test]
+fn settings_beyond_our_limits_are_rejected() {
     let day = Window::LONGEST_MAX;
-    holds("no samples", Akka { max_sample_size: 0, ..Akka::default() }.model().is_err())?;
-    holds("too many", Cassandra { sample_size: 4_097, ..Cassandra::default() }.model().is_err())?;
-    holds("no deviation", Akka { min_std_deviation: Duration::ZERO, ..Akka::default() }.model().is_err())?;
-    holds(
-        "a first interval that is too long",
+    assert!(Akka { max_sample_size: 0, ..Akka::default() }.model().is_err(), "no samples");
+    assert!(Cassandra { sample_size: 4_097, ..Cassandra::default() }.model().is_err(), "too many");
+    assert!(Akka { min_std_deviation: Duration::ZERO, ..Akka::default() }.model().is_err(), "no deviation");
+    assert!(
         Chitchat { initial_interval: 2 * day, ..Chitchat::default() }.model().is_err(),
-    )?;
+        "a first interval that is too long"
+    );
+
     for threshold in [0.0, -1.0, f64::NAN, f64::INFINITY, f64::NEG_INFINITY, 1e300, 1e-300] {
-        holds("Akka's threshold", Akka { threshold, ..Akka::default() }.threshold().is_err())?;
+        assert!(Akka { threshold, ..Akka::default() }.threshold().is_err(), "Akka's threshold");
         let cassandra = Cassandra { phi_convict_threshold: threshold, ..Cassandra::default() };
-        holds("Cassandra's threshold", cassandra.threshold().is_err())?;
-        holds(
-            "chitchat's threshold",
+        assert!(cassandra.threshold().is_err(), "Cassandra's threshold");
+        assert!(
             Chitchat { phi_threshold: threshold, ..Chitchat::default() }.threshold().is_err(),
-        )?;
+            "chitchat's threshold"
+        );
         // The model does not depend on the threshold.
         let model = Akka { threshold, ..Akka::default() }.model();
-        holds("the model", model.is_ok())?;
+        assert!(model.is_ok(), "the model");
     }
-    let least = Threshold::new(Threshold::PHI_MIN).map_err(|error| error.to_string())?;
-    holds("the least threshold has deviations", least.deviations().is_finite())?;
-    Ok("four settings, seven thresholds".into())
+
+    let least = Threshold::new(Threshold::PHI_MIN).unwrap();
+    assert!(least.deviations().is_finite(), "the least threshold has deviations");
 }

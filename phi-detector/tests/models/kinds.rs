@@ -19,7 +19,8 @@ pub(crate) fn window(samples: u16, longest: Duration) -> Window {
 
 /// Models of each kind, with usual and extreme settings.
 pub(crate) fn all() -> Vec<(&'static str, AnyModel)> {
-    let (day, least) = (Window::LONGEST_MAX, Duration::from_nanos(1));
+    let day = Window::LONGEST_MAX;
+    let least = Duration::from_nanos(1);
     let usual = window(1000, ms(10_000));
     let clamping = usual.with_beyond(Beyond::Clamp);
     let decay = Decay::new(100, ms(10_000)).expect("a memory");

@@ -14,9 +14,10 @@ use super::kinds::{Trace, ms, window};
 
 /// The sums and deviations of a window equal those of its intervals, recomputed.
 #[allow(clippy::cast_precision_loss, reason = "the oracle is compared with a bound on that")]
-pub(crate) fn windows_are_what_went_in() -> Result<String, String> {
+#[test]
+fn windows_are_what_went_in() {
     let pushes: usize = depth::scaled(1_000_000);
-    let (mut compared, mut chance) = (0, Rng::new(1));
+    let mut chance = Rng::new(1);
     for (samples, longest, beyond) in [
         (1, ms(10_000), Beyond::Drop),
         (100, ms(60), Beyond::Clamp),
@@ -25,7 +26,8 @@ pub(crate) fn windows_are_what_went_in() -> Result<String, String> {
     ] {
         let window = window(samples, longest).with_beyond(beyond);
         let longest = u64::try_from(longest.as_nanos()).unwrap_or(u64::MAX);
-        let (mut stats, mut ring) = (WindowStats::default(), vec![0; window.slots()]);
+        let mut stats = WindowStats::default();
+        let mut ring = vec![0; window.slots()];
         let mut inside = VecDeque::new();
         for nth in 0..pushes {
             let trace = if nth % 1_000 < 500 { Trace::Losses } else { Trace::Wild };
@@ -36,9 +38,8 @@ pub(crate) fn windows_are_what_went_in() -> Result<String, String> {
                 (true, Beyond::Drop) => Learned::Dropped,
                 (true, Beyond::Clamp) => Learned::Clamped,
             };
-            if learned != expected {
-                return Err(format!("{learned:?} of {interval}"));
-            }
+            assert_eq!(learned, expected, "{learned:?} of {interval}");
+
             if learned != Learned::Dropped {
                 let unit = i128::from(window.unit());
                 let value = (i128::from(interval.min(longest)) + unit / 2) / unit;
@@ -47,32 +48,35 @@ pub(crate) fn windows_are_what_went_in() -> Result<String, String> {
             if inside.len() > usize::from(samples) {
                 inside.pop_front();
             }
+
             if nth < 50 || nth % 99_991 == 0 || nth + 1 == pushes {
-                let (len, sum) = (inside.len() as i128, inside.iter().sum::<i128>());
+                let len = inside.len() as i128;
+                let sum = inside.iter().sum::<i128>();
                 let squares: i128 = inside.iter().map(|value| value * value).sum();
-                let exact = i128::from(stats.sum()) == sum && i128::from(stats.squares()) == squares;
-                if !exact || i128::from(window.len(&stats)) != len {
-                    return Err(format!("{stats:?} after {nth}, not {sum} and {squares} of {len}"));
-                }
+                assert_eq!(i128::from(stats.sum()), sum, "after {nth}");
+                assert_eq!(i128::from(stats.squares()), squares, "after {nth}");
+                assert_eq!(i128::from(window.len(&stats)), len, "after {nth}");
+
                 let unit = window.unit() as f64;
                 let mean = sum as f64 / (len.max(1)) as f64 * unit;
                 let variance = (len * squares - sum * sum) as f64 / (len * len).max(1) as f64;
                 let deviation = variance.sqrt() * unit;
-                let off = |is: f64, expected: f64| (is - expected).abs() > expected.abs() * 1e-14;
-                if off(window.mean(&stats), mean) || off(window.deviation(&stats), deviation) {
-                    return Err(format!("{} ± {}", window.mean(&stats), window.deviation(&stats)));
-                }
-                compared += 1;
+                let is_near =
+                    |actual: f64, expected: f64| (actual - expected).abs() <= expected.abs() * 1e-14;
+                assert!(is_near(window.mean(&stats), mean), "{stats:?}, expected {mean}");
+                assert!(is_near(window.deviation(&stats), deviation), "{stats:?}, expected {deviation}");
             }
         }
     }
-    Ok(format!("{compared} comparisons in {pushes} pushes for each of four windows"))
 }
 
 /// Mean and deviation equal those with explicit weights.
-pub(crate) fn decaying_memories_are_weighted_means() -> Result<String, String> {
-    let (decay, mut stats) = (Decay::new(50, ms(10_000)).expect("a memory"), DecayStats::default());
-    let (mut weighted, mut chance, mut worst) = (Vec::<(f64, f64)>::new(), Rng::new(8), 0.0_f64);
+#[test]
+fn decaying_memories_are_weighted_means() {
+    let decay = Decay::new(50, ms(10_000)).expect("a memory");
+    let mut stats = DecayStats::default();
+    let mut weighted: Vec<(f64, f64)> = Vec::new();
+    let mut chance = Rng::new(8);
     for nth in 1..=400_u32 {
         #[allow(clippy::cast_precision_loss, reason = "less than a second")]
         let interval = chance.below(1_000_000_000) as f64;
@@ -91,48 +95,38 @@ pub(crate) fn decaying_memories_are_weighted_means() -> Result<String, String> {
         } else {
             (decay.deviation(&stats) / variance.sqrt() - 1.0).abs()
         });
-        worst = worst.max(off);
-        if off > 1e-9 {
-            return Err(format!("{} and {mean} after {nth}", decay.mean(&stats)));
-        }
+        assert!(off <= 1e-9, "{} and {mean} after {nth}", decay.mean(&stats));
     }
+
     let before = stats;
     let learned = decay.push(&mut stats, &mut [], 10_000_000_001);
-    if (learned, stats) != (Learned::Dropped, before) {
-        return Err(format!("what is too long to be learned is {learned:?}: {stats:?}"));
-    }
-    Ok(format!("400 intervals, at most {worst:.0e} off"))
+    assert_eq!(learned, Learned::Dropped);
+    assert_eq!(stats, before);
 }
 
-pub(crate) fn empty_windows_know_nothing() -> Result<String, String> {
+#[test]
+fn empty_windows_know_nothing() {
     let window = window(10, ms(1_000));
-    let (mut stats, mut ring) = (WindowStats::default(), vec![0; 10]);
+    let mut stats = WindowStats::default();
+    let mut ring = vec![0; 10];
     let known = |stats: &WindowStats| (window.len(stats), window.mean(stats), window.deviation(stats));
-    if known(&stats) != (0, 0.0, 0.0) {
-        return Err(format!("{:?} of nothing", known(&stats)));
-    }
+    assert_eq!(known(&stats), (0, 0.0, 0.0));
+
     // Two heartbeats at the same time have an interval of zero.
     window.push(&mut stats, &mut ring, 0);
-    if known(&stats) != (1, 0.0, 0.0) {
-        return Err(format!("{:?} of a zero", known(&stats)));
-    }
+    assert_eq!(known(&stats), (1, 0.0, 0.0));
     window.push(&mut stats, &mut ring, 1_000_000_000);
-    let (len, mean, deviation) = known(&stats);
-    if len != 2 || mean != 5e8 || deviation != 5e8 {
-        return Err(format!("{:?} of a zero and a second", known(&stats)));
-    }
-    Ok("none, one, two".into())
+    assert_eq!(known(&stats), (2, 5e8, 5e8));
 }
 
 /// If all durations are multiplied by a power of two, so are the results.
-pub(crate) fn spans_may_be_of_any_scale() -> Result<String, String> {
-    let mut compared = 0;
+#[test]
+fn spans_may_be_of_any_scale() {
     for bits in 1..8_u32 {
         let scaled = |span: u64| Duration::from_millis(span << bits);
-        let (small, large) = (window(100, ms(1_000)), window(100, scaled(1_000)));
-        if large.unit() != small.unit() << bits {
-            return Err(format!("units of {} and {}", small.unit(), large.unit()));
-        }
+        let small = window(100, ms(1_000));
+        let large = window(100, scaled(1_000));
+        assert_eq!(large.unit(), small.unit() << bits);
         let pairs: [[AnyModel; 2]; 5] = [
             [
                 Normal::new(small, ms(4), ms(100)).expect("a model").into(),
@@ -169,67 +163,59 @@ pub(crate) fn spans_may_be_of_any_scale() -> Result<String, String> {
                 let phi = (one.phi(silence), other.phi(silence << bits));
                 // The duration of a lost heartbeat is rounded to whole nanoseconds.
                 let off = if matches!(small, AnyModel::Tail(_)) { 1e-6 * phi.0 } else { 0.0 };
-                if (phi.0 - phi.1).abs() > off {
-                    return Err(format!("{small:?}, {bits}: {phi:?} after {silence}"));
-                }
-                compared += 1;
+                assert!((phi.0 - phi.1).abs() <= off, "{small:?}, {bits}: {phi:?} after {silence}");
             }
         }
     }
-    Ok(format!("{compared} silences, the same to the bit but for losses"))
 }
 
 /// Invalid models are rejected with the reason, not adjusted.
-pub(crate) fn invalid_models_are_rejected() -> Result<String, String> {
-    let (day, zero) = (Window::LONGEST_MAX, Duration::ZERO);
-    let (longer, second) = (day + Duration::from_nanos(1), ms(1_000));
+#[test]
+fn invalid_models_are_rejected() {
+    let day = Window::LONGEST_MAX;
+    let zero = Duration::ZERO;
+    let longer = day + Duration::from_nanos(1);
+    let second = ms(1_000);
     let usual = window(100, second);
-    let mut wrong = vec![];
-    let mut rejected = |what: &str, is: bool| {
-        if !is {
-            wrong.push(what.to_owned());
-        }
-    };
-    rejected("samples", Window::new(0, second) == Err(WindowError::Samples { samples: 0 }));
-    rejected("samples", Window::new(4_097, second) == Err(WindowError::Samples { samples: 4_097 }));
+
+    assert_eq!(Window::new(0, second), Err(WindowError::Samples { samples: 0 }));
+    assert_eq!(Window::new(4_097, second), Err(WindowError::Samples { samples: 4_097 }));
     for longest in [zero, longer, Duration::MAX] {
-        rejected("longest", Window::new(1, longest) == Err(WindowError::Longest { longest }));
-        rejected("decay", Decay::new(1, longest) == Err(DecayError::Longest { longest }));
-        rejected("timeout", Timeout::new(longest).is_err_and(|error| error.timeout == longest));
+        assert_eq!(Window::new(1, longest), Err(WindowError::Longest { longest }));
+        assert_eq!(Decay::new(1, longest), Err(DecayError::Longest { longest }));
+        assert!(Timeout::new(longest).is_err_and(|error| error.timeout == longest));
         let interval = longest;
-        rejected("interval", Chen::new(1, interval, second) == Err(ChenError::Interval { interval }));
+        assert_eq!(Chen::new(1, interval, second), Err(ChenError::Interval { interval }));
         let margin = longest;
-        rejected("margin", Chen::new(1, second, margin) == Err(ChenError::Margin { margin }));
+        assert_eq!(Chen::new(1, second, margin), Err(ChenError::Margin { margin }));
         let shift = longest;
         let shifted = Chen::new(1, second, second).and_then(|model| model.with_shift(shift));
-        rejected("shift", shifted == Err(ChenError::Shift { shift }));
+        assert_eq!(shifted, Err(ChenError::Shift { shift }));
         let deviation_min = longest;
         let error = NormalError::DeviationMin { deviation_min };
-        rejected("deviation", Normal::new(usual, deviation_min, ms(100)) == Err(error));
+        assert_eq!(Normal::new(usual, deviation_min, ms(100)), Err(error));
         let error = TailError::DeviationMin { deviation_min };
-        rejected("deviation", Tail::new(usual, deviation_min, ms(100)) == Err(error));
+        assert_eq!(Tail::new(usual, deviation_min, ms(100)), Err(error));
     }
-    rejected("decay", Decay::new(0, second) == Err(DecayError::Samples));
-    rejected("samples", Chen::new(0, second, second) == Err(ChenError::Samples { samples: 0 }));
-    rejected(
-        "samples",
-        Tail::new(window(15, second), second, ms(1)) == Err(TailError::Samples { samples: 15 }),
-    );
+
+    assert_eq!(Decay::new(0, second), Err(DecayError::Samples));
+    assert_eq!(Chen::new(0, second, second), Err(ChenError::Samples { samples: 0 }));
+    assert_eq!(Tail::new(window(15, second), second, ms(1)), Err(TailError::Samples { samples: 15 }));
     for first in [zero, second, day, longer, Duration::MAX] {
-        rejected("first", Normal::new(usual, second, first) == Err(NormalError::First { first }));
-        rejected("first", Tail::new(usual, second, first) == Err(TailError::First { first }));
+        assert_eq!(Normal::new(usual, second, first), Err(NormalError::First { first }));
+        assert_eq!(Tail::new(usual, second, first), Err(TailError::First { first }));
     }
     for first in [zero, longer, Duration::MAX] {
-        rejected("first", Exponential::new(usual, first).is_err_and(|error| error.first == first));
+        assert!(Exponential::new(usual, first).is_err_and(|error| error.first == first));
     }
     let paused = Normal::new(usual, second, ms(100)).and_then(|model| model.with_pause(longer));
-    rejected("pause", paused == Err(NormalError::Pause { pause: longer }));
+    assert_eq!(paused, Err(NormalError::Pause { pause: longer }));
     for phi in [0.0, -0.0, -1.0, f64::NAN, f64::INFINITY, 9e-7, 1.1e6] {
-        rejected("threshold", Threshold::new(phi).is_err_and(|error| error.phi.to_bits() == phi.to_bits()));
+        assert!(Threshold::new(phi).is_err_and(|error| error.phi.to_bits() == phi.to_bits()));
     }
+
     // Values at the limits are valid.
     let fits = Normal::new(window(1, day), day, day * 4 / 5).and_then(|model| model.with_pause(day));
-    rejected("the widest", fits.is_ok_and(|model| model.slots() == 1));
-    rejected("the least", Chen::new(1, Duration::from_nanos(1), day).is_ok());
-    if wrong.is_empty() { Ok("fifty settings".into()) } else { Err(wrong.join(", ")) }
+    assert!(fits.is_ok_and(|model| model.slots() == 1));
+    assert!(Chen::new(1, Duration::from_nanos(1), day).is_ok());
 }

@@ -7,97 +7,82 @@ use super::kinds::{self, Peer, Trace, all, thresholds};
 
 /// Runs a check for peers of every kind of model, after traces of every kind. Their lengths range from zero
 /// to more than the windows hold.
-fn peers(mut check: impl FnMut(&str, &Peer, &mut Rng) -> Result<(), String>) -> Result<u32, String> {
+fn peers(mut check: impl FnMut(&Peer, &mut Rng)) {
     const LENGTHS: [usize; 6] = [0, 1, 2, 10, 100, 1_500];
-    let (mut rng, mut met) = (Rng::new(7), 0);
+    let mut rng = Rng::new(7);
     for (name, model) in all() {
         for trace in Trace::ALL {
             let mut peer = Peer::new(model);
             for nth in 0..=LENGTHS[5] {
                 if LENGTHS.contains(&nth) {
-                    check(name, &peer, &mut rng).map_err(|why| format!("{name}, {trace:?}, {nth}: {why}"))?;
-                    met += 1;
+                    println!("{name}, {trace:?}, {nth}");
+                    check(&peer, &mut rng);
                 }
                 peer.observes(trace.sample(&mut rng, nth, LENGTHS[5]));
             }
         }
     }
-    Ok(met)
 }
 
-pub(crate) fn phi_is_finite_and_never_falls() -> Result<String, String> {
-    let mut asked = 0;
-    let met = peers(|_, peer, rng| {
+#[test]
+fn phi_is_finite_and_never_falls() {
+    peers(|peer, rng| {
         let horizons: Vec<u64> = thresholds().iter().map(|threshold| peer.horizon(threshold)).collect();
         let mut before = 0.0;
         for silence in kinds::silences(rng, &horizons) {
             let phi = peer.phi(silence);
-            if !phi.is_finite() || phi < before {
-                return Err(format!("φ of {silence} is {phi}, after {before}"));
-            }
+            assert!(phi.is_finite(), "φ of {silence} is {phi}, after {before}");
+            assert!(phi >= before, "φ of {silence} is {phi}, after {before}");
             before = phi;
-            asked += 1;
         }
-        Ok(())
-    })?;
-    Ok(format!("{asked} silences of {met} peers"))
+    });
 }
 
-pub(crate) fn horizons_are_the_least_silences() -> Result<String, String> {
-    let (mut exact, mut beyond) = (0, 0);
-    peers(|_, peer, _| {
+#[test]
+fn horizons_are_the_least_silences() {
+    peers(|peer, _| {
         for threshold in thresholds() {
-            let (horizon, phi) = (peer.horizon(&threshold), threshold.phi());
+            let horizon = peer.horizon(&threshold);
+            let phi = threshold.phi();
             if horizon == u64::MAX {
                 // φ of the longest silence is below the threshold, or only just reaches it.
                 let before = peer.phi(u64::MAX - grain::grain(u64::MAX));
-                if before >= phi {
-                    return Err(format!("no horizon for {phi}, but φ gets to {before}"));
-                }
-                beyond += 1;
+                assert!(before < phi, "no horizon for {phi}, but φ gets to {before}");
                 continue;
             }
             let at = peer.phi(horizon);
-            if at < phi {
-                return Err(format!("φ is {at} at the horizon {horizon} of {phi}"));
-            }
+            assert!(at >= phi, "φ is {at} at the horizon {horizon} of {phi}");
             if horizon > 0 {
                 let before = peer.phi(grain::coarse(horizon - 1));
-                if before >= phi {
-                    return Err(format!("φ is {before} before the horizon {horizon} of {phi}"));
-                }
+                assert!(before < phi, "φ is {before} before the horizon {horizon} of {phi}");
             }
-            exact += 1;
         }
-        Ok(())
-    })?;
-    Ok(format!("{exact} horizons, {beyond} beyond the end of time"))
+    });
 }
 
-pub(crate) fn equal_samples_make_equal_stats() -> Result<String, String> {
-    let mut samples = 0;
+#[test]
+fn equal_samples_make_equal_stats() {
     for (name, model) in all() {
         for trace in Trace::ALL {
-            let (mut one, mut other) = (Peer::new(model), Peer::new(model));
+            let mut one = Peer::new(model);
+            let mut other = Peer::new(model);
             // The former content of the ring buffer has no effect.
             other.ring.fill(u32::MAX);
             other.stats = model.start(&mut other.ring);
-            let (mut rng, mut again) = (Rng::new(3), Rng::new(3));
+            let mut rng = Rng::new(3);
+            let mut again = Rng::new(3);
             for nth in 0..1_200 {
                 one.observes(trace.sample(&mut rng, nth, 1_200));
                 other.observes(trace.sample(&mut again, nth, 1_200));
-                samples += 1;
-                if one.stats != other.stats {
-                    return Err(format!("{name}, {trace:?}: {:?} and {:?}", one.stats, other.stats));
-                }
+                assert_eq!(one.stats, other.stats, "{name}, {trace:?}");
             }
         }
     }
-    Ok(format!("{samples} samples"))
 }
 
 /// If the caller provides a ring buffer that is too short, the model must not panic.
-pub(crate) fn rings_that_are_too_short_do_no_harm() -> Result<String, String> {
+#[test]
+fn rings_that_are_too_short_do_no_harm() {
     let mut rng = Rng::new(5);
     for (name, model) in all() {
         for trace in Trace::ALL {
@@ -105,19 +90,18 @@ pub(crate) fn rings_that_are_too_short_do_no_harm() -> Result<String, String> {
             for nth in 0..1_200 {
                 peer.observes(trace.sample(&mut rng, nth, 1_200));
                 let phi = peer.phi(rng.below(u64::MAX) >> rng.below(64));
-                if !phi.is_finite() || phi < 0.0 {
-                    return Err(format!("{name}, {trace:?}: φ is {phi}"));
-                }
+                assert!(phi.is_finite(), "{name}, {trace:?}: φ is {phi}");
+                assert!(phi >= 0.0, "{name}, {trace:?}: φ is {phi}");
             }
         }
     }
-    Ok(format!("{} models", all().len()))
 }
 
 /// The statistics of one model mean nothing to another.
-pub(crate) fn stats_of_another_kind_say_nothing() -> Result<String, String> {
-    let (all, threshold) = (all(), &thresholds()[0]);
-    let mut strangers = 0;
+#[test]
+fn stats_of_another_kind_say_nothing() {
+    let all = all();
+    let threshold = &thresholds()[0];
     for (name, model) in &all {
         for (other, stranger) in &all {
             let mut peer = Peer::new(*stranger);
@@ -127,11 +111,9 @@ pub(crate) fn stats_of_another_kind_say_nothing() -> Result<String, String> {
             peer.model = *model;
             let before = peer.stats;
             peer.receives(Trace::INTERVAL);
-            if peer.phi(u64::MAX) != 0.0 || peer.horizon(threshold) != u64::MAX || peer.stats != before {
-                return Err(format!("{name} with stats of {other}"));
-            }
-            strangers += 1;
+            assert_eq!(peer.phi(u64::MAX), 0.0, "{name} with stats of {other}");
+            assert_eq!(peer.horizon(threshold), u64::MAX, "{name} with stats of {other}");
+            assert_eq!(peer.stats, before, "{name} with stats of {other}");
         }
     }
-    Ok(format!("{strangers} pairs"))
 }

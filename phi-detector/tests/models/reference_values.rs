@@ -78,73 +78,64 @@ const DECADES: [(f64, f64); 9] = [
     (1000.0, 434.294_481_903_251_83),
 ];
 
-/// The difference in units in the last place.
-fn apart(is: f64, known: f64) -> u64 {
-    is.to_bits().abs_diff(known.to_bits())
+/// Allows four units in the last place.
+#[track_caller]
+fn compare(what: &str, at: f64, actual: f64, known: f64) {
+    let apart = actual.to_bits().abs_diff(known.to_bits());
+    assert!(apart <= 4, "{what} of {at} is {actual}, not {known}");
 }
 
-fn compare(what: &str, at: f64, is: f64, known: f64, worst: &mut u64) -> Result<(), String> {
-    let apart = apart(is, known);
-    *worst = (*worst).max(apart);
-    if apart > 4 { Err(format!("{what} of {at} is {is}, not {known}")) } else { Ok(()) }
-}
-
-pub(crate) fn normal_phi_is_known_to_four_places() -> Result<String, String> {
-    let mut worst = 0;
+#[test]
+pub(crate) fn normal_phi_is_known_to_four_places() {
     for (y, known) in PHI {
-        compare("φ", y, gauss::phi(y), known, &mut worst)?;
+        compare("φ", y, gauss::phi(y), known);
     }
     for (phi, known) in DEVIATIONS {
-        let threshold = Threshold::new(phi).map_err(|error| error.to_string())?;
-        compare("the quantile", phi, threshold.deviations(), known, &mut worst)?;
+        let threshold = Threshold::new(phi).unwrap();
+        compare("the quantile", phi, threshold.deviations(), known);
     }
-    Ok(format!("{} values, at most {worst} places off", PHI.len() + DEVIATIONS.len()))
 }
 
 /// The same values from a model with a mean of a second and a deviation of 100 ms.
-pub(crate) fn normal_horizons_are_known_to_the_nanosecond() -> Result<String, String> {
+#[test]
+fn normal_horizons_are_known_to_the_nanosecond() {
     let model = Normal::new(window(64, ms(10_000)), ms(100), ms(1_000)).expect("a model");
     let mut peer = Peer::new(model.into());
     for _ in 0..64 {
         peer.receives(1_000_000_000);
     }
-    let mut worst = 0;
+
     for (y, known) in PHI.into_iter().filter(|(y, _)| *y >= -10.0 && y.fract() == 0.0) {
         #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "whole and positive")]
         let silence = (1e9 + y * 1e8) as u64;
-        compare("φ of the model", y, peer.phi(silence), known, &mut worst)?;
+        compare("φ of the model", y, peer.phi(silence), known);
     }
     for (phi, y) in DEVIATIONS {
-        let threshold = Threshold::new(phi).map_err(|error| error.to_string())?;
+        let threshold = Threshold::new(phi).unwrap();
         #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a few seconds")]
         let known = (1e9 + y * 1e8).ceil() as u64;
         let horizon = peer.horizon(&threshold);
-        if horizon != known {
-            return Err(format!("the horizon of {phi} is {horizon}, not {known}"));
-        }
+        assert_eq!(horizon, known, "the horizon of {phi} is {horizon}, not {known}");
     }
-    Ok(format!("{} horizons; φ is at most {worst} places off", DEVIATIONS.len()))
 }
 
-pub(crate) fn exponential_is_known_to_four_places() -> Result<String, String> {
+#[test]
+pub(crate) fn exponential_is_known_to_four_places() {
     let model = Exponential::new(window(64, ms(10_000)), ms(1_000)).expect("a model");
     let mut peer = Peer::new(model.into());
     peer.receives(1_000_000_000);
-    let mut worst = 0;
     for (means, known) in DECADES {
         #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "whole and positive")]
         let silence = (means * 1e9) as u64;
-        compare("φ", means, peer.phi(silence), known, &mut worst)?;
+        compare("φ", means, peer.phi(silence), known);
     }
+
     // Φ · ln 10 mean intervals, rounded up to a nanosecond.
     for (phi, known) in
         [(1.0, 2_302_585_093), (3.0, 6_907_755_279), (8.0, 18_420_680_744), (12.0, 27_631_021_116_u64)]
     {
-        let threshold = Threshold::new(phi).map_err(|error| error.to_string())?;
+        let threshold = Threshold::new(phi).unwrap();
         let horizon = peer.horizon(&threshold);
-        if horizon != known {
-            return Err(format!("the horizon of {phi} is {horizon}, not {known}"));
-        }
+        assert_eq!(horizon, known, "the horizon of {phi} is {horizon}, not {known}");
     }
-    Ok(format!("{} values, at most {worst} places off, and four horizons", DECADES.len()))
 }

@@ -32,11 +32,11 @@ impl Delays {
 }
 
 /// The measured values, in seconds.
+#[derive(Debug)]
 struct Measured {
     recurrence: f64,
     duration: f64,
     detection: f64,
-    overdue: u64,
 }
 
 #[allow(
@@ -47,7 +47,8 @@ struct Measured {
 )]
 fn run(model: Chen, network: &Network, delays: Delays, heartbeats: u64, seed: u64) -> Measured {
     let interval = model.interval().as_secs_f64();
-    let (mut rng, deviation) = (Rng::new(seed), network.deviation.as_secs_f64());
+    let mut rng = Rng::new(seed);
+    let deviation = network.deviation.as_secs_f64();
     let mut arrivals = vec![];
     for sequence in 1..=heartbeats {
         let sent = sequence as f64 * interval;
@@ -58,10 +59,13 @@ fn run(model: Chen, network: &Network, delays: Delays, heartbeats: u64, seed: u6
         }
     }
     arrivals.sort_unstable();
+
     let mut peer = Detector::new(model);
     let level = Threshold::new(1.0).expect("a threshold");
-    let (mut mistakes, mut wrongly, mut last) = (0_u32, 0, 0);
-    let (mut latest, mut overdue) = (0.0_f64, 0);
+    let mut mistakes = 0_u32;
+    let mut wrongly = 0;
+    let mut last = 0;
+    let mut latest = 0.0_f64;
     for (at, sequence) in arrivals {
         let now = Time::from_nanos(at);
         let due = peer.deadline(&level);
@@ -77,22 +81,23 @@ fn run(model: Chen, network: &Network, delays: Delays, heartbeats: u64, seed: u6
             let due = peer.deadline(&level).map_or(f64::INFINITY, |due| due.as_nanos() as f64 / 1e9);
             // If a heartbeat arrives after the next one is due, the crash is detected one margin after it.
             let late = at as f64 / 1e9 + model.margin().as_secs_f64() >= due - 1e-9;
-            latest = if late { latest } else { latest.max(due - sequence as f64 * interval) };
-            overdue += u64::from(late);
+            if !late {
+                latest = latest.max(due - sequence as f64 * interval);
+            }
         }
         last = at;
     }
+
     let mistakes = f64::from(mistakes.max(1));
     Measured {
         recurrence: last as f64 / 1e9 / mistakes,
         duration: wrongly as f64 / 1e9 / mistakes,
         detection: latest,
-        overdue,
     }
 }
 
-pub(crate) fn requirements_are_kept() -> Result<String, String> {
-    let mut reached = vec![];
+#[test]
+pub(crate) fn requirements_are_kept() {
     for (detection, recurrence, duration, loss, deviation) in [
         (1_000, 60_000, 500, 0.01, 20),
         (500, 10_000, 200, 0.1, 50),
@@ -102,8 +107,7 @@ pub(crate) fn requirements_are_kept() -> Result<String, String> {
         let requirements =
             Requirements { detection: ms(detection), recurrence: ms(recurrence), duration: ms(duration) };
         let network = Network { loss, deviation: ms(deviation) };
-        let model =
-            Chen::for_requirements(1_000, &requirements, &network).map_err(|error| error.to_string())?;
+        let model = Chen::for_requirements(1_000, &requirements, &network).unwrap();
         for delays in [Delays::Exponential, Delays::RarelyLong] {
             let measured =
                 run(model, &network, delays, if depth::is_full() { 200_000 } else { 10_000 }, detection);
@@ -111,28 +115,17 @@ pub(crate) fn requirements_are_kept() -> Result<String, String> {
             let asked = requirements;
             // The mean of the window deviates from the true one by a deviation over √1000.
             let detection = asked.detection.as_secs_f64() + mean_delay * 1.2;
-            let kept = measured.recurrence >= asked.recurrence.as_secs_f64()
-                && measured.duration <= asked.duration.as_secs_f64()
-                && measured.detection <= detection;
-            let what = format!(
-                "{:?} each, {delays:?}: mistakes {:.1} s apart for {:.3} s, detected after {:.3} s, {} overdue",
-                model.interval(),
-                measured.recurrence,
-                measured.duration,
-                measured.detection,
-                measured.overdue
-            );
-            if !kept {
-                return Err(format!("{asked:?} of {network:?}: {what}"));
-            }
-            reached.push(what);
+            println!("{asked:?}, {network:?}, {delays:?}: {measured:?}");
+            assert!(measured.recurrence >= asked.recurrence.as_secs_f64());
+            assert!(measured.duration <= asked.duration.as_secs_f64());
+            assert!(measured.detection <= detection);
         }
     }
-    Ok(reached.join("\n"))
 }
 
 /// Weaker requirements give a longer interval, and impossible ones give an error.
-pub(crate) fn intervals_are_as_long_as_can_be() -> Result<String, String> {
+#[test]
+fn intervals_are_as_long_as_can_be() {
     let network = Network { loss: 0.01, deviation: ms(20) };
     let of = |detection, recurrence| {
         let asked =
@@ -141,22 +134,17 @@ pub(crate) fn intervals_are_as_long_as_can_be() -> Result<String, String> {
     };
     let mut before = ms(1_000_000);
     for recurrence in [1_000, 60_000, 3_600_000, 86_400_000, 31_536_000_000] {
-        let interval = of(1_000, recurrence).map_err(|error| error.to_string())?;
-        if interval > before || interval.is_zero() {
-            return Err(format!("{interval:?} for mistakes {recurrence} ms apart, {before:?} for more"));
-        }
+        let interval = of(1_000, recurrence).unwrap();
+        assert!(interval <= before, "{interval:?} for mistakes {recurrence} ms apart, {before:?} for more");
+        assert!(!interval.is_zero(), "{interval:?} for mistakes {recurrence} ms apart, {before:?} for more");
         before = interval;
     }
+
     let asked = Requirements { detection: ms(0), recurrence: ms(1), duration: ms(1) };
-    let unreachable = Chen::for_requirements(100, &asked, &network) == Err(ConfigureError::Unreachable);
-    let never = of(1, u64::MAX / 2) == Err(ConfigureError::Unreachable);
-    let no_loss = [1.0, -0.1, f64::NAN, f64::INFINITY].iter().all(|&loss| {
-        let network = Network { loss, ..network };
-        matches!(Chen::for_requirements(100, &asked, &network), Err(ConfigureError::Loss { .. }))
-    });
-    if unreachable && never && no_loss {
-        Ok(format!("{before:?} for a mistake a year"))
-    } else {
-        Err(format!("{unreachable}, {never}, {no_loss}"))
+    assert_eq!(Chen::for_requirements(100, &asked, &network), Err(ConfigureError::Unreachable));
+    assert_eq!(of(1, u64::MAX / 2), Err(ConfigureError::Unreachable));
+    for loss in [1.0, -0.1, f64::NAN, f64::INFINITY] {
+        let result = Chen::for_requirements(100, &asked, &Network { loss, ..network });
+        assert!(matches!(result, Err(ConfigureError::Loss { .. })), "{loss}");
     }
 }

@@ -46,18 +46,25 @@ impl Recounted {
     #[allow(clippy::cast_precision_loss, reason = "a few large numbers")]
     fn horizon(&self, unit: f64, phi: f64) -> f64 {
         let mean_of = |values: &[i128]| values.iter().sum::<i128>() as f64 / values.len().max(1) as f64;
-        let (mean, count) = (mean_of(&self.usual), self.usual.len() as f64);
+        let mean = mean_of(&self.usual);
+        let count = self.usual.len() as f64;
         let variance = self.usual.iter().map(|&v| (v as f64 - mean).powi(2)).sum::<f64>() / count;
-        let (mean, deviation) = (mean * unit, (variance.sqrt() * unit).max(1e6));
+        let mean = mean * unit;
+        let deviation = (variance.sqrt() * unit).max(1e6);
+
         let limit = mean + 4.0 * deviation;
-        let (outliers, all) = (self.outliers.len() as f64, count + self.outliers.len() as f64);
+        let outliers = self.outliers.len() as f64;
+        let all = count + self.outliers.len() as f64;
         let beyond = (mean_of(&self.outliers) * unit - limit) * outliers;
         let excess = ((beyond.max(0.0) + mean) / (outliers + 1.0)).max(deviation);
         let rarity = ((all + 2.0) / (outliers + 1.0)).ln();
         let body = mean + threshold(phi).deviations() * deviation;
         let outlying = if phi * LN_10 > rarity { limit + excess * (phi * LN_10 - rarity) } else { 0.0 };
-        let (runs, lost) = (f64::from(self.runs), f64::from(self.lost));
-        let (begins, goes_on) = ((runs + 1.0) / (all + 2.0), (lost - runs + 1.0) / (lost + 2.0));
+
+        let runs = f64::from(self.runs);
+        let lost = f64::from(self.lost);
+        let begins = (runs + 1.0) / (all + 2.0);
+        let goes_on = (lost - runs + 1.0) / (lost + 2.0);
         let mut waited = 0;
         // The shortest run of losses that is improbable enough.
         while runs > 0.0 && begins.log10() + f64::from(waited) * goes_on.log10() > -phi {
@@ -67,9 +74,10 @@ impl Recounted {
     }
 }
 
-pub(crate) fn horizons_are_the_closed_form_of_the_ring() -> Result<String, String> {
+#[test]
+pub(crate) fn horizons_are_the_closed_form_of_the_ring() {
     let pushes: usize = depth::scaled(1_000_000);
-    let (mut compared, mut outliers, mut chance) = (0, 0, Rng::new(11));
+    let mut chance = Rng::new(11);
     for trace in [Trace::Jitter, Trace::Losses, Trace::Wild] {
         let model = tail(100);
         let mut peer = Peer::new(model.into());
@@ -79,19 +87,17 @@ pub(crate) fn horizons_are_the_closed_form_of_the_ring() -> Result<String, Strin
                 continue;
             }
             let all = Recounted::new(&peer.ring);
-            outliers += all.outliers.len();
             for phi in [0.5, 1.0, 2.0, 3.0, 6.0, 12.0] {
                 #[allow(clippy::cast_precision_loss, reason = "less than a minute")]
                 let is = peer.horizon(&threshold(phi)) as f64;
                 let naive = all.horizon(256.0, phi);
-                if (is - naive).abs() > 2.0 + naive * 1e-9 {
-                    return Err(format!("{trace:?}, {nth}: {is} for {phi}, and not {naive}"));
-                }
-                compared += 1;
+                assert!(
+                    (is - naive).abs() <= 2.0 + naive * 1e-9,
+                    "{trace:?}, {nth}: {is} for {phi}, and not {naive}"
+                );
             }
         }
     }
-    Ok(format!("{compared} horizons after up to {pushes} heartbeats, with {outliers} outliers in all"))
 }
 
 /// One heartbeat in fifty stalls for up to three seconds.
@@ -101,11 +107,13 @@ fn stalling(chance: &mut Rng) -> Sample {
 }
 
 #[allow(clippy::cast_precision_loss, reason = "spans of seconds")]
-pub(crate) fn outliers_do_not_hide_what_is_usual() -> Result<String, String> {
+#[test]
+pub(crate) fn outliers_do_not_hide_what_is_usual() {
     let normal = Normal::new(window(1000, ms(10_000)), ms(1), ms(100)).expect("a model");
     let [mut clean, mut tailed, mut plain] =
         [tail(1000).into(), tail(1000).into(), normal.into()].map(Peer::new);
-    let (mut chance, mut again) = (Rng::new(4), Rng::new(4));
+    let mut chance = Rng::new(4);
+    let mut again = Rng::new(4);
     for _ in 0..3_000 {
         let sample = stalling(&mut chance);
         tailed.observes(sample);
@@ -113,45 +121,45 @@ pub(crate) fn outliers_do_not_hide_what_is_usual() -> Result<String, String> {
         let usual = stalling(&mut again);
         clean.receives(usual.interval.min(Trace::INTERVAL + 10_000_000));
     }
+
     let at = |peer: &Peer| peer.horizon(&threshold(1.0)) as f64 / 1e6;
     let [clean, tailed, plain] = [at(&clean), at(&tailed), at(&plain)];
-    let reached = format!(
-        "one in ten is later than {tailed:.1} ms, without stalls {clean:.1}, and {plain:.1} if all are normal"
-    );
-    if tailed > clean * 1.02 || plain < 3.0 * clean { Err(reached) } else { Ok(reached) }
+    assert!(tailed <= clean * 1.02, "{tailed} ms with stalls, {clean} without");
+    assert!(plain >= 3.0 * clean, "{plain} ms in the normal model, {clean} without stalls");
 }
 
 /// One heartbeat in six is lost. The heartbeat after a loss counts as a normal one.
-pub(crate) fn lost_ones_do_not_lengthen_the_usual() -> Result<String, String> {
+#[test]
+fn lost_ones_do_not_lengthen_the_usual() {
     let mut peer = Peer::new(tail(1000).into());
     for nth in 0..3_000_u32 {
         let missed = u32::from(nth % 5 == 0);
         peer.observes(Sample { interval: Trace::INTERVAL * u64::from(missed + 1), missed });
     }
     let [usual, lost] = [0.5, 1.0].map(|phi| peer.horizon(&threshold(phi)));
-    let reached = format!("half a φ after {usual} ns, and a whole one after {lost}");
     let is_late = |silence: u64, intervals: u64| {
         (intervals * Trace::INTERVAL..intervals * Trace::INTERVAL * 21 / 20).contains(&silence)
     };
-    if is_late(usual, 1) && is_late(lost, 2) { Ok(reached) } else { Err(reached) }
+    assert!(is_late(usual, 1), "{usual}");
+    assert!(is_late(lost, 2), "{lost}");
 }
 
-pub(crate) fn slower_senders_are_followed() -> Result<String, String> {
-    let mut reached = vec![];
+#[test]
+fn slower_senders_are_followed() {
     for samples in [16_u16, 100, 1000, 4096] {
         let mut peer = Peer::new(tail(samples).into());
         for _ in 0..5_000 {
             peer.receives(Trace::INTERVAL);
         }
+
         let slow = 10 * Trace::INTERVAL;
         let mut heartbeats = 0;
         while peer.horizon(&threshold(1.0)) < slow {
             peer.receives(slow);
             heartbeats += 1;
-            if heartbeats > u32::from(samples) / 4 {
-                return Err(format!("of {samples} samples {heartbeats} are not enough"));
-            }
+            assert!(heartbeats <= u32::from(samples) / 4, "of {samples} samples {heartbeats} are not enough");
         }
+
         for _ in 0..samples {
             peer.receives(slow);
         }
@@ -160,47 +168,44 @@ pub(crate) fn slower_senders_are_followed() -> Result<String, String> {
             peer.receives(Trace::INTERVAL);
         }
         let back = peer.horizon(&threshold(1.0));
-        if settled > slow * 102 / 100 || back > Trace::INTERVAL * 102 / 100 {
-            return Err(format!("of {samples} samples: slow {settled}, fast again {back}"));
-        }
-        reached.push(format!("{heartbeats} heartbeats for {samples} samples"));
+        assert!(settled <= slow * 102 / 100, "of {samples} samples: slow {settled}, fast again {back}");
+        assert!(
+            back <= Trace::INTERVAL * 102 / 100,
+            "of {samples} samples: slow {settled}, fast again {back}"
+        );
     }
-    Ok(reached.join(", "))
 }
 
 /// However regular heartbeats are, n of them can only show that later ones are rarer than one in n.
 #[allow(clippy::cast_precision_loss, reason = "a few thousand")]
-pub(crate) fn few_heartbeats_support_little() -> Result<String, String> {
+#[test]
+pub(crate) fn few_heartbeats_support_little() {
     let mut peer = Peer::new(tail(4096).into());
-    let mut highest = 0.0_f64;
     for heartbeats in 0..5_000_u64 {
         let remembered = (heartbeats + 2).min(4096) as f64;
         for intervals in [2, 3, 10, 100] {
             let phi = peer.phi(intervals * Trace::INTERVAL);
             // Beyond the limit, φ increases by 1 / ln 10 per interval.
             let most = (remembered + 2.0).log10() + intervals as f64 / LN_10;
-            if phi > most {
-                return Err(format!("φ is {phi} after {heartbeats} heartbeats and {intervals} intervals"));
-            }
-            highest = highest.max(phi / most);
+            assert!(phi <= most, "φ is {phi} after {heartbeats} heartbeats and {intervals} intervals");
         }
         peer.receives(Trace::INTERVAL);
     }
-    Ok(format!("φ is at most {highest:.2} of what is supported"))
 }
 
-pub(crate) fn runs_of_losses_are_waited_for() -> Result<String, String> {
+#[test]
+pub(crate) fn runs_of_losses_are_waited_for() {
     let heartbeats: u32 = if depth::is_full() { 200_000 } else { 20_000 };
     let model = tail(1000);
     let mut peer = Peer::new(model.into());
     let thresholds = [1.0, 2.0, 3.0].map(threshold);
-    let (mut mistakes, mut chance, mut lost_in_all) = ([0_u32; 3], Rng::new(21), 0);
+    let mut mistakes = [0_u32; 3];
+    let mut chance = Rng::new(21);
     for nth in 0..heartbeats {
         let mut missed = u32::from(chance.below(100) < 2);
         while missed > 0 && chance.below(100) < 60 {
             missed += 1;
         }
-        lost_in_all += missed;
         let interval = Trace::INTERVAL * (u64::from(missed) + 1) + chance.below(4_000_000);
         if nth > 1_000 {
             for (mistakes, threshold) in mistakes.iter_mut().zip(&thresholds) {
@@ -209,35 +214,32 @@ pub(crate) fn runs_of_losses_are_waited_for() -> Result<String, String> {
         }
         peer.observes(Sample { interval, missed });
     }
-    let mut reached = vec![];
+
     for (&mistakes, threshold) in mistakes.iter().zip(&thresholds) {
         let rate = f64::from(mistakes) / f64::from(heartbeats);
         let claimed = 10_f64.powf(-threshold.phi());
-        reached.push(format!("{rate:.5} instead of {claimed}"));
-        if rate > 2.2 * claimed {
-            return Err(reached.join(", "));
-        }
+        assert!(rate <= 2.2 * claimed, "{rate} instead of {claimed}");
     }
-    Ok(format!("{} mistakes, with {lost_in_all} lost", reached.join(", ")))
 }
 
 /// The length of a run is stored in five bits.
-pub(crate) fn lengths_of_runs_are_nearly_kept() -> Result<String, String> {
+#[test]
+fn lengths_of_runs_are_nearly_kept() {
     let model = Tail::new(window(16, ms(86_400_000)), ms(1), ms(100)).expect("a model");
     let mut chance = Rng::new(9);
     let lengths = (0..40).chain((0..2_000).map(|_| chance.below(u64::from(u32::MAX)) >> chance.below(32)));
     for length in lengths.filter_map(|length| u32::try_from(length).ok()).chain([u32::MAX]) {
-        let (mut ring, mut stats) = (vec![0; 16], TailStats::default());
+        let mut ring = vec![0; 16];
+        let mut stats = TailStats::default();
         model.observe(&mut stats, &mut ring, Sample { interval: 1, missed: length });
-        let (kept, run) = (stats.lost(), u32::from(length > 0));
+        let kept = stats.lost();
+        let run = u32::from(length > 0);
         let near = if length < 16 {
             kept == length
         } else {
             kept == 1 << 19 && length > 1 << 18 || kept <= length / 3 * 4 + 4 && kept >= length / 3 * 2
         };
-        if !near || stats.runs() != run {
-            return Err(format!("{length} are {kept}"));
-        }
+        assert!(near, "{length} are {kept}");
+        assert_eq!(stats.runs(), run);
     }
-    Ok("exact below 16, within a third up to 2¹⁹".into())
 }

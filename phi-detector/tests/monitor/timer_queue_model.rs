@@ -45,24 +45,21 @@ impl Both {
         due.first().copied()
     }
 
-    /// Settles the timer queue in steps of at most `length` moves. Returns the first entry and the number of
-    /// steps.
-    fn settle(&mut self, length: usize) -> Result<(Option<(u64, u32)>, u64), String> {
-        for steps in 1..10_000 {
+    /// Settles the timer queue in steps of at most `length` moves. Returns the first entry.
+    fn settle(&mut self, length: usize) -> Option<(u64, u32)> {
+        for _ in 1..10_000 {
             let mut budget = length;
             let deadlines = &self.deadlines;
             let first = self.timers.settle(&mut budget, |number| deadlines.get(&number).copied());
             let bound = self.timers.earliest();
             if let Some((at, _)) = self.first() {
-                if bound.is_none_or(|bound| bound > at) {
-                    return Err(format!("it says {bound:?}, and {at} is due"));
-                }
+                assert!(bound.is_some_and(|bound| bound <= at), "it says {bound:?}, and {at} is due");
             }
             if first.is_some() || bound.is_none() {
-                return Ok((first, steps));
+                return first;
             }
         }
-        Err("it never comes to an end".into())
+        panic!("the queue never settles");
     }
 }
 
@@ -82,8 +79,8 @@ fn some_instant(rng: &mut Rng, now: u64) -> u64 {
 /// The first entry of the timer queue is that of an ordered set, after any sequence of operations: setting,
 /// removing, moving forward, and postponing without updating the timer queue. Instants may be any distance
 /// apart, and settling may take many short steps.
-pub(crate) fn the_timer_queue_is_an_ordered_set() -> Result<String, String> {
-    let (mut settled, mut steps_max, mut fired) = (0_u64, 0, 0_u64);
+#[test]
+fn the_timer_queue_is_an_ordered_set() {
     for seed in 0..depth::scaled(400) {
         let mut rng = Rng::new(seed);
         let mut both = Both::new();
@@ -102,53 +99,46 @@ pub(crate) fn the_timer_queue_is_an_ordered_set() -> Result<String, String> {
                 }
                 7 => both.remove(number),
                 _ => {
-                    let (first, steps) = both.settle(length)?;
-                    if first != both.first() {
-                        let model = both.first();
-                        return Err(format!("seed {seed}: it begins with {first:?}, not {model:?}"));
-                    }
-                    (settled, steps_max) = (settled + 1, steps_max.max(steps));
-                    if let Some((at, number)) = first.filter(|_| rng.below(2) == 0) {
+                    let first = both.settle(length);
+                    assert_eq!(first, both.first(), "seed {seed}");
+                    let Some((at, number)) = first else { continue };
+                    if rng.below(2) == 0 {
                         now = now.max(at.min(u64::MAX >> 1));
-                        fired += 1;
                         both.remove(number);
                     }
                 }
             }
         }
+
         // Take all remaining entries.
         while let Some(expected) = both.first() {
-            let (first, _) = both.settle(length)?;
-            if first != Some(expected) {
-                return Err(format!("seed {seed}: {first:?} is next, not {expected:?}"));
-            }
+            assert_eq!(both.settle(length), Some(expected), "seed {seed}");
             both.remove(expected.1);
         }
-        if both.timers.earliest().is_some() && both.settle(length)?.0.is_some() {
-            return Err(format!("seed {seed}: something is left over"));
-        }
+        assert_eq!(both.settle(length), None, "seed {seed}");
     }
-    Ok(format!(
-        "{settled} times the first of up to {NUMBERS}, {fired} of them taken out; at most {steps_max} short steps"
-    ))
 }
 
 /// The number of moves per entry is bounded, however many entries there are.
-pub(crate) fn moves_are_bounded() -> Result<String, String> {
+#[test]
+fn moves_are_bounded() {
     let mut worst = 0;
     for peers in [10_u32, 1_000, 20_000] {
         let mut rng = Rng::new(u64::from(peers));
         let mut timers = TimerQueue::new();
         timers.reserve(peers as usize);
         let mut due: Vec<u64> = (0..peers).map(|_| rng.below(3_000_000_000)).collect();
-        (0..peers).for_each(|number| timers.set(number, due[number as usize]));
-        let (mut moves, mut taken) = (0_u64, 0_u64);
+        for number in 0..peers {
+            timers.set(number, due[number as usize]);
+        }
+        let mut moves = 0_u64;
+        let mut taken = 0_u64;
         // Each entry is postponed by about a second twice, and taken the third time.
         while taken < u64::from(peers) * 3 {
             let mut budget = usize::MAX;
             let first = timers.settle(&mut budget, |number| due.get(number as usize).copied());
             moves += (usize::MAX - budget) as u64;
-            let Some((at, number)) = first else { return Err("it is empty".into()) };
+            let (at, number) = first.expect("the queue is not empty");
             taken += 1;
             let next = at + 900_000_000 + rng.below(200_000_000);
             due[number as usize] = next;
@@ -162,8 +152,5 @@ pub(crate) fn moves_are_bounded() -> Result<String, String> {
         // In hundredths of a move.
         worst = worst.max(moves * 100 / (taken * 3));
     }
-    if worst > 800 {
-        return Err(format!("{worst} moves for a hundred instants"));
-    }
-    Ok(format!("{worst} moves for a hundred instants that were set"))
+    assert!(worst <= 800, "{worst} moves for a hundred instants");
 }

@@ -21,7 +21,8 @@ fn run(rng: &mut Rng) -> Run {
     let crash = (rng.below(3) > 0).then(|| usize::try_from(rng.below(length as u64)).unwrap_or(0));
     let rarity = 2 + rng.below(40);
     let mut qos = Qos::begun(Time::from_nanos(began));
-    let (mut suspected, mut is_suspected) = (vec![], false);
+    let mut suspected = vec![];
+    let mut is_suspected = false;
     for instant in 0..length {
         let at = Time::from_nanos(began + instant as u64);
         if Some(instant) == crash {
@@ -67,10 +68,13 @@ fn look(run: &Run) -> Looked {
     let starts: Vec<usize> = changes(up, true);
     let ends: Vec<usize> = changes(up, false).into_iter().filter(|&at| at > 0).collect();
     let gap = |(from, to): (&usize, &usize)| (to - from) as u64;
-    let detection = run.crash.filter(|_| run.suspected.last() == Some(&true)).map(|crash| {
-        let last_trusted = run.suspected.iter().rposition(|suspected| !suspected);
-        last_trusted.map_or(0, |at| at + 1).max(crash) - crash
-    });
+    let ends_suspected = run.suspected.last() == Some(&true);
+    let last_trusted = run.suspected.iter().rposition(|suspected| !suspected);
+    let suspected_since = last_trusted.map_or(0, |at| at + 1);
+    let detection = match run.crash {
+        Some(crash) if ends_suspected => Some(suspected_since.saturating_sub(crash)),
+        Some(_) | None => None,
+    };
     Looked {
         up: alive as u128,
         mistaken: up.iter().filter(|&&suspected| suspected).count() as u128,
@@ -82,54 +86,54 @@ fn look(run: &Run) -> Looked {
     }
 }
 
-fn agrees(quality: &Quality, looked: &Looked) -> bool {
+fn assert_agrees(quality: &Quality, looked: &Looked) {
     let spans = [
         (quality.mistake_duration(), &looked.durations),
         (quality.mistake_recurrence(), &looked.recurrences),
         (quality.good_period(), &looked.good),
     ];
-    let spans_agree = spans.into_iter().all(|(spans, looked)| {
+    for (spans, looked) in spans {
         let total: u64 = looked.iter().sum();
-        spans.count() == looked.len() as u64
-            && spans.total() == u128::from(total)
-            && spans.shortest() == looked.iter().min().copied().map(Duration::from_nanos)
-            && spans.longest() == looked.iter().max().copied().map(Duration::from_nanos)
-            && spans.mean() == total.checked_div(looked.len() as u64).map(Duration::from_nanos)
-    });
+        assert_eq!(spans.count(), looked.len() as u64);
+        assert_eq!(spans.total(), u128::from(total));
+        assert_eq!(spans.shortest(), looked.iter().min().copied().map(Duration::from_nanos));
+        assert_eq!(spans.longest(), looked.iter().max().copied().map(Duration::from_nanos));
+        assert_eq!(spans.mean(), total.checked_div(looked.len() as u64).map(Duration::from_nanos));
+    }
+
+    assert_eq!(quality.up(), looked.up);
+    assert_eq!(quality.mistaken(), looked.mistaken);
+    assert_eq!(quality.mistakes(), looked.mistakes);
+    assert_eq!(
+        quality.detection_time().mean(),
+        looked.detection.map(|span| Duration::from_nanos(span as u64))
+    );
+    assert_eq!(quality.query_accuracy().is_some(), looked.up > 0);
+    assert_eq!(quality.mistake_rate().is_some(), looked.up > 0);
+
     // The mean over all instants in the good periods.
-    let (all, weighted) =
-        looked.good.iter().fold((0, 0), |(all, weighted), &good| (all + good, weighted + good * good));
-    spans_agree
-        && quality.up() == looked.up
-        && quality.mistaken() == looked.mistaken
-        && quality.mistakes() == looked.mistakes
-        && quality.detection_time().mean() == looked.detection.map(|span| Duration::from_nanos(span as u64))
-        && quality.forward_good_period() == weighted.checked_div(2 * all).map(Duration::from_nanos)
-        && quality.query_accuracy().is_some() == (looked.up > 0)
-        && quality.mistake_rate().is_some() == (looked.up > 0)
+    let total: u64 = looked.good.iter().sum();
+    let squares: u64 = looked.good.iter().map(|good| good * good).sum();
+    assert_eq!(quality.forward_good_period(), squares.checked_div(2 * total).map(Duration::from_nanos));
 }
 
-pub(crate) fn quality_is_what_each_nanosecond_says() -> Result<String, String> {
+#[test]
+pub(crate) fn quality_is_what_each_nanosecond_says() {
     let mut rng = Rng::new(1);
-    let (mut mistakes, mut detected, mut undetected) = (0, 0, 0);
     for _ in 0..depth::scaled(4_000) {
         let run = run(&mut rng);
         let over = Time::from_nanos(run.began + run.suspected.len() as u64);
-        let (quality, looked) = (run.qos.over(over), look(&run));
-        if !agrees(&quality, &looked)
-            || (run.crash.is_some() && looked.detection.is_none()) != (quality.undetected() == 1)
-        {
-            return Err(format!("{looked:?}, and not {quality:?}"));
-        }
-        mistakes += quality.mistakes();
-        detected += quality.detection_time().count();
-        undetected += quality.undetected();
+        let quality = run.qos.over(over);
+        let looked = look(&run);
+        assert_agrees(&quality, &looked);
+        let is_undetected = run.crash.is_some() && looked.detection.is_none();
+        assert_eq!(quality.undetected() == 1, is_undetected, "{quality:?}");
     }
-    Ok(format!("{mistakes} mistakes, {detected} crashes detected and {undetected} not"))
 }
 
 /// Equal times, clocks that go back, and the limits of representable time.
-pub(crate) fn accounts_stay_sound_whatever_is_said() -> Result<String, String> {
+#[test]
+fn accounts_stay_sound_whatever_is_said() {
     let mut rng = Rng::new(2);
     for _ in 0..4_000 {
         let any = |rng: &mut Rng| match rng.below(4) {
@@ -146,28 +150,28 @@ pub(crate) fn accounts_stay_sound_whatever_is_said() -> Result<String, String> {
                 _ => qos.trusted(at),
             }
         }
+
         let quality = qos.over(any(&mut rng));
         let shares = [quality.query_accuracy(), quality.mistake_rate()];
-        let sound = quality.mistaken() <= quality.up()
-            && quality.detection_time().count() + quality.undetected() <= 1
-            && quality.good_period().count() == quality.mistake_recurrence().count()
-            && quality.mistake_recurrence().count() == quality.mistakes().saturating_sub(1)
-            && quality.mistake_recurrence().total() <= quality.good_period().total() + quality.mistaken()
-            && shares.into_iter().flatten().all(|share| share.is_finite() && share >= 0.0);
-        if !sound {
-            return Err(format!("{quality:?}"));
-        }
+        assert!(quality.mistaken() <= quality.up());
+        assert!(quality.detection_time().count() + quality.undetected() <= 1);
+        assert_eq!(quality.good_period().count(), quality.mistake_recurrence().count());
+        assert_eq!(quality.mistake_recurrence().count(), quality.mistakes().saturating_sub(1));
+        assert!(quality.mistake_recurrence().total() <= quality.good_period().total() + quality.mistaken());
+        assert!(shares.into_iter().flatten().all(|share| share.is_finite() && share >= 0.0));
     }
-    let (nothing, none) = (Quality::default(), Qos::begun(Time::MAX).over(Time::ZERO));
-    if nothing.query_accuracy().or(none.query_accuracy()).or(nothing.mistake_rate()).is_some() {
-        return Err("there is a figure where nothing was observed".into());
-    }
-    Ok("4000 runs of nonsense".into())
+
+    assert_eq!(Quality::default().query_accuracy(), None);
+    assert_eq!(Quality::default().mistake_rate(), None);
+    assert_eq!(Qos::begun(Time::MAX).over(Time::ZERO).query_accuracy(), None);
 }
 
-pub(crate) fn merged_runs_are_all_runs() -> Result<String, String> {
+#[test]
+fn merged_runs_are_all_runs() {
     let mut rng = Rng::new(3);
-    let (mut forth, mut back, mut all) = (Quality::default(), Quality::default(), Looked::default());
+    let mut forth = Quality::default();
+    let mut back = Quality::default();
+    let mut all = Looked::default();
     let mut detections = vec![];
     let runs: Vec<Run> = (0..500).map(|_| run(&mut rng)).collect();
     let over = |run: &Run| run.qos.over(Time::from_nanos(run.began + run.suspected.len() as u64));
@@ -182,10 +186,12 @@ pub(crate) fn merged_runs_are_all_runs() -> Result<String, String> {
         all.good.extend(looked.good);
         detections.extend(looked.detection);
     }
-    runs.iter().rev().for_each(|run| back.merge(&over(run)));
-    all.detection = detections.iter().sum::<usize>().checked_div(detections.len());
-    if forth != back || !agrees(&forth, &all) || forth.runs() != 500 {
-        return Err(format!("{all:?}, and not {forth:?}"));
+    for run in runs.iter().rev() {
+        back.merge(&over(run));
     }
-    Ok(format!("500 runs with {} mistakes, forth and back", forth.mistakes()))
+    all.detection = detections.iter().sum::<usize>().checked_div(detections.len());
+
+    assert_eq!(forth, back);
+    assert_eq!(forth.runs(), 500);
+    assert_agrees(&forth, &all);
 }

@@ -18,17 +18,18 @@ const BEATS: usize = 20_000;
 /// Enough intervals that the estimated parameters change φ by less than a hundredth, up to φ 3.
 const SAMPLES: u16 = 4_096;
 
-fn window() -> Result<Window, String> {
-    Window::new(SAMPLES, Duration::from_secs(10)).map_err(|error| error.to_string())
+fn window() -> Window {
+    Window::new(SAMPLES, Duration::from_secs(10)).unwrap()
 }
 
-fn normal() -> Result<AnyModel, String> {
-    let (least, first) = (Duration::from_micros(1), Duration::from_millis(100));
-    Ok(Normal::new(window()?, least, first).map_err(|error| error.to_string())?.into())
+fn normal() -> AnyModel {
+    let least = Duration::from_micros(1);
+    let first = Duration::from_millis(100);
+    Normal::new(window(), least, first).unwrap().into()
 }
 
-fn exponential() -> Result<AnyModel, String> {
-    Ok(Exponential::new(window()?, Duration::from_millis(100)).map_err(|error| error.to_string())?.into())
+fn exponential() -> AnyModel {
+    Exponential::new(window(), Duration::from_millis(100)).unwrap().into()
 }
 
 /// Independent intervals with a minimum of 40 ms, a mean of 100 ms and a deviation of 10 ms.
@@ -44,11 +45,10 @@ fn exponential_intervals() -> TraceConfig {
 }
 
 /// Calibrates a model with the heartbeats of one seed, once its memory is full.
-fn calibrate(model: AnyModel, heartbeats: TraceConfig, seed: u64) -> Result<Calibration, String> {
-    let new = Calibration::new(&thresholds(&[1.0, 2.0, 3.0]));
-    let mut calibration = new.map_err(|error| error.to_string())?;
+fn calibrate(model: AnyModel, heartbeats: TraceConfig, seed: u64) -> Calibration {
+    let mut calibration = Calibration::new(&thresholds(&[1.0, 2.0, 3.0])).unwrap();
     let mut detector = Detector::new(model);
-    let trace = Trace::new(heartbeats, seed).map_err(|error| error.to_string())?;
+    let trace = Trace::new(heartbeats, seed).unwrap();
     for (count, heartbeat) in trace.take(usize::from(SAMPLES) + BEATS).enumerate() {
         if count <= usize::from(SAMPLES) {
             detector.stamped(heartbeat.at, heartbeat.stamp);
@@ -56,7 +56,7 @@ fn calibrate(model: AnyModel, heartbeats: TraceConfig, seed: u64) -> Result<Cali
             calibration.stamped(&mut detector, heartbeat.at, heartbeat.stamp);
         }
     }
-    Ok(calibration)
+    calibration
 }
 
 fn holds(level: &Lateness, confidence: f64) -> bool {
@@ -66,45 +66,34 @@ fn holds(level: &Lateness, confidence: f64) -> bool {
 
 /// With a correct model, a single seed fails with probability 1 / 10,000 per level, and all seeds together
 /// with 1 / 1,000. So one in a hundred sets of seeds would fail.
-fn is_calibrated(name: &str, model: AnyModel, heartbeats: &TraceConfig) -> Result<String, String> {
-    let mut all: Option<Calibration> = None;
+fn assert_calibrated(model: AnyModel, heartbeats: &TraceConfig) {
+    let mut all = Calibration::new(&thresholds(&[1.0, 2.0, 3.0])).unwrap();
     for seed in 0..depth::scaled(SEEDS) {
-        let one = calibrate(model, heartbeats.clone(), seed)?;
-        if let Some(off) = one.levels().iter().find(|level| !holds(level, 1.0 - 1e-4)) {
-            return Err(format!("{name}, seed {seed}: {off:?}"));
+        let one = calibrate(model, heartbeats.clone(), seed);
+        for level in one.levels() {
+            assert!(holds(level, 1.0 - 1e-4), "{model:?}, seed {seed}: {level:?}");
         }
-        match &mut all {
-            None => all = Some(one),
-            Some(all) => all.merge(&one).map_err(|error| error.to_string())?,
-        }
+        all.merge(&one).unwrap();
     }
-    let all = all.ok_or("no seeds")?;
-    if let Some(off) = all.levels().iter().find(|level| !holds(level, 1.0 - 1e-3)) {
-        return Err(format!("{name}, all seeds: {off:?}, {:?}", off.limits(1.0 - 1e-3)));
+
+    for level in all.levels() {
+        assert!(holds(level, 1.0 - 1e-3), "{model:?}, all seeds: {level:?}");
     }
-    let measured: Vec<String> =
-        all.levels().iter().filter_map(Lateness::measured).map(|phi| format!("{phi:.3}")).collect();
-    Ok(format!("{name}: φ of 1, 2, 3 is {} over {SEEDS} seeds", measured.join(", ")))
 }
 
-pub(crate) fn models_that_fit_are_calibrated() -> Result<String, String> {
-    let normal = is_calibrated("normal", normal()?, &normal_intervals())?;
-    let exponential = is_calibrated("exponential", exponential()?, &exponential_intervals())?;
-    Ok(format!("{normal}; {exponential}"))
+#[test]
+fn models_that_fit_are_calibrated() {
+    assert_calibrated(normal(), &normal_intervals());
+    assert_calibrated(exponential(), &exponential_intervals());
 }
 
 /// One seed is enough. If intervals are exponential, a normal model is wrong 17 times as often as it claims
 /// at φ 3. If they are normal, an exponential model is never wrong.
-pub(crate) fn models_that_do_not_fit_are_found_out() -> Result<String, String> {
-    let rash = calibrate(normal()?, exponential_intervals(), 1)?;
-    let slow = calibrate(exponential()?, normal_intervals(), 1)?;
-    let [.., three] = rash.levels() else { return Err("no levels".into()) };
-    let limits = three.limits(1.0 - 1e-6);
-    if limits.high.is_none_or(|high| high > 2.0) || slow.levels().iter().any(|level| level.late() > 0) {
-        return Err(format!("{rash:?}, {limits:?}, {slow:?}"));
-    }
-    Ok(format!(
-        "a normal model's 3 is {:.2} where intervals are exponential",
-        three.measured().unwrap_or(0.0)
-    ))
+#[test]
+fn models_that_do_not_fit_are_found_out() {
+    let rash = calibrate(normal(), exponential_intervals(), 1);
+    let slow = calibrate(exponential(), normal_intervals(), 1);
+    let limits = rash.levels()[2].limits(1.0 - 1e-6);
+    assert!(limits.high.is_some_and(|high| high <= 2.0), "{limits:?}");
+    assert!(slow.levels().iter().all(|level| level.late() == 0), "{slow:?}");
 }

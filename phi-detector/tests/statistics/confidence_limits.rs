@@ -23,7 +23,8 @@ fn chances(trials: u32, event: f64) -> Vec<f64> {
         .collect()
 }
 
-pub(crate) fn limits_have_the_risk_they_claim() -> Result<String, String> {
+#[test]
+fn limits_have_the_risk_they_claim() {
     let mut worst = 0.0_f64;
     for trials in 0..=60_u32 {
         for hits in 0..=trials {
@@ -37,21 +38,18 @@ pub(crate) fn limits_have_the_risk_they_claim() -> Result<String, String> {
                     let many: f64 = chances(trials, 10_f64.powf(-high)).iter().skip(hits as usize).sum();
                     worst = worst.max((many / RISK - 1.0).abs());
                 }
-                _ => return Err(format!("{limits:?} after {hits} of {trials}")),
+                _ => panic!("{limits:?} after {hits} of {trials}"),
             }
-            if worst > 1e-9 {
-                return Err(format!("{limits:?} after {hits} of {trials} has another risk: {worst:e}"));
-            }
+            assert!(worst <= 1e-9, "{limits:?} after {hits} of {trials} has another risk: {worst:e}");
         }
     }
-    Ok(format!("every number of hits of up to 60 trials; the risk is off by {worst:.1e} at most"))
 }
 
 /// For every probability, it is improbable to observe hits whose limits exclude it.
-pub(crate) fn limits_hold_as_often_as_they_claim() -> Result<String, String> {
+#[test]
+pub(crate) fn limits_hold_as_often_as_they_claim() {
     let trials = 50;
     let all: Vec<Limits> = (0..=trials).map(|hits| Limits::of(hits.into(), trials.into(), 0.95)).collect();
-    let mut least = 1.0_f64;
     for step in 1..4_000 {
         let event = f64::from(step) / 4_000.0;
         let decades = -event.log10();
@@ -63,12 +61,8 @@ pub(crate) fn limits_hold_as_often_as_they_claim() -> Result<String, String> {
             .filter(|(_, limits)| inside(limits))
             .map(|(chance, _)| chance)
             .sum();
-        least = least.min(held);
-        if held < 0.95 - 1e-9 {
-            return Err(format!("limits hold in {held} of all cases where the probability is {event}"));
-        }
+        assert!(held >= 0.95 - 1e-9, "limits hold in {held} of all cases where the probability is {event}");
     }
-    Ok(format!("limits of 95 % hold in {:.1} % at least", least * 100.0))
 }
 
 /// Hits, trials, and their limits at 95 %, from binomial tails computed with 30 digits.
@@ -81,7 +75,8 @@ const GREAT: [(u64, u64, f64, Option<f64>); 6] = [
     (999_990, 1_000_000, 2.082_620_221_114_9e-6, Some(7.986_870_083_736e-6)),
 ];
 
-pub(crate) fn limits_of_great_numbers_are_those_of_others() -> Result<String, String> {
+#[test]
+fn limits_of_great_numbers_are_those_of_others() {
     for (hits, trials, low, high) in GREAT {
         let limits = Limits::of(hits, trials, 0.95);
         let near = |found: f64, wanted: f64| (found - wanted).abs() < 1e-10;
@@ -89,36 +84,32 @@ pub(crate) fn limits_of_great_numbers_are_those_of_others() -> Result<String, St
             (Some(found), Some(wanted)) => near(found, wanted),
             (found, wanted) => found == wanted,
         };
-        if !near(limits.low, low) || !high_is {
-            return Err(format!("{limits:?} after {hits} of {trials}, and not {low} and {high:?}"));
-        }
+        assert!(near(limits.low, low), "{limits:?} after {hits} of {trials}, and not {low} and {high:?}");
+        assert!(high_is, "{limits:?} after {hits} of {trials}, and not {low} and {high:?}");
     }
+
     // If there are too many terms to add, the limits are still on both sides of the estimate, and close to
     // it.
-    let mut widest = 0.0_f64;
     for bits in 20..63 {
-        let (hits, trials) = (1_u64 << bits, u64::MAX);
+        let hits = 1_u64 << bits;
+        let trials = u64::MAX;
         let measured = (2.0_f64.powi(64 - bits)).log10();
         let limits = Limits::of(hits, trials, 0.95);
-        let (low, high) = (measured - limits.low, limits.high.unwrap_or(f64::NAN) - measured);
+        let low = measured - limits.low;
+        let high = limits.high.unwrap_or(f64::NAN) - measured;
         // The limit of the normal distribution, which applies to such numbers.
         let normal = 1.959_964 * (1.0 - 2.0_f64.powi(bits - 64)).sqrt() / 2.0_f64.powi(bits).sqrt() * LOG10_E;
         let wide = low.min(high) > normal * 0.98 - 1e-13 && low.max(high) < normal * 1.1 + 1e-13;
-        if !wide {
-            return Err(format!("{limits:?} after 2^{bits} of 2^64, and not {measured} ± {normal}"));
-        }
-        widest = widest.max(low.max(high) / normal);
+        assert!(wide, "{limits:?} after 2^{bits} of 2^64, and not {measured} ± {normal}");
     }
+
     let nonsense = [(5, 3, 2.0), (0, 0, f64::NAN), (u64::MAX, u64::MAX, f64::INFINITY), (1, u64::MAX, -1.0)];
     for (hits, trials, confidence) in nonsense {
         let limits = Limits::of(hits, trials, confidence);
         let high = limits.high.unwrap_or(f64::MAX);
-        if !(limits.low >= 0.0 && limits.low <= high && high.is_finite()) {
-            return Err(format!("{limits:?} after {hits} of {trials} with {confidence}"));
-        }
+        assert!(
+            limits.low >= 0.0 && limits.low <= high && high.is_finite(),
+            "{limits:?} after {hits} of {trials} with {confidence}"
+        );
     }
-    Ok(format!(
-        "{} rows, and up to 2^62 of 2^64, where they are {widest:.3} times as wide as normal ones",
-        GREAT.len()
-    ))
 }

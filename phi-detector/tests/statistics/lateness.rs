@@ -25,11 +25,13 @@ fn late(calibration: &Calibration) -> Vec<u64> {
 }
 
 /// A heartbeat counts as late exactly if it comes after the horizon.
-pub(crate) fn heartbeats_are_late_where_the_horizon_was() -> Result<String, String> {
+#[test]
+pub(crate) fn heartbeats_are_late_where_the_horizon_was() {
     let mut rng = Rng::new(4);
     let thresholds = thresholds(&[1e-6, 0.3, 1.0, 2.0, 3.0, 8.0, 100.0]);
-    let mut calibration = Calibration::new(&thresholds).map_err(|error| error.to_string())?;
-    let (mut detector, mut now) = (Detector::new(normal(20)), Time::ZERO);
+    let mut calibration = Calibration::new(&thresholds).unwrap();
+    let mut detector = Detector::new(normal(20));
+    let mut now = Time::ZERO;
     let mut counted = vec![0; thresholds.len()];
     let mut trials = 0;
     for beat in 0..60_000 {
@@ -43,6 +45,7 @@ pub(crate) fn heartbeats_are_late_where_the_horizon_was() -> Result<String, Stri
             (_, 2) => 100_000_000 + rng.below(3_000_000_000),
             _ => 90_000_000 + rng.below(20_000_000),
         };
+
         now = now + Duration::from_nanos(interval);
         if calibration.heartbeat(&mut detector, now) != Beat::First {
             trials += 1;
@@ -51,17 +54,16 @@ pub(crate) fn heartbeats_are_late_where_the_horizon_was() -> Result<String, Stri
             }
         }
         let all_counted = calibration.levels().iter().all(|level| level.heartbeats() == trials);
-        if late(&calibration) != counted || !all_counted {
-            return Err(format!("heartbeat {beat}: {calibration:?}, and not {counted:?} late"));
-        }
+        assert_eq!(late(&calibration), counted);
+        assert!(all_counted, "heartbeat {beat}: {calibration:?}, and not {counted:?} late");
     }
-    Ok(format!("{trials} heartbeats, of which {counted:?} were late"))
 }
 
 /// Stale heartbeats do not count, nor does the first of a generation, nor one whose interval is unknown
 /// because the clock went back.
-pub(crate) fn stale_heartbeats_are_no_trials() -> Result<String, String> {
-    let mut calibration = Calibration::new(&thresholds(&[1.0])).map_err(|error| error.to_string())?;
+#[test]
+pub(crate) fn stale_heartbeats_are_no_trials() {
+    let mut calibration = Calibration::new(&thresholds(&[1.0])).unwrap();
     let mut detector = Detector::new(normal(20));
     let ms = |count| Time::ZERO + Duration::from_millis(count);
     let at = |generation, sequence| Stamp { generation, sequence };
@@ -79,15 +81,15 @@ pub(crate) fn stale_heartbeats_are_no_trials() -> Result<String, String> {
         calibration.stamped(&mut detector, now, stamp);
         trials.extend(calibration.levels().iter().map(|level| (level.heartbeats(), level.late())));
     }
-    if trials != [(0, 0), (1, 0), (1, 0), (1, 0), (1, 0), (1, 0), (2, 0), (3, 1)] {
-        return Err(format!("trials and late ones were {trials:?}"));
-    }
-    Ok("3 trials in 8 heartbeats".into())
+    assert_eq!(trials, [(0, 0), (1, 0), (1, 0), (1, 0), (1, 0), (1, 0), (2, 0), (3, 1)]);
 }
 
-pub(crate) fn counts_merge_by_threshold() -> Result<String, String> {
-    let new = |all: &[f64]| Calibration::new(&thresholds(all)).map_err(|error| error.to_string());
-    let (mut one, mut other, mut both) = (new(&[1.0, 2.0])?, new(&[1.0, 2.0])?, new(&[1.0, 2.0])?);
+#[test]
+fn counts_merge_by_threshold() {
+    let new = |all: &[f64]| Calibration::new(&thresholds(all)).unwrap();
+    let mut one = new(&[1.0, 2.0]);
+    let mut other = new(&[1.0, 2.0]);
+    let mut both = new(&[1.0, 2.0]);
     for (index, phi) in [0.5, 1.0, 1.5, f64::NAN, 2.0, f64::INFINITY, 3.0].into_iter().enumerate() {
         if index % 2 == 0 {
             one.count(phi);
@@ -96,15 +98,13 @@ pub(crate) fn counts_merge_by_threshold() -> Result<String, String> {
         }
         both.count(phi);
     }
-    one.merge(&other).map_err(|error| error.to_string())?;
-    let refused = one.merge(&new(&[1.0, 2.5])?).and_then(|()| one.merge(&both));
-    if one != both || late(&one) != [5, 3] || refused != Err(CalibrationError::Others) {
-        return Err(format!("{one:?}, and not {both:?}; {refused:?}"));
-    }
-    let none = Calibration::new(&[]);
-    let many = Calibration::new(&thresholds(&[1.0; 65]));
-    if none.is_ok() || many != Err(CalibrationError::Levels { levels: 65 }) {
-        return Err("no thresholds, or too many, were taken".into());
-    }
-    Ok("7 heartbeats by two".into())
+
+    one.merge(&other).unwrap();
+    let refused = one.merge(&new(&[1.0, 2.5]));
+    assert_eq!(one, both);
+    assert_eq!(late(&one), [5, 3]);
+    assert_eq!(refused, Err(CalibrationError::Others));
+
+    assert_eq!(Calibration::new(&[]), Err(CalibrationError::Levels { levels: 0 }));
+    assert_eq!(Calibration::new(&thresholds(&[1.0; 65])), Err(CalibrationError::Levels { levels: 65 }));
 }

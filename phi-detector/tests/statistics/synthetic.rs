@@ -7,9 +7,9 @@ use quorate_phi_detector::trace::{Arrival, Loss, Pace, Spread, Stalls, Trace, Tr
 
 const BEATS: usize = 20_000;
 
-fn arrivals(config: &TraceConfig, seed: u64) -> Result<Vec<Arrival>, String> {
-    let trace = Trace::new(config.clone(), seed).map_err(|error| error.to_string())?;
-    Ok(trace.take(BEATS).collect())
+fn arrivals(config: &TraceConfig, seed: u64) -> Vec<Arrival> {
+    let trace = Trace::new(config.clone(), seed).unwrap();
+    trace.take(BEATS).collect()
 }
 
 fn named() -> [(&'static str, TraceConfig); 4] {
@@ -21,39 +21,38 @@ fn named() -> [(&'static str, TraceConfig); 4] {
     ]
 }
 
-pub(crate) fn traces_are_the_same_from_the_same_seed() -> Result<String, String> {
-    let mut reached = vec![];
+#[test]
+fn traces_are_the_same_from_the_same_seed() {
     for (name, config) in named() {
-        let heartbeats = arrivals(&config, 1)?;
-        if heartbeats != arrivals(&config, 1)? || heartbeats == arrivals(&config, 2)? {
-            return Err(format!("{name}: seeds do not decide"));
-        }
-        let is_whole = heartbeats.len() == BEATS
-            && heartbeats.is_sorted_by_key(|heartbeat| heartbeat.at)
-            && heartbeats.iter().all(|heartbeat| heartbeat.sent <= heartbeat.at);
+        let heartbeats = arrivals(&config, 1);
+        assert_eq!(heartbeats, arrivals(&config, 1), "{name}");
+        assert_ne!(heartbeats, arrivals(&config, 2), "{name}");
+        assert_eq!(heartbeats.len(), BEATS, "{name}");
+        assert!(heartbeats.is_sorted_by_key(|heartbeat| heartbeat.at), "{name}");
+        assert!(heartbeats.iter().all(|heartbeat| heartbeat.sent <= heartbeat.at), "{name}");
+
         let mut sent = heartbeats.clone();
         sent.sort_by_key(|heartbeat| heartbeat.stamp);
-        if !is_whole || !sent.is_sorted_by(|one, other| one.stamp < other.stamp && one.sent < other.sent) {
-            return Err(format!("{name}: not in order"));
-        }
+        assert!(
+            sent.is_sorted_by(|one, other| one.stamp < other.stamp && one.sent < other.sent),
+            "{name}: not in order"
+        );
+
         // A change of one part does not affect the others.
-        let lossless = arrivals(&TraceConfig { loss: Loss::default(), ..config }, 1)?;
+        let lossless = arrivals(&TraceConfig { loss: Loss::default(), ..config }, 1);
         let kept = heartbeats.iter().filter(|heartbeat| lossless.contains(heartbeat)).take(500).count();
-        if kept != 500
-            || lossless.iter().map(|heartbeat| heartbeat.stamp.sequence).max() != Some(BEATS as u64)
-        {
-            return Err(format!("{name}: losses move other heartbeats"));
-        }
-        let last = heartbeats.iter().map(|heartbeat| heartbeat.stamp.sequence).max().unwrap_or(0);
-        let overtaken =
-            heartbeats.windows(2).filter(|pair| matches!(pair, [one, other] if one.stamp > other.stamp));
-        reached.push(format!("{name} lost {}, {} overtaken", last - BEATS as u64, overtaken.count()));
+        assert_eq!(kept, 500, "{name}");
+        assert_eq!(
+            lossless.iter().map(|heartbeat| heartbeat.stamp.sequence).max(),
+            Some(BEATS as u64),
+            "{name}"
+        );
     }
-    Ok(reached.join("; "))
 }
 
 /// Means and deviations, each within five standard errors. One in a million seeds would fail.
-pub(crate) fn traces_are_distributed_as_they_say() -> Result<String, String> {
+#[test]
+fn traces_are_distributed_as_they_say() {
     let ms = Duration::from_millis;
     let half = 0.5_f64;
     // Each distribution with its mean and standard deviation in milliseconds.
@@ -72,7 +71,7 @@ pub(crate) fn traces_are_distributed_as_they_say() -> Result<String, String> {
     let count = f64::from(u32::try_from(BEATS).unwrap_or(0));
     for (spread, mean, deviation) in spreads {
         let config = TraceConfig { interval: ms(1_000), jitter: vec![spread], ..TraceConfig::default() };
-        let jitter: Vec<f64> = arrivals(&config, 5)?
+        let jitter: Vec<f64> = arrivals(&config, 5)
             .iter()
             .map(|heartbeat| heartbeat.at.since(heartbeat.sent).as_secs_f64() * 1e3)
             .collect();
@@ -80,17 +79,18 @@ pub(crate) fn traces_are_distributed_as_they_say() -> Result<String, String> {
         let strays = (jitter.iter().map(|jitter| (jitter - mean).powi(2)).sum::<f64>() / count).sqrt();
         // The deviation of the Pareto sample varies a lot, because of its heavy tail.
         let near = (found - mean).abs() <= 5.0 * deviation / count.sqrt() + 1e-6;
-        if !near || (strays - deviation).abs() > 0.1 * deviation + 1e-6 {
-            return Err(format!("{spread:?} has a mean of {found} and a deviation of {strays}"));
-        }
+        assert!(near, "{spread:?} has a mean of {found} and a deviation of {strays}");
+        assert!(
+            (strays - deviation).abs() <= 0.1 * deviation + 1e-6,
+            "{spread:?} has a mean of {found} and a deviation of {strays}"
+        );
     }
-    Ok(format!("{} distributions of {BEATS} heartbeats", spreads.len()))
 }
 
 /// A sender sends its heartbeats in order and never two at once, however late it is and however short its
 /// sleep.
-pub(crate) fn heartbeats_leave_in_order() -> Result<String, String> {
-    let mut closest = vec![];
+#[test]
+fn heartbeats_leave_in_order() {
     for (pace, interval, width) in [
         (Pace::Ticks, 100_000_000, 500_000_000),
         (Pace::Sleeps, 100_000_000, 500_000_000),
@@ -98,22 +98,18 @@ pub(crate) fn heartbeats_leave_in_order() -> Result<String, String> {
     ] {
         let [interval, width] = [interval, width].map(Duration::from_nanos);
         let slack = Spread::Uniform { width };
-        let mut sent = arrivals(&TraceConfig { pace, slack, interval, ..TraceConfig::default() }, 3)?;
+        let mut sent = arrivals(&TraceConfig { pace, slack, interval, ..TraceConfig::default() }, 3);
         sent.sort_by_key(|heartbeat| heartbeat.stamp.sequence);
         let apart = sent.windows(2).map(|pair| pair[1].sent.since(pair[0].sent)).min().unwrap_or_default();
-        if apart.is_zero() {
-            return Err(format!("two are sent at once with {pace:?}, {interval:?} and {width:?}"));
-        }
-        closest.push(apart);
+        assert!(!apart.is_zero(), "two are sent at once with {pace:?}, {interval:?} and {width:?}");
     }
-    Ok(format!("{closest:?} apart at least"))
 }
 
-pub(crate) fn losses_and_stalls_are_as_frequent_as_they_say() -> Result<String, String> {
+#[test]
+pub(crate) fn losses_and_stalls_are_as_frequent_as_they_say() {
     let gilbert = Loss { begins: Chance::ppm(50_000), goes_on: Chance::ppm(750_000) };
     let config = TraceConfig { loss: gilbert, ..TraceConfig::default() };
-    let sequences: Vec<u64> =
-        arrivals(&config, 3)?.iter().map(|heartbeat| heartbeat.stamp.sequence).collect();
+    let sequences: Vec<u64> = arrivals(&config, 3).iter().map(|heartbeat| heartbeat.stamp.sequence).collect();
     let gaps: Vec<u64> = sequences
         .windows(2)
         .filter_map(|pair| if let [one, other] = pair { Some(other - one - 1) } else { None })
@@ -123,15 +119,15 @@ pub(crate) fn losses_and_stalls_are_as_frequent_as_they_say() -> Result<String, 
     // 5, and 4 ± 0.11 · 5.
     let lost: u64 = gaps.iter().sum();
     let bursts = gaps.len() as u64;
-    if !(845..=1_155).contains(&bursts) || lost * 100 < bursts * 345 || lost * 100 > bursts * 455 {
-        return Err(format!("{bursts} bursts of {lost} in all"));
-    }
+    assert!((845..=1_155).contains(&bursts), "{bursts} bursts of {lost} in all");
+    assert!(lost * 100 >= bursts * 345, "{bursts} bursts of {lost} in all");
+    assert!(lost * 100 <= bursts * 455, "{bursts} bursts of {lost} in all");
+
     // Ticks that pass during a stall are skipped.
     let stalls =
         Stalls { chance: Chance::ppm(100_000), length: Spread::Uniform { width: Duration::from_secs(5) } };
-    let mut skipped = 0;
     for pace in [Pace::Ticks, Pace::Sleeps] {
-        let stalled = arrivals(&TraceConfig { stalls, pace, ..TraceConfig::default() }, 3)?;
+        let stalled = arrivals(&TraceConfig { stalls, pace, ..TraceConfig::default() }, 3);
         let is_numbered =
             stalled.iter().zip(1..).all(|(heartbeat, number)| heartbeat.stamp.sequence == number);
         let took =
@@ -139,26 +135,25 @@ pub(crate) fn losses_and_stalls_are_as_frequent_as_they_say() -> Result<String, 
         // With `Ticks`, a stall of x seconds costs ⌊x⌋ ticks, 2 on average; with `Sleeps`, 2.5 seconds. Each
         // ± 5 deviations, of 1.6 s and √1,800 of them.
         let costs = if pace == Pace::Ticks { 4_000 } else { 5_000 };
-        if !is_numbered || took.abs_diff(20_000 + costs) > 340 {
-            return Err(format!("{pace:?}: numbered: {is_numbered}, {took} seconds"));
-        }
-        skipped = skipped.max(took - 20_000);
+        assert!(is_numbered, "{pace:?}: numbered: {is_numbered}, {took} seconds");
+        assert!(took.abs_diff(20_000 + costs) <= 340, "{pace:?}: numbered: {is_numbered}, {took} seconds");
     }
-    Ok(format!("{bursts} bursts of {lost} in all; stalls of {skipped} seconds in all"))
 }
 
-pub(crate) fn crashes_drift_and_nonsense_are_met() -> Result<String, String> {
+#[test]
+fn crashes_drift_and_nonsense_are_met() {
     let seconds = |count| Time::ZERO + Duration::from_secs(count);
     let drifting = TraceConfig { drift_ppm: -50_000, crash: Some(seconds(950)), ..TraceConfig::default() };
-    let heartbeats = arrivals(&drifting, 1)?;
+    let heartbeats = arrivals(&drifting, 1);
     let last = heartbeats.last().map(|heartbeat| (heartbeat.at, heartbeat.stamp.sequence));
-    if last != Some((Time::from_nanos(949_050_000_000), 999)) {
-        return Err(format!("the last before the crash was {last:?}"));
-    }
+    assert_eq!(last, Some((Time::from_nanos(949_050_000_000), 999)));
+
     let certain = Loss { begins: Chance::ALWAYS, goes_on: Chance::ALWAYS };
-    if !arrivals(&TraceConfig { loss: certain, ..TraceConfig::default() }, 1)?.is_empty() {
-        return Err("a heartbeat came where all are lost".into());
-    }
+    assert!(
+        arrivals(&TraceConfig { loss: certain, ..TraceConfig::default() }, 1).is_empty(),
+        "a heartbeat came where all are lost"
+    );
+
     let day = Spread::LONGEST;
     let endless = TraceConfig {
         interval: day,
@@ -166,25 +161,27 @@ pub(crate) fn crashes_drift_and_nonsense_are_met() -> Result<String, String> {
         drift_ppm: TraceConfig::DRIFT_PPM_MAX,
         ..TraceConfig::default()
     };
-    let ends = Trace::new(endless, 1).map_err(|error| error.to_string())?.count();
+    let count = Trace::new(endless, 1).unwrap().take(1_000_000).count();
+    assert!(count < 1_000_000, "a trace ends with representable time");
+
     let refused = |config| Trace::new(config, 1).err();
     let long = day + Duration::from_nanos(1);
     let sane = TraceConfig::default;
-    let all = [
-        refused(TraceConfig { interval: Duration::ZERO, ..sane() }) == Some(TraceError::Interval),
-        refused(TraceConfig { transit: long, ..sane() }) == Some(TraceError::Span { span: long }),
-        refused(TraceConfig { jitter: vec![], ..sane() }) == Some(TraceError::Regimes { regimes: 0 }),
-        refused(TraceConfig { jitter: vec![Spread::None; 17], ..sane() })
-            == Some(TraceError::Regimes { regimes: 17 }),
-        refused(TraceConfig { drift_ppm: i32::MIN, ..sane() }) == Some(TraceError::Drift { ppm: i32::MIN }),
-        refused(TraceConfig { slack: Spread::Pareto { scale: day, shape: 0.0 }, ..sane() })
-            == Some(TraceError::Shape { shape: 0.0 }),
-        refused(TraceConfig { slack: Spread::LogNormal { median: day, sigma: f64::NAN }, ..sane() })
-            .is_some(),
-    ];
-    if all.contains(&false) {
-        return Err(format!("what was refused: {all:?}"));
+    assert_eq!(refused(TraceConfig { interval: Duration::ZERO, ..sane() }), Some(TraceError::Interval));
+    assert_eq!(refused(TraceConfig { transit: long, ..sane() }), Some(TraceError::Span { span: long }));
+    for regimes in [0, 17] {
+        let jitter = vec![Spread::None; regimes];
+        assert_eq!(refused(TraceConfig { jitter, ..sane() }), Some(TraceError::Regimes { regimes }));
     }
+    assert_eq!(
+        refused(TraceConfig { drift_ppm: i32::MIN, ..sane() }),
+        Some(TraceError::Drift { ppm: i32::MIN })
+    );
+    let slack = Spread::Pareto { scale: day, shape: 0.0 };
+    assert_eq!(refused(TraceConfig { slack, ..sane() }), Some(TraceError::Shape { shape: 0.0 }));
+    let slack = Spread::LogNormal { median: day, sigma: f64::NAN };
+    assert!(refused(TraceConfig { slack, ..sane() }).is_some());
+
     // Every configuration that is not rejected generates heartbeats in order.
     let mut rng = Rng::new(6);
     for seed in 0..200 {
@@ -197,10 +194,10 @@ pub(crate) fn crashes_drift_and_nonsense_are_met() -> Result<String, String> {
             regime: any(40).min(day),
             ..sane()
         };
-        let trace = Trace::new(config, seed).map_err(|error| error.to_string())?;
-        if !trace.take(300).collect::<Vec<_>>().is_sorted_by_key(|heartbeat| heartbeat.at) {
-            return Err(format!("seed {seed}: not in order"));
-        }
+        let trace = Trace::new(config, seed).unwrap();
+        assert!(
+            trace.take(300).collect::<Vec<_>>().is_sorted_by_key(|heartbeat| heartbeat.at),
+            "seed {seed}: not in order"
+        );
     }
-    Ok(format!("a trace of days ends after {ends} heartbeats; 200 configurations of any size"))
 }

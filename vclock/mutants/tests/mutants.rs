@@ -23,11 +23,11 @@ mod invariants;
 #[path = "../../tests/text/logs.rs"]
 mod logs;
 #[path = "../../tests/broadcast/overload.rs"]
-mod overload_tests;
+mod overload;
 #[path = "../../tests/text/parse.rs"]
 mod parse;
 #[path = "../../tests/broadcast/rules.rs"]
-mod rules_tests;
+mod rules;
 #[path = "../../tests/text/serial.rs"]
 mod serial;
 #[path = "../../tests/sets/siblings.rs"]
@@ -37,37 +37,10 @@ mod time;
 
 use group::Group;
 use quorate_sim::hunt::{Generator, Hunt, Seeded};
-use quorate_vclock::mutants::{self, Check, plant};
-
-/// Gives tests that fail by panicking the signature of the others.
-macro_rules! checks {
-    ($module:ident: $($test:ident,)*) => {$(
-        pub(crate) fn $test() -> Result<String, String> {
-            crate::$module::$test();
-            Ok(String::new())
-        }
-    )*};
-}
-
-mod rules {
-    checks! { rules_tests:
-        a_state_that_would_take_something_back_is_not_taken_without_it,
-    }
-}
-
-mod overload {
-    checks! { overload_tests:
-        a_returning_member_is_sent_little_more_than_it_lacks,
-        lost_messages_are_repaired_promptly,
-        queued_messages_are_not_requested_from_another_member,
-        a_slow_link_is_bypassed,
-        a_burst_does_not_overflow_the_send_queue,
-        the_send_window_does_not_slow_a_fast_link,
-    }
-}
+use quorate_vclock::mutants::{self, plant};
 
 /// The tests that `mutants.toml` names.
-const TESTS: &[(&str, Check)] = quorate_vclock::named_tests!();
+const TESTS: &[(&str, fn())] = quorate_vclock::named_tests!();
 
 /// Mutants of the broadcast machine, and the invariants that catch each in simulated groups.
 const MACHINE: &[(&str, &[&str])] = &[

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use quorate_machine::{Lab, NodeId};
 use quorate_vclock::{
     VClock,
-    broadcast::{Broadcast, Command, Config, Content, Event, Image, Message, Origin, Status},
+    broadcast::{Broadcast, Command, Config, Content, Event, Image, Message, Origin},
 };
 
 const MEMBERS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
@@ -33,20 +33,20 @@ struct Group {
 }
 
 impl Group {
-    fn new(change: impl Fn(&mut Config)) -> Result<Self, String> {
+    fn new(change: impl Fn(&mut Config)) -> Self {
         let mut group = Self { lab: Lab::new(), emitted: BTreeMap::new() };
         for id in MEMBERS {
             let mut config = config(id, 1);
             change(&mut config);
-            group.start(id, config)?;
+            group.start(id, config);
         }
         group.work(1);
-        Ok(group)
+        group
     }
 
-    fn start(&mut self, id: NodeId, config: Config) -> Result<(), String> {
+    fn start(&mut self, id: NodeId, config: Config) {
         self.emitted.remove(&id);
-        self.lab.start(id, config).map_err(|error| error.to_string())
+        self.lab.start(id, config).unwrap();
     }
 
     fn next_event(&mut self, within: Duration) -> Option<Event> {
@@ -97,26 +97,25 @@ impl Group {
     }
 
     /// Every member has delivered every message, and the stores are empty.
-    fn is_whole(&self) -> Result<(), String> {
+    fn assert_converged(&self) {
         let all: Vec<_> = MEMBERS.iter().filter_map(|id| self.lab.node(*id)).map(Broadcast::status).collect();
-        let Some(first) = all.first() else { return Err("no member is up".to_owned()) };
-        // Messages that wait for lost ones stay. They take at most half of a store, and the last batch.
-        let is_wrong = |status: &&Status| {
-            status.delivered != first.delivered
-                || status.store_entries > status.waiting
-                || status.store_bytes > STORE / 2 + 2_000
-        };
-        all.iter().find(is_wrong).map_or(Ok(()), |status| Err(format!("{status:?} beside {first:?}")))
+        assert_eq!(all.len(), MEMBERS.len());
+        for status in &all {
+            assert_eq!(status.delivered, all[0].delivered);
+            // Messages that wait for lost ones stay. They take at most half of a store, and the last batch.
+            assert!(status.store_entries <= status.waiting, "{status:?}");
+            assert!(status.store_bytes <= STORE / 2 + 2_000, "{status:?}");
+        }
     }
 }
 
 /// Members whose stores filled up during a partition deliver all messages when it heals. This holds even if
 /// they reconnect in pairs first, so that all stores are full and no message is on every node.
-pub(crate) fn full_stores_empty_when_members_meet() -> Result<String, String> {
-    let mut accepted = 0;
+#[test]
+pub(crate) fn full_stores_empty_when_members_meet() {
     // The nodes may also be started again with smaller limits in between.
     for (store_bytes_max, repair_bytes_max) in [(STORE, STORE), (STORE / 5, 1)] {
-        let mut group = Group::new(|_| ())?;
+        let mut group = Group::new(|_| ());
         let pairs = |from: NodeId, to: NodeId, _: &Message| (from.0 <= 2) != (to.0 <= 2);
         group.lab.lose(pairs);
         // In each pair, the first message comes from the member with the higher id, which is not
@@ -125,24 +124,28 @@ pub(crate) fn full_stores_empty_when_members_meet() -> Result<String, String> {
             group.fill_with(id, 1);
             group.work(1);
         }
+
         group.lab.lose(|_, _, _| true);
-        accepted += MEMBERS.iter().map(|id| group.fill(*id)).sum::<usize>();
+        for id in MEMBERS {
+            group.fill(id);
+        }
         group.lab.lose(pairs);
         group.work(20);
+
         for id in MEMBERS {
-            group.start(id, Config { store_bytes_max, repair_bytes_max, ..config(id, 1) })?;
+            group.start(id, Config { store_bytes_max, repair_bytes_max, ..config(id, 1) });
         }
         group.lab.lose(|_, _, _| false);
         group.work(120);
-        group.is_whole()?;
+        group.assert_converged();
     }
-    Ok(format!("{accepted} messages"))
 }
 
 /// If a disk is lost with the first of many messages, the others are never delivered. They use capacity, but
 /// leave enough for progress.
-pub(crate) fn messages_without_their_causes_block_no_member() -> Result<String, String> {
-    let mut group = Group::new(|_| ())?;
+#[test]
+pub(crate) fn messages_without_their_causes_block_no_member() {
+    let mut group = Group::new(|_| ());
     let lost = NodeId(4);
     for birth in 2..6 {
         // No peer receives its first message or learns of it.
@@ -155,63 +158,61 @@ pub(crate) fn messages_without_their_causes_block_no_member() -> Result<String, 
         });
         group.fill(lost);
         group.lab.replace_disk(lost, Image::default());
-        group.start(lost, config(lost, birth))?;
+        group.start(lost, config(lost, birth));
         group.lab.lose(|_, _, _| false);
         group.work(20);
-        group.is_whole()?;
+        group.assert_converged();
+
         for id in MEMBERS.into_iter().filter(|id| *id != lost) {
             let accepted = group.fill(id);
-            if accepted < 20 {
-                return Err(format!("{id} has room for {accepted} messages beside those that wait"));
-            }
+            assert!(accepted >= 20, "{id} has room for {accepted} messages beside those that wait");
             group.work(20);
-            group.is_whole()?;
+            group.assert_converged();
         }
     }
-    Ok("4 lost disks".to_owned())
 }
 
 /// A lost message is sent again even if it is larger than `repair_bytes_max`.
-pub(crate) fn the_largest_message_is_repaired() -> Result<String, String> {
-    let mut group = Group::new(|config| config.repair_bytes_max = 1)?;
+#[test]
+pub(crate) fn the_largest_message_is_repaired() {
+    let mut group = Group::new(|config| config.repair_bytes_max = 1);
     group.lab.lose(|_, _, message| match message {
         Message::Data { entries } => entries.iter().any(|entry| matches!(entry.payload, Content::Payload(_))),
         Message::Digest { .. } | Message::Snapshot { .. } => false,
     });
     group.accepts(MEMBERS[0], Command::Broadcast(vec![7; 1_000].into()));
     group.work(1);
+
     group.lab.lose(|_, _, _| false);
     group.work(10);
-    group.is_whole()?;
-    Ok(String::new())
+    group.assert_converged();
 }
 
 /// Membership changes are not delivered as messages, so the application's cut never includes the last ones.
-pub(crate) fn changes_of_members_do_not_fill_the_store() -> Result<String, String> {
-    let mut group = Group::new(|_| ())?;
+#[test]
+pub(crate) fn changes_of_members_do_not_fill_the_store() {
+    let mut group = Group::new(|_| ());
     for nth in 0..20 {
         for _ in 0..100 {
-            if !group.accepts(MEMBERS[0], Command::Admit(MEMBERS[1])) {
-                return Err(format!("rejected in round {nth}"));
-            }
+            assert!(group.accepts(MEMBERS[0], Command::Admit(MEMBERS[1])), "rejected in round {nth}");
         }
         group.work(3);
-        group.is_whole()?;
+        group.assert_converged();
     }
-    Ok("2000 changes".to_owned())
 }
 
 /// Partitioned members may all send their first messages, although their clocks then have more origins than
 /// allowed.
-pub(crate) fn first_messages_fit_into_full_clocks() -> Result<String, String> {
-    let mut group = Group::new(|config| config.origins_max = 2)?;
+#[test]
+pub(crate) fn first_messages_fit_into_full_clocks() {
+    let mut group = Group::new(|config| config.origins_max = 2);
     group.lab.lose(|_, _, _| true);
     for id in MEMBERS {
         group.fill_with(id, 1);
     }
+
     group.lab.lose(|_, _, _| false);
     group.work(10);
-    group.is_whole()?;
-    let all = group.lab.node(MEMBERS[0]).map_or(0, |node| node.delivered().len());
-    if all == MEMBERS.len() { Ok(String::new()) } else { Err(format!("{all} members have sent")) }
+    group.assert_converged();
+    assert_eq!(group.lab.node(MEMBERS[0]).unwrap().delivered().len(), MEMBERS.len());
 }

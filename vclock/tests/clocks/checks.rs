@@ -1,9 +1,6 @@
-//! Checks of vector clocks. Each returns a summary, or the violated property.
+//! Checks of vector clocks.
 
-use std::{
-    cmp::Ordering,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::Rng;
 use quorate_sim::depth;
@@ -33,48 +30,43 @@ fn relation(left: &BTreeMap<u8, u64>, right: &BTreeMap<u8, u64>) -> Causality {
 }
 
 /// For every pair of small clocks, `compare` agrees with a comparison of their entries.
-pub(crate) fn comparing_is_what_entries_say() -> Result<String, String> {
+#[test]
+pub(crate) fn comparing_is_what_entries_say() {
     let clocks = small();
-    let mut pairs = 0;
     for left in &clocks {
         for right in &clocks {
             let expected = relation(&function(left), &function(right));
             let descends = matches!(expected, Causality::Equal | Causality::After);
-            let ordering: Option<Ordering> = expected.ordering();
-            if left.compare(right) != expected
-                || left.descends(right) != descends
-                || left.partial_cmp(right) != ordering
-            {
-                return Err(format!("{left} is {} {right}, not {expected}", left.compare(right)));
-            }
-            pairs += 1;
+            assert_eq!(left.compare(right), expected, "{left} and {right}");
+            assert_eq!(left.descends(right), descends, "{left} and {right}");
+            assert_eq!(left.partial_cmp(right), expected.ordering(), "{left} and {right}");
         }
     }
-    Ok(format!("{pairs} pairs"))
 }
 
 /// A merge is at or above both clocks, and at or below every small clock that is above both.
-pub(crate) fn a_merge_is_the_least_upper_bound() -> Result<String, String> {
+#[test]
+pub(crate) fn a_merge_is_the_least_upper_bound() {
     let clocks = small();
-    let mut triples = 0;
     for left in &clocks {
         for right in &clocks {
             let mut join = left.clone();
             join.merge(right);
             for above in &clocks {
                 let bounds = above.descends(left) && above.descends(right);
-                if bounds != above.descends(&join) {
-                    return Err(format!("{left} and {right} are merged to {join}, see {above}"));
-                }
-                triples += 1;
+                assert_eq!(
+                    bounds,
+                    above.descends(&join),
+                    "{left} and {right} are merged to {join}, see {above}"
+                );
             }
         }
     }
-    Ok(format!("{triples} triples"))
 }
 
 /// All triples of small clocks satisfy the properties of a partial order and of a distributive lattice.
-pub(crate) fn small_clocks_are_a_distributive_lattice() -> Result<String, String> {
+#[test]
+fn small_clocks_are_a_distributive_lattice() {
     let clocks = small();
     let join = |left: &VClock<u8>, right: &VClock<u8>| {
         let mut join = left.clone();
@@ -86,59 +78,51 @@ pub(crate) fn small_clocks_are_a_distributive_lattice() -> Result<String, String
         meet.meet(right);
         meet
     };
-    let mut triples = 0;
+
     for a in clocks.iter().step_by(if depth::is_full() { 1 } else { 29 }) {
         for b in clocks.iter().step_by(if depth::is_full() { 1 } else { 3 }) {
-            let (a_or_b, a_and_b) = (join(a, b), meet(a, b));
-            let alone = [
-                a_or_b == join(b, a),
-                a_and_b == meet(b, a),
-                join(a, &a_and_b) == *a,
-                meet(a, &a_or_b) == *a,
-                a.compare(b) == b.compare(a).reversed(),
-                (a == b) == (a.descends(b) && b.descends(a)),
-                a.descends(&a_and_b) && a_or_b.descends(a),
-            ];
+            let a_or_b = join(a, b);
+            let a_and_b = meet(a, b);
+            assert_eq!(a_or_b, join(b, a));
+            assert_eq!(a_and_b, meet(b, a));
+            assert_eq!(join(a, &a_and_b), *a, "with {b}");
+            assert_eq!(meet(a, &a_or_b), *a, "with {b}");
+            assert_eq!(a.compare(b), b.compare(a).reversed(), "{a}, {b}");
+            assert_eq!(a == b, a.descends(b) && b.descends(a), "{a}, {b}");
+            assert!(a.descends(&a_and_b) && a_or_b.descends(a), "{a}, {b}");
+
             for c in &clocks {
-                let together = [
-                    join(&a_or_b, c) == join(a, &join(b, c)),
-                    meet(&a_and_b, c) == meet(a, &meet(b, c)),
-                    meet(&a_or_b, c) == join(&meet(a, c), &meet(b, c)),
-                    !(a.descends(b) && b.descends(c)) || a.descends(c),
-                    (a.descends(c) && b.descends(c)) == a_and_b.descends(c),
-                ];
-                if alone.contains(&false) || together.contains(&false) {
-                    return Err(format!("{a}, {b}, {c}: {alone:?} {together:?}"));
+                assert_eq!(join(&a_or_b, c), join(a, &join(b, c)), "{a}, {b}, {c}");
+                assert_eq!(meet(&a_and_b, c), meet(a, &meet(b, c)), "{a}, {b}, {c}");
+                assert_eq!(meet(&a_or_b, c), join(&meet(a, c), &meet(b, c)), "{a}, {b}, {c}");
+                assert_eq!(a.descends(c) && b.descends(c), a_and_b.descends(c), "{a}, {b}, {c}");
+                if a.descends(b) && b.descends(c) {
+                    assert!(a.descends(c), "{a}, {b}, {c}");
                 }
-                triples += 1;
             }
         }
     }
-    Ok(format!("{triples} triples"))
 }
 
 /// `diff` agrees with the difference of the two clocks as functions.
-pub(crate) fn a_diff_is_what_the_other_lacks() -> Result<String, String> {
+#[test]
+fn a_diff_is_what_the_other_lacks() {
     let clocks = small();
-    let mut ranges = 0;
     for left in &clocks {
         for right in &clocks {
             let lacking = |dot: &Dot<u8>| left.contains(dot) && !right.contains(dot);
             let dots = (0..4).flat_map(|actor| (1..6).filter_map(move |counter| Dot::new(actor, counter)));
             let expected: Vec<_> = dots.filter(lacking).collect();
             let found: Vec<_> = left.diff(right).flat_map(|range| range.cloned().dots()).collect();
-            if found != expected {
-                return Err(format!("{right} lacks {found:?} of {left}, not {expected:?}"));
-            }
-            ranges += left.diff(right).count();
+            assert_eq!(found, expected, "{right} lacks {found:?} of {left}, not {expected:?}");
         }
     }
-    Ok(format!("{ranges} ranges"))
 }
 
 /// In random executions, one event happened before another exactly if its clock is before the other's.
 /// Compared with the transitive closure of program order and messages (Mattern 1988, theorem 10; Fidge 1988).
-pub(crate) fn clocks_are_happened_before() -> Result<String, String> {
+#[test]
+fn clocks_are_happened_before() {
     let mut found = BTreeMap::new();
     for seed in 0..40 {
         for (left, right) in Execution::random(seed, 5, 60).pairs() {
@@ -149,13 +133,11 @@ pub(crate) fn clocks_are_happened_before() -> Result<String, String> {
                 (false, false) => Causality::Concurrent,
             };
             let said = left.clock.compare(&right.clock);
-            if said != expected {
-                return Err(format!("seed {seed}: {} is {said} {}, not {expected}", left.dot, right.dot));
-            }
+            assert_eq!(said, expected, "seed {seed}: {} is {said} {}, not {expected}", left.dot, right.dot);
             *found.entry(expected.to_string()).or_insert(0) += 1;
         }
     }
-    if found.len() < 4 { Err(format!("only {found:?}")) } else { Ok(format!("{found:?}")) }
+    assert_eq!(found.len(), 4, "only {found:?} occurred");
 }
 
 /// An event with its clock and its past: the set of itself and all events that happened before it.

@@ -1,4 +1,4 @@
-//! Checks of causal delivery and stability. Each returns a summary, or the violated property.
+//! Checks of causal delivery and stability.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,43 +43,40 @@ impl Group {
     }
 
     /// Delivers a random message that is on its way; in one of ten cases it also stays and arrives again.
-    fn hear(&mut self, rng: &mut Rng) -> Result<(), String> {
+    fn hear(&mut self, rng: &mut Rng) {
         if self.under_way.is_empty() {
-            return Ok(());
+            return;
         }
         let pick = usize::try_from(rng.below(self.under_way.len() as u64)).unwrap_or(0);
         let (to, message) =
             if rng.below(10) == 0 { self.under_way[pick].clone() } else { self.under_way.swap_remove(pick) };
         let delivered = &mut self.delivered[to];
-        let received = self.buffers[to]
-            .receive(message, |message| delivered.push(message.dot))
-            .map_err(|full| full.to_string())?;
+        let received = self.buffers[to].receive(message, |message| delivered.push(message.dot)).unwrap();
         self.waited += usize::from(received == Received::Waiting);
-        Ok(())
     }
 
     /// Each node has delivered each message once, in an order that respects causality.
-    fn is_causal(&self) -> Result<(), String> {
+    fn assert_causal(&self) {
         for (node, delivered) in self.delivered.iter().enumerate() {
             let mut before = Past::new();
             for dot in delivered {
-                if !self.past[dot].is_subset(&before) {
-                    return Err(format!("node {node} delivers {dot} before something that it follows"));
-                }
-                if !before.insert(*dot) {
-                    return Err(format!("node {node} delivers {dot} twice"));
-                }
+                assert!(
+                    self.past[dot].is_subset(&before),
+                    "node {node} delivers {dot} before something that it follows"
+                );
+                assert!(before.insert(*dot), "node {node} delivers {dot} twice");
             }
         }
-        Ok(())
     }
 }
 
 /// Safety and liveness of causal delivery (Birman, Schiper and Stephenson 1991, §5.1), compared with sets of
 /// causes.
-pub(crate) fn delivery_is_a_linear_extension() -> Result<String, String> {
-    let (mut messages, mut waited) = (0, 0);
+#[test]
+pub(crate) fn delivery_is_a_linear_extension() {
+    let mut waited = 0;
     for seed in 0..depth::scaled(60) {
+        println!("seed {seed}");
         let mut rng = Rng::new(seed);
         let nodes = 2 + u8::try_from(seed % 4).unwrap_or(0);
         let mut group = Group::new(nodes);
@@ -87,33 +84,28 @@ pub(crate) fn delivery_is_a_linear_extension() -> Result<String, String> {
             let node = usize::try_from(rng.below(u64::from(nodes))).unwrap_or(0);
             group.send(node, payload);
             for _ in 0..rng.below(2 * u64::from(nodes)) {
-                group.hear(&mut rng)?;
+                group.hear(&mut rng);
             }
         }
         while !group.under_way.is_empty() {
-            group.hear(&mut rng)?;
+            group.hear(&mut rng);
         }
-        group.is_causal().map_err(|broken| format!("seed {seed}: {broken}"))?;
+
+        group.assert_causal();
         for (node, buffer) in group.buffers.iter().enumerate() {
-            if !buffer.is_empty() || group.delivered[node].len() != 200 || buffer.missing().count() > 0 {
-                return Err(format!(
-                    "seed {seed}: node {node} has delivered {}",
-                    group.delivered[node].len()
-                ));
-            }
+            assert!(buffer.is_empty(), "node {node}");
+            assert_eq!(buffer.missing().count(), 0, "node {node}");
+            assert_eq!(group.delivered[node].len(), 200, "node {node}");
         }
-        messages += 200;
         waited += group.waited;
     }
-    if waited == 0 {
-        return Err("no message was ever early".to_owned());
-    }
-    Ok(format!("{messages} messages, {waited} arrivals were early"))
+    assert_ne!(waited, 0, "no message was ever early");
 }
 
 /// After any arrivals, `missing` returns exactly the events that a message waits for and that have not
 /// arrived.
-pub(crate) fn missing_is_what_is_lacking() -> Result<String, String> {
+#[test]
+fn missing_is_what_is_lacking() {
     let mut asked = 0;
     for seed in 0..300 {
         let mut rng = Rng::new(seed);
@@ -121,8 +113,9 @@ pub(crate) fn missing_is_what_is_lacking() -> Result<String, String> {
         for payload in 0..30 {
             let node = usize::try_from(rng.below(3)).unwrap_or(0);
             group.send(node, payload);
-            group.hear(&mut rng)?;
+            group.hear(&mut rng);
         }
+
         for buffer in &group.buffers {
             let held: Past = buffer.waiting().map(|message| message.dot).collect();
             let mut lacking = Past::new();
@@ -136,23 +129,17 @@ pub(crate) fn missing_is_what_is_lacking() -> Result<String, String> {
                     (first.get()..=last.get()).filter_map(|counter| Dot::new(*actor, counter))
                 })
                 .collect();
-            if missing != lacking {
-                return Err(format!("seed {seed}: {missing:?} is missing, not {lacking:?}"));
-            }
+            assert_eq!(missing, lacking, "seed {seed}");
             asked += missing.len();
         }
     }
-    if asked == 0 {
-        Err("nothing was ever missing".to_owned())
-    } else {
-        Ok(format!("{asked} events missing"))
-    }
+    assert!(asked > 0, "nothing was ever missing");
 }
 
 /// The stable events are those in every member's row, in whatever order observations arrive, and never
 /// decrease.
-pub(crate) fn stable_is_what_every_row_has() -> Result<String, String> {
-    let (mut observations, mut advances) = (0, 0);
+#[test]
+pub(crate) fn stable_is_what_every_row_has() {
     for seed in 0..400 {
         let mut rng = Rng::new(seed);
         let mut matrix = MatrixClock::new(0..4_u8);
@@ -164,38 +151,43 @@ pub(crate) fn stable_is_what_every_row_has() -> Result<String, String> {
             match rng.below(20) {
                 0 => {
                     let removed = matrix.remove(&member).ok();
-                    if removed != rows.remove(&member) {
-                        return Err(format!("seed {seed}: {member} was removed with another row"));
-                    }
+                    assert_eq!(
+                        removed,
+                        rows.remove(&member),
+                        "seed {seed}: {member} was removed with another row"
+                    );
                 }
                 1 => {
                     // A new member starts from a state that includes all stable events.
                     seen.merge(&stable);
                     let new = !rows.contains_key(&member);
-                    if matrix.admit(member, seen.clone()).is_ok() != new {
-                        return Err(format!("seed {seed}: {member} was admitted wrongly"));
-                    }
+                    assert_eq!(
+                        matrix.admit(member, seen.clone()).is_ok(),
+                        new,
+                        "seed {seed}: {member} was admitted wrongly"
+                    );
                     rows.entry(member).or_insert(seen);
                 }
                 _ => {
                     let heard = matrix.observe(&member, &seen);
-                    if heard.is_ok() != rows.contains_key(&member) {
-                        return Err(format!("seed {seed}: {heard:?} of {member}"));
-                    }
+                    assert_eq!(
+                        heard.is_ok(),
+                        rows.contains_key(&member),
+                        "seed {seed}: {heard:?} of {member}"
+                    );
                     rows.entry(member).and_modify(|row| row.merge(&seen));
-                    observations += 1;
                 }
             }
+
             let all = VClock::meet_all(rows.values()).unwrap_or_else(|| stable.clone());
-            if !matrix.stable().descends(&stable) {
-                return Err(format!("seed {seed}: {} was stable, now {}", stable, matrix.stable()));
-            }
-            advances += usize::from(*matrix.stable() != stable);
+            assert!(
+                matrix.stable().descends(&stable),
+                "seed {seed}: {} was stable, now {}",
+                stable,
+                matrix.stable()
+            );
             stable = matrix.stable().clone();
-            if stable != all {
-                return Err(format!("seed {seed}: {stable} is stable, every row has {all}"));
-            }
+            assert_eq!(stable, all, "seed {seed}");
         }
     }
-    Ok(format!("{observations} observations, {advances} advances"))
 }

@@ -107,7 +107,8 @@ fn values_without_maps() {
 #[test]
 fn messages_and_records_of_the_broadcast() {
     let origin = Origin { node: NodeId(10), birth: 1 };
-    let (dot, cut) = (Dot::new(origin, 2).unwrap(), VClock::from([(origin, 1)]));
+    let dot = Dot::new(origin, 2).unwrap();
+    let cut = VClock::from([(origin, 1)]);
     let payload = Content::Payload("hello".into());
     let entries = vec![Arc::new(CausalMessage { dot, after: cut.clone(), payload })];
     let members: Members = serde_json::from_str(r#"{"changes":{"10":[{"by":null,"admits":true}]}}"#).unwrap();

@@ -1,8 +1,7 @@
-//! Checks that causal contexts behave like sets of dots. Each returns a summary, or the violated property.
+//! Checks that causal contexts behave like sets of dots.
 
 use std::{
     collections::BTreeSet,
-    fmt::Debug,
     hash::{DefaultHasher, Hash, Hasher},
 };
 
@@ -13,10 +12,6 @@ use quorate_vclock::{CausalContext, Causality, Dot, DotRange, VClock};
 type Context = CausalContext<u8>;
 /// A context as the mathematical object.
 type Dots = BTreeSet<(u8, u64)>;
-
-fn same<T: PartialEq + Debug>(what: &str, ours: &T, oracle: &T) -> Result<(), String> {
-    if ours == oracle { Ok(()) } else { Err(format!("{what}: {ours:?} where it is {oracle:?}")) }
-}
 
 fn dots(set: &Dots) -> impl Iterator<Item = Dot<u8>> {
     set.iter().filter_map(|(actor, counter)| Dot::new(*actor, *counter))
@@ -61,34 +56,40 @@ fn relation(left: &Dots, right: &Dots) -> Causality {
     }
 }
 
-/// Whether the context has exactly the dots of the set, in canonical form.
-fn denotes(context: &Context, set: &Dots) -> Result<(), String> {
-    same("dots", &pairs(context.ranges()), &set.iter().copied().collect())?;
-    let ours = context.ranges().map(|run| (*run.actor, run.first.get(), run.last.get())).collect();
-    same("runs", &ours, &runs(set))?;
-    same("exceptions", &pairs(context.exceptions()), &missing(set))?;
-    same("total", &context.total(), &(set.len() as u128))?;
-    same("contiguous", &context.is_contiguous(), &missing(set).is_empty())?;
+/// The context has exactly the dots of the set, in canonical form.
+fn assert_denotes(context: &Context, set: &Dots) {
+    assert_eq!(pairs(context.ranges()), set.iter().copied().collect::<Vec<_>>());
+    let ours: Vec<_> = context.ranges().map(|run| (*run.actor, run.first.get(), run.last.get())).collect();
+    assert_eq!(ours, runs(set));
+    assert_eq!(pairs(context.exceptions()), missing(set));
+    assert_eq!(context.total(), set.len() as u128);
+    assert_eq!(context.is_contiguous(), missing(set).is_empty());
+
     let floors = runs(set).into_iter().filter(|(_, first, _)| *first == 1);
-    same("floor", &context.floor(), &floors.map(|(actor, _, last)| (actor, last)).collect())?;
+    assert_eq!(context.floor(), floors.map(|(actor, _, last)| (actor, last)).collect());
     let rebuilt: Context = dots(set).collect::<Vec<_>>().into_iter().rev().collect();
-    same("rebuilt from the last to the first", context, &rebuilt)?;
-    same("hash", &hash(context), &hash(&rebuilt))
+    assert_eq!(*context, rebuilt, "rebuilt from the last to the first");
+    assert_eq!(hash(context), hash(&rebuilt));
 }
 
 /// All operations on two contexts agree with those on the sets.
-fn pair(left: (&Context, &Dots), right: (&Context, &Dots)) -> Result<(), String> {
-    same("comparing", &left.0.compare(right.0), &relation(left.1, right.1))?;
-    same("descending", &left.0.descends(right.0), &right.1.is_subset(left.1))?;
-    same("diff", &pairs(left.0.diff(right.0)), &left.1.difference(right.1).copied().collect())?;
-    let (mut union, mut both, mut rest) = (left.0.clone(), left.0.clone(), left.0.clone());
-    union.union(right.0);
-    denotes(&union, &left.1.union(right.1).copied().collect()).map_err(|why| format!("union, {why}"))?;
-    both.intersect(right.0);
-    denotes(&both, &left.1.intersection(right.1).copied().collect())
-        .map_err(|why| format!("intersection, {why}"))?;
-    rest.subtract(right.0).map_err(|error| error.to_string())?;
-    denotes(&rest, &left.1.difference(right.1).copied().collect()).map_err(|why| format!("difference, {why}"))
+fn pair((left, left_dots): (&Context, &Dots), (right, right_dots): (&Context, &Dots)) {
+    println!("{left} and {right}");
+    assert_eq!(left.compare(right), relation(left_dots, right_dots));
+    assert_eq!(left.descends(right), right_dots.is_subset(left_dots));
+    assert_eq!(pairs(left.diff(right)), Vec::from_iter(left_dots - right_dots));
+
+    let mut union = left.clone();
+    union.union(right);
+    assert_denotes(&union, &(left_dots | right_dots));
+
+    let mut both = left.clone();
+    both.intersect(right);
+    assert_denotes(&both, &(left_dots & right_dots));
+
+    let mut rest = left.clone();
+    rest.subtract(right).unwrap();
+    assert_denotes(&rest, &(left_dots - right_dots));
 }
 
 /// Two actors: all sets of the first two events of one, and of the three events around the end of a block of
@@ -97,24 +98,23 @@ fn small() -> Vec<Dots> {
     let set = |n: u64| {
         let first = (0..2).filter(move |bit| n >> bit & 1 == 1).map(|bit| (0, bit + 1));
         let second = (0..3).filter(move |bit| n >> (2 + bit) & 1 == 1).map(|bit| (1, bit + 64));
-        let before = (1..64).filter(move |_| n >> 5 == 1).map(|counter| (1, counter));
+        let floor = if n >> 5 == 1 { 63 } else { 0 };
+        let before = (1..=floor).map(|counter| (1, counter));
         first.chain(second).chain(before).collect()
     };
     (0..64).map(set).collect()
 }
 
 /// Checks every pair of small contexts.
-pub(crate) fn small_contexts_are_sets_of_dots() -> Result<String, String> {
+#[test]
+pub(crate) fn small_contexts_are_sets_of_dots() {
     let sets = small();
     let contexts: Vec<Context> = sets.iter().map(|set| dots(set).collect()).collect();
-    let mut tried = 0;
     for left in contexts.iter().zip(&sets).step_by(if depth::is_full() { 1 } else { 97 }) {
         for right in contexts.iter().zip(&sets) {
-            pair(left, right).map_err(|why| format!("{} and {}: {why}", left.0, right.0))?;
-            tried += 1;
+            pair(left, right);
         }
     }
-    Ok(format!("{tried} pairs"))
 }
 
 /// Ranges of three actors, which may cross the end of a block and overlap.
@@ -133,8 +133,8 @@ fn draw(draw: &mut impl FnMut(u64) -> u64) -> Dots {
 }
 
 /// Random contexts and sets grow together, by dots and ranges.
-pub(crate) fn contexts_are_sets_of_dots() -> Result<String, String> {
-    let mut steps = 0;
+#[test]
+fn contexts_are_sets_of_dots() {
     for seed in 0..depth::scaled(40) {
         let mut rng = Rng::new(seed);
         // Sometimes use counters so far up that they are in another row.
@@ -143,53 +143,47 @@ pub(crate) fn contexts_are_sets_of_dots() -> Result<String, String> {
         let mut context: Context = dots(&set).collect();
         for _ in 0..12 {
             let more = draw(&mut below);
-            pair((&context, &set), (&dots(&more).collect(), &more))
-                .map_err(|why| format!("seed {seed}: {why}"))?;
+            pair((&context, &set), (&dots(&more).collect(), &more));
             if below(2) == 0 {
                 for (actor, first, last) in runs(&more) {
-                    let range = DotRange::new(actor, first, last).ok_or("no range")?;
-                    context.insert_range(range).map_err(|error| error.to_string())?;
+                    let range = DotRange::new(actor, first, last).expect("no range");
+                    context.insert_range(range).unwrap();
                 }
                 set.extend(&more);
             } else {
                 for dot in dots(&more) {
                     let news = set.insert((dot.actor, dot.counter.get()));
-                    same("news", &context.insert(dot), &news)?;
+                    assert_eq!(context.insert(dot), news);
                 }
             }
+
             for counter in 1..400 {
                 let held = Dot::new(0, counter).is_some_and(|dot| context.contains(&dot));
-                same("contains", &held, &set.contains(&(0, counter)))?;
+                assert_eq!(held, set.contains(&(0, counter)));
             }
-            denotes(&context, &set).map_err(|why| format!("seed {seed}: {why}"))?;
-            steps += 1;
+            assert_denotes(&context, &set);
         }
     }
-    Ok(format!("{steps} steps"))
 }
 
 /// Nine thousand events in random order, some of them twice, give the clock that has seen them all.
-pub(crate) fn gaps_close() -> Result<String, String> {
-    let (mut runs_max, mut repeated) = (0, 0_u32);
+#[test]
+pub(crate) fn gaps_close() {
     for seed in 0..4 {
         let mut rng = Rng::new(seed);
         let mut order: Vec<u64> = (1..=9000).collect();
         for at in (1..order.len()).rev() {
             order.swap(at, usize::try_from(rng.below(at as u64 + 1)).unwrap_or(0));
         }
+
         let mut context = Context::new();
         for counter in order {
-            let dot = Dot::new(7, counter).ok_or("no dot")?;
-            same("news", &context.insert(dot), &true)?;
+            let dot = Dot::new(7, counter).expect("no dot");
+            assert!(context.insert(dot), "{dot} is new");
             if rng.below(10) == 0 {
-                same("news of what was seen", &context.insert(dot), &false)?;
-                repeated += 1;
-            }
-            if counter % 100 == 0 {
-                runs_max = runs_max.max(context.ranges().count());
+                assert!(!context.insert(dot), "{dot} was seen");
             }
         }
-        same("all", &context, &VClock::from([(7, 9000)]).into())?;
+        assert_eq!(context, VClock::from([(7, 9000)]).into());
     }
-    Ok(format!("4 orders, {repeated} events repeated, up to {runs_max} runs at a time"))
 }

@@ -23,7 +23,8 @@ fn written<const N: usize>(writes: [(u64, &'static str); N]) -> Key {
 }
 
 fn synced(left: &Key, right: &Key) -> Key {
-    let (mut one, mut other) = (left.clone(), right.clone());
+    let mut one = left.clone();
+    let mut other = right.clone();
     one.sync(right);
     other.sync(left);
     assert_eq!(one, other, "syncing is the same from both sides");
@@ -61,7 +62,8 @@ fn a_context_may_know_more_than_the_replica() {
 
 #[test]
 fn syncing_an_older_stage_changes_nothing() {
-    let (older, newer) = (written([(0, "v1")]), written([(0, "v1"), (1, "v2")]));
+    let older = written([(0, "v1")]);
+    let newer = written([(0, "v1"), (1, "v2")]);
     assert_eq!(synced(&older, &newer), newer);
     assert_eq!(synced(&newer, &newer), newer);
     assert_eq!(synced(&Key::new(), &newer), newer);
@@ -73,7 +75,8 @@ fn syncing_an_older_stage_changes_nothing() {
 #[test]
 fn syncing_keeps_what_one_side_has_not_seen() {
     let first = written([(0, "v1")]);
-    let (mut left, mut right) = (first.clone(), first.clone());
+    let mut left = first.clone();
+    let mut right = first.clone();
     put(&mut left, &first.context(), "a", "v2");
     put(&mut right, &first.context(), "b", "v3");
     assert_eq!(left.compare(&right), Causality::Concurrent);

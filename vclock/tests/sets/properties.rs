@@ -28,7 +28,8 @@ impl Values for Contexts {
     }
 
     fn near(&self, g: &mut Gen, value: &Self::Value) -> Self::Value {
-        let (other, mut near) = (self.value(g), value.clone());
+        let other = self.value(g);
+        let mut near = value.clone();
         match below(g, 3) {
             0 => near.union(&other),
             1 => near.intersect(&other),

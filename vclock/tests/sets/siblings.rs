@@ -1,5 +1,4 @@
-//! Checks that siblings are exactly the values that no other write has overwritten. Each returns a summary,
-//! or the violated property.
+//! Checks that siblings are exactly the values that no other write has overwritten.
 
 use std::collections::BTreeMap;
 
@@ -89,43 +88,39 @@ impl Key {
         Self { ours: vec![Siblings::new(); replicas], oracle: vec![Oracle::default(); replicas], writes: 0 }
     }
 
-    fn put(&mut self, at: usize, read: &VClock<Replica>) -> Result<(), String> {
-        let actor = u8::try_from(at).map_err(|error| error.to_string())?;
+    fn put(&mut self, at: usize, read: &VClock<Replica>) {
+        let actor = u8::try_from(at).unwrap();
         self.writes += 1;
-        let dot = self.ours[at].update(read, actor, self.writes).map_err(|error| error.to_string())?;
+        let dot = self.ours[at].update(read, actor, self.writes).unwrap();
         let expected = self.oracle[at].update(&context(read), actor, self.writes);
-        if (dot.actor, dot.counter.get()) != expected {
-            return Err(format!("dot {dot} where it is {expected:?}"));
-        }
-        self.agree(at)
+        assert_eq!((dot.actor, dot.counter.get()), expected, "dot {dot} where it is {expected:?}");
+        self.agree(at);
     }
 
-    fn delete(&mut self, at: usize, read: &VClock<Replica>) -> Result<(), String> {
+    fn delete(&mut self, at: usize, read: &VClock<Replica>) {
         self.ours[at].discard(read);
         self.oracle[at].discard(&context(read));
-        self.agree(at)
+        self.agree(at);
     }
 
-    fn sync(&mut self, from: usize, to: usize) -> Result<(), String> {
-        let (ours, oracle) = (self.ours[from].clone(), self.oracle[from].clone());
+    fn sync(&mut self, from: usize, to: usize) {
+        let ours = self.ours[from].clone();
+        let oracle = self.oracle[from].clone();
         let mut owned = self.ours[to].clone();
         owned.sync_owned(ours.clone());
         self.ours[to].sync(&ours);
-        if owned != self.ours[to] {
-            return Err(format!("owned {owned:?}, borrowed {:?}", self.ours[to]));
-        }
+        assert_eq!(owned, self.ours[to]);
         self.oracle[to].sync(&oracle);
-        self.agree(to)
+        self.agree(to);
     }
 
-    fn agree(&self, at: usize) -> Result<(), String> {
-        let (ours, oracle) = (&self.ours[at], &self.oracle[at]);
-        if Oracle::of(ours) != *oracle
-            || ours.len() != oracle.live.len()
-            || ours.is_empty() != oracle.live.is_empty()
-        {
-            return Err(format!("{ours:?} where it is {oracle:?}"));
-        }
+    fn agree(&self, at: usize) {
+        let ours = &self.ours[at];
+        let oracle = &self.oracle[at];
+        assert_eq!(Oracle::of(ours), *oracle);
+        assert_eq!(ours.len(), oracle.live.len());
+        assert_eq!(ours.is_empty(), oracle.live.is_empty());
+
         for (other, theirs) in self.ours.iter().zip(&self.oracle) {
             let expected = match (oracle.at_most(theirs), theirs.at_most(oracle)) {
                 (true, true) => Causality::Equal,
@@ -133,22 +128,19 @@ impl Key {
                 (false, true) => Causality::After,
                 (false, false) => Causality::Concurrent,
             };
-            if ours.compare(other) != expected || ours.descends(other) != theirs.at_most(oracle) {
-                return Err(format!("{ours:?} is {} {other:?}, not {expected}", ours.compare(other)));
-            }
+            assert_eq!(ours.compare(other), expected, "{ours} and {other}");
+            assert_eq!(ours.descends(other), theirs.at_most(oracle), "{ours} and {other}");
         }
-        Ok(())
     }
 }
 
 /// Checks all sequences of five steps by two replicas.
-pub(crate) fn two_replicas_are_sets_of_dots() -> Result<String, String> {
+#[test]
+pub(crate) fn two_replicas_are_sets_of_dots() {
     let mut reached = vec![(Key::new(2), 0)];
-    let mut steps = 0;
     let level_max = if depth::is_full() { 4 } else { 2 };
     while let Some((key, level)) = reached.pop() {
         let mut step = |key: Key| {
-            steps += 1;
             if level < level_max {
                 reached.push((key, level + 1));
             }
@@ -159,59 +151,62 @@ pub(crate) fn two_replicas_are_sets_of_dots() -> Result<String, String> {
             // replica.
             for read in &reads {
                 let mut next = key.clone();
-                next.put(at, read)?;
+                next.put(at, read);
                 step(next);
             }
             let mut next = key.clone();
-            next.delete(at, &reads[1 + at])?;
+            next.delete(at, &reads[1 + at]);
             step(next);
             let mut next = key.clone();
-            next.sync(at, 1 - at)?;
+            next.sync(at, 1 - at);
             step(next);
         }
     }
-    Ok(format!("{steps} steps"))
 }
 
 /// Four replicas and clients with contexts that may be stale. At the end all replicas sync.
-pub(crate) fn replicas_are_sets_of_dots() -> Result<String, String> {
-    let (mut steps, mut siblings_max) = (0, 0);
+#[test]
+fn replicas_are_sets_of_dots() {
     for seed in 0..200 {
         let mut rng = Rng::new(seed);
         let mut below = |bound: usize| usize::try_from(rng.below(bound as u64)).unwrap_or(0);
         let mut key = Key::new(4);
         let mut reads = vec![VClock::new()];
         for _ in 0..60 {
-            let (at, read) = (below(4), reads[below(reads.len())].clone());
+            let at = below(4);
+            let read = reads[below(reads.len())].clone();
             match below(6) {
-                0 | 1 => key.put(at, &read)?,
-                2 => key.delete(at, &read)?,
+                0 | 1 => key.put(at, &read),
+                2 => key.delete(at, &read),
                 3 => reads.push(key.ours[at].context()),
-                _ => key.sync(at, (at + 1 + below(3)) % 4)?,
+                _ => key.sync(at, (at + 1 + below(3)) % 4),
             }
-            siblings_max = siblings_max.max(key.ours[at].len());
-            steps += 1;
         }
+
         for (from, to) in [(0, 1), (3, 2), (2, 1), (1, 0), (0, 3), (0, 2)] {
-            key.sync(from, to)?;
+            key.sync(from, to);
         }
-        if key.ours.iter().any(|ours| *ours != key.ours[0]) {
-            return Err(format!("seed {seed}: all have synced, and they differ: {:?}", key.ours));
-        }
+        assert!(
+            key.ours.iter().all(|ours| *ours == key.ours[0]),
+            "seed {seed}: all have synced, and they differ: {:?}",
+            key.ours
+        );
     }
-    Ok(format!("{steps} steps, up to {siblings_max} siblings"))
 }
 
 /// Three clients write in turn through two servers, each with the context of its last read. The number of
 /// siblings stays bounded, however seldom the servers sync.
-pub(crate) fn stale_writes_do_not_multiply() -> Result<String, String> {
-    let (mut most, mut rng) = (0, Rng::new(1));
+#[test]
+pub(crate) fn stale_writes_do_not_multiply() {
+    let mut most = 0;
+    let mut rng = Rng::new(1);
     let mut servers = [Ours::new(), Ours::new()];
     let mut read = [VClock::new(), VClock::new(), VClock::new()];
     for write in 0..1000_u64 {
-        let (client, at) = (usize::try_from(write % 3).unwrap_or(0), usize::from(rng.below(2) == 0));
+        let client = usize::try_from(write % 3).unwrap_or(0);
+        let at = usize::from(rng.below(2) == 0);
         let server = u8::try_from(at).unwrap_or(0);
-        servers[at].update(&read[client], server, write).map_err(|error| error.to_string())?;
+        servers[at].update(&read[client], server, write).unwrap();
         read[client] = servers[at].context();
         if rng.below(4) == 0 {
             let other = servers[at].clone();
@@ -219,35 +214,36 @@ pub(crate) fn stale_writes_do_not_multiply() -> Result<String, String> {
         }
         most = servers.iter().map(Siblings::len).fold(most, usize::max);
     }
+
     let [mut left, right] = servers;
     left.sync(&right);
-    if left.len() > 3 || most > 6 {
-        return Err(format!("{} siblings in the end, {most} on the way", left.len()));
-    }
-    Ok(format!("{} siblings in the end, {most} on the way", left.len()))
+    assert!(left.len() <= 3, "{left}");
+    assert!(most <= 6, "{most} siblings on the way");
 }
 
 /// Replica `a` writes five times and loses its disk, and a client has read these writes.
-pub(crate) fn a_replica_that_forgot_does_not_repeat_a_dot() -> Result<String, String> {
-    let (old, new) = (('a', 0), ('a', 1));
+#[test]
+pub(crate) fn a_replica_that_forgot_does_not_repeat_a_dot() {
+    let old = ('a', 0);
+    let new = ('a', 1);
     let mut elsewhere = Siblings::new();
     for value in ["v1", "v2", "v3", "v4", "v5"] {
-        elsewhere.update(&elsewhere.context(), old, value).map_err(|error| error.to_string())?;
+        elsewhere.update(&elsewhere.context(), old, value).unwrap();
     }
+
     let read = elsewhere.context();
     let mut lost = Siblings::new();
     let refused = lost.update(&read, old, "v6");
-    if refused != Err(UpdateError::Amnesia { value: "v6", held: 0, named: 5 }) || lost != Siblings::new() {
-        return Err(format!("{refused:?}, and {lost:?} is held"));
-    }
-    if lost.remembers(&old, &elsewhere.context()).is_ok() {
-        return Err("what comes from elsewhere is taken for known".to_owned());
-    }
-    let dot = lost.update(&read, new, "v6").map_err(|error| error.to_string())?;
+    assert_eq!(refused, Err(UpdateError::Amnesia { value: "v6", held: 0, named: 5 }));
+    assert_eq!(lost, Siblings::new());
+    assert!(
+        lost.remembers(&old, &elsewhere.context()).is_err(),
+        "what comes from elsewhere is taken for known"
+    );
+
+    let dot = lost.update(&read, new, "v6").unwrap();
     elsewhere.sync(&lost);
     let left: Vec<_> = elsewhere.values().collect();
-    if Some(dot) != Dot::new(new, 1) || left != [&"v6"] {
-        return Err(format!("{dot:?} is written, {left:?} is left"));
-    }
-    Ok("a new epoch, and the write is there".to_owned())
+    assert_eq!(Some(dot), Dot::new(new, 1));
+    assert_eq!(left, [&"v6"]);
 }

@@ -1,4 +1,4 @@
-//! Checks of the binary form. Each returns a summary, or the violated property.
+//! Checks of the binary form.
 
 use std::fmt::Debug;
 
@@ -9,43 +9,31 @@ use quorate_vclock::{
     wire::{Actor, Limits, Wire},
 };
 
-/// Whether the bytes can be decoded. If so, encoding the value must return the same bytes.
-fn is_canonical<T: Wire + Debug>(bytes: &[u8]) -> Result<bool, String> {
-    match T::decode(bytes, &Limits::default()) {
-        Ok(value) if value.to_bytes() == bytes => Ok(true),
-        Ok(value) => {
-            Err(format!("{bytes:02x?} decode to {value:?}, whose bytes are {:02x?}", value.to_bytes()))
-        }
-        Err(error) if error.offset <= bytes.len() => Ok(false),
-        Err(error) => Err(format!("{error}, of {} bytes", bytes.len())),
+/// If the bytes can be decoded, encoding the value must return the same bytes. Returns that value.
+fn assert_canonical<T: Wire + Debug>(bytes: &[u8]) -> Option<T> {
+    let decoded = T::decode(bytes, &Limits::default());
+    match &decoded {
+        Ok(value) => assert_eq!(value.to_bytes(), bytes, "{value:?}"),
+        Err(error) => assert!(error.offset <= bytes.len(), "{error}, of {bytes:02x?}"),
     }
+    decoded.ok()
 }
 
 /// The same for a clock, which must also equal the clock built from its entries.
-fn is_canonical_clock<A: Actor + Clone + Debug>(bytes: &[u8]) -> Result<bool, String> {
-    if !is_canonical::<VClock<A>>(bytes)? {
-        return Ok(false);
-    }
-    let clock = VClock::<A>::decode(bytes, &Limits::default()).map_err(|error| error.to_string())?;
-    let again: VClock<A> = clock.clone().into_iter().collect();
-    if again == clock { Ok(true) } else { Err(format!("{clock:?} is decoded, which should be {again:?}")) }
+fn assert_canonical_clock<A: Actor + Clone + Debug>(bytes: &[u8]) {
+    let Some(clock) = assert_canonical::<VClock<A>>(bytes) else { return };
+    let rebuilt: VClock<A> = clock.clone().into_iter().collect();
+    assert_eq!(clock, rebuilt);
 }
 
 /// The same for a context, which must also equal the context built from its ranges.
-fn is_canonical_context<A: Actor + Clone + Debug>(bytes: &[u8]) -> Result<bool, String> {
-    if !is_canonical::<CausalContext<A>>(bytes)? {
-        return Ok(false);
-    }
-    let context = CausalContext::<A>::decode(bytes, &Limits::default()).map_err(|error| error.to_string())?;
-    let mut again = CausalContext::new();
+fn assert_canonical_context(bytes: &[u8]) {
+    let Some(context) = assert_canonical::<CausalContext<u8>>(bytes) else { return };
+    let mut rebuilt = CausalContext::new();
     for range in context.ranges() {
-        again.insert_range(range.cloned()).map_err(|error| error.to_string())?;
+        rebuilt.insert_range(range.cloned()).unwrap();
     }
-    if again == context {
-        Ok(true)
-    } else {
-        Err(format!("{context:?} is decoded, which should be {again:?}"))
-    }
+    assert_eq!(context, rebuilt);
 }
 
 /// All strings of these symbols up to this length.
@@ -64,22 +52,20 @@ fn strings(symbols: &[u8], len_max: u32) -> impl Iterator<Item = Vec<u8>> {
 }
 
 /// Each string of up to nine selected bytes is rejected, or is the only encoding of a value.
-pub(crate) fn only_canonical_bytes_decode() -> Result<String, String> {
-    let (mut tried, mut values) = (0, 0);
+#[test]
+pub(crate) fn only_canonical_bytes_decode() {
     // 1 and 2 are counts, lengths, actors and counters; 0x80 starts longer numbers.
     for bytes in strings(&[0, 1, 2, 0x80], if depth::is_full() { 9 } else { 6 }) {
-        tried += 1;
-        values += u32::from(is_canonical_clock::<u8>(&bytes)?);
-        values += u32::from(is_canonical_clock::<String>(&bytes)?);
-        values += u32::from(is_canonical_clock::<[u8; 2]>(&bytes)?);
-        values += u32::from(is_canonical_context::<u8>(&bytes)?);
-        values += u32::from(is_canonical::<LamportStamp<u8>>(&bytes)?);
-        values += u32::from(is_canonical::<Siblings<u8, Vec<u8>>>(&bytes)?);
-        values += u32::from(is_canonical::<HlcStamp>(&bytes)?);
-        values += u32::from(is_canonical::<DotRange<(u8, Vec<u8>)>>(&bytes)?);
-        values += u32::from(is_canonical::<DenseClock<3>>(&bytes)?);
+        assert_canonical_clock::<u8>(&bytes);
+        assert_canonical_clock::<String>(&bytes);
+        assert_canonical_clock::<[u8; 2]>(&bytes);
+        assert_canonical_context(&bytes);
+        assert_canonical::<LamportStamp<u8>>(&bytes);
+        assert_canonical::<Siblings<u8, Vec<u8>>>(&bytes);
+        assert_canonical::<HlcStamp>(&bytes);
+        assert_canonical::<DotRange<(u8, Vec<u8>)>>(&bytes);
+        assert_canonical::<DenseClock<3>>(&bytes);
     }
-    Ok(format!("{values} values in {tried} strings"))
 }
 
 /// Clocks whose encodings contain every kind of part.
@@ -95,57 +81,46 @@ pub(crate) fn samples() -> Vec<VClock<u32>> {
 }
 
 /// After a flipped bit, decoding fails, or returns a different clock whose encoding is these bytes.
-pub(crate) fn no_flipped_bit_goes_unnoticed() -> Result<String, String> {
-    let (mut refused, mut other) = (0, 0);
+#[test]
+fn no_flipped_bit_goes_unnoticed() {
     for clock in samples() {
         let bytes = clock.to_bytes();
         for bit in 0..bytes.len() * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            if is_canonical::<VClock<u32>>(&flipped)? {
-                other += 1;
-            } else {
-                refused += 1;
-            }
-            if VClock::decode(&flipped, &Limits::default()).as_ref() == Ok(&clock) {
-                return Err(format!("{flipped:02x?} are {clock:?}, and so are {bytes:02x?}"));
-            }
+            let decoded = assert_canonical::<VClock<u32>>(&flipped);
+            assert_ne!(decoded.as_ref(), Some(&clock), "bit {bit}");
         }
     }
-    Ok(format!("{refused} of {} flipped bits are rejected", refused + other))
 }
 
 /// `encoded_len` is the length of the encoding.
-pub(crate) fn a_length_is_what_is_written() -> Result<String, String> {
-    let mut told = 0;
+#[test]
+fn a_length_is_what_is_written() {
     for clock in samples() {
-        same_length(&clock)?;
+        same_length(&clock);
         for dot in &clock {
             let dot = Dot { actor: *dot.actor, counter: dot.counter };
-            same_length(&dot)?;
+            same_length(&dot);
             same_length(&DotRange {
                 actor: (dot.actor, dot.actor.to_string()),
                 first: dot.counter,
                 last: dot.counter,
-            })?;
-            same_length(&DenseClock::from([dot.counter.get(), 0, u64::from(dot.actor)]))?;
-            told += 3;
+            });
+            same_length(&DenseClock::from([dot.counter.get(), 0, u64::from(dot.actor)]));
         }
-        told += 1;
     }
-    Ok(format!("{told} values"))
 }
 
-fn same_length<T: Wire + Debug>(value: &T) -> Result<(), String> {
-    let (told, written) = (value.encoded_len(), value.to_bytes().len());
-    if told == written { Ok(()) } else { Err(format!("{value:?} has {written} bytes, not {told}")) }
+fn same_length<T: Wire + Debug>(value: &T) {
+    assert_eq!(value.encoded_len(), value.to_bytes().len(), "{value:?}");
 }
 
 /// Contexts with many gaps survive encoding, and `encoded_len` is correct. After a flipped bit, decoding
 /// fails or returns a different context. The order in which events were inserted does not affect the bytes.
-pub(crate) fn contexts_come_back() -> Result<String, String> {
+#[test]
+fn contexts_come_back() {
     let mut rng = Rng::new(11);
-    let (mut contexts, mut refused, mut flips) = (0, 0, 0);
     for round in 0..depth::scaled(300).max(8) {
         // Counters around the ends of blocks and near the maximum.
         let base = [0, 1, 62, 63, 64, 1_000, u64::MAX - 200, u64::MAX - 129][round % 8];
@@ -157,19 +132,17 @@ pub(crate) fn contexts_come_back() -> Result<String, String> {
         context.extend(dots.iter().copied());
         dots.reverse();
         other.extend(dots);
+
         let bytes = context.to_bytes();
         let back = CausalContext::decode(&bytes, &Limits::default());
-        if back.as_ref() != Ok(&context) || other.to_bytes() != bytes || context.encoded_len() != bytes.len()
-        {
-            return Err(format!("{context:?} is {bytes:02x?}, and comes back as {back:?}"));
-        }
-        contexts += 1;
+        assert_eq!(back.as_ref(), Ok(&context));
+        assert_eq!(other.to_bytes(), bytes);
+        assert_eq!(context.encoded_len(), bytes.len());
+
         for bit in 0..bytes.len() * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            refused += u32::from(!is_canonical_context::<u8>(&flipped)?);
-            flips += 1;
+            assert_canonical_context(&flipped);
         }
     }
-    Ok(format!("{contexts} contexts; {refused} of {flips} flipped bits are rejected"))
 }

@@ -1,4 +1,4 @@
-//! Checks of logs. Each returns a summary, or the violated property.
+//! Checks of logs.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,8 @@ fn could_happen(events: &[Event]) -> bool {
         let is_it = |event: &Event| event.host == host && event.number() == number;
         let mut found = events.iter().enumerate().filter(|(_, event)| is_it(event)).map(|(at, _)| at);
         // Two events with the same dot are invalid.
-        found.next().filter(|_| found.next().is_none())
+        let first = found.next()?;
+        if found.next().is_some() { None } else { Some(first) }
     };
     let mut causes = Vec::new();
     for event in events {
@@ -31,6 +32,7 @@ fn could_happen(events: &[Event]) -> bool {
         let (Some(found), Some(_)) = (found, find(&event.host, number)) else { return false };
         causes.push(found);
     }
+
     let pasts = pasts(&causes);
     events.iter().enumerate().all(|(at, event)| {
         let known = pasts[at].iter().chain([&at]).map(|at| (events[*at].host.clone(), events[*at].number()));
@@ -40,16 +42,9 @@ fn could_happen(events: &[Event]) -> bool {
     })
 }
 
-fn agrees(execution: &Execution) -> Result<bool, String> {
-    let (broken, could) = (execution.check(), could_happen(&execution.events));
-    if broken.is_empty() == could {
-        return Ok(could);
-    }
-    Err(format!(
-        "{:?} could {}happen, and what is found is {broken:?}",
-        execution.events,
-        if could { "" } else { "not " }
-    ))
+fn assert_check_agrees(execution: &Execution) {
+    let broken = execution.check();
+    assert_eq!(broken.is_empty(), could_happen(&execution.events), "{execution:?}: {broken:?}");
 }
 
 fn event(host: &str, entries: &[(&str, u64)], line: usize) -> Event {
@@ -59,94 +54,88 @@ fn event(host: &str, entries: &[(&str, u64)], line: usize) -> Event {
 
 /// `check` reports exactly the impossible logs, among all logs of four events at two hosts and of three
 /// events at three, with entries up to 2.
-pub(crate) fn exactly_what_cannot_happen_is_broken() -> Result<String, String> {
-    let (mut sound, mut all) = (0, 0);
+#[test]
+pub(crate) fn exactly_what_cannot_happen_is_broken() {
     for number in 0..9_u64.pow(4) {
         let entry = |at: u32| number / 3_u64.pow(at) % 3;
         let of = |host, at: u32| event(host, &[("a", entry(2 * at)), ("b", entry(2 * at + 1))], 1);
         let events = vec![of("a", 0), of("a", 1), of("b", 2), of("b", 3)];
-        sound += u32::from(agrees(&Execution { label: String::new(), events })?);
-        all += 1;
+        assert_check_agrees(&Execution { label: String::new(), events });
     }
+
     for number in 0..27_u64.pow(3) {
         let entry = |at: u32| number / 3_u64.pow(at) % 3;
         let of = |host, at: u32| {
             event(host, &[("a", entry(3 * at)), ("b", entry(3 * at + 1)), ("c", entry(3 * at + 2))], 1)
         };
         let events = vec![of("a", 0), of("b", 1), of("c", 2)];
-        sound += u32::from(agrees(&Execution { label: String::new(), events })?);
-        all += 1;
+        assert_check_agrees(&Execution { label: String::new(), events });
     }
-    Ok(format!("{sound} of {all} logs could happen"))
 }
 
 /// After one entry of a log was changed, `check` reports it exactly if the log is impossible.
-pub(crate) fn one_changed_entry_is_noticed() -> Result<String, String> {
-    let (mut broken, mut changed) = (0, 0);
+#[test]
+fn one_changed_entry_is_noticed() {
     let mut rng = Rng::new(7);
     for round in 0..depth::scaled(200).max(12) {
         let mut execution = make(&mut rng, 2 + round % 4, 3 + round % 12).execution;
         shuffle(&mut rng, &mut execution);
-        if !agrees(&execution)? {
-            return Err(format!("{execution:?} has happened"));
-        }
+        assert_eq!(execution.check(), []);
+        assert_check_agrees(&execution);
+
         for _ in 0..20 {
             let mut other = execution.clone();
             let at = usize::try_from(rng.below(other.events.len() as u64)).unwrap_or(0);
             let host =
                 other.events[usize::try_from(rng.below(other.events.len() as u64)).unwrap_or(0)].host.clone();
             let clock = &mut other.events[at].clock;
-            let (held, up) = (clock.get(&host), rng.below(2) == 0);
+            let held = clock.get(&host);
+            let up = rng.below(2) == 0;
             let entries = clock.iter().map(|dot| (dot.actor.clone(), dot.counter.get()));
             let to = if up { held + 1 } else { held.saturating_sub(1) };
             *clock = entries.filter(|(actor, _)| *actor != host).chain([(host.clone(), to)]).collect();
-            broken += u32::from(!agrees(&other)?);
-            changed += 1;
+            assert_check_agrees(&other);
         }
     }
-    Ok(format!("{broken} of {changed} changed logs are broken"))
 }
 
-fn written(execution: &Execution) -> Result<String, String> {
+fn written(execution: &Execution) -> String {
     let mut log = String::new();
     for event in &execution.events {
-        write_event(&mut log, &event.host, &event.clock, &event.text).map_err(|error| error.to_string())?;
+        write_event(&mut log, &event.host, &event.clock, &event.text).unwrap();
     }
-    Ok(log)
+    log
 }
 
 /// A log survives writing and reading, in both forms.
-pub(crate) fn a_log_is_read_as_it_was_written() -> Result<String, String> {
+#[test]
+fn a_log_is_read_as_it_was_written() {
     let mut rng = Rng::new(3);
-    let mut logs = 0;
     for round in 0..100 {
         let execution = make(&mut rng, 1 + round % 6, 1 + round % 40).execution;
-        let log = written(&execution)?;
+        let log = written(&execution);
         let expected = Log { executions: vec![execution] };
         let read = log.parse::<Log>();
-        if read.as_ref() != Ok(&expected) {
-            return Err(format!("{log}is read as {read:?}"));
-        }
+        assert_eq!(read.as_ref(), Ok(&expected), "{log}is read as {read:?}");
+
         // The same log with each text after its clock.
         let lines: Vec<&str> = log.lines().collect();
         let swapped: Vec<&str> = lines.chunks(2).flat_map(|pair| [pair[1], pair[0]]).collect();
         let swapped = swapped.join("\n");
         let mut expected = expected;
-        expected.executions[0].events.iter_mut().for_each(|event| event.line -= 1);
-        let read = swapped.parse::<Log>();
-        if read.as_ref() != Ok(&expected) {
-            return Err(format!("{swapped}\nis read as {read:?}"));
+        for event in &mut expected.executions[0].events {
+            event.line -= 1;
         }
-        logs += 2;
+        let read = swapped.parse::<Log>();
+        assert_eq!(read.as_ref(), Ok(&expected), "{swapped}\nis read as {read:?}");
     }
-    Ok(format!("{logs} logs"))
 }
 
 /// The reconstructed messages, together with the order at each host, give exactly the real causes of each
 /// event, and no message is redundant.
-pub(crate) fn messages_are_what_clocks_tell() -> Result<String, String> {
+#[test]
+pub(crate) fn messages_are_what_clocks_tell() {
     let mut rng = Rng::new(5);
-    let (mut messages, mut pairs) = (0, 0);
     for round in 0..150 {
         let made = make(&mut rng, 2 + round % 5, 2 + round % 30);
         let execution = made.execution;
@@ -160,10 +149,11 @@ pub(crate) fn messages_are_what_clocks_tell() -> Result<String, String> {
         for Message { from, to } in &found {
             causes[*to].push(*from);
         }
-        let (told, happened) = (pasts(&causes), pasts(&made.causes));
-        if told != happened {
-            return Err(format!("{:?} are told by {:?}", found, written(&execution)?));
-        }
+
+        let told = pasts(&causes);
+        let happened = pasts(&made.causes);
+        assert_eq!(told, happened, "{:?} are told by {:?}", found, written(&execution));
+
         for Message { from, to } in &found {
             let without: BTreeSet<usize> = causes[*to]
                 .iter()
@@ -171,33 +161,30 @@ pub(crate) fn messages_are_what_clocks_tell() -> Result<String, String> {
                 .flat_map(|cause| told[*cause].iter().chain([cause]))
                 .copied()
                 .collect();
-            if without.contains(from) || alone[*to].contains(from) {
-                return Err(format!("{from} to {to} need not be told: {}", written(&execution)?));
-            }
+            assert!(!without.contains(from), "{from} to {to} need not be told: {}", written(&execution));
+            assert!(!alone[*to].contains(from), "{from} to {to} need not be told: {}", written(&execution));
         }
-        deeper(&execution, &happened)?;
+
+        deeper(&execution, &happened);
         for (later, past) in happened.iter().enumerate() {
             for earlier in 0..later {
                 let relation = execution.events[earlier].clock.compare(&execution.events[later].clock);
-                if past.contains(&earlier) != (relation == Causality::Before) {
-                    return Err(format!("{earlier} is {relation} {later}: {}", written(&execution)?));
-                }
-                pairs += 1;
+                assert_eq!(
+                    past.contains(&earlier),
+                    relation == Causality::Before,
+                    "{earlier} is {relation} {later}: {}",
+                    written(&execution)
+                );
             }
         }
-        messages += found.len();
     }
-    Ok(format!("{messages} messages, {pairs} pairs of events"))
 }
 
 /// The depth of an event is one more than the greatest depth of its causes.
-fn deeper(execution: &Execution, pasts: &[BTreeSet<usize>]) -> Result<(), String> {
+fn deeper(execution: &Execution, pasts: &[BTreeSet<usize>]) {
     let depths = execution.depths();
     for (at, past) in pasts.iter().enumerate() {
         let expected = past.iter().map(|led| depths[*led] + 1).max().unwrap_or(0);
-        if depths[at] != expected {
-            return Err(format!("{at} is at {}, not {expected}: {}", depths[at], written(execution)?));
-        }
+        assert_eq!(depths[at], expected, "{at} is at {}, not {expected}: {}", depths[at], written(execution));
     }
-    Ok(())
 }

@@ -1,9 +1,4 @@
 //! `FromStr` is the inverse of `Display`, and accepts no value that deserialization rejects.
-#![allow(
-    clippy::unnecessary_wraps,
-    clippy::unwrap_used,
-    reason = "a test fails loudly; the mutants need a `Result`"
-)]
 
 use std::{
     fmt::{Debug, Display},
@@ -42,7 +37,8 @@ const BARE: &str = "a1:=@.+-[]日";
 fn context(rng: &mut Rng) -> CausalContext<String> {
     let mut context = CausalContext::new();
     for _ in 0..rng.below(4) {
-        let (actor, far) = (name(rng, BARE), number(rng));
+        let actor = name(rng, BARE);
+        let far = number(rng);
         for _ in 0..=rng.below(4) {
             let first = pick(rng, &[1, 1, far]).saturating_add(rng.below(3) * rng.below(70));
             let last = first.saturating_add(rng.below(2) * rng.below(100));
@@ -92,7 +88,8 @@ fn stamps_and_dots_round_trip_with_any_actor() {
     let rng = &mut Rng::new(47);
     for _ in 0..scaled(20_000) {
         let actor = name(rng, "a1:=@.+, {}\"\n日").repeat(usize::from(rng.below(9) > 0));
-        let (a, b) = (number(rng), number(rng));
+        let a = number(rng);
+        let b = number(rng);
         round_trip(rng, &HlcStamp::new(a - 1, u32::try_from(b >> 32).unwrap()));
         round_trip(rng, &LamportStamp::new(a - 1, actor.clone()));
         round_trip(rng, &Dot::new(actor.clone(), a).unwrap());
@@ -119,9 +116,11 @@ fn clocks_round_trip_with_any_type_of_actor() {
 
 #[test]
 fn contexts_and_tree_stamps_round_trip_and_stay_canonical() {
-    let (rng, mut accepted) = (&mut Rng::new(47), [0, 0]);
+    let rng = &mut Rng::new(47);
+    let mut accepted = [0, 0];
     for _ in 0..scaled(10_000).max(300) {
-        let (context, stamp) = (context(rng), tree_stamp(rng));
+        let context = context(rng);
+        let stamp = tree_stamp(rng);
         if let Some(changed) = round_trip(rng, &context) {
             let mut rebuilt = CausalContext::new();
             for range in changed.ranges() {
@@ -168,7 +167,8 @@ fn rejects<T: FromStr<Err = TextError>>(cases: &[(&str, usize, TextMistake)]) {
     }
 }
 
-pub(crate) fn invalid_values_are_rejected_at_their_column() -> Result<String, String> {
+#[test]
+pub(crate) fn invalid_values_are_rejected_at_their_column() {
     rejects::<HlcStamp>(&[
         ("", 1, Counter),
         ("+1,2", 1, Counter),
@@ -197,10 +197,10 @@ pub(crate) fn invalid_values_are_rejected_at_their_column() -> Result<String, St
     ]);
     assert_eq!(VClock::<u8>::parse("{1:1, 01:2}"), Err(TextError { column: 7, mistake: Twice }));
     assert_eq!(VClock::<u8>::parse("{1:1, x:2}"), Err(TextError { column: 7, mistake: InvalidActor }));
-    Ok("all types".into())
 }
 
-pub(crate) fn parsed_values_stay_within_the_limits() -> Result<String, String> {
+#[test]
+pub(crate) fn parsed_values_stay_within_the_limits() {
     let most = "{1:0+2..=8388609, 2:0+2..=8388609}".parse::<CausalContext<u8>>();
     assert_eq!(most.map(|context| context.total()), Ok(1 << 24));
     rejects::<CausalContext<u8>>(&[("{1:0+2..=8388609, 2:0+2..=8388610}", 23, Limit)]);
@@ -209,17 +209,10 @@ pub(crate) fn parsed_values_stay_within_the_limits() -> Result<String, String> {
     let depth_max = Limits::default().depth_max;
     assert_eq!(deep(depth_max).parse::<Stamp>().map(|stamp| stamp.depth()), Ok(depth_max));
     rejects::<Stamp>(&[(&deep(depth_max + 1), depth_max + 3, Limit)]);
-    Ok("ranges and depth".into())
-}
-
-#[test]
-fn errors_state_the_column() {
-    invalid_values_are_rejected_at_their_column().unwrap();
 }
 
 #[test]
 fn memory_is_bounded() {
-    parsed_values_stay_within_the_limits().unwrap();
     rejects::<CausalContext<u8>>(&[("{1:0+2..=18446744073709551615}", 6, Limit)]);
     let wide = (0..18).fold("(1, 0)".to_owned(), |half, _| format!("({half}, {half})"));
     assert_eq!(format!("({wide}, 0)").parse::<Stamp>().err().map(|error| error.mistake), Some(Limit));

@@ -4,8 +4,8 @@ use quorate_vclock::VClock;
 
 /// Postcard accepts a short list of pairs as a clock exactly if it is sorted, without duplicate actors and
 /// without zeros. The clock then has these entries.
-pub(crate) fn only_sorted_pairs_come_out_of_postcard() -> Result<String, String> {
-    let (mut taken, mut refused) = (0, 0);
+#[test]
+pub(crate) fn only_sorted_pairs_come_out_of_postcard() {
     // A length, and three pairs of one of three actors and one of two counters.
     for number in 0..4 * 6_u16.pow(3) {
         let len = number % 4;
@@ -15,15 +15,12 @@ pub(crate) fn only_sorted_pairs_come_out_of_postcard() -> Result<String, String>
         let count = u8::try_from(len).unwrap_or(0);
         let pairs = entries.iter().flat_map(|(actor, counter)| [*actor, *counter]);
         let bytes: Vec<u8> = [count].into_iter().chain(pairs).collect();
+
         let sorted = entries.iter().zip(entries.iter().skip(1)).all(|(left, right)| left.0 < right.0);
         let sound = sorted && entries.iter().all(|(_, counter)| *counter > 0);
         let clock = || entries.iter().map(|(actor, counter)| (*actor, u64::from(*counter))).collect();
         let expected: Option<VClock<u8>> = sound.then(clock);
         let clock = postcard::from_bytes::<VClock<u8>>(&bytes).ok();
-        if clock != expected {
-            return Err(format!("{entries:?} come out as {clock:?}, not {expected:?}"));
-        }
-        if clock.is_some() { taken += 1 } else { refused += 1 }
+        assert_eq!(clock, expected, "{entries:?} come out as {clock:?}, not {expected:?}");
     }
-    Ok(format!("{taken} taken, {refused} rejected"))
 }

@@ -69,8 +69,10 @@ fn events_may_have_one_line_and_a_time() {
     let date = "(?<date>\\d+-\\d+ \\d+:\\d+) ";
     let two = "(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)\n\n";
     let text_first = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n\n";
-    let (alice, bob) = ("alice {\"alice\":1}", "bob {\"alice\":1, \"bob\":1}");
-    let (asks, hears) = ("asks bob", "hears {\"alice\"}");
+    let alice = "alice {\"alice\":1}";
+    let bob = "bob {\"alice\":1, \"bob\":1}";
+    let asks = "asks bob";
+    let hears = "hears {\"alice\"}";
     for (header, log) in [
         (first.to_owned(), format!("{alice} {asks}\n{bob} {hears}\n")),
         (last.to_owned(), format!("{asks} {alice}\n\n{hears} {bob}\n")),

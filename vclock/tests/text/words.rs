@@ -9,20 +9,16 @@ fn read(text: &str) -> Result<String, (usize, TextMistake)> {
 
 /// Every small clock can be parsed from its own output, with every character that a name without quotes may
 /// contain.
-pub(crate) fn what_is_shown_is_read() -> Result<String, String> {
+#[test]
+fn what_is_shown_is_read() {
     let names = ["a", "10.0.0.1:7001", "n=1:", "日本", "-", "[::1]:80", "1", "a.b/c"];
-    let mut clocks = 0;
     for number in 0..3_u64.pow(8) {
         let counter = |at| number / 3_u64.pow(at) % 3 * (u64::MAX / 2);
         let clock: VClock<String> =
             (0..).zip(names).map(|(at, name)| (name.to_owned(), counter(at))).collect();
         let shown = clock.to_string();
-        if shown.parse().as_ref() != Ok(&clock) {
-            return Err(format!("{shown} is read as {:?}", read(&shown)));
-        }
-        clocks += 1;
+        assert_eq!(shown.parse().as_ref(), Ok(&clock), "{shown} is read as {:?}", read(&shown));
     }
-    Ok(format!("{clocks} clocks"))
 }
 
 #[test]

@@ -7,21 +7,10 @@ use quorate_sim::laws::{
 };
 use quorate_vclock::{BloomCausality, BloomClock};
 
-use super::{checks, reached};
-
-#[test]
-fn false_positives_are_as_the_formula_says() {
-    reached(checks::bloom::false_positives_are_as_the_formula_says());
-}
-
-#[test]
-fn causes_are_never_missed() {
-    reached(checks::bloom::causes_are_never_missed());
-}
-
 #[test]
 fn a_clock_with_one_counter_admits_that_it_knows_nothing() -> Result<(), quorate_vclock::Overflow> {
-    let (mut left, mut right) = (BloomClock::<1, 1>::new(), BloomClock::new());
+    let mut left = BloomClock::<1, 1>::new();
+    let mut right = BloomClock::new();
     left.increment(b"a")?;
     right.increment(b"b")?;
     assert_eq!(left.compare(&right), BloomCausality::ProbablyEqual { mistaken: 1.0 });
@@ -61,10 +50,12 @@ impl Values for Clocks {
 
     fn value(&self, g: &mut Gen) -> Clock {
         // Half of them are a chain, so that some clocks are between others.
-        let (chain, length) = (below(g, 2) == 0, below(g, 9));
+        let chain = below(g, 2) == 0;
+        let length = below(g, 9);
         let mut clock = Clock::new();
         for event in 0..8_u64 {
-            if if chain { event < length } else { below(g, 2) == 0 } {
+            let is_seen = if chain { event < length } else { below(g, 2) == 0 };
+            if is_seen {
                 clock.increment(&event.to_be_bytes()).unwrap();
             }
         }

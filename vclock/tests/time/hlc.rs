@@ -2,53 +2,6 @@ use quorate_machine::Rng;
 use quorate_sim::depth;
 use quorate_vclock::{Hlc, HlcError, HlcStamp, PackError};
 
-use super::{checks, reached};
-
-#[test]
-fn stamps_rise_along_happened_before() {
-    reached(checks::hlc::stamps_rise_along_happened_before());
-}
-
-#[test]
-fn stamps_stay_near_the_physical_clock() {
-    reached(checks::hlc::stamps_stay_near_the_physical_clock());
-}
-
-#[test]
-fn what_is_up_to_a_stamp_is_a_consistent_cut() {
-    reached(checks::hlc::what_is_up_to_a_stamp_is_a_consistent_cut());
-}
-
-#[test]
-fn the_counter_never_carries_into_time() {
-    reached(checks::hlc::the_counter_never_carries_into_time());
-}
-
-#[test]
-fn every_small_step_is_the_papers() {
-    reached(checks::hlc::every_small_step_is_the_papers());
-}
-
-#[test]
-fn drift_is_checked_forwards_and_before_anything_changes() {
-    reached(checks::hlc::drift_is_checked_forwards_and_before_anything_changes());
-}
-
-#[test]
-fn no_stamp_is_reused_after_a_restart() {
-    reached(checks::hlc::no_stamp_is_reused_after_a_restart());
-}
-
-#[test]
-fn the_recipe_accepts_every_stamp_within_the_drift() {
-    reached(checks::hlc::the_recipe_accepts_every_stamp_within_the_drift());
-}
-
-#[test]
-fn the_bound_stays_near_the_physical_clock() {
-    reached(checks::hlc::the_bound_stays_near_the_physical_clock());
-}
-
 /// One clock is ten ticks ahead, and its message goes round. With the naive rule each round would increase
 /// the lead. Here the counter increases until the physical clocks catch up (Kulkarni et al. 2014, figures 4
 /// and 6).
@@ -94,7 +47,8 @@ fn a_clock_set_back_by_an_hour_rises_as_long_as_its_drift_allows() {
 #[test]
 fn a_forward_jump_is_followed_rejected_by_others_and_waited_out() {
     const HOUR: u64 = 3_600_000;
-    let (mut jumped, mut other) = (Hlc::restore(0, 500), Hlc::new(500));
+    let mut jumped = Hlc::restore(0, 500);
+    let mut other = Hlc::new(500);
     jumped.persisted(3 * HOUR);
     let ahead = jumped.now(2 * HOUR);
     assert_eq!(ahead, Ok(HlcStamp::new(2 * HOUR, 0)));
@@ -153,8 +107,10 @@ fn a_million_packed_stamps_compare_as_the_stamps_do() -> Result<(), PackError> {
         // Half of the timestamps are close together, so that their ticks are often equal and the counters
         // decide.
         let spread = if number % 2 == 0 { 3 } else { 1 << 48 };
-        let (left, right) = (draw(spread), draw(spread));
-        let (packed_left, packed_right) = (left.pack(EPOCH)?, right.pack(EPOCH)?);
+        let left = draw(spread);
+        let right = draw(spread);
+        let packed_left = left.pack(EPOCH)?;
+        let packed_right = right.pack(EPOCH)?;
         assert_eq!(left.cmp(&right), packed_left.cmp(&packed_right), "{left} and {right}");
         assert_eq!(HlcStamp::unpack(packed_left, EPOCH)?, left);
     }
@@ -163,7 +119,8 @@ fn a_million_packed_stamps_compare_as_the_stamps_do() -> Result<(), PackError> {
 
 #[test]
 fn what_does_not_fit_is_not_packed() {
-    let (epoch, last) = (1000, 1000 + (1 << 48) - 1);
+    let epoch = 1000;
+    let last = 1000 + (1 << 48) - 1;
     assert_eq!(HlcStamp::new(last, 0xffff).pack(epoch), Ok(u64::MAX));
     assert_eq!(HlcStamp::new(epoch, 0).pack(epoch), Ok(0));
     assert_eq!(HlcStamp::new(999, 0).pack(epoch), Err(PackError::BeforeEpoch { wall: 999, epoch }));

@@ -13,32 +13,7 @@ use quorate_vclock::{
     itc::{DecodeError, EventError, ForkError, JoinError, Limits, Stamp, TooLarge},
 };
 
-use super::{checks, reached};
-
-#[test]
-fn stamps_are_the_causal_histories() {
-    reached(checks::itc::stamps_are_the_causal_histories());
-}
-
-#[test]
-fn every_short_run_is_the_causal_histories() {
-    reached(checks::itc::every_short_run_is_the_causal_histories());
-}
-
-#[test]
-fn every_small_stamp_obeys_the_rules() {
-    reached(checks::itc::every_small_stamp_obeys_the_rules());
-}
-
-#[test]
-fn joining_undoes_forking() {
-    reached(checks::itc::joining_undoes_forking());
-}
-
-#[test]
-fn only_what_is_encoded_is_decoded() {
-    reached(checks::itc::only_what_is_encoded_is_decoded());
-}
+use super::checks;
 
 /// The paper's example (Almeida, Baquero, Fonte 2008, §5), with each stamp computed by hand.
 #[test]
@@ -130,7 +105,9 @@ fn every_changed_bit_is_rejected_or_another_stamp() -> Result<(), Box<dyn Error>
         b.event()?;
         b.fork()?
     };
-    (0..300).try_for_each(|_| b.event())?;
+    for _ in 0..300 {
+        b.event()?;
+    }
     c.event()?;
     let stamp = a.join(b)?;
     let bytes = stamp.encode();
@@ -200,7 +177,9 @@ fn what_would_pass_a_limit_is_rejected_and_nothing_changes() -> Result<(), Box<d
     assert_eq!(c.event_within(small), Err(EventError::TooLarge { nodes_max: 4 }));
     assert_eq!(c, before);
     for stamp in [&mut b, &mut c, &mut d] {
-        (0..2).try_for_each(|_| stamp.event_within(limits))?;
+        for _ in 0..2 {
+            stamp.event_within(limits)?;
+        }
     }
     b.event_within(limits)?;
     d.event_within(limits)?;

@@ -1,12 +1,5 @@
 use quorate_vclock::{Lamport, LamportStamp, Overflow};
 
-use super::{checks, reached};
-
-#[test]
-fn stamps_rise_along_happened_before() {
-    reached(checks::lamport::stamps_rise_along_happened_before());
-}
-
 #[test]
 fn the_last_time_is_used_once_and_then_rejected() {
     let mut clock = Lamport::after(u64::MAX - 1);

@@ -8,28 +8,6 @@ use std::{
 
 use quorate_vclock::{HlcStamp, SystemHlc};
 
-use super::{checks::system, reached};
-
-#[test]
-fn stamps_increase_whatever_the_wall_clock_does() {
-    reached(system::stamps_increase_whatever_the_wall_clock_does());
-}
-
-#[test]
-fn the_drift_limit_is_exact_and_does_not_accumulate() {
-    reached(system::the_drift_limit_is_exact_and_does_not_accumulate());
-}
-
-#[test]
-fn no_received_stamp_exhausts_the_clock() {
-    reached(system::no_received_stamp_exhausts_the_clock());
-}
-
-#[test]
-fn every_stamp_can_be_packed() {
-    reached(system::every_stamp_can_be_packed());
-}
-
 #[test]
 fn threads_never_get_the_same_stamp() {
     let clock = SystemHlc::with_clock(Duration::ZERO, || UNIX_EPOCH + Duration::from_secs(1));

@@ -20,18 +20,21 @@ impl Hiding {
     /// reported bound is not below the real probability. The formula: in each of K blocks, one of the others
     /// hits the same of W counters with the probability 1 − (1 − 1/W)^others.
     #[allow(clippy::cast_precision_loss, reason = "small numbers")]
-    fn measure<const M: usize, const K: usize>(&self) -> Result<String, String> {
+    fn measure<const M: usize, const K: usize>(&self) {
         let width = (M / K) as f64;
         let mut hidden = 0_u32;
         for trial in 0..u64::from(self.trials) {
-            let fail = |error| format!("{error}");
             let mut past = BloomClock::<M, K>::new();
-            (0..20).try_for_each(|event| past.increment(&name(trial, event))).map_err(fail)?;
-            let (mut here, mut there) = (past.clone(), past.clone());
-            here.increment(&name(trial, 1000)).map_err(fail)?;
-            for other in 0..self.others {
-                there.increment(&name(trial, 2000 + u64::from(other))).map_err(fail)?;
+            for event in 0..20 {
+                past.increment(&name(trial, event)).unwrap();
             }
+            let mut here = past.clone();
+            let mut there = past.clone();
+            here.increment(&name(trial, 1000)).unwrap();
+            for other in 0..self.others {
+                there.increment(&name(trial, 2000 + u64::from(other))).unwrap();
+            }
+
             let mistaken = match here.compare(&there) {
                 BloomCausality::ProbablyBefore { mistaken } | BloomCausality::ProbablyEqual { mistaken } => {
                     mistaken
@@ -40,35 +43,34 @@ impl Hiding {
             };
             hidden += 1;
             let chance = chance_to_cover(&past, &there);
-            if !admits(mistaken, chance) {
-                return Err(format!("trial {trial}: mistaken by {mistaken} at most, and by {chance} it was"));
-            }
+            assert!(
+                admits(mistaken, chance),
+                "trial {trial}: mistaken by {mistaken} at most, and by {chance} it was"
+            );
         }
+
         let missed: f64 = (0..self.others).map(|_| 1.0 - 1.0 / width).product();
         let chance: f64 = (0..K).map(|_| 1.0 - missed).product();
-        let (trials, hidden) = (f64::from(self.trials), f64::from(hidden));
+        let trials = f64::from(self.trials);
+        let hidden = f64::from(hidden);
         let deviation = (trials * chance * (1.0 - chance)).sqrt();
         let off = (hidden - trials * chance) / deviation;
-        if off.abs() > 4.0 {
-            return Err(format!(
-                "{M} counters, {K} hashes: {hidden} of {trials} hidden, {off:.1} σ off {chance:.4}"
-            ));
-        }
-        Ok(format!("{:.4} hidden, {chance:.4} by the formula", hidden / trials))
+        assert!(
+            off.abs() <= 4.0,
+            "{M} counters, {K} hashes: {hidden} of {trials} hidden, {off:.1} σ off {chance:.4}"
+        );
     }
 }
 
 /// Checks several sizes, and few and many events on the other side.
-pub(crate) fn false_positives_are_as_the_formula_says() -> Result<String, String> {
+#[test]
+pub(crate) fn false_positives_are_as_the_formula_says() {
     let trials = if depth::is_full() { 6000 } else { 300 };
-    let results = [
-        Hiding { others: 1, trials }.measure::<8, 2>()?,
-        Hiding { others: 5, trials }.measure::<32, 1>()?,
-        Hiding { others: 8, trials }.measure::<48, 3>()?,
-        Hiding { others: 16, trials }.measure::<64, 4>()?,
-        Hiding { others: 40, trials: trials / 2 }.measure::<30, 3>()?,
-    ];
-    Ok(results.join("; "))
+    Hiding { others: 1, trials }.measure::<8, 2>();
+    Hiding { others: 5, trials }.measure::<32, 1>();
+    Hiding { others: 8, trials }.measure::<48, 3>();
+    Hiding { others: 16, trials }.measure::<64, 4>();
+    Hiding { others: 40, trials: trials / 2 }.measure::<30, 3>();
 }
 
 /// The probability that another event, with random hashes, increments only counters in which `other` is ahead
@@ -88,21 +90,22 @@ fn admits(mistaken: f64, chance: f64) -> bool {
 /// A cause is always reported as before its effect. Checked for clocks so small that most concurrent events
 /// are hidden, and for larger ones. For a hidden event, the reported bound is not below the real probability,
 /// even after merges.
-pub(crate) fn causes_are_never_missed() -> Result<String, String> {
-    Ok([missed::<4, 2>()?, missed::<60, 3>()?].join("; "))
+#[test]
+pub(crate) fn causes_are_never_missed() {
+    assert_no_cause_is_missed::<4, 2>();
+    assert_no_cause_is_missed::<60, 3>();
 }
 
-fn missed<const M: usize, const K: usize>() -> Result<String, String> {
-    let (mut causes, mut hidden, mut concurrent) = (0, 0, 0);
+fn assert_no_cause_is_missed<const M: usize, const K: usize>() {
     for seed in 0..12 {
         let execution = Execution::random(seed, 4, 100);
-        let stamps = stamped::<M, K>(seed, &execution)?;
+        let stamps = stamped::<M, K>(seed, &execution);
         for left in &stamps {
             for right in &stamps {
-                let (exact, found) = (left.exact.compare(&right.exact), left.bloom.compare(&right.bloom));
-                let broken = || {
-                    Err(format!("seed {seed}: {} is {exact} {}, shown as {found:?}", left.exact, right.exact))
-                };
+                let exact = left.exact.compare(&right.exact);
+                let found = left.bloom.compare(&right.bloom);
+                let case =
+                    || format!("seed {seed}: {} is {exact} {}, shown as {found:?}", left.exact, right.exact);
                 let mistaken = match found {
                     // This holds even if the clocks are equal: an event may be hidden by others that its own
                     // clock was merged with.
@@ -110,26 +113,17 @@ fn missed<const M: usize, const K: usize>() -> Result<String, String> {
                     | BloomCausality::ProbablyEqual { mistaken } => Some(mistaken),
                     BloomCausality::ProbablyAfter { .. } | BloomCausality::Concurrent => None,
                 };
-                if mistaken.is_none() != left.bloom.certainly_not_before(&right.bloom) {
-                    return broken();
+
+                assert_eq!(mistaken.is_none(), left.bloom.certainly_not_before(&right.bloom), "{}", case());
+                if matches!(exact, Causality::Before | Causality::Equal) {
+                    assert!(mistaken.is_some(), "{}", case());
                 }
-                match (exact, mistaken) {
-                    (Causality::Before | Causality::Equal, None) => return broken(),
-                    (Causality::Before | Causality::Equal, Some(_)) => causes += 1,
-                    (Causality::Concurrent, Some(mistaken)) => {
-                        if !admits(mistaken, chance_to_cover(&left.past, &right.bloom)) {
-                            return broken();
-                        }
-                        hidden += 1;
-                        concurrent += 1;
-                    }
-                    (Causality::Concurrent, None) => concurrent += 1,
-                    (Causality::After, _) => {}
+                if let (Causality::Concurrent, Some(mistaken)) = (exact, mistaken) {
+                    assert!(admits(mistaken, chance_to_cover(&left.past, &right.bloom)), "{}", case());
                 }
             }
         }
     }
-    Ok(format!("{causes} causes, {hidden} of {concurrent} concurrent pairs hidden by {M} counters"))
 }
 
 /// The clocks of an event, and one of them as it was before the event but after merging the received message.
@@ -139,10 +133,7 @@ struct Stamped<const M: usize, const K: usize> {
     past: BloomClock<M, K>,
 }
 
-fn stamped<const M: usize, const K: usize>(
-    seed: u64,
-    execution: &Execution,
-) -> Result<Vec<Stamped<M, K>>, String> {
+fn stamped<const M: usize, const K: usize>(seed: u64, execution: &Execution) -> Vec<Stamped<M, K>> {
     let mut clocks = vec![(VClock::new(), BloomClock::new()); execution.actors];
     let mut stamps: Vec<Stamped<M, K>> = Vec::new();
     for (number, event) in execution.events.iter().enumerate() {
@@ -152,9 +143,9 @@ fn stamped<const M: usize, const K: usize>(
             bloom.merge(&stamps[sent].bloom);
         }
         let past = bloom.clone();
-        exact.increment(event.actor).map_err(|error| error.to_string())?;
-        bloom.increment(&name(seed, super::count(number))).map_err(|error| error.to_string())?;
+        exact.increment(event.actor).unwrap();
+        bloom.increment(&name(seed, super::count(number))).unwrap();
         stamps.push(Stamped { exact: exact.clone(), bloom: bloom.clone(), past });
     }
-    Ok(stamps)
+    stamps
 }

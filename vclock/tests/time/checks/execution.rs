@@ -35,7 +35,8 @@ impl Execution {
     pub(crate) fn random(seed: u64, actors: usize, events: usize) -> Self {
         let mut rng = Rng::new(seed);
         let mut execution = Self { actors, events: Vec::new(), past: Vec::new() };
-        let (mut sent, mut instant) = (Vec::new(), 100);
+        let mut sent = Vec::new();
+        let mut instant = 100;
         for number in 0..events {
             instant += rng.below(3);
             let actor = pick(&mut rng, actors);

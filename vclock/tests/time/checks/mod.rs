@@ -1,4 +1,4 @@
-//! Checks of all clocks except vector clocks. Each returns a summary, or the violated property.
+//! Checks of all clocks except vector clocks.
 
 pub(crate) mod bloom;
 pub(crate) mod execution;

@@ -1,10 +1,5 @@
 //! `SystemHlc`, with a wall clock that the test sets.
-#![allow(
-    clippy::disallowed_types,
-    clippy::unnecessary_wraps,
-    clippy::unwrap_used,
-    reason = "the clock under test reads a `SystemTime`; the mutants need a `Result`"
-)]
+#![allow(clippy::disallowed_types, reason = "the clock under test reads a `SystemTime`")]
 
 use std::{
     cell::Cell,
@@ -30,9 +25,13 @@ fn clock_at_noon(max_drift: Duration) -> SystemHlc {
 }
 
 /// The wall clock jumps by up to an hour in both directions. The model is an `Hlc` without a drift limit.
-pub(crate) fn stamps_increase_whatever_the_wall_clock_does() -> Result<String, String> {
-    let (clock, mut model) = (clock_at_noon(Duration::from_millis(500)), Hlc::new(u64::MAX));
-    let (mut rng, mut last, mut rejected) = (Rng::new(47), HlcStamp::default(), 0);
+#[test]
+pub(crate) fn stamps_increase_whatever_the_wall_clock_does() {
+    let clock = clock_at_noon(Duration::from_millis(500));
+    let mut model = Hlc::new(u64::MAX);
+    let mut rng = Rng::new(47);
+    let mut last = HlcStamp::default();
+    let mut rejected = 0;
     for _ in 0..5_000 {
         let jump = if rng.below(50) == 0 { 3_600_000 } else { 2 };
         MILLIS.set(MILLIS.get() + rng.below(2 * jump + 1) - jump);
@@ -58,32 +57,31 @@ pub(crate) fn stamps_increase_whatever_the_wall_clock_does() -> Result<String, S
         last = stamp;
     }
     assert!(rejected > 0);
-    Ok(format!("{rejected} stamps were rejected"))
 }
 
-pub(crate) fn the_drift_limit_is_exact_and_does_not_accumulate() -> Result<String, String> {
+#[test]
+pub(crate) fn the_drift_limit_is_exact_and_does_not_accumulate() {
     let clock = clock_at_noon(Duration::from_millis(500));
     assert_eq!(clock.update(HlcStamp::new(NOON + 500, 7)), Ok(HlcStamp::new(NOON + 500, 8)));
     assert_eq!(clock.update(HlcStamp::new(NOON + 501, 0)), Err(HlcError::RemoteAhead { by: 501, max: 500 }));
     assert_eq!(clock.now(), HlcStamp::new(NOON + 500, 9));
-    Ok("500 ms".into())
 }
 
-pub(crate) fn no_received_stamp_exhausts_the_clock() -> Result<String, String> {
+#[test]
+pub(crate) fn no_received_stamp_exhausts_the_clock() {
     let clock = clock_at_noon(Duration::MAX);
     assert_eq!(clock.update(HlcStamp::new(NOON, u32::MAX)), Ok(HlcStamp::new(NOON + 1, 0)));
     assert!(clock.update(HlcStamp::new(u64::MAX, u32::MAX)).is_err());
     assert_eq!(clock.now(), HlcStamp::new(NOON + 1, 1));
-    Ok("the greatest counter and the greatest stamp".into())
 }
 
 /// While a peer is ahead, all timestamps have its time, and only the counter increases.
-pub(crate) fn every_stamp_can_be_packed() -> Result<String, String> {
+#[test]
+pub(crate) fn every_stamp_can_be_packed() {
     let clock = clock_at_noon(Duration::from_millis(500));
     clock.update(HlcStamp::new(NOON + 400, 65_533)).unwrap();
     let stamps = [clock.now(), clock.now(), clock.update(HlcStamp::new(NOON + 450, 70_000)).unwrap()];
     let expected = [(400, 65_535), (401, 0), (451, 0)];
     assert_eq!(stamps, expected.map(|(ahead, logical)| HlcStamp::new(NOON + ahead, logical)));
     assert!(stamps.iter().all(|stamp| stamp.pack(0).is_ok()));
-    Ok("counters beyond 16 bits".into())
 }

@@ -136,7 +136,8 @@ impl History {
                     && halves.1.lifted_at_most(above, other, other_above)
             }
             (Self::Halves(n, ours), Self::Halves(m, theirs)) => {
-                let (above, other_above) = (above + n, other_above + m);
+                let above = above + n;
+                let other_above = other_above + m;
                 above <= other_above
                     && ours.0.lifted_at_most(above, &theirs.0, other_above)
                     && ours.1.lifted_at_most(above, &theirs.1, other_above)
@@ -186,7 +187,8 @@ impl History {
                 Some((grown, (expansions + 1, depth)))
             }
             (Id::Halves(ids), Self::Halves(n, halves)) => {
-                let (left, right) = (halves.0.grow(&ids.0), halves.1.grow(&ids.1));
+                let left = halves.0.grow(&ids.0);
+                let right = halves.1.grow(&ids.1);
                 let left_is_cheaper = match (&left, &right) {
                     (Some((_, cost)), Some((_, other))) => cost < other,
                     (left, _) => left.is_some(),
