@@ -23,8 +23,9 @@ use crate::{Beat, Detector, Model, Stamp, Threshold};
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{Detector, Threshold, Time, calibration::Calibration};
-/// use quorate_phi_detector::{memory::Window, model::Normal};
+/// use quorate_phi_detector::{
+///     Detector, Threshold, Time, calibration::Calibration, memory::Window, model::Normal,
+/// };
 ///
 /// let ms = Duration::from_millis;
 /// let mut peer = Detector::new(Normal::new(Window::new(100, ms(10_000))?, ms(50), ms(1_000))?);
@@ -32,8 +33,10 @@ use crate::{Beat, Detector, Model, Stamp, Threshold};
 /// for beat in 0..=1_000 {
 ///     calibration.heartbeat(&mut peer, Time::ZERO + ms(1_000) * beat);
 /// }
+///
 /// let [one, eight] = calibration.levels() else { panic!("two thresholds") };
-/// assert_eq!((one.claimed(), one.heartbeats(), one.late()), (1.0, 1_000, 0));
+/// assert_eq!(one.heartbeats(), 1_000);
+/// assert_eq!(one.late(), 0);
 /// assert_eq!(eight.measured(), None); // none of a thousand was late
 /// let limits = eight.limits(0.95);
 /// assert!(limits.low > 2.4 && limits.high.is_none()); // only a lower limit is known
@@ -56,6 +59,7 @@ impl Calibration {
         if thresholds.is_empty() || thresholds.len() > Self::LEVELS_MAX {
             return Err(CalibrationError::Levels { levels: thresholds.len() });
         }
+
         let level = |threshold: &Threshold| Lateness { claimed: threshold.phi(), heartbeats: 0, late: 0 };
         Ok(Self { levels: thresholds.iter().map(level).collect() })
     }
@@ -84,6 +88,7 @@ impl Calibration {
             None => detector.heartbeat(now),
             Some(stamp) => detector.stamped(now, stamp),
         };
+
         // If the clock went backwards, the interval is unknown and does not count.
         let measured = last.is_some_and(|last| last <= now);
         match beat {
@@ -98,7 +103,9 @@ impl Calibration {
     pub fn count(&mut self, phi: f64) {
         for level in &mut self.levels {
             level.heartbeats = level.heartbeats.saturating_add(1);
-            level.late = level.late.saturating_add(u64::from(phi >= level.claimed));
+            if phi >= level.claimed {
+                level.late = level.late.saturating_add(1);
+            }
         }
     }
 
@@ -116,6 +123,7 @@ impl Calibration {
         if claims(self) != claims(other) {
             return Err(CalibrationError::Others);
         }
+
         for (level, other) in self.levels.iter_mut().zip(&other.levels) {
             level.heartbeats = level.heartbeats.saturating_add(other.heartbeats);
             level.late = level.late.saturating_add(other.late);
@@ -151,7 +159,10 @@ impl Lateness {
     /// The measured φ: `−log₁₀` of the fraction of late heartbeats. `None` if no heartbeat was late;
     /// [`Lateness::limits`] still gives a lower limit then.
     pub fn measured(&self) -> Option<f64> {
-        (self.late > 0).then(|| libm::log10(float(self.heartbeats) / float(self.late)))
+        if self.late == 0 {
+            return None;
+        }
+        Some(libm::log10(float(self.heartbeats) / float(self.late)))
     }
 
     /// The confidence interval for the true φ, provided that heartbeats are late independently of each other.

@@ -17,8 +17,8 @@ use crate::{
 /// allocated after construction.
 ///
 /// ```
-/// use std::time::Duration;
 /// use quorate_phi_detector::{Detector, Threshold, Time};
+/// use std::time::Duration;
 ///
 /// let at = |millis| Time::ZERO + Duration::from_millis(millis);
 /// let mut peer = Detector::for_interval(Duration::from_secs(1))?;
@@ -143,6 +143,7 @@ impl<M: Model> Detector<M> {
             self.counts.stale += 1;
             return beat;
         }
+
         let excused = mem::take(&mut self.excused);
         match beat {
             Beat::First | Beat::Stale => {}
@@ -232,8 +233,10 @@ impl<M: Model> Detector<M> {
     /// The time of the last heartbeat or [`excuse`](Self::excuse), or `None` if there was neither.
     #[doc(alias("is_monitoring", "last_heartbeat"))]
     pub fn last(&self) -> Option<Time> {
-        (self.last_heartbeat.received != Received::Never)
-            .then_some(Time::from_nanos(self.last_heartbeat.last))
+        match self.last_heartbeat.received {
+            Received::Never => None,
+            Received::Plain | Received::Stamped => Some(Time::from_nanos(self.last_heartbeat.last)),
+        }
     }
 
     /// The greatest stamp so far.

@@ -56,6 +56,7 @@ fn least_reaching(mut y: f64, target: f64) -> f64 {
         }
         y = nextafter(y, f64::INFINITY);
     }
+
     for _ in 0..ROUNDING_MAX {
         if phi(nextafter(y, f64::NEG_INFINITY)) < target {
             break;

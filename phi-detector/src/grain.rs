@@ -28,6 +28,7 @@ pub(crate) fn least(guess: f64, reaches: impl Fn(u64) -> bool) -> u64 {
         }
         silence = shorter;
     }
+
     for _ in 0..ROUNDING_MAX {
         if reaches(silence) {
             return silence;
@@ -35,6 +36,7 @@ pub(crate) fn least(guess: f64, reaches: impl Fn(u64) -> bool) -> u64 {
         let Some(longer) = silence.checked_add(grain(silence)) else { break };
         silence = longer;
     }
+
     if reaches(silence) { silence } else { u64::MAX }
 }
 

@@ -54,13 +54,15 @@
 //!     lab.start(NodeId(id), Config::new(NodeId(id), model, levels))?;
 //!     lab.submit(NodeId(id), Command::Watch { peer: NodeId(peer), duty: Duty::Both });
 //! }
+//!
 //! lab.run(ms(60_500));
 //! lab.crash(NodeId(2));
+//!
 //! let mut reached = vec![];
 //! while let Some((_, event)) = lab.next_event(ms(60_000)) {
 //!     if let Event::Reached { peer, level, .. } = event {
 //!         reached.push((peer, level));
-//!         assert!(ms(61_000) < lab.now().since(Time::ZERO) && lab.now().since(Time::ZERO) < ms(62_000));
+//!         assert_eq!(lab.now().since(Time::ZERO).as_secs(), 61);
 //!     }
 //! }
 //! assert_eq!(reached, [(NodeId(2), 0), (NodeId(2), 1)]);

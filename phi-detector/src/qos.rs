@@ -21,8 +21,7 @@ pub use self::spans::Spans;
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_machine::Time;
-/// use quorate_phi_detector::qos::Qos;
+/// use quorate_phi_detector::{Time, qos::Qos};
 ///
 /// let second = |count| Time::ZERO + Duration::from_secs(count);
 /// let mut qos = Qos::begun(second(0));
@@ -76,6 +75,7 @@ impl Qos {
         if self.crashed.is_some() {
             return;
         }
+
         if let Some(trusted) = self.trusted {
             self.quality.good.push(self.now - trusted);
         }
@@ -113,6 +113,7 @@ impl Qos {
     pub fn over(&self, at: Time) -> Quality {
         let mut ended = *self;
         ended.advance(at);
+
         let mut quality = ended.quality;
         quality.up = u128::from(ended.crashed.unwrap_or(ended.now) - ended.began);
         match (ended.crashed, ended.suspected) {
@@ -211,12 +212,20 @@ impl Quality {
     /// [`Quality::up`] as well: after t seconds without a mistake, the rate is below 3 / t with 95 %
     /// confidence. `None` if no time was watched.
     pub fn mistake_rate(&self) -> Option<f64> {
-        (self.up > 0).then(|| float(u128::from(self.mistakes())) / (float(self.up) / NANOS))
+        if self.up == 0 {
+            return None;
+        }
+        let seconds = float(self.up) / NANOS;
+        Some(float(u128::from(self.mistakes())) / seconds)
     }
 
     /// `P_A`: the share of time in which a live peer was trusted (§2.3). `None` if no time was watched.
     pub fn query_accuracy(&self) -> Option<f64> {
-        (self.up > 0).then(|| float(self.up.saturating_sub(self.mistaken())) / float(self.up))
+        if self.up == 0 {
+            return None;
+        }
+        let trusted = self.up.saturating_sub(self.mistaken());
+        Some(float(trusted) / float(self.up))
     }
 
     /// `E(T_FG)`: the mean time until the next mistake, starting at a random instant at which the peer is

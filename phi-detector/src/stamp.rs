@@ -58,10 +58,12 @@ impl LastHeartbeat {
         if beat == Beat::Stale {
             return (beat, 0);
         }
+
         let interval = now.as_nanos().saturating_sub(self.last);
         self.last = self.last.max(now.as_nanos());
         if let Some(stamp) = stamp {
-            (self.stamp, self.received) = (stamp, Received::Stamped);
+            self.stamp = stamp;
+            self.received = Received::Stamped;
         } else if self.received == Received::Never {
             self.received = Received::Plain;
         }
@@ -70,9 +72,12 @@ impl LastHeartbeat {
 
     /// The kind of a heartbeat with this stamp.
     fn classify(&self, stamp: Option<Stamp>) -> Beat {
-        let Some(stamp) = stamp.filter(|_| self.received == Received::Stamped) else {
-            return if self.received == Received::Never { Beat::First } else { Beat::Next { missed: 0 } };
+        let stamp = match (self.received, stamp) {
+            (Received::Never, _) => return Beat::First,
+            (Received::Plain, _) | (Received::Stamped, None) => return Beat::Next { missed: 0 },
+            (Received::Stamped, Some(stamp)) => stamp,
         };
+
         if stamp <= self.stamp {
             return Beat::Stale;
         }

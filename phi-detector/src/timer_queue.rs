@@ -16,6 +16,7 @@ use alloc::{boxed::Box, vec, vec::Vec};
 #[derive(Clone, Debug)]
 pub(crate) struct TimerQueue {
     entries: Vec<Entry>,
+    /// Deadlines with the numbers of their entries, as a binary min-heap.
     heap: Vec<(u64, u32)>,
     /// The first entry of each bucket, or [`NONE`].
     heads: Box<[u32]>,
@@ -91,6 +92,7 @@ impl TimerQueue {
             // If there is no other entry, the wheel can start anywhere.
             self.cursor = at;
         }
+
         if at >> FINEST_BITS <= self.cursor >> FINEST_BITS {
             self.push_heap(number, at);
         } else {
@@ -145,6 +147,7 @@ impl TimerQueue {
                 }
                 Some(_) | None => self.first_in_wheel()?,
             };
+
             *budget = budget.checked_sub(1)?;
             match deadline_of(number) {
                 Some(at) => self.set(number, at),
@@ -166,10 +169,11 @@ impl TimerQueue {
     fn first_bucket(&self) -> Option<(u64, u16)> {
         let mut first: Option<(u64, u16)> = None;
         for (level, &slots) in self.occupied.iter().enumerate().filter(|(_, slots)| **slots != 0) {
-            let here = self.cursor >> shift(level) & SLOT_MASK;
+            let here = (self.cursor >> shift(level)) & SLOT_MASK;
             let ahead = u64::from(slots.rotate_right(u32::try_from(here).unwrap_or(0)).trailing_zeros());
             let bucket = bucket(level, (here + ahead) & SLOT_MASK);
             let start = self.start(bucket);
+
             // The entries of a bucket that the wheel has entered may be due at any time, so it takes
             // precedence over finer buckets.
             if first.is_none_or(|(other, _)| start <= other) {
@@ -181,7 +185,8 @@ impl TimerQueue {
 
     /// The start of a bucket, or the position of the wheel if it is inside of the bucket.
     fn start(&self, bucket: u16) -> u64 {
-        let (level, slot) = (usize::from(bucket >> DIGIT_BITS), u64::from(bucket) & SLOT_MASK);
+        let level = usize::from(bucket >> DIGIT_BITS);
+        let slot = u64::from(bucket) & SLOT_MASK;
         let here = self.cursor >> shift(level);
         let ahead = slot.wrapping_sub(here) & SLOT_MASK;
         (here.saturating_add(ahead) << shift(level)).max(self.cursor)
@@ -191,9 +196,10 @@ impl TimerQueue {
     fn link(&mut self, number: u32, at: u64) {
         let ahead = |level: usize| (at >> shift(level)).saturating_sub(self.cursor >> shift(level));
         let level = (0..Self::LEVELS).find(|level| ahead(*level) <= SLOT_MASK).unwrap_or(Self::LEVELS - 1);
-        let slot = at >> shift(level) & SLOT_MASK;
+        let slot = (at >> shift(level)) & SLOT_MASK;
         let bucket = bucket(level, slot);
         let start = self.start(bucket);
+
         let Some(head) = self.heads.get_mut(usize::from(bucket)) else { return };
         let next = core::mem::replace(head, number);
         if let Some(entry) = self.entries.get_mut(number as usize) {
@@ -202,12 +208,14 @@ impl TimerQueue {
         if let Some(next) = self.entries.get_mut(next as usize) {
             next.previous = number;
         }
+
         if let Some(slots) = self.occupied.get_mut(level) {
             *slots |= 1 << slot;
         }
         // Among buckets with an equal start the coarser comes first, as in `first_bucket`.
-        if start < self.wheel_start || start == self.wheel_start && bucket > self.wheel_bucket {
-            (self.wheel_start, self.wheel_bucket) = (start, bucket);
+        if start < self.wheel_start || (start == self.wheel_start && bucket > self.wheel_bucket) {
+            self.wheel_start = start;
+            self.wheel_bucket = bucket;
         }
     }
 
@@ -220,11 +228,13 @@ impl TimerQueue {
             previous.next = next;
             return;
         }
+
         if let Some(head) = self.heads.get_mut(usize::from(bucket)) {
             *head = next;
         }
         if next == NONE {
-            let (level, slot) = (usize::from(bucket >> DIGIT_BITS), u64::from(bucket) & SLOT_MASK);
+            let level = usize::from(bucket >> DIGIT_BITS);
+            let slot = u64::from(bucket) & SLOT_MASK;
             if let Some(slots) = self.occupied.get_mut(level) {
                 *slots &= !(1 << slot);
             }
@@ -277,6 +287,7 @@ impl TimerQueue {
             if self.heap.get(position) <= self.heap.get(child) {
                 break;
             }
+
             self.heap.swap(child, position);
             self.store_position(position);
             position = child;

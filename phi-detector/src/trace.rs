@@ -47,8 +47,10 @@ pub struct Arrival {
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_machine::Time;
-/// use quorate_phi_detector::trace::{Trace, TraceConfig};
+/// use quorate_phi_detector::{
+///     Time,
+///     trace::{Trace, TraceConfig},
+/// };
 ///
 /// let crash = Time::ZERO + Duration::from_secs(60);
 /// let trace = Trace::new(TraceConfig { crash: Some(crash), ..TraceConfig::wan() }, 7)?;
@@ -122,6 +124,7 @@ impl Trace {
         let slack = self.config.slack.draw(&mut self.slack);
         let is_stalled = self.stalls.chance(self.config.stalls.chance);
         let stall = if is_stalled { self.config.stalls.length.draw(&mut self.stalls) } else { 0 };
+
         self.due = self.due.saturating_add(interval);
         self.sent = self.due.saturating_add(slack).saturating_add(stall).max(before.saturating_add(1));
         self.due = match self.config.pace {
@@ -129,10 +132,12 @@ impl Trace {
             // Skip all ticks that have passed by now, except this one.
             Pace::Ticks => self.due + (self.sent - self.due) / interval.max(1) * interval,
         };
+
         let Some(sent) = self.by_receiver(self.sent) else { return false };
         if self.config.crash.is_some_and(|crash| sent >= crash.as_nanos()) {
             return false;
         }
+
         if self.sent >= self.regime_ends {
             self.change_regime();
         }
@@ -140,6 +145,7 @@ impl Trace {
         self.sequence += 1;
         let loss = self.config.loss;
         self.is_lost = self.losses.chance(if self.is_lost { loss.goes_on } else { loss.begins });
+
         let at = sent.checked_add(nanos(self.config.transit)).and_then(|at| at.checked_add(jitter));
         let Some(at) = at else { return false };
         if !self.is_lost {
@@ -167,13 +173,14 @@ impl Trace {
 
     /// Whether the first pending heartbeat arrives before all that have not been sent yet.
     fn is_next_known(&self) -> bool {
-        let earliest =
-            self.by_receiver(self.sent).and_then(|sent| sent.checked_add(nanos(self.config.transit)));
-        self.pending.len() >= Self::PENDING_MAX
-            || self
-                .pending
-                .last()
-                .is_some_and(|next| earliest.is_none_or(|earliest| next.at.as_nanos() <= earliest))
+        if self.pending.len() >= Self::PENDING_MAX {
+            return true;
+        }
+
+        let Some(next) = self.pending.last() else { return false };
+        let transit = nanos(self.config.transit);
+        let earliest = self.by_receiver(self.sent).and_then(|sent| sent.checked_add(transit));
+        earliest.is_none_or(|earliest| next.at.as_nanos() <= earliest)
     }
 }
 

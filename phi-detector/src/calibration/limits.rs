@@ -25,25 +25,32 @@ impl Limits {
         let confidence = if confidence.is_nan() { 0.95 } else { confidence.clamp(0.5, 1.0 - 1e-12) };
         let risk = (1.0 - confidence) / 2.0;
         let hits = hits.min(trials);
+
         // The rarer the event, the higher the chance of few hits.
-        let (low, _) = if hits < trials {
-            bisect(|decades| !Binomial::new(hits, trials, decades).lower_tail_reaches(risk))
-        } else {
-            (0.0, 0.0)
-        };
-        let high = (hits > 0)
-            .then(|| bisect(|decades| Binomial::new(hits, trials, decades).upper_tail_reaches(risk)))
-            .map(|(_, high)| high);
-        Self { low, high }
+        let mut limits = Self { low: 0.0, high: None };
+        if hits < trials {
+            let (low, _) = bisect(|decades| !Binomial::new(hits, trials, decades).lower_tail_reaches(risk));
+            limits.low = low;
+        }
+        if hits > 0 {
+            let (_, high) = bisect(|decades| Binomial::new(hits, trials, decades).upper_tail_reaches(risk));
+            limits.high = Some(high);
+        }
+        limits
     }
 }
 
 /// Brackets the boundary of a condition that is true below it and false above it.
 fn bisect(holds: impl Fn(f64) -> bool) -> (f64, f64) {
-    let (mut low, mut high) = (0.0, DECADES_MAX);
+    let mut low = 0.0;
+    let mut high = DECADES_MAX;
     for _ in 0..HALVINGS {
         let middle = 0.5 * (low + high);
-        if holds(middle) { low = middle } else { high = middle }
+        if holds(middle) {
+            low = middle;
+        } else {
+            high = middle;
+        }
     }
     (low, high)
 }
@@ -60,8 +67,12 @@ struct Binomial {
 
 impl Binomial {
     fn new(hits: u64, trials: u64, decades: f64) -> Self {
-        let (hits, misses, trials) = (float(hits), float(trials - hits), float(trials));
-        let (event, complement) = (exp(-decades * LN_10), -expm1(-decades * LN_10));
+        let misses = float(trials - hits);
+        let hits = float(hits);
+        let trials = float(trials);
+
+        let event = exp(-decades * LN_10);
+        let complement = -expm1(-decades * LN_10);
         // Computed from the smaller numbers, to lose little precision.
         let fewer = if hits <= misses { trials * event - hits } else { misses - trials * complement };
         Self { hits, misses, event, complement, fewer }
@@ -86,7 +97,8 @@ impl Binomial {
     /// limits are never too narrow.
     fn tail(&self, risk: f64, ratio: impl Fn(f64) -> f64) -> bool {
         let mut term = exp(self.log_probability());
-        let (mut sum, mut index) = (term, 0.0);
+        let mut sum = term;
+        let mut index = 0.0;
         for _ in 0..TERMS_MAX {
             if sum >= risk || term <= sum * f64::EPSILON {
                 return sum >= risk;
@@ -95,6 +107,7 @@ impl Binomial {
             sum += term;
             index += 1.0;
         }
+
         let ratio = ratio(index);
         sum + term * ratio / (1.0 - ratio) >= risk
     }
@@ -110,6 +123,7 @@ impl Binomial {
         if misses == 0.0 {
             return trials * log1p(-complement);
         }
+
         let deviance = misses * log1p(fewer / (trials * complement)) - hits * log1p(fewer / hits);
         let scale = 0.5 * log(trials / (2.0 * PI * hits * misses));
         scale - deviance + stirling_error(trials) - stirling_error(hits) - stirling_error(misses)
@@ -123,7 +137,9 @@ fn stirling_error(count: f64) -> f64 {
         return (1.0 / 12.0 - (1.0 / 360.0 - (1.0 / 1260.0 - 1.0 / (1680.0 * square)) / square) / square)
             / count;
     }
-    let (mut factorial, mut factor) = (1.0, 1.0);
+
+    let mut factorial = 1.0;
+    let mut factor = 1.0;
     while factor < count {
         factor += 1.0;
         factorial *= factor;

@@ -68,12 +68,14 @@ impl Memory for Decay {
         if interval > self.longest {
             return Learned::Dropped;
         }
+
         let share = if stats.len < self.samples {
             stats.len += 1;
             1.0 / f64::from(stats.len)
         } else {
             self.share
         };
+
         let mean = f64::from_bits(stats.mean);
         let distance = interval as f64 - mean;
         let variance = (1.0 - share) * (f64::from_bits(stats.variance) + share * distance * distance);

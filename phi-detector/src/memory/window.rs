@@ -49,6 +49,7 @@ impl Window {
         if longest.is_zero() || longest > Self::LONGEST_MAX {
             return Err(WindowError::Longest { longest });
         }
+
         let bits = u64::BITS - nanos.leading_zeros();
         let unit_bits = u8::try_from(bits.saturating_sub(VALUE_BITS)).unwrap_or(u8::MAX);
         Ok(Self { samples, unit_bits, beyond: Beyond::Drop, longest: nanos })
@@ -136,9 +137,13 @@ impl Memory for Window {
         if interval > self.longest {
             match self.beyond {
                 Beyond::Drop => return Learned::Dropped,
-                Beyond::Clamp => (interval, learned) = (self.longest, Learned::Clamped),
+                Beyond::Clamp => {
+                    interval = self.longest;
+                    learned = Learned::Clamped;
+                }
             }
         }
+
         let Some(slot) = ring.get_mut(stats.next as usize) else { return Learned::Dropped };
         let value = self.in_units(interval);
         if stats.len == u32::from(self.samples) {
@@ -147,6 +152,7 @@ impl Memory for Window {
         } else {
             stats.len += 1;
         }
+
         *slot = value;
         stats.sum += u64::from(value);
         stats.squares += square(value);

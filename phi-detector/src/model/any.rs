@@ -13,7 +13,11 @@ use crate::{
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{Detector, memory::Window, model::{AnyModel, Exponential, Timeout}};
+/// use quorate_phi_detector::{
+///     Detector,
+///     memory::Window,
+///     model::{AnyModel, Exponential, Timeout},
+/// };
 ///
 /// let second = Duration::from_secs(1);
 /// let models: [AnyModel; 2] =

@@ -40,7 +40,7 @@ use crate::{
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{Time, Detector, Stamp, Threshold, model::Chen};
+/// use quorate_phi_detector::{Detector, Stamp, Threshold, Time, model::Chen};
 ///
 /// let ms = Duration::from_millis;
 /// let mut peer = Detector::new(Chen::new(100, ms(1_000), ms(50))?);
@@ -82,6 +82,7 @@ impl Chen {
         if !is_valid_duration(margin) {
             return Err(ChenError::Margin { margin });
         }
+
         let model = Self {
             interval: nanos(interval),
             margin: to_float(nanos(margin)),
@@ -153,7 +154,8 @@ impl Chen {
 
     /// The lateness of a heartbeat in nanoseconds, relative to the time that the previous one predicts.
     fn error(&self, sample: Sample) -> i128 {
-        let (interval, due) = (i128::from(sample.interval), i128::from(self.interval));
+        let interval = i128::from(sample.interval);
+        let due = i128::from(self.interval);
         let beats = if self.numbered { i128::from(sample.missed) + 1 } else { (interval + due / 2) / due };
         interval - due * beats
     }
@@ -193,9 +195,12 @@ impl Chen {
         let arrivals = f64::from(stats.len) + 1.0;
         #[expect(clippy::cast_precision_loss, reason = "sums have 54 bits, and are of nanoseconds")]
         let early = stats.errors as f64 * to_float(self.unit()) / arrivals;
+
         let due = interval - early - to_float(stats.pending_shift);
         let due = if self.two_windows { due.max(interval) } else { due };
-        due.max((interval - to_float(stats.backlog)).min(0.0))
+        // Only a backlog can make the next heartbeat overdue already.
+        let earliest = (interval - to_float(stats.backlog)).min(0.0);
+        due.max(earliest)
     }
 }
 
@@ -272,19 +277,24 @@ impl Model for Chen {
 
     fn observe(&self, stats: &mut ChenStats, ring: &mut [u32], sample: Sample) -> Learned {
         let error = self.error(sample);
-        if self.track_backlog(stats, error) {
+        let is_shift = self.track_backlog(stats, error);
+        if is_shift {
             return Learned::Dropped;
         }
         if self.errors == 0 {
             return Learned::AsItIs;
         }
+
         let Some(slot) = ring.get_mut(usize::from(stats.next)) else { return Learned::Dropped };
+        // Rounds to whole units, and carries the remainder over to the next error.
         let error = i64::try_from(error).unwrap_or(0) + i64::from(stats.carried);
         let half = (1 << self.unit_bits) >> 1;
         let units = i32::try_from((error + half) >> self.unit_bits).unwrap_or(i32::MAX);
         stats.carried = i32::try_from(error - (i64::from(units) << self.unit_bits)).unwrap_or(0);
+
         if stats.len == self.errors {
-            stats.remove_oldest(i64::from(i32::from_ne_bytes(slot.to_ne_bytes())));
+            let oldest = i32::from_ne_bytes(slot.to_ne_bytes());
+            stats.remove_oldest(i64::from(oldest));
         }
         stats.push(i64::from(units));
         *slot = u32::from_ne_bytes(units.to_ne_bytes());

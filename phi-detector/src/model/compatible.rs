@@ -25,11 +25,12 @@ use crate::{
 /// timeouts, unless Akka's own grow so far that it learns an interval above that limit:
 ///
 /// ```
-/// use std::time::Duration;
 /// use quorate_phi_detector::{Detector, Time, model::compatible::Akka};
+/// use std::time::Duration;
 ///
 /// let settings = Akka::default();
-/// let (mut peer, threshold) = (Detector::new(settings.model()?), settings.threshold()?);
+/// let mut peer = Detector::new(settings.model()?);
+/// let threshold = settings.threshold()?;
 /// assert!((threshold.phi() - 7.06241).abs() < 1e-5);
 ///
 /// let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
@@ -77,9 +78,9 @@ impl Akka {
         let first = self.first_heartbeat_estimate;
         let spread = (first / 4).max(self.min_std_deviation);
         let deviations = self.deviations().clamp(1.0, DEVIATIONS_MAX);
-        let longest = [self.acceptable_heartbeat_pause, try_mul(spread, deviations)]
-            .into_iter()
-            .fold(first, Duration::saturating_add);
+        let expected = first.saturating_add(self.acceptable_heartbeat_pause);
+        let longest = expected.saturating_add(saturating_mul(spread, deviations));
+
         let window = Window::new(self.max_sample_size, longest.min(Window::LONGEST_MAX))?;
         let model = Normal::new(window, self.min_std_deviation, first)?;
         Ok(model.with_pause(self.acceptable_heartbeat_pause)?)
@@ -99,6 +100,7 @@ impl Akka {
         // For a given φ, l is ln(10^φ − 1). Long before the power overflows, that equals φ · ln 10.
         let nats = self.threshold * LN_10;
         let logit = if nats > 40.0 { nats } else { log(expm1(nats)) };
+
         // Newton's method on an increasing function.
         let mut y = 0.0;
         for _ in 0..NEWTON_MAX {
@@ -225,7 +227,7 @@ impl Chitchat {
     }
 }
 
-fn try_mul(span: Duration, by: f64) -> Duration {
+fn saturating_mul(span: Duration, by: f64) -> Duration {
     Duration::try_from_secs_f64(span.as_secs_f64() * by).unwrap_or(Duration::MAX)
 }
 

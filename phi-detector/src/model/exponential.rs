@@ -20,7 +20,7 @@ use crate::{
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{Time, Detector, Threshold, memory::Window, model::Exponential};
+/// use quorate_phi_detector::{Detector, Threshold, Time, memory::Window, model::Exponential};
 ///
 /// let model = Exponential::new(Window::new(1000, Duration::from_secs(10))?, Duration::from_secs(2))?;
 /// let mut peer = Detector::new(model);
@@ -71,16 +71,20 @@ impl<H: Memory> Exponential<H> {
         if self.weight > 0 || self.first <= self.memory.longest() {
             return self.weight;
         }
-        u16::from((self.memory.len(stats) as usize) < self.memory.slots().max(1))
+        let is_filling = (self.memory.len(stats) as usize) < self.memory.slots().max(1);
+        u16::from(is_filling)
     }
 
     /// The mean interval, at least a nanosecond.
     fn mean(&self, stats: &H::Stats) -> f64 {
-        let (mean, weight) = (self.memory.mean(stats), self.first_weight(stats));
+        let mean = self.memory.mean(stats);
+        let weight = self.first_weight(stats);
         if weight == 0 {
             return mean.max(1.0);
         }
-        let (len, weight) = (f64::from(self.memory.len(stats)), f64::from(weight));
+
+        let len = f64::from(self.memory.len(stats));
+        let weight = f64::from(weight);
         ((mean * len + to_float(self.first) * weight) / (len + weight)).max(1.0)
     }
 }

@@ -20,8 +20,8 @@ use crate::{
 /// this.
 ///
 /// ```
-/// use std::time::Duration;
 /// use quorate_phi_detector::{Detector, Threshold, Time, memory::Window, model::Normal};
+/// use std::time::Duration;
 ///
 /// // Heartbeats every second, with at least 50 ms of jitter. One may be lost.
 /// let ms = Duration::from_millis;
@@ -61,6 +61,7 @@ impl Normal {
         if !(Duration::from_micros(1)..=Duration::from_secs(4 * 3600)).contains(&interval) {
             return Err(IntervalError { interval });
         }
+
         let settings = Akka {
             min_std_deviation: interval / 10,
             acceptable_heartbeat_pause: interval * 3,
@@ -87,11 +88,13 @@ impl<H: Memory> Normal<H> {
         if deviation_min < Self::DEVIATION_MIN || deviation_min > Window::LONGEST_MAX {
             return Err(NormalError::DeviationMin { deviation_min });
         }
+
         let nanos_first = nanos(first.min(Window::LONGEST_MAX));
         let prior = [nanos_first - nanos_first / 4, nanos_first + nanos_first / 4];
         if first.is_zero() || first > Window::LONGEST_MAX || prior[1] > memory.longest() {
             return Err(NormalError::First { first });
         }
+
         Ok(Self { memory, deviation_min: to_float(nanos(deviation_min)), pause: 0.0, prior })
     }
 

@@ -51,7 +51,7 @@ use crate::{
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{Time, Detector, Threshold, memory::Window, model::Tail};
+/// use quorate_phi_detector::{Detector, Threshold, Time, memory::Window, model::Tail};
 ///
 /// let ms = Duration::from_millis;
 /// let model = Tail::new(Window::new(1000, ms(10_000))?, ms(1), ms(100))?;
@@ -62,7 +62,8 @@ use crate::{
 ///     peer.heartbeat(now);
 /// }
 /// // After 1,000 heartbeats without an outlier, φ reaches 3 at the outlier limit: 4 deviations of 1 ms.
-/// let [suspect, evict] = [Threshold::new(3.0)?, Threshold::new(6.0)?];
+/// let suspect = Threshold::new(3.0)?;
+/// let evict = Threshold::new(6.0)?;
 /// let after = |threshold| peer.deadline(threshold).map(|at| at.since(now).as_millis());
 /// assert_eq!(after(&suspect), Some(103));
 /// // That says nothing about one in a million, so the model allows for seven more intervals.
@@ -97,11 +98,13 @@ impl Tail {
         if deviation_min.is_zero() || deviation_min > Window::LONGEST_MAX {
             return Err(TailError::DeviationMin { deviation_min });
         }
+
         let quarter = nanos(first) / 4;
         let prior = [nanos(first) - quarter, nanos(first).saturating_add(quarter)];
         if first.is_zero() || prior[1] > nanos(window.longest()) {
             return Err(TailError::First { first });
         }
+
         Ok(Self { window, deviation_min: to_float(nanos(deviation_min)), prior })
     }
 
@@ -123,10 +126,12 @@ impl Tail {
         let outliers = f64::from(stats.outliers);
         let outlier_sum = float_of(stats.outlier_sum) * self.window.scale();
         let beyond = (outlier_sum - outliers * limit(mean, deviation)).max(0.0);
+
         // Adds one outlier, a whole interval beyond the limit.
         let excess = (beyond + mean) / (outliers + 1.0);
         let rarity = (outliers + 1.0) / (f64::from(stats.len()) + 2.0);
         let outliers = Outliers { excess: excess.max(deviation), rarity: -log(rarity) };
+
         let losses = (stats.runs > 0).then(|| Losses::new(stats.len(), stats.runs.into(), stats.lost));
         Shape::new(mean, deviation, outliers, losses)
     }
@@ -144,6 +149,7 @@ impl Tail {
         if stats.len() == u32::from(self.window.samples()) {
             stats.take(Slot::unpack(*bits));
         }
+
         let value = self.window.in_units(interval);
         let slot = Slot { value, lost: run(lost), is_outlier: self.is_outlier(stats, value) };
         stats.push(slot);
@@ -257,9 +263,11 @@ impl Model for Tail {
                 Beyond::Clamp => learned = Learned::Clamped,
             }
         }
+
         // Lost heartbeats do not count as delay, so divide the interval by the number of heartbeats sent.
         let interval = (sample.interval / (u64::from(sample.missed) + 1)).min(longest);
-        if self.remember(stats, ring, interval, sample.missed) { learned } else { Learned::Dropped }
+        let is_stored = self.remember(stats, ring, interval, sample.missed);
+        if is_stored { learned } else { Learned::Dropped }
     }
 
     fn phi(&self, stats: &TailStats, silence: u64) -> f64 {

@@ -19,7 +19,10 @@ use crate::{
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{Threshold, model::{Model, Timeout}};
+/// use quorate_phi_detector::{
+///     Threshold,
+///     model::{Model, Timeout},
+/// };
 ///
 /// let model = Timeout::new(Duration::from_secs(3))?;
 /// model.start(&mut []);

@@ -10,8 +10,8 @@ use crate::{Model, Threshold};
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{NodeId, Time, Threshold, model::Timeout};
 /// use quorate_phi_detector::monitor::{Config, ConfigError, Monitor};
+/// use quorate_phi_detector::{NodeId, Threshold, Time, model::Timeout};
 ///
 /// // Heartbeats every 200 ms. A peer is suspected after a second of silence, and evicted after five.
 /// let ms = Duration::from_millis;
@@ -90,13 +90,11 @@ impl<M: Model> Config<M> {
         if levels == 0 || levels > Self::LEVELS_MAX {
             return Err(ConfigError::Levels { levels });
         }
-        let falls = self.levels.windows(2).position(|pair| match pair {
-            [lower, higher] => lower.phi() >= higher.phi(),
-            _ => false,
-        });
+        let falls = self.levels.windows(2).position(|pair| pair[0].phi() >= pair[1].phi());
         if let Some(level) = falls {
             return Err(ConfigError::LevelsFall { level: level + 1 });
         }
+
         if let Some(beat) = self.beat.filter(|beat| !is_span(*beat)) {
             return Err(ConfigError::Beat { beat });
         }
@@ -106,6 +104,7 @@ impl<M: Model> Config<M> {
         if let Some(unlearned) = self.unlearned.filter(|level| usize::from(*level) >= levels) {
             return Err(ConfigError::Unlearned { unlearned, levels });
         }
+
         if self.batch == 0 || self.fires_max == 0 {
             return Err(ConfigError::NothingAtOnce);
         }

@@ -58,6 +58,7 @@ impl<M: Model> Monitor<M> {
         } else {
             self.generation_state = GenerationState::Durable;
         }
+
         if self.may_send() {
             self.start_heartbeats(now);
         }
@@ -69,6 +70,7 @@ impl<M: Model> Monitor<M> {
         if **ticket > upto || !out.has_issued(upto) {
             return;
         }
+
         self.generation_state = GenerationState::Durable;
         self.start_heartbeats(now);
     }

@@ -57,7 +57,10 @@ impl<S> Peer<S> {
         let mut last_heartbeat =
             LastHeartbeat { last: self.last, stamp: self.stamp, received: self.received };
         let received = last_heartbeat.on_heartbeat(quorate_machine::Time::from_nanos(own), stamp);
-        LastHeartbeat { last: self.last, stamp: self.stamp, received: self.received } = last_heartbeat;
+
+        self.last = last_heartbeat.last;
+        self.stamp = last_heartbeat.stamp;
+        self.received = last_heartbeat.received;
         received
     }
 
@@ -146,6 +149,7 @@ impl<M: Model> Peers<M> {
             Some(number) => number,
             None => u32::try_from(self.hot.len()).ok()?,
         };
+
         let index = number as usize;
         if index == self.hot.len() {
             self.rings.resize(self.rings.len() + self.slots, 0);
@@ -156,6 +160,7 @@ impl<M: Model> Peers<M> {
         } else {
             *self.ids.get_mut(index)? = id;
         }
+
         self.numbers.insert(id, number);
         Some(number)
     }

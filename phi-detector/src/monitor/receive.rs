@@ -23,6 +23,7 @@ impl<M: Model> Monitor<M> {
         if !peer.expects_heartbeats() {
             return Err(Refusal::NotHeard { peer: from });
         }
+
         let began = peer.last;
         let (beat, silence) = peer.on_heartbeat(own, stamp);
         match beat {
@@ -52,6 +53,7 @@ impl<M: Model> Monitor<M> {
             }
         }
         self.counts.heard += 1;
+
         // An overdue heartbeat may leave φ above the peer's level.
         let is_still_reached = |level: &u8| {
             let threshold = self.config.levels.get(usize::from(*level));
@@ -61,10 +63,12 @@ impl<M: Model> Monitor<M> {
             peer.level = 0;
             out.emit(Event::Trusted { peer: from, level, silence: Duration::from_nanos(silence) });
         }
+
         let before = peer.due;
         peer.due = due(&self.config.model, &self.config.levels, peer);
-        let is_earlier = peer.due < before && before < u64::MAX;
-        self.counts.advanced += u64::from(is_earlier);
+        if peer.due < before && before < u64::MAX {
+            self.counts.advanced += 1;
+        }
         self.reschedule(number, before);
         Ok(())
     }
@@ -78,6 +82,7 @@ impl<M: Model> Monitor<M> {
                 self.timers.set(number, due);
             }
         }
+
         if self.timers.is_unsettled_by(number) {
             self.settle();
         }

@@ -28,8 +28,23 @@ pub(super) struct Schedule {
     next: Option<Next>,
 }
 
-/// Whether the slot belongs to the next round, and its time in units of 2⁻³² of a round.
-type Next = (bool, u32);
+/// The slot that is due next. Earlier slots compare as less.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Next {
+    is_of_next_round: bool,
+    /// Its time, in units of 2⁻³² of a round.
+    phase: u32,
+}
+
+impl Next {
+    const fn this_round(phase: u32) -> Self {
+        Self { is_of_next_round: false, phase }
+    }
+
+    const fn next_round(phase: u32) -> Self {
+        Self { is_of_next_round: true, phase }
+    }
+}
 
 impl Schedule {
     pub(super) fn new(interval: u64, batch: usize) -> Self {
@@ -70,30 +85,36 @@ impl Schedule {
         if *peers > 1 {
             return;
         }
+
         let phase = slot.reverse_bits();
         if self.next.is_none() {
             self.begin(now);
             return;
         }
+
         self.roll(now);
-        let is_over = self.done.is_some_and(|done| phase <= done) || self.at((false, phase)) < now;
-        self.next = self.next.map(|next| next.min((is_over, phase)));
+        let is_over = self.done.is_some_and(|done| phase <= done) || self.at(Next::this_round(phase)) < now;
+        let added = Next { is_of_next_round: is_over, phase };
+        self.next = self.next.map(|next| next.min(added));
     }
 
     /// Starts the next round if this one is over and has no slot left, so that the times of all slots are
     /// unambiguous.
     fn roll(&mut self, now: Time) {
-        let Some((true, phase)) = self.next else { return };
+        let Some(Next { is_of_next_round: true, phase }) = self.next else { return };
         let round_start = self.round_start.as_nanos().saturating_add(self.interval);
         if round_start <= now.as_nanos() {
-            (self.round_start, self.done) = (Time::from_nanos(round_start), None);
-            (self.round, self.next) = (self.round.saturating_add(1), Some((false, phase)));
+            self.round_start = Time::from_nanos(round_start);
+            self.done = None;
+            self.round = self.round.saturating_add(1);
+            self.next = Some(Next::this_round(phase));
         }
     }
 
     /// Starts a round now.
     fn begin(&mut self, now: Time) {
-        (self.round_start, self.done) = (now, None);
+        self.round_start = now;
+        self.done = None;
         self.round = self.round.saturating_add(1);
         self.next = self.next_slot();
     }
@@ -106,13 +127,12 @@ impl Schedule {
         if *peers > 0 {
             return;
         }
+
         // No slot of this round comes before the one that was next.
-        match self.next {
-            Some((is_of_next_round, phase)) if phase == slot.reverse_bits() => {
-                self.done = Some(if is_of_next_round { u32::MAX } else { phase });
-                self.next = self.next_slot();
-            }
-            Some(_) | None => {}
+        let Some(next) = self.next else { return };
+        if next.phase == slot.reverse_bits() {
+            self.done = Some(if next.is_of_next_round { u32::MAX } else { next.phase });
+            self.next = self.next_slot();
         }
     }
 
@@ -121,10 +141,12 @@ impl Schedule {
         self.next.map(|next| self.at(next))
     }
 
-    fn at(&self, (is_of_next_round, phase): Next) -> Time {
-        let round_start =
-            self.round_start.as_nanos().saturating_add(if is_of_next_round { self.interval } else { 0 });
-        let offset = (u128::from(self.interval) * u128::from(phase)) >> u32::BITS;
+    fn at(&self, next: Next) -> Time {
+        let mut round_start = self.round_start.as_nanos();
+        if next.is_of_next_round {
+            round_start = round_start.saturating_add(self.interval);
+        }
+        let offset = (u128::from(self.interval) * u128::from(next.phase)) >> u32::BITS;
         Time::from_nanos(round_start.saturating_add(u64::try_from(offset).unwrap_or(u64::MAX)))
     }
 
@@ -132,7 +154,8 @@ impl Schedule {
     /// would be redundant.
     fn take(&mut self, now: Time) -> Option<u32> {
         let at = self.deadline().filter(|at| *at <= now)?;
-        let (is_of_next_round, phase) = self.next?;
+        let Next { is_of_next_round, phase } = self.next?;
+
         let late = now.as_nanos().saturating_sub(at.as_nanos());
         let missed = late.checked_div(self.interval).unwrap_or(0);
         let round_start = self.round_start.as_nanos().saturating_add(missed.saturating_mul(self.interval));
@@ -141,6 +164,7 @@ impl Schedule {
             self.round_start = Time::from_nanos(round_start.saturating_add(self.interval));
             self.round = self.round.saturating_add(1);
         }
+
         self.done = Some(phase);
         self.next = self.next_slot();
         Some(phase.reverse_bits())
@@ -150,12 +174,17 @@ impl Schedule {
     fn next_slot(&self) -> Option<Next> {
         let is_used =
             |phase: &u32| self.slots.get(phase.reverse_bits() as usize).is_some_and(|peers| *peers > 0);
+
+        // The phases of 2^bits slots differ only in their highest `bits` bits.
         let bits = self.slots.len().next_power_of_two().trailing_zeros();
-        let phases =
-            |from: u32| (from..1 << bits).map(move |nth| nth.checked_shl(u32::BITS - bits).unwrap_or(0));
-        let over = self.done.map_or(0, |done| done.checked_shr(u32::BITS - bits).unwrap_or(0) + 1);
-        let here = phases(over).find(is_used).map(|phase| (false, phase));
-        here.or_else(|| phases(0).find(is_used).map(|phase| (true, phase)))
+        let shift = u32::BITS - bits;
+        let phases = |from: u32| (from..1 << bits).map(move |nth| nth.checked_shl(shift).unwrap_or(0));
+        let slots_over = self.done.map_or(0, |done| done.checked_shr(shift).unwrap_or(0) + 1);
+
+        if let Some(phase) = phases(slots_over).find(is_used) {
+            return Some(Next::this_round(phase));
+        }
+        phases(0).find(is_used).map(Next::next_round)
     }
 }
 
@@ -174,11 +203,15 @@ impl<M: Model> Monitor<M> {
         }
         let Some(beats) = &mut self.beats else { return };
         let Some(slot) = beats.take(now) else { return };
+
         let heartbeat = Message::Heartbeat(Stamp { generation: self.generation, sequence: beats.round() });
         let first = slot.saturating_mul(beats.batch);
         for number in first..first.saturating_add(beats.batch) {
             let Some(peer) = self.peers.get(number) else { break };
-            let Some(to) = self.peers.id(number).filter(|_| peer.beats()) else { continue };
+            if !peer.beats() {
+                continue;
+            }
+            let Some(to) = self.peers.id(number) else { continue };
             out.send(to, heartbeat);
             self.counts.sent += 1;
         }

@@ -16,8 +16,8 @@ use crate::{Model, nanos::nanos, timer_queue::TimerQueue};
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_phi_detector::{Effect, NodeId, Stepper, Threshold, Time, model::Timeout};
 /// use quorate_phi_detector::monitor::{Command, Config, Duty, Event, Monitor};
+/// use quorate_phi_detector::{Effect, NodeId, Stepper, Threshold, Time, model::Timeout};
 ///
 /// let second = Duration::from_secs(1);
 /// let levels = vec![Threshold::new(1.0)?, Threshold::new(3.0)?];
@@ -93,7 +93,9 @@ impl<M: Model> Monitor<M> {
         now: Time,
     ) -> Result<Self, ConfigError> {
         config.check()?;
-        let (batch, reserved) = (config.batch.min(config.peers_max), config.peers_reserved);
+
+        let batch = config.batch.min(config.peers_max);
+        let reserved = config.peers_reserved;
         let mut monitor = Self {
             clock: PausableClock::starting(now),
             stall: config.stall.map_or(u64::MAX, nanos),
@@ -107,6 +109,7 @@ impl<M: Model> Monitor<M> {
             counts: Aside::new(Counts::default()),
             config,
         };
+
         monitor.peers.reserve(reserved);
         monitor.timers.reserve(reserved);
         if let Some(beats) = &mut monitor.beats {

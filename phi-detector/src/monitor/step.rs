@@ -35,8 +35,9 @@ impl<M: Model> Machine for Monitor<M> {
             GenerationState::Unrecorded { at, .. } => Some(**at),
             GenerationState::Issued(_) | GenerationState::Durable => None,
         };
-        let beat = self.beats.as_ref().filter(|_| self.may_send()).and_then(Schedule::deadline);
+        let beat = if self.may_send() { self.beats.as_ref().and_then(Schedule::deadline) } else { None };
         let level = self.timers.earliest().and_then(|own| self.clock.driver_time(own));
+
         let first = [generation_state, beat, level].into_iter().flatten().min();
         first.map(|at| at.max(self.not_before))
     }
@@ -60,6 +61,7 @@ impl<M: Model> Monitor<M> {
         if now < self.clock.seen() {
             self.counts.backwards += 1;
         }
+
         if let (Some(due), GenerationState::Issued(_) | GenerationState::Durable) =
             (self.deadline(), &self.generation_state)
         {
@@ -72,13 +74,15 @@ impl<M: Model> Monitor<M> {
                 out.emit(Event::Stalled { late });
             }
         }
+
         self.clock.advance(now)
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
         let Message::Heartbeat(stamp) = message;
         // The error says that the sender is not watched, or not for heartbeats.
-        if self.on_heartbeat(from, Some(stamp), out).is_err() {
+        let outcome = self.on_heartbeat(from, Some(stamp), out);
+        if outcome.is_err() {
             self.counts.strangers += 1;
         }
     }
@@ -87,11 +91,13 @@ impl<M: Model> Monitor<M> {
         if self.deadline().is_none_or(|at| now < at) {
             return;
         }
+
         self.not_before = now.next();
         let before = out.len();
         let is_born = self.begin(now, out);
         self.beat(now, out);
         self.fire(now, out);
+
         self.counts.wakes += 1;
         if out.len() == before && !is_born {
             self.counts.idle += 1;

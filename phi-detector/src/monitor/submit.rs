@@ -29,6 +29,7 @@ impl<M: Model> Monitor<M> {
         if peer == self.config.id {
             return Err(Refusal::Own);
         }
+
         let own = self.clock.latest();
         let number = match self.peers.number(peer) {
             Some(number) => number,
@@ -42,6 +43,7 @@ impl<M: Model> Monitor<M> {
                 number.ok_or(Refusal::TooMany { max })?
             }
         };
+
         self.set_duty(now, number, Some(duty));
         Ok(())
     }
@@ -59,10 +61,12 @@ impl<M: Model> Monitor<M> {
             }
             self.reschedule(number, before);
         }
-        let (beats, beaten) = (duty.is_some_and(Duty::beats), before.is_some_and(Duty::beats));
+
+        let sends = duty.is_some_and(Duty::beats);
+        let was_sending = before.is_some_and(Duty::beats);
         match &mut self.beats {
-            Some(rounds) if beats && !beaten => rounds.add(now, number),
-            Some(rounds) if beaten && !beats => rounds.remove(number),
+            Some(schedule) if sends && !was_sending => schedule.add(now, number),
+            Some(schedule) if was_sending && !sends => schedule.remove(number),
             Some(_) | None => {}
         }
     }
@@ -81,6 +85,7 @@ impl<M: Model> Monitor<M> {
         if span > max {
             return Err(Refusal::TooLong { span, max });
         }
+
         // The backlog of a short pause takes only a short time to read.
         let grace = self.config.stall.map_or(Duration::ZERO, |stall| stall.min(span));
         self.clock.pause(now, span, grace);

@@ -28,6 +28,7 @@ impl<M: Model> Monitor<M> {
         let silence = Duration::from_nanos(peer.due.saturating_sub(peer.last));
         out.emit(Event::Reached { peer: id, level: peer.level, silence });
         self.counts.reached += 1;
+
         peer.level += 1;
         peer.due = due(&self.config.model, &self.config.levels, peer);
         match peer.due() {

@@ -204,9 +204,16 @@ impl Form<Chen> for ChenForm {
     }
 
     fn build(self) -> Result<Chen, Box<dyn Error>> {
-        let model = Chen::new(self.samples, self.interval, self.margin)?;
-        let model = self.shift.map_or(Ok(model), |shift| model.with_shift(shift))?;
-        let model = if self.two_windows { model.two_windows() } else { model };
-        Ok(if self.unnumbered { model.unnumbered() } else { model })
+        let mut model = Chen::new(self.samples, self.interval, self.margin)?;
+        if let Some(shift) = self.shift {
+            model = model.with_shift(shift)?;
+        }
+        if self.two_windows {
+            model = model.two_windows();
+        }
+        if self.unnumbered {
+            model = model.unnumbered();
+        }
+        Ok(model)
     }
 }

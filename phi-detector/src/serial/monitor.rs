@@ -60,8 +60,10 @@ impl<'de, M: Model + Deserialize<'de>> Deserialize<'de> for Config<M> {
 /// TOML has no null and would omit a `None`, which would then be read as the default duration.
 #[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
 fn write_or_off<S: Serializer>(duration: &Option<Duration>, serializer: S) -> Result<S::Ok, S::Error> {
+    if !serializer.is_human_readable() {
+        return duration.serialize(serializer);
+    }
     match duration {
-        _ if !serializer.is_human_readable() => duration.serialize(serializer),
         Some(duration) => duration.serialize(serializer),
         None => serializer.serialize_str("off"),
     }

@@ -152,6 +152,7 @@ impl TraceConfig {
         if regimes == 0 || regimes > Self::REGIMES_MAX {
             return Err(TraceError::Regimes { regimes });
         }
+
         for span in [self.interval, self.transit, self.regime] {
             if span > Spread::LONGEST {
                 return Err(TraceError::Span { span });
@@ -163,7 +164,12 @@ impl TraceConfig {
         if self.drift_ppm.unsigned_abs() > Self::DRIFT_PPM_MAX.unsigned_abs() {
             return Err(TraceError::Drift { ppm: self.drift_ppm });
         }
-        self.jitter.iter().chain([&self.slack, &self.stalls.length]).try_for_each(Spread::check)
+
+        for spread in &self.jitter {
+            spread.check()?;
+        }
+        self.slack.check()?;
+        self.stalls.length.check()
     }
 }
 

@@ -52,18 +52,26 @@ impl Spread {
     pub const LONGEST: Duration = Duration::from_secs(24 * 3600);
 
     pub(super) fn check(&self) -> Result<(), TraceError> {
-        let (span, shape, shapes) = match *self {
-            Self::None => (Duration::ZERO, 1.0, 0.0..=1.0),
-            Self::Uniform { width } => (width, 1.0, 0.0..=1.0),
-            Self::Normal { deviation } => (deviation, 1.0, 0.0..=1.0),
-            Self::Exponential { mean } => (mean, 1.0, 0.0..=1.0),
-            Self::LogNormal { median, sigma } => (median, sigma, 0.0..=10.0),
-            Self::Pareto { scale, shape } => (scale, shape, 0.1..=100.0),
+        let span = match *self {
+            Self::None => Duration::ZERO,
+            Self::Uniform { width } => width,
+            Self::Normal { deviation } => deviation,
+            Self::Exponential { mean } => mean,
+            Self::LogNormal { median, .. } => median,
+            Self::Pareto { scale, .. } => scale,
         };
         if span > Self::LONGEST {
             return Err(TraceError::Span { span });
         }
-        if shapes.contains(&shape) { Ok(()) } else { Err(TraceError::Shape { shape }) }
+
+        let (shape, allowed) = match *self {
+            Self::LogNormal { sigma, .. } => (sigma, 0.0..=10.0),
+            Self::Pareto { shape, .. } => (shape, 0.1..=100.0),
+            Self::None | Self::Uniform { .. } | Self::Normal { .. } | Self::Exponential { .. } => {
+                return Ok(());
+            }
+        };
+        if allowed.contains(&shape) { Ok(()) } else { Err(TraceError::Shape { shape }) }
     }
 
     /// Draws a duration in nanoseconds.
@@ -76,6 +84,7 @@ impl Spread {
             Self::LogNormal { median, sigma } => scale(median) * exp(sigma * normal(rng)),
             Self::Pareto { scale: of, shape } => scale(of) * (pow(uniform(rng), -1.0 / shape) - 1.0),
         };
+
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
         let drawn = span as u64;
         drawn.min(nanos(Self::LONGEST))

@@ -65,6 +65,7 @@ impl Chen {
         if !(0.0..1.0).contains(&network.loss) {
             return Err(ConfigureError::Loss { loss: network.loss });
         }
+
         let targets = Targets::new(requirements, network);
         let interval = targets.longest_interval().ok_or(ConfigureError::Unreachable)?;
         let interval = Duration::try_from_secs_f64(interval).map_err(|_| ConfigureError::Unreachable)?;
@@ -124,6 +125,7 @@ impl Targets {
         let in_time = 1.0 - self.missing(self.detection);
         let longest = (in_time * self.duration).min(self.detection * INTERVAL_FRACTION_MAX);
         let shortest = self.detection / f64::from(Chen::HEARTBEATS_MAX);
+
         let mut interval = longest;
         for _ in 0..STEPS_MAX {
             // Also true if one of them is NaN.

@@ -33,6 +33,8 @@ impl Losses {
     pub(super) fn least(&self, phi: f64) -> u64 {
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
         let mut lost = ceil((phi - self.start_phi) / self.continue_phi) as u64;
+
+        // Corrects rounding errors, in both directions.
         for _ in 0..ROUNDING_MAX {
             if lost == 0 || self.phi(lost - 1) < phi {
                 break;

@@ -48,7 +48,8 @@ pub(super) fn limit(mean: f64, deviation: f64) -> f64 {
 impl Shape {
     pub(super) fn new(mean: f64, deviation: f64, outliers: Outliers, losses: Option<Losses>) -> Self {
         let Outliers { excess, rarity } = outliers;
-        let (inverse_deviation, tail_slope) = (1.0 / deviation, LOG10_E / excess);
+        let inverse_deviation = 1.0 / deviation;
+        let tail_slope = LOG10_E / excess;
         Self { mean, deviation, inverse_deviation, excess, rarity, losses, tail_slope }
     }
 
@@ -95,8 +96,10 @@ impl Shape {
     pub(super) fn phi(&self, silence: u64) -> f64 {
         let delay_phi = self.delay_phi(silence);
         let Some(losses) = self.losses.filter(|losses| losses.phi(0) < delay_phi) else { return delay_phi };
+
         // With more losses no silence remains. The binary search takes at most 64 steps.
-        let (mut low, mut high) = (0, (silence / self.beat()).saturating_add(1));
+        let mut low = 0;
+        let mut high = (silence / self.beat()).saturating_add(1);
         while low < high {
             let middle = low + (high - low) / 2;
             if losses.phi(middle) >= self.delay_phi(self.without(silence, middle)) {
@@ -105,6 +108,7 @@ impl Shape {
                 low = middle + 1;
             }
         }
+
         let met = self.delay_phi(self.without(silence, low));
         if low == 0 { met } else { met.max(losses.phi(low - 1)) }
     }
@@ -119,6 +123,7 @@ impl Shape {
         if reaches(0) {
             return 0;
         }
+
         let body = self.mean + threshold.deviations() * self.deviation;
         let rarer = threshold.nats() - self.rarity;
         let outlier_phi = if rarer > 0.0 { self.limit() + self.excess * rarer } else { 0.0 };

@@ -15,7 +15,9 @@ pub(super) struct Slot {
 
 impl Slot {
     pub(super) const fn pack(self) -> u32 {
-        self.value | code(self.lost) << VALUE_BITS | (self.is_outlier as u32) << (u32::BITS - 1)
+        let lost = code(self.lost) << VALUE_BITS;
+        let outlier = (self.is_outlier as u32) << (u32::BITS - 1);
+        self.value | lost | outlier
     }
 
     pub(super) const fn unpack(bits: u32) -> Self {
@@ -37,6 +39,7 @@ const fn code(lost: u32) -> u32 {
     if lost < EXACT {
         return lost;
     }
+
     let floor = lost.ilog2();
     let nearest = if (lost >> (floor - 1)) & 1 == 1 { floor + 1 } else { floor };
     let code = nearest + (EXACT - EXACT.ilog2());
