@@ -45,8 +45,10 @@
 //! ```
 //! use std::time::Duration;
 //!
-//! use quorate_machine::{Lab, NodeId};
-//! use quorate_vclock::broadcast::{Broadcast, Command, Config, Event};
+//! use quorate_vclock::{
+//!     Lab, NodeId,
+//!     broadcast::{Broadcast, Command, Config, Event},
+//! };
 //!
 //! let members = [1, 2, 3].map(NodeId);
 //! let mut lab: Lab<Broadcast> = Lab::new();
@@ -54,10 +56,12 @@
 //!     lab.start(id, Config::new(id, 1, members.to_vec()))?;
 //! }
 //! lab.submit(NodeId(2), Command::Broadcast("hello".into()));
+//!
 //! let mut delivered = vec![];
 //! while let Some((id, event)) = lab.next_event(Duration::from_secs(1)) {
 //!     if let Event::Delivered { entries, .. } = event {
-//!         delivered.extend(entries.iter().map(|_| id));
+//!         assert_eq!(entries.len(), 1);
+//!         delivered.push(id);
 //!     }
 //! }
 //! delivered.sort();

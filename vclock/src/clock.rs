@@ -91,7 +91,8 @@ impl<A> VClock<A> {
     /// ```
     /// use quorate_vclock::VClock;
     ///
-    /// let (mut added, removed) = (VClock::from([("a", 3), ("b", 2)]), VClock::from([("a", 1), ("b", 2)]));
+    /// let mut added = VClock::from([("a", 3), ("b", 2)]);
+    /// let removed = VClock::from([("a", 1), ("b", 2)]);
     /// added.retain(|dot| dot.counter.get() > removed.get(dot.actor));
     /// assert_eq!(added.to_string(), "{a:3}");
     /// ```
@@ -113,7 +114,8 @@ impl<A: Ord> VClock<A> {
         A: Borrow<Q>,
         Q: Ord + ?Sized,
     {
-        self.find(actor).ok().and_then(|at| self.entries.get(at)).map_or(0, |(_, counter)| counter.get())
+        let Ok(at) = self.find(actor) else { return 0 };
+        self.entries.get(at).map_or(0, |(_, counter)| counter.get())
     }
 
     /// Whether it has seen the event.
@@ -128,7 +130,8 @@ impl<A: Ord> VClock<A> {
     /// let mut clock = quorate_vclock::VClock::new();
     /// clock.increment("alice")?;
     /// assert_eq!(clock.increment("alice")?.to_string(), "alice:2");
-    /// assert_eq!((clock.get("alice"), clock.get("bob")), (2, 0));
+    /// assert_eq!(clock.get("alice"), 2);
+    /// assert_eq!(clock.get("bob"), 0);
     /// # Ok::<(), quorate_vclock::Overflow>(())
     /// ```
     ///
@@ -189,7 +192,8 @@ impl<A: Ord> VClock<A> {
     /// # Errors
     /// [`Gap`] if it is an earlier or later one. The clock is then unchanged.
     pub fn observe_next(&mut self, dot: Dot<A>) -> Result<(), Gap> {
-        let (seen, got) = (self.get(&dot.actor), dot.counter.get());
+        let seen = self.get(&dot.actor);
+        let got = dot.counter.get();
         if seen.checked_add(1) == Some(got) {
             self.observe(dot);
             return Ok(());
@@ -283,7 +287,10 @@ impl<A: Ord> FromIterator<Dot<A>> for VClock<A> {
 
 /// A function of its own, so that the sort is not compiled again for each iterator.
 fn from_unsorted<A: Ord>(mut entries: Vec<(A, NonZeroU64)>) -> VClock<A> {
-    entries.sort_unstable_by(|(left, high), (right, low)| left.cmp(right).then(low.cmp(high)));
+    // Each actor's greatest counter comes first, and is kept.
+    entries.sort_unstable_by(|(left, left_counter), (right, right_counter)| {
+        left.cmp(right).then(right_counter.cmp(left_counter))
+    });
     entries.dedup_by(|(later, _), (kept, _)| later == kept);
     VClock { entries }
 }

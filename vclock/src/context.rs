@@ -38,10 +38,16 @@ use crate::{Dot, DotRange, Overflow, VClock};
 /// use quorate_vclock::{CausalContext, Dot};
 ///
 /// let mut seen = CausalContext::new();
-/// seen.extend([1, 2, 5].into_iter().filter_map(|counter| Dot::new("a", counter)));
+/// for counter in [1, 2, 5] {
+///     seen.insert(Dot::new("a", counter).unwrap());
+/// }
 /// assert_eq!(seen.to_string(), "{a:2+5}");
-/// assert_eq!(seen.exceptions().map(|gap| gap.to_string()).collect::<Vec<_>>(), ["a:3..=4"]);
-/// seen.extend([4, 3].into_iter().filter_map(|counter| Dot::new("a", counter)));
+/// let gaps: Vec<_> = seen.exceptions().map(|gap| gap.to_string()).collect();
+/// assert_eq!(gaps, ["a:3..=4"]);
+///
+/// for counter in [4, 3] {
+///     seen.insert(Dot::new("a", counter).unwrap());
+/// }
 /// assert_eq!(seen.to_string(), "{a:5}");
 /// ```
 #[doc(alias("DotContext", "DotCloud", "DotSet"))]
@@ -90,7 +96,10 @@ impl<A: Ord> CausalContext<A> {
     /// Inserts this event only. Returns whether it was new.
     pub fn insert(&mut self, dot: Dot<A>) -> bool {
         match self.find(&dot.actor) {
-            Ok(at) => self.actors.get_mut(at).is_some_and(|(_, seen)| seen.insert(dot.counter)),
+            Ok(at) => {
+                let Some((_, seen)) = self.actors.get_mut(at) else { return false };
+                seen.insert(dot.counter)
+            }
             Err(at) => {
                 let mut seen = Seen::default();
                 seen.insert(dot.counter);
@@ -112,6 +121,7 @@ impl<A: Ord> CausalContext<A> {
         if above_a_gap && range.len() > Self::RANGE_MAX {
             return Err(RangeTooLong { range, max: Self::RANGE_MAX });
         }
+
         let at = match self.find(&range.actor) {
             Ok(at) => at,
             Err(at) => {
@@ -152,7 +162,8 @@ impl<A: Ord> CausalContext<A> {
         A: Borrow<Q>,
         Q: Ord + ?Sized,
     {
-        self.find(actor).ok().and_then(|at| self.actors.get(at)).map(|(_, seen)| seen)
+        let at = self.find(actor).ok()?;
+        self.actors.get(at).map(|(_, seen)| seen)
     }
 
     fn find<Q>(&self, actor: &Q) -> Result<usize, usize>

@@ -71,7 +71,8 @@ impl<const N: usize> DenseClock<N> {
 
     /// Returns how the two clocks are related. Stops soon after they are known to be concurrent.
     pub fn compare(&self, other: &Self) -> Causality {
-        let (mut left_lacks, mut right_lacks) = (false, false);
+        let mut left_lacks = false;
+        let mut right_lacks = false;
         for (left, right) in self.0.chunks(BLOCK).zip(other.0.chunks(BLOCK)) {
             for (ours, theirs) in left.iter().zip(right) {
                 left_lacks |= ours < theirs;

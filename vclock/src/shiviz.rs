@@ -16,9 +16,13 @@
 //! ShiViz requires these two header lines in uploaded files, so begin such a log with [`HEADER`].
 //!
 //! ```
-//! use quorate_vclock::{VClock, shiviz::{Log, write_event}};
+//! use quorate_vclock::{
+//!     VClock,
+//!     shiviz::{Log, write_event},
+//! };
 //!
-//! let (mut alice, mut bob) = (VClock::new(), VClock::new());
+//! let mut alice = VClock::new();
+//! let mut bob = VClock::new();
 //! let mut text = String::new();
 //! alice.increment("alice")?;
 //! write_event(&mut text, &"alice", &alice, "asks bob")?;
@@ -30,7 +34,8 @@
 //! let run = &log.executions[0];
 //! assert_eq!(run.events[1].to_string(), "bob:1 receives request");
 //! assert!(run.check().is_empty());
-//! assert_eq!((run.messages()[0].from, run.messages()[0].to), (0, 1));
+//! let message = run.messages()[0];
+//! assert_eq!((message.from, message.to), (0, 1));
 //!
 //! bob.increment("bob")?; // this event is missing in the log
 //! bob.increment("bob")?;

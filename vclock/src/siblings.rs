@@ -156,9 +156,12 @@ impl<A: fmt::Display, V: fmt::Display> fmt::Display for Siblings<A, V> {
             let comma = if at == 0 { "" } else { ", " };
             write!(f, "{comma}{}:{}", entry.actor, entry.seen)?;
             for (at, value) in entry.values.iter().enumerate() {
-                write!(f, "{}{value}", if at == 0 { "(" } else { ", " })?;
+                let separator = if at == 0 { "(" } else { ", " };
+                write!(f, "{separator}{value}")?;
             }
-            f.write_str(if entry.values.is_empty() { "" } else { ")" })?;
+            if !entry.values.is_empty() {
+                f.write_str(")")?;
+            }
         }
         f.write_str("}")
     }

@@ -133,23 +133,28 @@ impl<A: Ord + FromStr> VClock<A> {
         if scanner.is_at_end() {
             return Err(scanner.mistake(TextMistake::Nothing));
         }
+
         let is_open = scanner.take('{');
         let mut entries = BTreeMap::new();
         loop {
-            let apart = scanner.space() | scanner.take(',');
+            let has_space = scanner.space();
+            let has_comma = scanner.take(',');
             scanner.space();
             if scanner.is_at_end() || scanner.starts_with('}') {
                 break;
             }
-            if !apart && !entries.is_empty() {
+            if !has_space && !has_comma && !entries.is_empty() {
                 return Err(scanner.mistake(TextMistake::Comma));
             }
+
             let start = scanner;
-            let (actor, counter) = scanner.entry()?;
-            if entries.insert(start.actor(&actor)?, counter).is_some() {
+            let (name, counter) = scanner.entry()?;
+            let actor = start.actor(&name)?;
+            if entries.insert(actor, counter).is_some() {
                 return Err(start.mistake(TextMistake::Twice));
             }
         }
+
         if is_open && !scanner.take('}') {
             return Err(scanner.mistake(TextMistake::Close));
         }
@@ -165,6 +170,7 @@ pub(crate) fn read_json(text: &str, own: &str) -> Result<(VClock<String>, bool),
     if !scanner.take('{') {
         return Err(scanner.mistake(TextMistake::Open));
     }
+
     let mut entries = BTreeMap::new();
     scanner.space();
     while !scanner.take('}') {
@@ -175,6 +181,7 @@ pub(crate) fn read_json(text: &str, own: &str) -> Result<(VClock<String>, bool),
             }
             scanner.space();
         }
+
         let start = scanner;
         if !scanner.starts_with('"') {
             let mistake = if scanner.is_at_end() { TextMistake::Close } else { TextMistake::Actor };
@@ -186,6 +193,7 @@ pub(crate) fn read_json(text: &str, own: &str) -> Result<(VClock<String>, bool),
         }
         scanner.space();
     }
+
     let has_own = entries.contains_key(own);
     Ok((finish(scanner, entries)?, has_own))
 }

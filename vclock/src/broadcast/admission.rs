@@ -38,8 +38,10 @@ impl Broadcast {
     /// `None` if the store stays at most half full, so that the whole batch is accepted.
     pub(super) fn admission(&self, bytes: usize) -> Option<Admission> {
         let is_half_full = self.store_bytes.saturating_add(bytes) > self.config.store_bytes_max / 2;
-        is_half_full
-            .then(|| Admission { deliverable: self.buffer.delivered().clone(), admitted: BTreeMap::new() })
+        if !is_half_full {
+            return None;
+        }
+        Some(Admission { deliverable: self.buffer.delivered().clone(), admitted: BTreeMap::new() })
     }
 }
 
@@ -52,7 +54,9 @@ impl Admission {
             // Some messages wait forever, so leave half of the store to others.
             return fits && node.waiting_bytes.saturating_add(bytes) <= max / 2;
         }
-        let is_admitted = self.is_within_quota(entry.dot, bytes, node) || fits;
+
+        let is_within_quota = self.charge_quota(entry.dot, bytes, node);
+        let is_admitted = is_within_quota || fits;
         if is_admitted {
             self.deliverable.observe(entry.dot);
         }
@@ -67,11 +71,12 @@ impl Admission {
     }
 
     /// Charges the message to its origin, and returns whether the origin is within its quota.
-    fn is_within_quota(&mut self, dot: Dot<Origin>, bytes: usize, node: &Broadcast) -> bool {
+    fn charge_quota(&mut self, dot: Dot<Origin>, bytes: usize, node: &Broadcast) -> bool {
         let config = &node.config;
         let quota = config.store_bytes_max / config.members_max.max(1);
         let is_known =
             self.deliverable.get(&dot.actor) > 0 || self.deliverable.len() < config.clock_len_max();
+
         let admitted = self.admitted.entry(dot.actor).or_insert_with(|| {
             let first = Dot { counter: NonZeroU64::MIN, ..dot };
             let earlier = node.store.range(first..dot).chain(node.pending.range(first..dot));

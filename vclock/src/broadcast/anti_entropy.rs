@@ -31,16 +31,20 @@ impl Broadcast {
         }
 
         for peer in peers {
-            let row = self.matrix.row(&self.origin_of(peer)).filter(|_| self.births.contains_key(&peer));
+            let row = self.matrix.row(&self.origin_of(peer));
             // A peer that has never sent a digest may be behind or ahead.
-            let is_behind = row.is_none_or(|row| !row.descends(&delivered));
+            let is_unknown = !self.births.contains_key(&peer);
+            let is_behind = is_unknown || row.is_none_or(|row| !row.descends(&delivered));
             let needs_answer = is_behind || self.requests.contains_key(&peer);
             if needs_answer || self.digests_sent.get(&peer) != Some(&delivered) {
                 self.send_digest(peer, needs_answer, wants.remove(&peer), out);
             }
-            all_agree &= !is_behind;
+            if is_behind {
+                all_agree = false;
+            }
         }
-        self.tick_at = (!all_agree).then(|| now + self.config.digest_interval);
+
+        self.tick_at = if all_agree { None } else { Some(now + self.config.digest_interval) };
     }
 
     pub(super) fn send_digest(
@@ -75,17 +79,20 @@ impl Broadcast {
             self.counters.former += 1;
             return false;
         }
+
         self.detect_impostor(delivered, out);
         if birth != known {
             self.births.insert(from, birth);
             self.digests_sent.remove(&from);
             self.requests.remove(&from);
         }
+
         let before = self.matrix.stable().clone();
         self.update_own_row(out);
         // Fails if the sender is only a contact, because then it has no row.
         let _observed = self.matrix.observe(&Origin { node: from, birth }, delivered);
         self.on_stable(&before, out);
+
         if self.buffer.delivered() != delivered {
             self.tick_later();
         }
@@ -99,12 +106,14 @@ impl Broadcast {
             self.counters.nonsense += 1;
             return;
         }
+
         let snapshot = self.snapshot.clone().filter(|snapshot| self.needs_snapshot(snapshot, ranges));
         if let Some(snapshot) = &snapshot {
             if let Some(entries) = self.attachments(snapshot, cut) {
                 out.send(from, Message::Snapshot { snapshot: snapshot.clone(), entries });
             }
         }
+
         let mut budget = self.config.repair_bytes_max;
         let mut entries: Vec<Arc<Entry>> = Vec::new();
         for range in ranges {
@@ -124,6 +133,7 @@ impl Broadcast {
                 entries.push(entry.clone());
             }
         }
+
         for entries in batches(entries, self.config.data_bytes_max()) {
             out.send(from, Message::Data { entries });
         }
@@ -138,6 +148,7 @@ impl Broadcast {
         let mut attached = Vec::new();
         let is_new = |entry: &&Arc<Entry>| snapshot.cut.contains(&entry.dot);
         let (new, lost): (Vec<_>, Vec<_>) = self.store.values().partition(is_new);
+
         for entry in lost.into_iter().filter(|entry| cut.contains(&entry.dot)) {
             budget = budget.checked_sub(entry_bytes(entry))?;
             attached.push(entry.clone());
@@ -154,11 +165,10 @@ impl Broadcast {
     fn needs_snapshot(&self, snapshot: &Snapshot, ranges: &[DotRange<Origin>]) -> bool {
         ranges.iter().any(|range| {
             let upto = range.last.get().min(snapshot.cut.get(&range.actor));
-            DotRange::new(range.actor, range.first.get(), upto).is_some_and(|covered| {
-                let (first, last) = bounds(covered);
-                let kept = self.store.range(first..=last).count();
-                u64::try_from(kept).is_ok_and(|kept| kept < covered.len())
-            })
+            let Some(covered) = DotRange::new(range.actor, range.first.get(), upto) else { return false };
+            let (first, last) = bounds(covered);
+            let kept = self.store.range(first..=last).count();
+            u64::try_from(kept).is_ok_and(|kept| kept < covered.len())
         })
     }
 
@@ -173,15 +183,25 @@ impl Broadcast {
             let bytes = entry_bytes(&entry);
             if !self.is_valid(&entry) {
                 self.counters.nonsense += 1;
-            } else if self.has_entry(&entry.dot) {
-                self.counters.repeated += 1;
-            } else if admission.as_mut().is_some_and(|admission| !admission.admits(&entry, bytes, self)) {
-                self.counters.full += 1;
-            } else {
-                self.detect_impostor(&VClock::from_iter([entry.dot]), out);
-                self.add_to_batch(entry, bytes);
-                self.note_new_data(from);
+                continue;
             }
+            if self.has_entry(&entry.dot) {
+                self.counters.repeated += 1;
+                continue;
+            }
+
+            let is_admitted = match &mut admission {
+                Some(admission) => admission.admits(&entry, bytes, self),
+                None => true,
+            };
+            if !is_admitted {
+                self.counters.full += 1;
+                continue;
+            }
+
+            self.detect_impostor(&VClock::from_iter([entry.dot]), out);
+            self.add_to_batch(entry, bytes);
+            self.note_new_data(from);
         }
     }
 

@@ -21,19 +21,25 @@ const ACKNOWLEDGE_BYTES: usize = 2 << 20;
 /// The send window for one peer.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Window {
-    /// The counter and size of each message that was sent and is not acknowledged, oldest first.
-    in_flight: VecDeque<(u64, usize)>,
-    /// The sum of these sizes.
+    /// The unacknowledged messages, oldest first.
+    in_flight: VecDeque<Sent>,
+    /// The sum of their sizes.
     bytes: usize,
     /// The first message that waits for space in the window.
     unsent: Option<Dot<Origin>>,
 }
 
+#[derive(Clone, Debug, Hash)]
+struct Sent {
+    counter: u64,
+    bytes: usize,
+}
+
 impl Window {
     fn acknowledge(&mut self, upto: u64) {
-        let count = self.in_flight.partition_point(|(counter, _)| *counter <= upto);
-        for (_, bytes) in self.in_flight.drain(..count) {
-            self.bytes -= bytes;
+        let count = self.in_flight.partition_point(|sent| sent.counter <= upto);
+        for sent in self.in_flight.drain(..count) {
+            self.bytes -= sent.bytes;
         }
     }
 }
@@ -64,8 +70,9 @@ impl Broadcast {
                 window.unsent = Some(*dot);
                 break;
             }
+
             let bytes = entry_bytes(entry);
-            window.in_flight.push_back((dot.counter.get(), bytes));
+            window.in_flight.push_back(Sent { counter: dot.counter.get(), bytes });
             window.bytes += bytes;
             entries.push(entry.clone());
         }

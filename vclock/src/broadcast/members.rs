@@ -49,6 +49,7 @@ impl Members {
             Content::Admit(node) => (*node, true),
             Content::Remove(node) => (*node, false),
         };
+
         let changes = self.changes.entry(node).or_default();
         let follows = |dot: &Dot<Origin>| entry.after.contains(dot) || dot.actor == entry.dot.actor;
         changes.retain(|change| change.by.as_ref().is_some_and(|by| !follows(by)));

@@ -133,6 +133,7 @@ impl Broadcast {
         if next.is_empty() {
             core::mem::swap(&mut next, &mut later);
         }
+
         let count = next.len();
         next.rotate_left(self.turn.checked_rem(count)?);
         next.append(&mut later);
@@ -162,7 +163,8 @@ impl Broadcast {
 /// The parts of the range that are not in `held`.
 fn gaps(range: DotRange<Origin>, held: &BTreeMap<Dot<Origin>, Arc<Entry>>) -> Vec<DotRange<Origin>> {
     let (first, last) = bounds(range);
-    let (mut gaps, mut from) = (Vec::new(), Some(range.first.get()));
+    let mut gaps = Vec::new();
+    let mut from = Some(range.first.get());
     for (dot, _) in held.range(first..=last) {
         let before = from.and_then(|from| DotRange::new(range.actor, from, dot.counter.get() - 1));
         gaps.extend(before);

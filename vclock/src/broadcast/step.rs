@@ -35,11 +35,18 @@ impl Machine for Broadcast {
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.started, self.origin, self.is_origin_recorded, self.has_impostor, self.used).hash(&mut hasher);
         (&self.members, &self.snapshot, &self.compacted, &self.snapshot_issued, &self.base).hash(&mut hasher);
-        self.store.keys().for_each(|dot| dot.hash(&mut hasher));
-        self.pending.keys().for_each(|dot| dot.hash(&mut hasher));
+
+        for dot in self.store.keys().chain(self.pending.keys()) {
+            dot.hash(&mut hasher);
+        }
         (&self.batched, self.store_bytes, self.waiting_bytes).hash(&mut hasher);
-        self.tags.keys().for_each(|dot| dot.hash(&mut hasher));
-        self.unsynced.iter().for_each(|(_, mark)| mark.hash(&mut hasher));
+        for dot in self.tags.keys() {
+            dot.hash(&mut hasher);
+        }
+        for (_, write) in &self.unsynced {
+            write.hash(&mut hasher);
+        }
+
         (&self.buffer, &self.matrix, &self.births, &self.digests_sent).hash(&mut hasher);
         (&self.windows, self.unacknowledged_bytes, &self.active_links, &self.requests).hash(&mut hasher);
         (&self.announced, &self.overdue, self.turn, &self.replay).hash(&mut hasher);
@@ -56,12 +63,15 @@ impl Broadcast {
             self.counters.strangers += 1;
             return;
         }
+
         match message {
             Message::Data { entries } => self.on_data(from, entries, out),
             Message::Digest { birth, delivered, answer, want } => {
-                if !self.on_digest(from, birth, &delivered, out) {
+                let is_accepted = self.on_digest(from, birth, &delivered, out);
+                if !is_accepted {
                     return;
                 }
+
                 // Answer requests first, since the link may be slow.
                 if let Some(want) = want {
                     self.on_want(from, &want, out);
@@ -85,6 +95,7 @@ impl Broadcast {
         if self.deadline().is_none_or(|at| now < at) {
             return;
         }
+
         if !self.started {
             self.start(out);
         }

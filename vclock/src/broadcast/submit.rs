@@ -19,12 +19,13 @@ impl Broadcast {
             Command::Admit(node) => self.admit(*node),
             Command::Remove(node) => self.send(Content::Remove(*node)),
             Command::Compact { cut, state } => {
-                return match self.compact(tag, cut, state, out) {
-                    Ok(()) => (),
-                    Err(refusal) => out.emit(Event::Refused { tag, command, refusal }),
-                };
+                if let Err(refusal) = self.compact(tag, cut, state, out) {
+                    out.emit(Event::Refused { tag, command, refusal });
+                }
+                return;
             }
         };
+
         match sent {
             Ok(dot) => {
                 self.tags.insert(dot, Aside::new(tag));
@@ -34,7 +35,8 @@ impl Broadcast {
     }
 
     fn broadcast(&mut self, payload: Bytes) -> Result<Dot<Origin>, Refusal> {
-        let (bytes, max) = (payload.len(), self.config.payload_bytes_max);
+        let bytes = payload.len();
+        let max = self.config.payload_bytes_max;
         if bytes > max {
             return Err(Refusal::TooLong { bytes, max });
         }
@@ -52,6 +54,7 @@ impl Broadcast {
     /// Assigns a dot to the message and records its causes. It is sent once it is on disk.
     fn send(&mut self, content: Content) -> Result<Dot<Origin>, Refusal> {
         self.may_send()?;
+
         let after = self.buffer.delivered().clone();
         let dot = self.used.checked_add(1).and_then(|counter| Dot::new(self.origin, counter));
         let dot = dot.ok_or(Refusal::Overflow)?;
@@ -60,19 +63,22 @@ impl Broadcast {
         if !self.has_capacity_to_send(bytes) {
             return Err(Refusal::Full);
         }
+
         self.used = dot.counter.get();
         self.add_to_batch(Arc::new(entry), bytes);
         Ok(dot)
     }
 
     fn may_send(&self) -> Result<(), Refusal> {
-        let (window, origins) = (self.config.window_max, self.config.origins_max);
+        let window = self.config.window_max;
+        let origins = self.config.origins_max;
         if self.has_impostor {
             return Err(Refusal::Impostor);
         }
         if !self.is_member() {
             return Err(Refusal::NotMember);
         }
+
         let settled = self.matrix.stable().get(&self.origin).max(self.base.get(&self.origin));
         if self.used.saturating_sub(settled) >= window {
             return Err(Refusal::Window { max: window });

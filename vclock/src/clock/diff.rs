@@ -35,7 +35,8 @@ impl<'a, A: Ord> Iterator for Diff<'a, A> {
             let ours = self.ours.next()?;
             while self.theirs.next_if(|theirs| theirs.actor < ours.actor).is_some() {}
             let seen = self.theirs.next_if(|theirs| theirs.actor == ours.actor);
-            // The other has seen the actor's greatest counter, so it lacks nothing.
+
+            // `None` if the other has seen the greatest possible counter, and so lacks nothing.
             let first = match seen {
                 None => Some(NonZeroU64::MIN),
                 Some(seen) => seen.counter.checked_add(1),

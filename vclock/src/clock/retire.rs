@@ -57,13 +57,15 @@ impl<A: Ord> VClock<A> {
     /// # Errors
     /// If the clock has not seen exactly the events that the proof states.
     pub fn retire(&mut self, proof: &Retirement<A>) -> Result<(), NotRetired> {
-        let (seen, last) = (self.get(&proof.last.actor), proof.last.counter.get());
+        let seen = self.get(&proof.last.actor);
+        let last = proof.last.counter.get();
         if seen < last {
             return Err(NotRetired::Earlier { seen, last });
         }
         if seen > last {
             return Err(NotRetired::Later { seen, last });
         }
+
         if let Ok(at) = self.find(&proof.last.actor) {
             self.entries.remove(at);
         }
@@ -78,13 +80,15 @@ impl<A: Ord> VClock<A> {
     where
         A: Clone,
     {
-        let (seen, last) = (self.get(&proof.last.actor), proof.last.counter.get());
+        let seen = self.get(&proof.last.actor);
+        let last = proof.last.counter.get();
         if seen > last {
             return Err(NotRetired::Later { seen, last });
         }
         if seen > 0 {
             return Err(NotRetired::Earlier { seen, last });
         }
+
         self.observe(proof.last.clone());
         Ok(())
     }
@@ -103,11 +107,14 @@ impl<A: Ord> VClock<A> {
         if self.entries.len() <= keep {
             return Pruned { dropped: Self::new() };
         }
+
         let mut ranked: Vec<(R, usize)> = self.iter().enumerate().map(|(at, dot)| (rank(dot), at)).collect();
         ranked.sort_by(|(left, first), (right, second)| right.cmp(left).then(first.cmp(second)));
         let mut kept: Vec<usize> = ranked.iter().take(keep).map(|(_, at)| *at).collect();
         kept.sort_unstable();
-        let (mut dropped, mut at) = (Vec::new(), 0);
+
+        let mut dropped = Vec::new();
+        let mut at = 0;
         self.entries.retain(|entry| {
             let keeps = kept.binary_search(&at).is_ok();
             at += 1;

@@ -21,6 +21,7 @@ impl<A: Ord> CausalContext<A> {
                 None => new.push((actor.clone(), theirs.clone())),
             }
         }
+
         if !new.is_empty() {
             self.actors.append(&mut new);
             // The list consists of two sorted runs, which this sort merges in linear time.
@@ -33,10 +34,11 @@ impl<A: Ord> CausalContext<A> {
         let mut theirs = other.actors.iter().peekable();
         self.actors.retain_mut(|(actor, seen)| {
             while theirs.next_if(|(their_actor, _)| their_actor < actor).is_some() {}
-            theirs.next_if(|(their_actor, _)| their_actor == actor).is_some_and(|(_, held)| {
-                seen.intersect(held);
-                !seen.is_empty()
-            })
+            let Some((_, held)) = theirs.next_if(|(their_actor, _)| their_actor == actor) else {
+                return false;
+            };
+            seen.intersect(held);
+            !seen.is_empty()
         });
     }
 

@@ -75,6 +75,7 @@ impl Blocks {
             *held |= bits;
             return before;
         }
+
         row.blocks.insert(row.before(bit), bits);
         row.present |= bit;
         0
@@ -89,6 +90,7 @@ impl Blocks {
             *held = bits;
             return;
         }
+
         row.blocks.remove(row.before(bit));
         row.present &= !bit;
         if row.present == 0 {
@@ -100,6 +102,7 @@ impl Blocks {
     pub(super) fn cut(&mut self, block: u64) {
         let (number, bit) = place(block);
         self.0 = self.0.split_off(&number);
+
         let Some(row) = self.0.get_mut(&number) else { return };
         row.blocks.drain(..row.before(bit));
         row.present &= !(bit - 1);
@@ -116,7 +119,9 @@ impl Blocks {
 
     pub(super) fn last(&self) -> Option<(u64, u64)> {
         let (number, row) = self.0.last_key_value()?;
-        Some((number * BLOCKS + u64::from(row.present.ilog2()), row.blocks.last()?.get()))
+        let block = u64::from(row.present.ilog2());
+        let bits = row.blocks.last()?.get();
+        Some((number * BLOCKS + block, bits))
     }
 
     /// The blocks with their numbers, in order.

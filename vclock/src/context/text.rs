@@ -21,19 +21,25 @@ impl<A: Ord + FromStr> FromStr for CausalContext<A> {
 
     fn from_str(text: &str) -> Result<Self, TextError> {
         let mut scanner = Scanner::new(text);
-        let (mut actors, mut budget) = (BTreeMap::new(), RANGE_EVENTS_MAX);
+        let mut actors = BTreeMap::new();
+        let mut budget = RANGE_EVENTS_MAX;
         scanner.space();
         scanner.expect('{')?;
         scanner.space();
+
         while !scanner.take('}') {
             if scanner.is_at_end() {
                 return Err(scanner.mistake(TextMistake::Close));
             }
+
             let start = scanner;
-            let actor = scanner.actor_before_colon(start.word().0)?;
-            if actors.insert(actor, events(&mut scanner, &mut budget)?).is_some() {
+            let (entry, _) = start.word();
+            let actor = scanner.actor_before_colon(entry)?;
+            let seen = events(&mut scanner, &mut budget)?;
+            if actors.insert(actor, seen).is_some() {
                 return Err(start.mistake(TextMistake::Twice));
             }
+
             scanner.space();
             if !scanner.is_at_end() && !scanner.starts_with('}') {
                 scanner.expect(',')?;
@@ -53,14 +59,17 @@ fn events(scanner: &mut Scanner<'_>, budget: &mut u64) -> Result<Seen, TextError
         let start = *scanner;
         let first = NonZeroU64::new(scanner.number()?).filter(|first| first.get() - 1 > latest);
         let first = first.ok_or_else(|| start.mistake(TextMistake::NoGap))?;
+
         let mut last = first;
         if scanner.starts_with('.') {
             last = scanner.range_end(first)?;
             let left = budget.checked_sub(last.get() - first.get() + 1);
             *budget = left.ok_or_else(|| start.mistake(TextMistake::Limit))?;
         }
+
         seen.insert_above(first, last);
         latest = last.get();
     }
+
     if seen.is_empty() { Err(floor.mistake(TextMistake::Zero)) } else { Ok(seen) }
 }

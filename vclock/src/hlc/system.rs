@@ -72,7 +72,8 @@ impl SystemHlc {
     ///
     /// let max_drift = Duration::from_millis(500);
     /// let stopped = SystemHlc::with_clock(max_drift, || UNIX_EPOCH + Duration::from_secs(7));
-    /// assert_eq!([stopped.now(), stopped.now()], [HlcStamp::new(7_000, 0), HlcStamp::new(7_000, 1)]);
+    /// assert_eq!(stopped.now(), HlcStamp::new(7_000, 0));
+    /// assert_eq!(stopped.now(), HlcStamp::new(7_000, 1));
     /// ```
     #[doc(alias = "new_timestamp")]
     pub fn now(&self) -> HlcStamp {
@@ -85,7 +86,8 @@ impl SystemHlc {
     /// ```
     /// use quorate_vclock::{HlcError, HlcStamp, SystemHlc};
     ///
-    /// let (sender, receiver) = (SystemHlc::default(), SystemHlc::default());
+    /// let sender = SystemHlc::default();
+    /// let receiver = SystemHlc::default();
     /// let sent = sender.now();
     /// assert!(receiver.update(sent)? > sent);
     ///
@@ -113,7 +115,8 @@ impl SystemHlc {
     /// ```
     /// let clock = quorate_vclock::SystemHlc::default();
     /// let issued = clock.now();
-    /// assert_eq!([clock.last(), clock.last()], [issued, issued]);
+    /// assert_eq!(clock.last(), issued);
+    /// assert_eq!(clock.last(), issued); // it has not advanced the clock
     /// ```
     #[doc(alias = "peek")]
     pub fn last(&self) -> HlcStamp {

@@ -20,6 +20,7 @@ impl Writer {
             let available = 8 - self.used;
             let step = left.min(available);
             left -= step;
+
             let [bits, ..] = (number >> left).to_le_bytes();
             if let Some(last) = self.bytes.last_mut() {
                 *last |= (bits & low(step)) << (available - step);
@@ -52,16 +53,20 @@ impl<'a> Reader<'a> {
 
     /// Reads the next `count` bits, at most 64, as a number; `None` if there are fewer.
     pub(super) fn take(&mut self, count: u32) -> Option<u64> {
-        let (mut number, mut left) = (0, count);
+        let mut number = 0;
+        let mut left = count;
         while left > 0 {
             let byte = *self.bytes.get(self.at)?;
             let available = 8 - self.used;
             let step = left.min(available);
             left -= step;
-            number = number << step | u64::from(byte >> (available - step) & low(step));
+
+            let bits = (byte >> (available - step)) & low(step);
+            number = (number << step) | u64::from(bits);
             self.used += step;
             if self.used == 8 {
-                (self.at, self.used) = (self.at + 1, 0);
+                self.at += 1;
+                self.used = 0;
             }
         }
         Some(number)

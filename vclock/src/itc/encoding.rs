@@ -8,7 +8,7 @@ use thiserror::Error;
 use super::{
     Limits, Stamp,
     bits::{Reader, Writer},
-    tree::{Builder, Tree},
+    tree::{Builder, Half, Tree},
 };
 
 /// Why bytes cannot be decoded to a stamp.
@@ -80,6 +80,7 @@ impl Stamp {
         let id = decoder.id()?;
         let history = decoder.history()?;
         let stamp = Self { id, history };
+
         let canonical = stamp.encode();
         if canonical == bytes {
             return Ok(stamp);
@@ -124,6 +125,7 @@ fn put_history(bits: &mut Writer, history: &Tree) {
             }
             continue;
         }
+
         let zero = |at: usize| history.nodes.get(at).is_some_and(|half| half.is_leaf() && half.base == 0);
         let left = at + 1;
         let right = left + history.nodes.get(left).map_or(1, |half| half.size);
@@ -149,6 +151,7 @@ fn put_number(bits: &mut Writer, mut number: u64) {
         number -= 1 << count;
         count += 1;
     }
+
     if count == 64 {
         // Only in this case does the unary length not fit into one word.
         bits.put(u64::MAX, 63);
@@ -173,6 +176,14 @@ enum Next {
     Tree(u64),
 }
 
+/// An inner node of a history.
+struct Parent {
+    /// Its number plus those of its ancestors.
+    base: u64,
+    /// The half that is a zero leaf, and so is not encoded.
+    zero_half: Option<Half>,
+}
+
 impl Decoder<'_> {
     fn id(&mut self) -> Result<Tree, DecodeError> {
         let mut built = Builder::default();
@@ -190,6 +201,7 @@ impl Decoder<'_> {
                 built.leaf(self.take(1)?);
                 continue;
             }
+
             built.open(None);
             pending.push(if halves & 1 == 0 { Next::Level(0) } else { Next::Tree(0) });
             pending.push(if halves & 2 == 0 { Next::Level(0) } else { Next::Tree(0) });
@@ -213,32 +225,45 @@ impl Decoder<'_> {
                 built.leaf(self.number(above)?);
                 continue;
             }
-            let (left_is_zero, right_is_zero, base) = match self.take(2)? {
-                0 => (true, false, above),
-                1 => (false, true, above),
-                2 => (false, false, above),
-                _ => {
-                    let (left, right) = match self.take(1)? {
-                        1 => (false, false),
-                        _ => match self.take(1)? {
-                            0 => (true, false),
-                            _ => (false, true),
-                        },
-                    };
-                    (left, right, self.marked_number(above)?)
+
+            let parent = self.parent(above)?;
+            let half = |side| {
+                if parent.zero_half == Some(side) {
+                    Next::Level(parent.base)
+                } else {
+                    Next::Tree(parent.base)
                 }
             };
             built.open(None);
-            let half = |is_zero| if is_zero { Next::Level(base) } else { Next::Tree(base) };
-            pending.push(half(right_is_zero));
-            pending.push(half(left_is_zero));
+            pending.push(half(Half::Right));
+            pending.push(half(Half::Left));
         }
         Ok(built.finish())
     }
 
+    /// Reads an inner node of a history, after its first bit.
+    fn parent(&mut self, above: u64) -> Result<Parent, DecodeError> {
+        match self.take(2)? {
+            0 => return Ok(Parent { base: above, zero_half: Some(Half::Left) }),
+            1 => return Ok(Parent { base: above, zero_half: Some(Half::Right) }),
+            2 => return Ok(Parent { base: above, zero_half: None }),
+            _ => {}
+        }
+
+        let zero_half = match self.take(1)? {
+            1 => None,
+            _ => match self.take(1)? {
+                0 => Some(Half::Left),
+                _ => Some(Half::Right),
+            },
+        };
+        Ok(Parent { base: self.marked_number(above)?, zero_half })
+    }
+
     /// Fails if another node would exceed the limits.
     fn check(&self, built: &Builder) -> Result<(), DecodeError> {
-        let (at, Limits { nodes_max, depth_max }) = (self.bits.at(), self.limits);
+        let at = self.bits.at();
+        let Limits { nodes_max, depth_max } = self.limits;
         if built.len() >= nodes_max {
             return Err(DecodeError::TooManyNodes { at, max: nodes_max });
         }
@@ -268,6 +293,7 @@ impl Decoder<'_> {
                 return Err(overflow);
             }
         }
+
         let before: u128 = (1 << count) - 4; // the number of values with fewer bits
         let number = before + u128::from(self.take(count)?) + u128::from(above);
         u64::try_from(number).map_err(|_| overflow)

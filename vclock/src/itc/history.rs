@@ -28,6 +28,7 @@ pub(super) fn join(left: &Tree, right: &Tree) -> Tree {
     if left == right {
         return left.clone();
     }
+
     let mut built = Builder::with_capacity(left.nodes.len().max(right.nodes.len()));
     let mut pending = Vec::new();
     let mut next = Some((left.cursor(), right.cursor()));
@@ -37,7 +38,8 @@ pub(super) fn join(left: &Tree, right: &Tree) -> Tree {
             (true, false) if left.low() <= right.low() => built.copy(right),
             (false, true) if right.low() <= left.low() => built.copy(left),
             _ => {
-                let ((left_half, right_half), (other_left, other_right)) = (left.split(), right.split());
+                let (left_half, right_half) = left.split();
+                let (other_left, other_right) = right.split();
                 built.open(None);
                 pending.push((right_half, other_right));
                 next = Some((left_half, other_left));

@@ -40,7 +40,8 @@ impl Growth {
 /// sibling. If there is no such part, the cheapest leaf is incremented: the one with the fewest expansions,
 /// then the least depth, then the rightmost.
 pub(super) fn inflation(id: &Tree, history: &Tree) -> Option<Inflation> {
-    let (mut cheapest, mut pending) = (None::<Growth>, Vec::new());
+    let mut cheapest: Option<Growth> = None;
+    let mut pending = Vec::new();
     let mut next = Some((id.cursor(), history.cursor(), 0, 0));
     while let Some((id, history, expansions, depth)) = next.take().or_else(|| pending.pop()) {
         let Some((id_left, id_right)) = id.halves() else {
@@ -55,11 +56,15 @@ pub(super) fn inflation(id: &Tree, history: &Tree) -> Option<Inflation> {
             }
             continue;
         };
+
         let (left, right) = history.split();
-        if id_left.is(1) && left.low() < right.low() || id_right.is(1) && right.low() < left.low() {
+        let can_raise =
+            |owner: Cursor<'_>, half: Cursor<'_>, other: Cursor<'_>| owner.is(1) && half.low() < other.low();
+        if can_raise(id_left, left, right) || can_raise(id_right, right, left) {
             return Some(Inflation::Fill);
         }
-        let expansions = expansions + usize::from(history.is_leaf());
+
+        let expansions = if history.is_leaf() { expansions + 1 } else { expansions };
         pending.push((id_right, right, expansions, depth + 1));
         next = Some((id_left, left, expansions, depth + 1));
     }
@@ -77,13 +82,14 @@ pub(super) fn fill(id: &Tree, history: &Tree) -> Tree {
             (None, _) => built.leaf(history.high()),
             (Some(_), None) => built.leaf(history.low()),
             (Some((id_left, id_right)), Some((left, right))) => {
-                built.open(if id_left.is(1) {
+                let raise = if id_left.is(1) {
                     Some(Half::Left)
                 } else if id_right.is(1) {
                     Some(Half::Right)
                 } else {
                     None
-                });
+                };
+                built.open(raise);
                 pending.push((id_right, right));
                 next = Some((id_left, left));
             }
@@ -97,28 +103,34 @@ pub(super) fn fill(id: &Tree, history: &Tree) -> Tree {
 /// The tree stays in normal form. This relies on `fill` having nothing to do, so an owned leaf is above its
 /// sibling, or is part of a chain that starts here.
 pub(super) fn grow(id: &Tree, history: &mut Tree, growth: Growth) {
-    let (mut owner, mut at) = (id.cursor(), 0);
+    // Descends to the leaf that grows. Its ancestors get the new nodes.
+    let mut owner = id.cursor();
+    let mut at = 0;
     while let Some(parent) = history.nodes.get_mut(at).filter(|node| !node.is_leaf()) {
         parent.size += growth.added();
-        let half;
-        (owner, half) = half_containing(owner, growth.owner);
+        let (inner, half) = half_containing(owner, growth.owner);
+        owner = inner;
         at += 1;
         if half == Half::Right {
             at += history.nodes[at].size;
         }
     }
+
+    // Replaces that leaf by a path down to the owner, with zero leaves beside it.
     let mut chain = Vec::with_capacity(1 + growth.added());
-    let (mut base, mut after) = (history.nodes[at].base, 0);
-    for left in (1..=growth.expansions).rev() {
-        chain.push(Node { base, size: 1 + 2 * left });
+    let mut base = history.nodes[at].base;
+    let mut after = 0;
+    for remaining in (1..=growth.expansions).rev() {
+        chain.push(Node { base, size: 1 + 2 * remaining });
         base = 0;
-        let half;
-        (owner, half) = half_containing(owner, growth.owner);
+        let (inner, half) = half_containing(owner, growth.owner);
+        owner = inner;
         match half {
             Half::Left => after += 1,
             Half::Right => chain.push(Node::leaf(0)),
         }
     }
+
     chain.push(Node::leaf(base + 1));
     chain.extend(iter::repeat_n(Node::leaf(0), after));
     history.nodes.splice(at..=at, chain);

@@ -36,6 +36,7 @@ fn write_tree(f: &mut fmt::Formatter<'_>, tree: &Tree, bases: bool) -> fmt::Resu
             open.push(false);
             continue;
         }
+
         write!(f, "{}", node.base)?;
         while let Some(left_written) = open.last_mut() {
             if !*left_written {
@@ -68,33 +69,45 @@ impl FromStr for Stamp {
     }
 }
 
+/// A parent whose closing bracket has not been read yet.
+struct OpenParent {
+    /// The sum of the bases down to it.
+    sum: u64,
+    is_left_read: bool,
+}
+
 fn read_tree(scanner: &mut Scanner<'_>, bases: bool) -> Result<Tree, TextError> {
-    let (start, Limits { nodes_max, depth_max }) = (*scanner, Limits::default());
-    let (mut built, mut written) = (Builder::default(), Vec::new());
-    // For each open parent, the sum of the bases down to it, and whether its left half has been read.
-    let mut open: Vec<(u64, bool)> = Vec::new();
+    let start = *scanner;
+    let Limits { nodes_max, depth_max } = Limits::default();
+    let mut built = Builder::default();
+    let mut written = Vec::new();
+    let mut open: Vec<OpenParent> = Vec::new();
+
     while written.is_empty() || !open.is_empty() {
         let node = *scanner;
         if written.len() >= nodes_max || open.len() > depth_max {
             return Err(node.mistake(TextMistake::Limit));
         }
+
         let is_parent = scanner.take('(');
         let base = if is_parent && !bases { 0 } else { scanner.number()? };
-        let above = open.last().map_or(0, |(sum, _)| *sum);
+        let above = open.last().map_or(0, |parent| parent.sum);
         let sum = above.checked_add(base).ok_or_else(|| node.mistake(TextMistake::TooLarge))?;
         written.push(base);
+
         if is_parent {
             if bases {
                 comma(scanner)?;
             }
             built.open(None);
-            open.push((sum, false));
+            open.push(OpenParent { sum, is_left_read: false });
             continue;
         }
+
         built.leaf(sum);
-        while let Some((_, left_read)) = open.last_mut() {
-            if !*left_read {
-                *left_read = true;
+        while let Some(parent) = open.last_mut() {
+            if !parent.is_left_read {
+                parent.is_left_read = true;
                 comma(scanner)?;
                 break;
             }
@@ -102,6 +115,7 @@ fn read_tree(scanner: &mut Scanner<'_>, bases: bool) -> Result<Tree, TextError> 
             scanner.expect(')')?;
         }
     }
+
     // The builder normalizes, so it changes exactly the trees that were not in normal form.
     let tree = built.finish();
     let is_normal = tree.nodes.iter().map(|node| &node.base).eq(&written);

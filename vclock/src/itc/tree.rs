@@ -42,7 +42,8 @@ impl Tree {
 
     /// The number of halvings between the root and the deepest leaf.
     pub(super) fn depth(&self) -> usize {
-        let (mut pending, mut deepest) = (Vec::new(), 0);
+        let mut pending = Vec::new();
+        let mut deepest = 0;
         let mut next = Some((self.cursor(), 0));
         while let Some((tree, depth)) = next.take().or_else(|| pending.pop()) {
             deepest = deepest.max(depth);
@@ -101,7 +102,8 @@ impl<'a> Cursor<'a> {
 
     /// The maximum.
     pub(super) fn high(self) -> u64 {
-        let (mut pending, mut high) = (Vec::new(), 0);
+        let mut pending = Vec::new();
+        let mut high = 0;
         let mut next = Some(self);
         while let Some(tree) = next.take().or_else(|| pending.pop()) {
             match tree.halves() {
@@ -193,7 +195,7 @@ impl Builder {
                 parent.right = Some(self.nodes.len());
                 return;
             };
-            let (at, raise) = (parent.at, parent.raise);
+            let Open { at, raise, .. } = *parent;
             self.open.pop();
             self.normalize(at, right, raise);
         }
@@ -201,18 +203,21 @@ impl Builder {
 
     /// The rule `norm` of §5.2 for the parent at `at`, whose right half starts at `right` and ends the list.
     fn normalize(&mut self, at: usize, right: usize, raise: Option<Half>) {
-        let (mut left_root, mut right_root) = (self.nodes[at + 1], self.nodes[right]);
+        let mut left_root = self.nodes[at + 1];
+        let mut right_root = self.nodes[right];
         let high = left_root.base.max(right_root.base);
         match raise {
             None => {}
             Some(Half::Left) => left_root.base = high,
             Some(Half::Right) => right_root.base = high,
         }
+
         if left_root == right_root && left_root.is_leaf() {
             self.nodes.truncate(at);
             self.nodes.push(left_root);
             return;
         }
+
         let low = left_root.base.min(right_root.base);
         self.nodes[at + 1].base = left_root.base - low;
         self.nodes[right].base = right_root.base - low;

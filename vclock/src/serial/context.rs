@@ -27,7 +27,7 @@ impl Form {
     fn of(seen: &Seen) -> Self {
         let bits = seen.blocks.iter().flat_map(|(block, bits)| {
             let first = block * u64::from(u64::BITS);
-            (0..u64::BITS).filter(move |bit| bits >> bit & 1 == 1).map(move |bit| first + u64::from(bit))
+            (0..u64::BITS).filter(move |bit| (bits >> bit) & 1 == 1).map(move |bit| first + u64::from(bit))
         });
         let above = bits.filter_map(|before| NonZeroU64::MIN.checked_add(before)).collect();
         Self { floor: seen.floor, above }
@@ -35,7 +35,7 @@ impl Form {
 
     /// Whether there is an event, and those above the floor are in ascending order and leave a gap.
     fn is_valid(&self) -> bool {
-        let rises = self.above.iter().zip(self.above.iter().skip(1)).all(|(left, right)| left < right);
+        let rises = self.above.is_sorted_by(|left, right| left < right);
         let has_gap = self.above.first().is_none_or(|first| first.get() - 1 > self.floor);
         rises && has_gap && (self.floor > 0 || !self.above.is_empty())
     }
@@ -46,12 +46,14 @@ impl<'de, A: Ord + Clone + Deserialize<'de>> Deserialize<'de> for CausalContext<
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let what = "a floor, and ascending events above it that leave a gap";
         let actors: Vec<(A, Form)> = by_actor(deserializer, what, Form::is_valid)?;
+
         let floors = actors.iter().map(|(actor, form)| (actor.clone(), form.floor));
         let mut context = Self::from(floors.collect::<VClock<A>>());
-        let above = actors.into_iter().flat_map(|(actor, form)| {
-            form.above.into_iter().map(move |counter| Dot { actor: actor.clone(), counter })
-        });
-        context.extend(above);
+        for (actor, form) in actors {
+            for counter in form.above {
+                context.insert(Dot { actor: actor.clone(), counter });
+            }
+        }
         Ok(context)
     }
 }

@@ -12,7 +12,9 @@ use crate::DenseClock;
 impl<const N: usize> Serialize for DenseClock<N> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut tuple = serializer.serialize_tuple(N)?;
-        self.counters().iter().try_for_each(|counter| tuple.serialize_element(counter))?;
+        for counter in self.counters() {
+            tuple.serialize_element(counter)?;
+        }
         tuple.end()
     }
 }

@@ -40,6 +40,34 @@ impl Layout {
         Self { form: Form::ClockThenText, before_host: 1, before_text: 0 },
     ];
 
+    /// The layout that a header's regular expression describes, if it is supported.
+    fn of_expression(expression: &str) -> Option<Self> {
+        let event = expression.find("(?<event>")?;
+        let host = expression.find("(?<host>")?;
+        let clock = expression.find("(?<clock>")?;
+        if clock < host {
+            return None;
+        }
+
+        let form = match expression.find("\\n") {
+            Some(newline) if event < newline && newline < host => Form::TextFirst,
+            Some(newline) if clock < newline && newline < event => Form::ClockFirst,
+            None if event < host => Form::TextThenClock,
+            None if clock < event => Form::ClockThenText,
+            Some(_) | None => return None,
+        };
+
+        // Other groups, like a time, are words before these.
+        let words_before = |group: usize| {
+            let before = expression.get(..group).unwrap_or_default();
+            let line = before.rsplit("\\n").next().unwrap_or_default();
+            line.matches(' ').count()
+        };
+        let before_host = if form == Form::TextThenClock { 0 } else { words_before(host) };
+        let before_text = if form == Form::ClockThenText { 0 } else { words_before(event) };
+        Some(Self { form, before_host, before_text })
+    }
+
     pub(super) const fn is_one_line(self) -> bool {
         matches!(self.form, Form::TextThenClock | Form::ClockThenText)
     }
@@ -52,6 +80,7 @@ impl Layout {
             let (clocked, text) = line.split_at_checked(end_of_clock(line)?)?;
             return Some((text.trim(), clocked));
         }
+
         let (before, _) = line.rsplit_once(" {")?;
         let host = before.rfind(' ').map_or(0, |space| space + 1);
         let (text, clocked) = line.split_at_checked(host)?;
@@ -62,7 +91,8 @@ impl Layout {
 /// The end of the first JSON object in a line.
 fn end_of_clock(line: &str) -> Option<usize> {
     let start = line.find('{')?;
-    let (mut is_string, mut is_escaped) = (false, false);
+    let mut is_string = false;
+    let mut is_escaped = false;
     for (at, byte) in line.bytes().enumerate().skip(start) {
         match byte {
             _ if is_escaped => is_escaped = false,
@@ -76,8 +106,11 @@ fn end_of_clock(line: &str) -> Option<usize> {
 }
 
 /// The rest of a line after this many words.
-pub(super) fn skip_words(line: &str, words: usize) -> &str {
-    (0..words).fold(line, |line, _| line.split_once(' ').map_or("", |(_, rest)| rest))
+pub(super) fn skip_words(mut line: &str, words: usize) -> &str {
+    for _ in 0..words {
+        line = line.split_once(' ').map_or("", |(_, rest)| rest);
+    }
+    line
 }
 
 /// The delimiter between executions.
@@ -117,14 +150,17 @@ impl<'a> Delimiter<'a> {
         if expression.is_empty() {
             return Ok(Self::Never);
         }
+
         let expression = expression.strip_prefix('^').unwrap_or(expression);
         let expression = expression.strip_suffix('$').unwrap_or(expression);
         let is_plain =
             |text: &str| !text.contains(['\\', '(', ')', '[', ']', '{', '}', '*', '+', '?', '.', '|']);
         let parts = expression.split_once("(?<trace>").and_then(|(before, after)| {
-            let group = after.split_once(')')?;
-            matches!(group.0, ".*" | ".+" | "\\w*" | "\\w+" | "\\S*" | "\\S+").then_some((before, group.1))
+            let (pattern, after) = after.split_once(')')?;
+            let is_supported = matches!(pattern, ".*" | ".+" | "\\w*" | "\\w+" | "\\S*" | "\\S+");
+            is_supported.then_some((before, after))
         });
+
         match parts {
             Some((before, after)) if is_plain(before) && is_plain(after) => {
                 Ok(Self::Around(before.trim(), after.trim()))
@@ -148,37 +184,10 @@ pub(super) fn header(text: &str) -> Result<Option<(Layout, Delimiter<'_>, usize)
     if !is_expression(expression) {
         return Ok(None);
     }
-    let group = |name| expression.find(name);
-    let (event, host, clock) = (group("(?<event>"), group("(?<host>"), group("(?<clock>"));
-    let form = match (event, host, clock, expression.find("\\n")) {
-        (Some(event), Some(host), Some(clock), Some(end)) if host < clock => {
-            match (event < end && end < host, clock < end && end < event) {
-                (true, false) => Some(Form::TextFirst),
-                (false, true) => Some(Form::ClockFirst),
-                _ => None,
-            }
-        }
-        (Some(event), Some(host), Some(clock), None) if event < host && host < clock => {
-            Some(Form::TextThenClock)
-        }
-        (Some(event), Some(host), Some(clock), None) if host < clock && clock < event => {
-            Some(Form::ClockThenText)
-        }
-        _ => None,
-    };
-    let form = form.ok_or(LogError { line: 1, mistake: LogMistake::Expression })?;
-    // Other groups, like a time, are words before these.
-    let words_before = |group: Option<usize>| {
-        let before = expression.get(..group.unwrap_or(0)).unwrap_or_default();
-        let line = before.rsplit("\\n").next().unwrap_or_default();
-        line.matches(' ').count()
-    };
-    let mut layout = Layout { form, before_host: words_before(host), before_text: words_before(event) };
-    match form {
-        Form::TextThenClock => layout.before_host = 0,
-        Form::ClockThenText => layout.before_text = 0,
-        Form::TextFirst | Form::ClockFirst => {}
-    }
+
+    let layout =
+        Layout::of_expression(expression).ok_or(LogError { line: 1, mistake: LogMistake::Expression })?;
+
     let delimiter =
         Delimiter::new(lines.next().unwrap_or_default()).map_err(|mistake| LogError { line: 2, mistake })?;
     Ok(Some((layout, delimiter, 2)))
@@ -189,7 +198,10 @@ pub(super) fn split(line: &str) -> Option<(&str, &str)> {
     let (host, clock) = line.split_once(' ')?;
     let inside = clock.strip_prefix('{')?.trim_start();
     let is_clock = inside.is_empty() || inside.starts_with(['"', '}']);
-    (is_clock && !host.is_empty() && !host.contains(char::is_whitespace)).then_some((host, clock))
+    if !is_clock || host.is_empty() || host.contains(char::is_whitespace) {
+        return None;
+    }
+    Some((host, clock))
 }
 
 /// Parses a line with host and clock; `None` if it does not look like one.

@@ -19,6 +19,7 @@ impl FromStr for Log {
         if let Some((layout, delimiter, skipped)) = header(text)? {
             return read(text, layout, delimiter, skipped);
         }
+
         let usual = guess(text).and_then(|form| read(text, Layout::new(form), Delimiter::Customary, 0));
         usual.or_else(|error| {
             let read = |layout| read(text, layout, Delimiter::Customary, 0).ok();
@@ -33,6 +34,7 @@ fn read(text: &str, layout: Layout, delimiter: Delimiter<'_>, skipped: usize) ->
         parser.line(at + 1, line, delimiter)?;
     }
     parser.end_execution()?;
+
     if parser.executions.is_empty() {
         return Err(LogError { line: 1, mistake: LogMistake::Empty });
     }
@@ -45,6 +47,7 @@ fn guess(text: &str) -> Result<Form, LogError> {
     let first = text.lines().enumerate().find(|(_, line)| is_content(line));
     let Some((at, line)) = first else { return Ok(Form::TextFirst) };
     let Some(clock) = read_line(line) else { return Ok(Form::TextFirst) };
+
     let last = text.lines().rev().find(|line| is_content(line)).and_then(read_line);
     let ends_in_clock = matches!(last, Some(Ok(_)));
     match clock {
@@ -58,8 +61,12 @@ fn guess(text: &str) -> Result<Form, LogError> {
     }
 }
 
-/// The line number, the host and its clock.
-type ClockLine = (usize, String, VClock<String>);
+/// A line with a host and its clock.
+struct ClockLine {
+    line: usize,
+    host: String,
+    clock: VClock<String>,
+}
 
 struct Parser<'a> {
     layout: Layout,
@@ -88,16 +95,18 @@ impl<'a> Parser<'a> {
     fn line(&mut self, number: usize, line: &'a str, delimiter: Delimiter<'a>) -> Result<(), LogError> {
         let is_inside = self.layout.form == Form::TextFirst && !self.text.is_empty();
         let is_certain = !matches!(delimiter, Delimiter::Customary);
-        if let Some(label) = delimiter.label(line).filter(|_| is_certain || !is_inside) {
+        let label = if is_certain || !is_inside { delimiter.label(line) } else { None };
+        if let Some(label) = label {
             self.end_execution()?;
             label.clone_into(&mut self.execution.label);
             return Ok(());
         }
+
         if self.layout.is_one_line() {
             return self.read_single_line(number, line);
         }
         match read_line(skip_words(line, self.layout.before_host)) {
-            Some(Ok((host, clock))) => self.clock((number, host.to_owned(), clock)),
+            Some(Ok((host, clock))) => self.clock(ClockLine { line: number, host: host.to_owned(), clock }),
             Some(Err(mistake)) if !self.text.is_empty() => return Err(LogError { line: number, mistake }),
             Some(Err(_)) | None => {
                 self.text(number, skip_words(line, self.layout.before_text).trim_end());
@@ -111,11 +120,14 @@ impl<'a> Parser<'a> {
         if line.trim().is_empty() {
             return Ok(());
         }
-        let refused = |mistake| LogError { line: number, mistake };
-        let (text, clocked) = self.layout.halves(line).ok_or(refused(LogMistake::NoClock))?;
-        let (host, clock) = read_line(clocked).ok_or(refused(LogMistake::NoClock))?.map_err(refused)?;
+
+        let error = |mistake| LogError { line: number, mistake };
+        let (text, clocked) = self.layout.halves(line).ok_or(error(LogMistake::NoClock))?;
+        let parsed = read_line(clocked).ok_or(error(LogMistake::NoClock))?;
+        let (host, clock) = parsed.map_err(error)?;
+
         self.text.push(text);
-        self.event((number, host.to_owned(), clock));
+        self.event(ClockLine { line: number, host: host.to_owned(), clock });
         Ok(())
     }
 
@@ -123,7 +135,8 @@ impl<'a> Parser<'a> {
         if self.text.is_empty() {
             self.text_line = number;
         }
-        if !(line.is_empty() && self.text.is_empty()) {
+        let is_leading_blank = line.is_empty() && self.text.is_empty();
+        if !is_leading_blank {
             self.text.push(line);
         }
     }
@@ -139,7 +152,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn event(&mut self, (line, host, clock): ClockLine) {
+    fn event(&mut self, ClockLine { line, host, clock }: ClockLine) {
         let text = mem::take(&mut self.text).join("\n").trim_end().to_owned();
         self.execution.events.push(Event { host, clock, text, line });
     }
@@ -150,6 +163,7 @@ impl<'a> Parser<'a> {
             None if self.text.is_empty() => {}
             None => return Err(LogError { line: self.text_line, mistake: LogMistake::NoClock }),
         }
+
         let execution = mem::take(&mut self.execution);
         if !execution.events.is_empty() {
             self.executions.push(execution);

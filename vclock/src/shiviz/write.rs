@@ -29,27 +29,33 @@ pub fn write_event<A: Display>(
     if host.is_empty() || host.contains(char::is_whitespace) {
         return Err(Unwritable { host });
     }
-    let text = text.replace(|char: char| char.is_control() || matches!(char, '\u{2028}' | '\u{2029}'), " ");
+
+    let text = text.replace(is_control_or_line_break, " ");
     // A leading space marks the line as text, where it would otherwise be read as something else.
     if split(&text).is_some() || is_expression(&text) || Delimiter::Customary.label(&text).is_some() {
         log.push(' ');
     }
     log.push_str(text.trim_end());
+
     let _ = write!(log, "\n{host} {{");
     for (nth, dot) in clock.iter().enumerate() {
         log.push_str(if nth == 0 { "\"" } else { ", \"" });
-        name(log, &dot.actor.to_string());
+        push_escaped(log, &dot.actor.to_string());
         let _ = write!(log, "\": {}", dot.counter);
     }
     log.push_str("}\n");
     Ok(())
 }
 
-fn name(log: &mut String, name: &str) {
+fn is_control_or_line_break(char: char) -> bool {
+    char.is_control() || matches!(char, '\u{2028}' | '\u{2029}')
+}
+
+fn push_escaped(log: &mut String, name: &str) {
     for char in name.chars() {
         match char {
             '"' | '\\' => log.extend(['\\', char]),
-            char if char.is_control() || matches!(char, '\u{2028}' | '\u{2029}') => {
+            char if is_control_or_line_break(char) => {
                 let _ = write!(log, "\\u{:04x}", u32::from(char));
             }
             char => log.push(char),

@@ -22,7 +22,8 @@ impl<A: Actor, V: Wire> Wire for Siblings<A, V> {
     }
 
     fn encoded_len(&self) -> usize {
-        let (mut len, mut before) = (varint_len(self.entries.len() as u64), None);
+        let mut len = varint_len(self.entries.len() as u64);
+        let mut before = None;
         for Entry { actor, seen, values } in &self.entries {
             len += actor.encoded_len(before) + varint_len(seen.get()) + varint_len(values.len() as u64);
             len += values.iter().map(Wire::encoded_len).sum::<usize>();
@@ -41,12 +42,14 @@ impl<A: Actor, V: Wire> Wire for Siblings<A, V> {
             if before.is_some_and(|before| *before >= actor) {
                 return Err(unsorted);
             }
+
             let seen = reader.counter()?;
             let too_large = reader.refused_here(Malformed::TooLarge);
             let held = reader.count(1)?;
             if held as u64 > seen.get() {
                 return Err(too_large);
             }
+
             let mut values = Vec::with_capacity(held);
             for _ in 0..held {
                 values.push(V::decode_from(reader)?);

@@ -87,6 +87,7 @@ impl<A: Ord, V> Siblings<A, V> {
                 None => new.push(enter(theirs)),
             }
         }
+
         if !new.is_empty() {
             self.entries.append(&mut new);
             // The list consists of two sorted runs, which this sort merges in linear time.

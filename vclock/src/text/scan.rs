@@ -36,9 +36,9 @@ impl<'a> Scanner<'a> {
     }
 
     pub(crate) fn take(&mut self, char: char) -> bool {
-        let after = self.rest.strip_prefix(char);
-        self.rest = after.unwrap_or(self.rest);
-        after.is_some()
+        let Some(after) = self.rest.strip_prefix(char) else { return false };
+        self.rest = after;
+        true
     }
 
     /// Skips spaces. Returns whether there were any.
@@ -65,7 +65,8 @@ impl<'a> Scanner<'a> {
 
     /// Takes decimal digits.
     pub(crate) fn number(&mut self) -> Result<u64, TextError> {
-        let (digits, after) = self.rest.split_at(self.rest.bytes().take_while(u8::is_ascii_digit).count());
+        let len = self.rest.bytes().take_while(u8::is_ascii_digit).count();
+        let (digits, after) = self.rest.split_at(len);
         let mistake = if digits.is_empty() { TextMistake::Counter } else { TextMistake::TooLarge };
         let number = digits.parse().map_err(|_| self.mistake(mistake))?;
         self.rest = after;
@@ -74,7 +75,10 @@ impl<'a> Scanner<'a> {
 
     /// Takes the `..=7` of a range that starts at `first`.
     pub(crate) fn range_end(&mut self, first: NonZeroU64) -> Result<NonZeroU64, TextError> {
-        "..=".chars().try_for_each(|char| self.expect(char))?;
+        for char in "..=".chars() {
+            self.expect(char)?;
+        }
+
         let start = *self;
         let last = NonZeroU64::new(self.number()?).filter(|last| *last >= first);
         last.ok_or_else(|| start.mistake(TextMistake::Backwards))
@@ -88,10 +92,10 @@ impl<'a> Scanner<'a> {
     /// Takes an actor and its colon, which is the last one of `entry`. The rest must start with `entry`.
     pub(crate) fn actor_before_colon<A: FromStr>(&mut self, entry: &str) -> Result<A, TextError> {
         let Some((name, _)) = entry.rsplit_once(':') else {
-            return Err(self.error_at(self.rest.split_at(entry.len()).1, TextMistake::Colon));
+            return Err(self.error_at(&self.rest[entry.len()..], TextMistake::Colon));
         };
         let actor = self.actor(name)?;
-        self.rest = self.rest.split_at(name.len() + 1).1;
+        self.rest = &self.rest[name.len() + 1..];
         Ok(actor)
     }
 
@@ -112,12 +116,13 @@ impl<'a> Scanner<'a> {
         let (word, after) = self.word();
         let is_colon = |char| matches!(char, ':' | '=');
         let is_whole = after.trim_start().starts_with(is_colon);
-        let name =
-            if is_whole { word } else { word.rfind(is_colon).map_or(word, |colon| word.split_at(colon).0) };
+        let end = if is_whole { word.len() } else { word.rfind(is_colon).unwrap_or(word.len()) };
+        let name = &word[..end];
         if name.is_empty() {
             return Err(self.mistake(TextMistake::Actor));
         }
-        self.rest = self.rest.split_at(name.len()).1;
+
+        self.rest = &self.rest[end..];
         Ok(name)
     }
 
@@ -132,6 +137,7 @@ impl<'a> Scanner<'a> {
         if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err(self.mistake(TextMistake::Counter));
         }
+
         let counter = digits.parse().map_err(|_| self.mistake(TextMistake::TooLarge))?;
         self.rest = after;
         Ok(counter)
@@ -143,6 +149,7 @@ impl<'a> Scanner<'a> {
         let mut name = String::new();
         let mut chars = self.rest.chars();
         chars.next();
+
         loop {
             let here = chars.as_str();
             match chars.next() {
@@ -157,6 +164,7 @@ impl<'a> Scanner<'a> {
                 Some(char) => name.push(char),
             }
         }
+
         self.rest = chars.as_str();
         Ok(name)
     }
@@ -184,6 +192,7 @@ fn unicode(text: &str) -> Option<(char, &str)> {
     if let Some(char) = char::from_u32(first) {
         return Some((char, after));
     }
+
     let (second, after) = unit(after.strip_prefix("\\u")?)?;
     let low = second.checked_sub(0xdc00).filter(|low| *low < 0x400)?;
     let high = first.checked_sub(0xd800).filter(|high| *high < 0x400)?;
@@ -192,6 +201,9 @@ fn unicode(text: &str) -> Option<(char, &str)> {
 
 fn unit(text: &str) -> Option<(u32, &str)> {
     let (digits, after) = text.split_at_checked(4)?;
-    let is_hex = digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-    Some((u32::from_str_radix(digits, 16).ok().filter(|_| is_hex)?, after))
+    if !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return None;
+    }
+    let unit = u32::from_str_radix(digits, 16).ok()?;
+    Some((unit, after))
 }

@@ -16,6 +16,7 @@ impl FromStr for HlcStamp {
         let wall = scanner.number()?;
         scanner.expect(',')?;
         scanner.space();
+
         let start = scanner;
         let logical =
             u32::try_from(scanner.number()?).map_err(|_| start.mistake(TextMistake::LogicalTooLarge))?;

@@ -9,10 +9,16 @@ use super::{DecodeError, Malformed, Reader, put_varint, varint_len};
 /// need not check the order, because the clock does.
 ///
 /// ```
-/// use quorate_vclock::{VClock, wire::{Actor, DecodeError, Limits, Reader, Wire as _}};
+/// use quorate_vclock::{
+///     VClock,
+///     wire::{Actor, DecodeError, Limits, Reader, Wire as _},
+/// };
 ///
 /// #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-/// struct Replica { rack: u8, slot: u8 }
+/// struct Replica {
+///     rack: u8,
+///     slot: u8,
+/// }
 ///
 /// impl Actor for Replica {
 ///     const BYTES_MIN: usize = 2;

@@ -56,7 +56,8 @@ impl<A: Actor, M: Wire> Wire for CausalMessage<A, M> {
     }
 
     fn decode_from(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (dot, after) = (Dot::decode_from(reader)?, VClock::decode_from(reader)?);
+        let dot = Dot::decode_from(reader)?;
+        let after = VClock::decode_from(reader)?;
         Ok(Self { dot, after, payload: M::decode_from(reader)? })
     }
 }
