@@ -1,5 +1,5 @@
 //! SWIM in one file, following A. Das, I. Gupta and A. Motivala, *SWIM: Scalable Weakly-consistent
-//! Infection-style Process Group Membership Protocol*. `cargo run -p quorate-gossip --example swim` shows a
+//! Infection-style Process Group Membership Protocol*. `cargo run --example swim` shows a
 //! crash and a restart.
 //!
 //! Here all members are known from the start. The crate adds joining and leaving (`membership.rs`,
@@ -23,7 +23,11 @@ const UPDATES: usize = 6;
 
 /// A member's incarnation and state. The greater claim wins: the higher incarnation, and within one
 /// incarnation the worse state. In the paper a death is final; here it can be refuted too.
-pub type Claim = (u64, State);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Claim {
+    incarnation: u64,
+    pub state: State,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum State {
@@ -32,7 +36,14 @@ pub enum State {
     Dead,
 }
 
-/// Each message also carries the origin's protocol period and piggybacked updates.
+#[derive(Clone, Debug)]
+pub struct Message {
+    probe: Probe,
+    /// The protocol period of the probe's origin.
+    period: u64,
+    updates: Vec<(NodeId, Claim)>,
+}
+
 #[derive(Clone, Copy, Debug)]
 pub enum Probe {
     Ping { origin: NodeId },
@@ -63,14 +74,14 @@ pub struct Known {
 }
 
 impl Machine for Member {
-    type Message = (Probe, u64, Vec<(NodeId, Claim)>);
+    type Message = Message;
     type Command = Infallible;
     type Record = Infallible;
     type Event = (NodeId, State);
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match input {
-            Input::Receive { from, message: (probe, period, updates) } => {
+            Input::Receive { from, message: Message { probe, period, updates } } => {
                 for (id, claim) in updates {
                     self.apply(now, id, claim, out);
                 }
@@ -104,23 +115,29 @@ impl Member {
     fn begin_period(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         // Suspect a member that has acked neither the direct nor an indirect probe.
         if let Some(silent) = self.probed.take() {
-            self.apply(now, silent, (self.members[&silent].claim.0, State::Suspect), out);
+            self.apply(now, silent, Claim { state: State::Suspect, ..self.members[&silent].claim }, out);
         }
+
         for (id, known) in self.members.clone() {
-            if known.claim.1 == State::Suspect && now.since(known.since) >= SUSPICION {
-                self.apply(now, id, (known.claim.0, State::Dead), out);
+            if known.claim.state == State::Suspect && now.since(known.since) >= SUSPICION {
+                self.apply(now, id, Claim { state: State::Dead, ..known.claim }, out);
             }
         }
+
         // Dead members are probed too: they may have restarted, or the network may have been down.
         self.probed = self.some_others(1, self.id).pop();
-        (self.period, self.is_indirect, self.due) = (self.period + 1, false, now + TIMEOUT);
+        self.period += 1;
+        self.is_indirect = false;
+        self.due = now + TIMEOUT;
         if let Some(target) = self.probed {
             self.send(target, Probe::Ping { origin: self.id }, self.period, out);
         }
     }
 
     fn probe_indirectly(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        (self.is_indirect, self.due) = (true, now + PROTOCOL_PERIOD.saturating_sub(TIMEOUT));
+        self.is_indirect = true;
+        self.due = now + PROTOCOL_PERIOD.saturating_sub(TIMEOUT);
+
         let Some(target) = self.probed else { return };
         for helper in self.some_others(HELPERS, target) {
             self.send(helper, Probe::PingReq { target }, self.period, out);
@@ -129,12 +146,16 @@ impl Member {
 
     fn apply(&mut self, now: Time, id: NodeId, mut claim: Claim, out: &mut OutboxOf<Self>) {
         // Only a member itself raises its incarnation, to refute a suspicion.
-        if id == self.id && claim.1 != State::Alive {
-            claim = (claim.0.saturating_add(1), State::Alive);
+        if id == self.id && claim.state != State::Alive {
+            claim = Claim { incarnation: claim.incarnation.saturating_add(1), state: State::Alive };
         }
-        let Some(known) = self.members.get_mut(&id).filter(|known| claim > known.claim) else { return };
-        if claim.1 != known.claim.1 {
-            out.emit((id, claim.1));
+
+        let Some(known) = self.members.get_mut(&id) else { return };
+        if claim <= known.claim {
+            return;
+        }
+        if claim.state != known.claim.state {
+            out.emit((id, claim.state));
         }
         *known = Known { claim, since: now, sent: 0 };
     }
@@ -142,13 +163,15 @@ impl Member {
     /// Piggybacks the least often sent updates. The claims about the sender and the receiver are always
     /// included, since a member that is considered dead must learn of that to refute it.
     fn send(&mut self, to: NodeId, probe: Probe, period: u64, out: &mut OutboxOf<Self>) {
-        let mut updates: Vec<_> = self.members.iter_mut().collect();
-        updates.sort_by_key(|(id, known)| (**id != self.id && **id != to, known.sent));
-        updates.truncate(UPDATES);
-        for (_, known) in &mut updates {
+        let mut members: Vec<_> = self.members.iter_mut().collect();
+        members.sort_by_key(|(id, known)| (**id != self.id && **id != to, known.sent));
+
+        let mut updates = Vec::new();
+        for (id, known) in members.into_iter().take(UPDATES) {
             known.sent += 1;
+            updates.push((*id, known.claim));
         }
-        out.send(to, (probe, period, updates.into_iter().map(|(id, known)| (*id, known.claim)).collect()));
+        out.send(to, Message { probe, period, updates });
     }
 
     fn some_others(&mut self, count: usize, except: NodeId) -> Vec<NodeId> {
@@ -170,7 +193,7 @@ impl Durable for Member {
     }
 
     fn recover((id, all): Self::Config, (): (), seed: u64, now: Time) -> Result<Self, Infallible> {
-        let known = Known { claim: (0, State::Alive), since: now, sent: 0 };
+        let known = Known { claim: Claim { incarnation: 0, state: State::Alive }, since: now, sent: 0 };
         let members = all.into_iter().map(|id| (id, known)).collect();
         Ok(Self { id, members, period: 0, probed: None, is_indirect: true, due: now, rng: Rng::new(seed) })
     }
@@ -181,10 +204,14 @@ impl Durable for Member {
 fn main() {
     let all = [1, 2, 3, 4].map(NodeId);
     let mut lab: Lab<Member> = Lab::new();
-    let [Ok(()), Ok(()), Ok(()), Ok(())] = all.map(|id| lab.start(id, (id, all.to_vec())));
+    for id in all {
+        let Ok(()) = lab.start(id, (id, all.to_vec()));
+    }
+
     lab.crash(NodeId(3));
     println!("n3 crashes.");
     watch(&mut lab);
+
     let Ok(()) = lab.start(NodeId(3), (NodeId(3), all.to_vec()));
     println!("n3 restarts.");
     watch(&mut lab);

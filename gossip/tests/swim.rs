@@ -25,7 +25,8 @@ fn swim_ends_up_with_exactly_the_live_ones() {
         for id in &all {
             start(&mut lab, *id);
         }
-        let (mut losses, mut delays) = (rng.fork(1), rng.fork(2));
+        let mut losses = rng.fork(1);
+        let mut delays = rng.fork(2);
         let loss = Chance::ppm(u32::try_from(rng.below(600_000)).unwrap_or(0));
         lab.lose(move |_, _, _| losses.chance(loss));
         lab.delay(move |_, _, _| delays.span(Duration::from_millis(1)..Duration::from_millis(400)));
@@ -53,7 +54,7 @@ fn swim_ends_up_with_exactly_the_live_ones() {
         for id in &live {
             for other in &all {
                 let expected = if live.contains(other) { State::Alive } else { State::Dead };
-                let state = lab.node(*id).map(|node| node.members[other].claim.1);
+                let state = lab.node(*id).map(|node| node.members[other].claim.state);
                 assert_eq!(state, Some(expected), "seed {seed}: what {id} believes of {other}");
             }
         }
