@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use quorate_machine::{NodeId, OutboxOf, Time};
 
-use crate::{claim::Claim, member_table::BUCKETS, message::Body, node::Gossip};
+use crate::{member_table::BUCKETS, message::Body, node::Gossip};
 
 /// The maximum number of messages in the response to one comparison.
 const PAGES: usize = 16;
@@ -34,7 +34,8 @@ impl Gossip {
         &mut self,
         now: Time,
         with: NodeId,
-        (sum, is_quiet): (u64, bool),
+        sum: u64,
+        is_quiet: bool,
         out: &mut OutboxOf<Self>,
     ) {
         let is_quiet = is_quiet && self.updates.is_empty();
@@ -63,6 +64,7 @@ impl Gossip {
         if !self.is_joining || !is_fruitless {
             return;
         }
+
         self.fruitless_comparisons += 1;
         if self.fruitless_comparisons >= FRUITLESS_MAX {
             self.finish_joining(now);
@@ -72,7 +74,8 @@ impl Gossip {
     /// Finishes joining, now that the table is complete. From here on, this process wins against a joining
     /// one with the same id.
     fn finish_joining(&mut self, now: Time) {
-        if core::mem::replace(&mut self.is_joining, false) {
+        if self.is_joining {
+            self.is_joining = false;
             let number = self.own().version.number + 1;
             self.update_own_claim(now, number, |_| {});
         }
@@ -90,14 +93,18 @@ impl Gossip {
             self.counters.nonsense += 1;
             return;
         }
+
         let own = *self.table.sums();
-        let differs = |part: usize| sums.get(part) != own.get(part);
+        let differs = |bucket: usize| sums.get(bucket) != own.get(bucket);
         // Large tables take several rounds, so each round starts at a random row.
         let begin = usize::try_from(self.rng.below(self.table.len() as u64)).unwrap_or(0);
+
         let capacity = self.capacity_for_claims(&Body::Compared { more: true });
-        let (mut pages, mut page, mut left) = (Vec::new(), Vec::new(), capacity);
+        let mut pages = Vec::new();
+        let mut page = Vec::new();
+        let mut left = capacity;
         for row in self.table.rows_of_buckets(begin, differs) {
-            let claim: Claim = row.claim(self.config.id);
+            let claim = row.claim(self.config.id);
             let bytes = claim.bytes();
             if bytes > left {
                 pages.push(core::mem::take(&mut page));
@@ -109,8 +116,12 @@ impl Gossip {
             left -= bytes.min(left);
             page.push(claim);
         }
+
         let more = pages.len() == PAGES;
-        pages.extend(Some(page).filter(|page| !page.is_empty()));
+        if !page.is_empty() {
+            pages.push(page);
+        }
+
         let last = pages.len();
         for (nth, page) in (1..).zip(pages) {
             self.send_claims(from, Body::Compared { more: more && nth == last }, page, out);
@@ -124,6 +135,7 @@ impl Gossip {
         if !more {
             return;
         }
+
         self.comparison.idle_rounds += 1;
         if self.table.live() > self.comparison.live {
             self.comparison.live = self.table.live();

@@ -1,6 +1,6 @@
 //! Reliable broadcast over a tree that is built for each message. A node divides its range of members into
 //! *subranges*, and delegates each subrange to one member in it. A subrange that is not acknowledged in time
-//! is delegated again.
+//! is delegated again, unless the message seems to be still queued on its link.
 //!
 //! A node can forward a message only to members that it knows. So the most recently joined members, which
 //! know few others and are known to few, each get a subrange of their own.
@@ -104,6 +104,14 @@ pub(crate) struct Progress {
     last_ack: Time,
 }
 
+/// The member that is to deliver a broadcast to a subrange.
+struct Delegation {
+    subrange: Errand,
+    delegate: NodeId,
+    /// The number of live members in the subrange.
+    members: u64,
+}
+
 /// The broadcasts received from one origin, for deduplication.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Received {
@@ -118,11 +126,12 @@ impl Received {
     const WINDOW: u64 = 64;
 
     /// Records a broadcast, and returns whether it is not a duplicate.
-    fn is_new(&mut self, life: u32, number: u64) -> bool {
+    fn insert(&mut self, life: u32, number: u64) -> bool {
         if life != self.life {
             *self = Self { life, newest: number, before: 0 };
             return true;
         }
+
         let bit = |distance: u64| match distance {
             1..=Self::WINDOW => 1 << (distance - 1),
             _ => 0_u64,
@@ -130,9 +139,11 @@ impl Received {
         if number > self.newest {
             let ahead = number - self.newest;
             let before = if ahead < Self::WINDOW { self.before << ahead } else { 0 };
-            (self.newest, self.before) = (number, before | bit(ahead));
+            self.newest = number;
+            self.before = before | bit(ahead);
             return true;
         }
+
         let bit = bit(self.newest - number);
         let is_new = bit != 0 && self.before & bit == 0;
         self.before |= bit;
@@ -156,17 +167,23 @@ impl Gossip {
         message: Bytes,
         out: &mut OutboxOf<Self>,
     ) -> Result<(), Refusal> {
-        let (origin, life, number) = (self.config.id, self.own().version.life, self.broadcast_number + 1);
+        let origin = self.config.id;
+        let life = self.own().version.life;
+        let number = self.broadcast_number + 1;
         let errand = Errand { origin, life, number, first: 0, last: u64::MAX };
+
         let oldest = self.broadcasts.keys().find(|errand| (errand.origin, errand.life) == (origin, life));
         if oldest.is_some_and(|oldest| number - oldest.number >= Received::WINDOW) {
             return Err(Refusal::Busy);
         }
+
         let capacity = self.capacity_for_claims(&Body::Tell { errand, message: Bytes::new() });
-        let max = capacity.saturating_sub(varint(capacity as u64) - 1); // an empty message has a length of one byte
+        // The length of the empty message took one byte.
+        let max = capacity.saturating_sub(varint(capacity as u64) - 1);
         if message.len() > max {
             return Err(Refusal::TooLarge { bytes: message.len(), max });
         }
+
         self.broadcast_number = number;
         self.forward(now, errand, message, Parent::Caller(tag), out);
         Ok(())
@@ -184,11 +201,13 @@ impl Gossip {
             self.counters.nonsense += 1;
             return;
         }
+
         let parent = Parent::Node(from);
         if let Some(broadcast) = self.broadcasts.get_mut(&errand) {
             broadcast.parent = parent;
             return;
         }
+
         // A broadcast that is not accepted is not acknowledged either, so the sender retries.
         let Errand { origin, life, number, .. } = errand;
         let is_known =
@@ -196,8 +215,12 @@ impl Gossip {
         if self.broadcasts.len() >= FORWARDED_MAX || !is_known {
             return;
         }
-        if origin != self.config.id && self.received.entry(origin).or_default().is_new(life, number) {
-            out.emit(Event::Told { from: origin, message: message.clone() });
+
+        if origin != self.config.id {
+            let is_new = self.received.entry(origin).or_default().insert(life, number);
+            if is_new {
+                out.emit(Event::Told { from: origin, message: message.clone() });
+            }
         }
         self.forward(now, errand, message, parent, out);
     }
@@ -232,10 +255,10 @@ impl Gossip {
         mut broadcast: Broadcast,
         out: &mut OutboxOf<Self>,
     ) {
-        let (fullest, delegates) = self.pick_delegates(&broadcast.unacked);
+        let delegations = self.pick_delegates(&broadcast.unacked);
         broadcast.unacked.clear();
         let is_own = matches!(broadcast.parent, Parent::Caller(_));
-        for (subrange, delegate) in delegates {
+        for &Delegation { subrange, delegate, .. } in &delegations {
             broadcast.unacked.push(subrange);
             if is_own && broadcast.attempts > 0 && self.is_still_queued(now, errand, delegate) {
                 continue;
@@ -251,6 +274,7 @@ impl Gossip {
                 self.send(to, Body::Tell { errand: subrange, message: broadcast.message.clone() }, out);
             }
         }
+
         if broadcast.unacked.is_empty() {
             // Only a member itself can acknowledge its own subrange. The sender may know it although this
             // node does not.
@@ -260,9 +284,11 @@ impl Gossip {
             }
             return;
         }
+
         broadcast.attempts += 1;
         // The deeper the subtree, the longer the acknowledgement takes.
-        let depth = 2 + fullest.max(1).ilog2() / 2;
+        let fullest = delegations.iter().map(|delegation| delegation.members).max().unwrap_or(1);
+        let depth = 2 + fullest.ilog2() / 2;
         let wait = self.config.probe_timeout.saturating_mul(depth * broadcast.attempts.min(4));
         self.timers.add(now + wait, Timer::Tell(errand));
         self.broadcasts.insert(errand, broadcast);
@@ -285,28 +311,31 @@ impl Gossip {
         }
     }
 
-    /// Returns the number of members in the largest subrange, and a random delegate for each subrange that
-    /// has live members.
-    fn pick_delegates(&mut self, subranges: &[Errand]) -> (u64, Vec<(Errand, NodeId)>) {
-        let mut found: Vec<_> = subranges.iter().map(|subrange| (0, *subrange, NodeId(0))).collect();
+    /// Picks a random delegate for each of these sorted subranges that has live members.
+    fn pick_delegates(&mut self, subranges: &[Errand]) -> Vec<Delegation> {
+        let empty = |&subrange| Delegation { subrange, delegate: NodeId(0), members: 0 };
+        let mut delegations: Vec<_> = subranges.iter().map(empty).collect();
+
         for row in self.table.rows() {
             if row.id == self.config.id || !row.status.is_live() {
                 continue;
             }
             let at = position(row.id);
-            let nth = found.partition_point(|(_, subrange, _)| subrange.last < at);
-            if let Some((count, _, delegate)) =
-                found.get_mut(nth).filter(|(_, subrange, _)| subrange.contains(at))
-            {
-                *count += 1;
-                if self.rng.below(*count) == 0 {
-                    *delegate = row.id;
-                }
+            let nth = delegations.partition_point(|delegation| delegation.subrange.last < at);
+            let Some(delegation) = delegations.get_mut(nth) else { continue };
+            if !delegation.subrange.contains(at) {
+                continue;
+            }
+
+            // Reservoir sampling.
+            delegation.members += 1;
+            if self.rng.below(delegation.members) == 0 {
+                delegation.delegate = row.id;
             }
         }
-        let fullest = found.iter().map(|(count, ..)| *count).max().unwrap_or(0);
-        let found = found.into_iter().filter(|(count, ..)| *count > 0);
-        (fullest, found.map(|(_, subrange, delegate)| (subrange, delegate)).collect())
+
+        delegations.retain(|delegation| delegation.members > 0);
+        delegations
     }
 
     fn acknowledge_broadcast(&mut self, errand: Errand, parent: Parent, out: &mut OutboxOf<Self>) {
@@ -336,6 +365,7 @@ impl Gossip {
                 done.push((*errand, broadcast.parent));
             }
         }
+
         for (errand, parent) in done {
             self.broadcasts.remove(&errand);
             self.acknowledge_broadcast(errand, parent, out);

@@ -16,6 +16,7 @@ use crate::{
 ///
 /// ```
 /// use std::time::Duration;
+///
 /// use quorate_gossip::{Builder, NodeId, Time};
 ///
 /// # let random_seed = 7;

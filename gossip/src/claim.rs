@@ -72,7 +72,8 @@ impl Claim {
 
 /// The encoded size of an integer.
 pub(crate) const fn varint(number: u64) -> usize {
-    (70 - (number | 1).leading_zeros() as usize) / 7
+    let bits = u64::BITS - (number | 1).leading_zeros();
+    bits.div_ceil(7) as usize
 }
 
 /// The encoded size of a byte string with its length.

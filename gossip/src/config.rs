@@ -12,6 +12,7 @@ use thiserror::Error;
 ///
 /// ```
 /// use std::time::Duration;
+///
 /// use quorate_gossip::{Builder, NodeId};
 ///
 /// let builder = Builder::lan(NodeId(1), "10.0.0.1:7946").configure(|config| config.probe_every *= 2);
@@ -90,6 +91,7 @@ impl Config {
         if self.id.0 >= crate::membership::FIRST_PLACEHOLDER.0 {
             return Err(ConfigError::ReservedId { id: self.id });
         }
+
         let max = ADDRESS_BYTES_MAX;
         if self.address.len() > max {
             return Err(ConfigError::AddressTooLong { bytes: self.address.len(), max });
@@ -100,9 +102,11 @@ impl Config {
                 min: MESSAGE_BYTES_MIN,
             });
         }
+
         if self.probe_timeout.saturating_mul(2) > self.probe_every {
             return Err(ConfigError::ProbeTooShort { timeout: self.probe_timeout, every: self.probe_every });
         }
+
         let durations = [
             ("probe_timeout", self.probe_timeout),
             ("gossip_every", self.gossip_every),
@@ -112,7 +116,10 @@ impl Config {
         if let Some((field, _)) = durations.into_iter().find(|(_, duration)| duration.is_zero()) {
             return Err(ConfigError::Zero { field });
         }
-        if self.members_max == 0 { Err(ConfigError::Zero { field: "members_max" }) } else { Ok(()) }
+        if self.members_max == 0 {
+            return Err(ConfigError::Zero { field: "members_max" });
+        }
+        Ok(())
     }
 }
 

@@ -71,6 +71,7 @@ impl From<BuilderFile> for Builder {
             None | Some(Preset::Lan) => Self::lan(file.id, file.address.clone()),
             Some(Preset::Wan) => Self::wan(file.id, file.address.clone()),
         };
+
         file.override_fields(&mut config);
         tuning.fanout = file.fanout.unwrap_or(tuning.fanout);
         tuning.indirect_probes = file.indirect_probes.unwrap_or(tuning.indirect_probes);

@@ -25,19 +25,17 @@ impl Updates {
         self.order.is_empty()
     }
 
-    fn set(&mut self, id: NodeId, sent: Option<u32>) {
-        let before = match sent {
-            Some(sent) => self.sent.insert(id, sent),
-            None => self.sent.remove(&id),
-        };
-        if let Some(before) = before {
+    fn set(&mut self, id: NodeId, sent: u32) {
+        if let Some(before) = self.sent.insert(id, sent) {
             self.order.remove(&(before, id));
         }
-        self.order.extend(sent.map(|sent| (sent, id)));
+        self.order.insert((sent, id));
     }
 
-    pub(crate) fn drop(&mut self, id: NodeId) {
-        self.set(id, None);
+    pub(crate) fn remove(&mut self, id: NodeId) {
+        if let Some(sent) = self.sent.remove(&id) {
+            self.order.remove(&(sent, id));
+        }
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
@@ -48,12 +46,13 @@ impl Updates {
 impl Gossip {
     /// Spreads the latest claim about a node.
     pub(crate) fn disseminate(&mut self, now: Time, id: NodeId) {
-        self.updates.set(id, Some(0));
+        self.updates.set(id, 0);
         self.schedule_gossip(now);
     }
 
     fn schedule_gossip(&mut self, now: Time) {
-        if !core::mem::replace(&mut self.is_gossip_scheduled, true) {
+        if !self.is_gossip_scheduled {
+            self.is_gossip_scheduled = true;
             self.timers.add(now + self.config.gossip_every, Timer::Gossip);
         }
     }
@@ -63,6 +62,7 @@ impl Gossip {
         if self.updates.is_empty() {
             return;
         }
+
         for peer in self.table.sample(&mut self.rng, self.tuning.fanout, None) {
             self.send(peer, Body::News, out);
         }
@@ -75,7 +75,8 @@ impl Gossip {
     /// covers at least one round of gossip.
     fn retransmit_limit(&self) -> u32 {
         let round = u32::try_from(self.tuning.fanout).unwrap_or(u32::MAX);
-        round.max(4 + 5 * (self.table.live() as u64 + 1).ilog2() / 4)
+        let nodes = self.table.live() as u64 + 1;
+        round.max(4 + 5 * nodes.ilog2() / 4)
     }
 
     /// Adds as many updates as fit into `capacity` bytes to `claims`, least often sent first.
@@ -93,9 +94,14 @@ impl Gossip {
                 claims.push(claim);
             }
         }
+
         let max = self.retransmit_limit();
         for (sent, id) in taken {
-            self.updates.set(id, Some(sent + 1).filter(|sent| *sent < max));
+            if sent + 1 < max {
+                self.updates.set(id, sent + 1);
+            } else {
+                self.updates.remove(id);
+            }
         }
     }
 }

@@ -97,9 +97,11 @@ pub struct Member {
 /// lab.submit(two, Command::Leave);
 /// lab.run(Duration::from_secs(1));
 ///
-/// let events = lab.take_events().into_iter().filter(|(at, _)| *at == one);
-/// let events: Vec<_> = events.map(|(_, event)| event).collect();
-/// assert!(matches!(events[..], [Event::Up(_), Event::Set { .. }, Event::Gone { why: Why::Left, .. }]));
+/// let mut events = lab.take_events();
+/// events.retain(|(node, _)| *node == one);
+/// assert!(matches!(events[0].1, Event::Up(_)));
+/// assert!(matches!(events[1].1, Event::Set { .. }));
+/// assert!(matches!(events[2].1, Event::Gone { why: Why::Left, .. }));
 /// ```
 #[doc(alias = "Notification", alias = "EventDelegate")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -36,13 +36,16 @@ impl Gossip {
         if let Some(address) = self.seed_addresses.get(pick).cloned() {
             self.reconnect_to(NodeId(FIRST_PLACEHOLDER.0 + pick as u64), address, out);
         }
+
         let down = self.down_by_recency();
         let lost = down.len() + self.forgotten.len();
-        let (mut first, mut length) = (0, 1);
+        let mut first = 0;
+        let mut length = 1;
         while first < lost {
             let rank = first + self.pick(length.min(lost - first));
             self.ping_lost(&down, rank, out);
-            (first, length) = (first + length, length.saturating_mul(GROWTH));
+            first += length;
+            length = length.saturating_mul(GROWTH);
         }
     }
 
@@ -57,8 +60,10 @@ impl Gossip {
     /// The addresses of forgotten nodes rank after the nodes that are down.
     fn ping_lost(&mut self, down: &[NodeId], rank: usize, out: &mut OutboxOf<Self>) {
         if let Some(row) = down.get(rank).and_then(|id| self.table.get(*id)) {
-            return self.reconnect_to(row.id, row.address.clone(), out);
+            self.reconnect_to(row.id, row.address.clone(), out);
+            return;
         }
+
         let nth = rank.saturating_sub(down.len());
         if let Some(address) = self.forgotten.iter().rev().nth(nth).cloned() {
             self.reconnect_to(NodeId(FIRST_PLACEHOLDER.0 + (ADDRESSES_MAX + nth) as u64), address, out);
@@ -72,7 +77,8 @@ impl Gossip {
         let mut own = self.own();
         let is_live = |row: &Row| row.address == address && row.status.is_live();
         if own.keys > 0 && own.status.is_live() && !self.table.rows().iter().any(is_live) {
-            (own.version.number, own.keys) = (0, 0);
+            own.version.number = 0;
+            own.keys = 0;
         }
         self.ping_at(id, address, own, out);
     }

@@ -53,8 +53,8 @@ impl Gossip {
 
     /// Takes over from another process with this node's id and a higher version, or yields to it.
     pub(crate) fn on_id_conflict(&mut self, now: Time, claim: &Claim, out: &mut OutboxOf<Self>) {
-        let contest = self.predecessor.filter(|it| it.life == claim.version.life && now < it.until);
-        if contest.is_some_and(|it| it.yields) {
+        let contest = self.predecessor.filter(|other| other.life == claim.version.life && now < other.until);
+        if contest.is_some_and(|contest| contest.yields) {
             out.emit(Event::Replaced { by: claim.address.clone() });
             self.shut_down(out);
         } else {
@@ -67,7 +67,7 @@ impl Gossip {
     /// late, it was frozen, and a new contest begins.
     fn overtake(&mut self, now: Time, claim: &Claim, yields: bool) {
         let life = claim.version.life;
-        let has_responded = self.predecessor.is_some_and(|it| it.life == life);
+        let has_responded = self.predecessor.is_some_and(|other| other.life == life);
         let until =
             if claim.status.is_live() || has_responded { now + self.suspicion_timeout_max() } else { now };
         self.predecessor = Some(Predecessor { life, until, yields });
@@ -78,10 +78,12 @@ impl Gossip {
     /// its join. The joining process yields. If each was joining the other, the one with the higher process
     /// id stays.
     pub(crate) fn on_message_from_own_id(&mut self, sender: &Claim, body: &Body, out: &mut OutboxOf<Self>) {
-        let (own, other) = (self.own().version.life, sender.version.life);
+        let own = self.own().version.life;
+        let other = sender.version.life;
         if own == other || !matches!(self.presence, Presence::Member) {
             return; // this node's own message has come back
         }
+
         if let Body::Ping(number) = body {
             self.joined_by = Some(other);
             self.reach(FIRST_PLACEHOLDER, sender.address.clone(), out);
@@ -89,6 +91,7 @@ impl Gossip {
             self.contact = None;
             return;
         }
+
         let was_first = self.joined_by == Some(other) && own > other;
         if matches!(body, Body::Pong(_)) && self.table.live() == 0 && !was_first {
             out.emit(Event::Replaced { by: sender.address.clone() });

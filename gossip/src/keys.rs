@@ -17,10 +17,12 @@ use crate::{
 impl Gossip {
     pub(crate) fn set(&mut self, now: Time, key: &Bytes, value: Option<&Bytes>) -> Result<(), Refusal> {
         let result = self.write(now, key.clone(), value.cloned());
-        if result == Err(Refusal::Full) && self.expire_tombstones(now) {
-            return self.write(now, key.clone(), value.cloned());
+        if result != Err(Refusal::Full) {
+            return result;
         }
-        result
+
+        let has_freed_space = self.expire_tombstones(now);
+        if has_freed_space { self.write(now, key.clone(), value.cloned()) } else { result }
     }
 
     fn write(&mut self, now: Time, key: Bytes, value: Option<Bytes>) -> Result<(), Refusal> {
@@ -28,14 +30,18 @@ impl Gossip {
         let entry = Entry { at, key, value };
         let expires = self.tuning.tombstone_ttl.is_some();
         let reserved = if expires { Page::WATERMARK_BYTES_MAX } else { 0 };
-        let (bytes, max) = (entry.bytes(), self.capacity_for_entries() - reserved);
+        let bytes = entry.bytes();
+        let max = self.capacity_for_entries() - reserved;
+
         let published = self.published.entry(self.config.id).or_default();
         let old = published.get(&entry.key);
         if old.is_none() && entry.value.is_none() {
             return Ok(()); // no member has this key, so it needs no tombstone
         }
+
         // A higher version may take another byte. Ignore that, or a full node could not even overwrite a key.
-        if old.clone().is_none_or(|old| bytes > Entry { at, ..old }.bytes()) {
+        let grows = old.clone().is_none_or(|old| bytes > Entry { at, ..old }.bytes());
+        if grows {
             if bytes > max {
                 return Err(Refusal::TooLarge { bytes, max });
             }
@@ -43,6 +49,7 @@ impl Gossip {
                 return Err(Refusal::Full);
             }
         }
+
         if let Some(old) = old {
             self.tombstones.remove(&old.at);
         }
@@ -73,6 +80,7 @@ impl Gossip {
         let Some(ttl) = self.tuning.tombstone_ttl else { return false };
         let expired = self.tombstones.iter().take_while(|(_, deleted)| now.since(**deleted) >= ttl);
         let Some((&watermark, _)) = expired.last() else { return false };
+
         self.tombstones = self.tombstones.split_off(&(watermark + 1));
         let version = self.last_version();
         let published = self.published.entry(self.config.id).or_default();
@@ -106,7 +114,9 @@ impl Gossip {
         {
             return;
         }
-        let (after, due) = (self.published.entry(node).or_default().upto(), now + self.config.probe_timeout);
+
+        let after = self.published.entry(node).or_default().upto();
+        let due = now + self.config.probe_timeout;
         self.key_requests.insert(node, due);
         self.timers.add(due, Timer::Want(node));
         self.send(source, Body::Want { node, after }, out);
@@ -122,29 +132,42 @@ impl Gossip {
     /// The response is overdue, so retry with the publisher or a random member.
     pub(crate) fn on_want_due(&mut self, now: Time, node: NodeId, out: &mut OutboxOf<Self>) {
         self.key_requests.remove(&node);
-        let any = self.table.sample(&mut self.rng, 1, Some(node)).first().copied();
-        let other = any.filter(|_| self.rng.below(2) == 0).unwrap_or(node);
-        self.want_keys(now, other, node, out);
+        let source = match self.table.sample(&mut self.rng, 1, Some(node)).first() {
+            Some(&other) => {
+                let asks_other = self.rng.below(2) == 0;
+                if asks_other { other } else { node }
+            }
+            None => node,
+        };
+        self.want_keys(now, source, node, out);
     }
 
-    pub(crate) fn on_want(&mut self, from: NodeId, (node, after): (NodeId, u64), out: &mut OutboxOf<Self>) {
+    pub(crate) fn on_want(&mut self, from: NodeId, node: NodeId, after: u64, out: &mut OutboxOf<Self>) {
         let Some(life) = self.table.get(node).map(|row| row.version.life) else { return };
         let Some(published) = self.published.get(&node).filter(|published| published.can_serve(after)) else {
             return;
         };
-        // A member that is behind the watermark must know how far it has to catch up, or it would delete keys
-        // that are on later pages. Any other member may have to pass that on.
         let mut page = published.page_after(after);
-        let first = Page::WATERMARK_BYTES_MAX + page.entries.first().map_or(0, Entry::bytes);
-        let fits = |claim: &Claim| first + claim.bytes() <= self.capacity_for_entries();
-        let mut claim = self.claim_about(node).filter(|_| page.watermark > 0 && node != self.config.id);
-        if let Some(claim) = claim.take_if(|claim| page.watermark <= after && !fits(claim)) {
-            self.send_claims(from, Body::News, alloc::vec![claim], out);
+        let is_own = node == self.config.id;
+
+        // A member that is behind the watermark must know how far it has to catch up, or it would delete keys
+        // that are on later pages. Any other member may have to pass that on, and gets the claim separately
+        // if it leaves no space for an entry.
+        let mut claim = if page.watermark > 0 && !is_own { self.claim_about(node) } else { None };
+        let first_bytes = Page::WATERMARK_BYTES_MAX + page.entries.first().map_or(0, Entry::bytes);
+        let is_too_long = |claim: &mut Claim| first_bytes + claim.bytes() > self.capacity_for_entries();
+        if page.watermark <= after {
+            if let Some(claim) = claim.take_if(is_too_long) {
+                self.send_claims(from, Body::News, alloc::vec![claim], out);
+            }
         }
-        let capacity = self.capacity_for_entries().saturating_sub(claim.as_ref().map_or(0, Claim::bytes));
+
         // An entry that fitted when it was written can exceed the estimate once versions are longer. The
         // estimate has slack for that.
-        page.truncate(capacity, usize::from(node == self.config.id));
+        let entries_min = usize::from(is_own);
+        let capacity = self.capacity_for_entries().saturating_sub(claim.as_ref().map_or(0, Claim::bytes));
+        page.truncate(capacity, entries_min);
+
         let body = Body::Keys { node, life, after: page.after, upto: page.upto, entries: page.encode() };
         match claim {
             Some(claim) => self.send_claims(from, body, alloc::vec![claim], out),
@@ -156,21 +179,28 @@ impl Gossip {
         &mut self,
         now: Time,
         from: NodeId,
-        (node, life): (NodeId, u32),
+        node: NodeId,
+        life: u32,
         page: Page,
         out: &mut OutboxOf<Self>,
     ) {
-        let row = self.table.get(node).filter(|row| row.status.is_live() && row.version.life == life);
-        let Some(latest) = row.map(|row| row.keys).filter(|_| node != self.config.id) else { return };
-        let Some(published) = self.published.get_mut(&node).filter(|it| it.is_continued_by(&page)) else {
+        let Some(row) = self.table.get(node) else { return };
+        if node == self.config.id || !row.status.is_live() || row.version.life != life {
             return;
-        };
+        }
+        let Some(published) = self.published.get_mut(&node) else { return };
+        if !published.is_continued_by(&page) {
+            return;
+        }
+
         let bytes_max = self.config.state_bytes_max.saturating_mul(2);
         let mut notify = |key, value| out.emit(Event::Set { node, key, value });
-        if published.merge(page, latest, bytes_max, &mut notify).is_err() {
+        let merged = published.merge(page, row.keys, bytes_max, &mut notify);
+        if merged.is_err() {
             self.counters.nonsense += 1;
             return;
         }
+
         self.cancel_key_request(node);
         self.want_keys(now, from, node, out);
     }

@@ -34,6 +34,7 @@ impl Gossip {
     pub(crate) fn leave(&mut self, now: Time, tag: Tag, out: &mut OutboxOf<Self>) {
         let number = self.own().version.number;
         self.update_own_claim(now, number, |own| own.status = Status::Left);
+
         let receivers = self.table.sample(&mut self.rng, LEAVE_ACKS, None);
         if receivers.is_empty() {
             // A `Join` may have made this node known, although no response has arrived yet.
@@ -41,10 +42,14 @@ impl Gossip {
                 self.ping_at(NodeId(FIRST_PLACEHOLDER.0 + nth), address, self.own(), out);
             }
         }
-        let unacked: Vec<u64> = receivers.iter().map(|_| self.next_number()).collect();
-        for (to, number) in receivers.into_iter().zip(&unacked) {
-            self.send(to, Body::Ping(*number), out);
+
+        let mut unacked = Vec::with_capacity(receivers.len());
+        for to in receivers {
+            let number = self.next_number();
+            unacked.push(number);
+            self.send(to, Body::Ping(number), out);
         }
+
         self.presence = Presence::Leaving(Leaving { tag, unacked });
         self.timers.add(now + self.config.probe_every, Timer::Leave);
         self.end_leaving(false, out);

@@ -15,6 +15,8 @@ use crate::{
 
 /// The number of buckets, each with its own checksum, that anti-entropy compares.
 pub(crate) const BUCKETS: usize = 64;
+/// The place of a row that is not in `Table::live`.
+const UNLISTED: u32 = u32::MAX;
 
 /// The state of one node.
 #[derive(Clone, Debug)]
@@ -23,7 +25,7 @@ pub(crate) struct Row {
     pub(crate) version: Version,
     pub(crate) keys: u64,
     pub(crate) address: Bytes,
-    /// Its index in `Table::live`, or `u32::MAX` if it is not there.
+    /// Its index in `Table::live`, or [`UNLISTED`].
     place: u32,
     pub(crate) status: Status,
 }
@@ -64,7 +66,7 @@ fn grow<T>(list: &mut Vec<T>) {
 impl Row {
     fn new(claim: &Claim) -> Self {
         let Claim { node, version, keys, status, ref address, .. } = *claim;
-        Self { id: node, version, keys, address: address.clone(), place: u32::MAX, status }
+        Self { id: node, version, keys, address: address.clone(), place: UNLISTED, status }
     }
 
     /// The claim that this node sends about it.
@@ -82,8 +84,9 @@ impl Row {
         if !self.status.is_live() {
             return 0;
         }
-        let (id, Version { number, life }) = (self.id.0, self.version);
-        let mut hasher = SipHasher13::new_with_keys(id, life.into());
+
+        let Version { number, life } = self.version;
+        let mut hasher = SipHasher13::new_with_keys(self.id.0, life.into());
         hasher.write(&number.to_le_bytes()); // `write_u64` depends on the byte order of the host
         hasher.finish()
     }
@@ -91,9 +94,14 @@ impl Row {
 
 impl Table {
     pub(crate) fn new(own: &Claim) -> Self {
-        let (rows, live) = (Vec::new(), Vec::new());
-        let mut table =
-            Self { own: own.node, rows, index: HashTable::new(), live, probed: 0, sums: [0; BUCKETS] };
+        let mut table = Self {
+            own: own.node,
+            rows: Vec::new(),
+            index: HashTable::new(),
+            live: Vec::new(),
+            probed: 0,
+            sums: [0; BUCKETS],
+        };
         table.insert(own);
         table
     }
@@ -145,6 +153,7 @@ impl Table {
         let row = u32::try_from(self.rows.len()).unwrap_or(u32::MAX);
         grow(&mut self.rows);
         self.rows.push(Row::new(claim));
+
         let rows = &self.rows;
         self.index.insert_unique(position(claim.node), row, |row| position(rows[*row as usize].id));
         self.reindex(row as usize, 0);
@@ -153,7 +162,8 @@ impl Table {
     /// Replaces the state of a node.
     pub(crate) fn update(&mut self, claim: &Claim) {
         let Some(row) = self.row_of(claim.node) else { return };
-        let (before, place) = (self.rows[row].sum(), self.rows[row].place);
+        let before = self.rows[row].sum();
+        let place = self.rows[row].place;
         self.rows[row] = Row { place, ..Row::new(claim) };
         self.reindex(row, before);
     }
@@ -166,9 +176,12 @@ impl Table {
         if let Ok(found) = self.index.find_entry(position(id), |other| *other as usize == row) {
             found.remove();
         }
+
+        // The last row moves into the gap.
         self.rows.swap_remove(row);
         if let Some(moved) = self.rows.get(row) {
-            let (last, place) = (self.rows.len(), moved.place as usize);
+            let last = self.rows.len();
+            let place = moved.place as usize;
             let new = u32::try_from(row).unwrap_or(u32::MAX);
             if let Some(found) = self.index.find_mut(position(moved.id), |other| *other as usize == last) {
                 *found = new;
@@ -180,19 +193,20 @@ impl Table {
     }
 
     /// Brings the checksum and the list of live nodes up to date with a row.
-    fn reindex(&mut self, row: usize, before: u64) {
-        let it = &self.rows[row];
-        let sum = &mut self.sums[bucket_at(position(it.id))];
-        *sum = sum.wrapping_sub(before).wrapping_add(it.sum());
-        let is_listed = it.place != u32::MAX;
-        let is_live = it.status.is_live() && it.id != self.own;
+    fn reindex(&mut self, row: usize, old_sum: u64) {
+        let node = &self.rows[row];
+        let sum = &mut self.sums[bucket_at(position(node.id))];
+        *sum = sum.wrapping_sub(old_sum).wrapping_add(node.sum());
+
+        let is_listed = node.place != UNLISTED;
+        let is_live = node.status.is_live() && node.id != self.own;
         if is_live && !is_listed {
             self.rows[row].place = u32::try_from(self.live.len()).unwrap_or(u32::MAX);
             grow(&mut self.live);
             self.live.push(u32::try_from(row).unwrap_or(u32::MAX));
         } else if !is_live && is_listed {
-            self.unlist(it.place as usize);
-            self.rows[row].place = u32::MAX;
+            self.unlist(node.place as usize);
+            self.rows[row].place = UNLISTED;
         }
     }
 
@@ -223,8 +237,10 @@ impl Table {
         if self.probed >= self.live.len() {
             self.probed = 0;
         }
+
         let left = self.live.len() - self.probed;
-        self.swap(self.probed, self.probed + usize::try_from(rng.below(left as u64)).unwrap_or(0));
+        let offset = usize::try_from(rng.below(left as u64)).unwrap_or(0);
+        self.swap(self.probed, self.probed + offset);
         self.probed += 1;
         Some(self.rows[self.live[self.probed - 1] as usize].id)
     }

@@ -9,6 +9,7 @@ use crate::{
     claim::{Claim, Status},
     config::ADDRESS_BYTES_MAX,
     event::{Event, Refusal, Why},
+    member_table::Row,
     node::Gossip,
     published::Published,
 };
@@ -37,12 +38,21 @@ pub(crate) struct Gone {
     pub(crate) by: NodeId,
 }
 
+/// What the table said about a node before a claim changed it.
+#[derive(Clone, Copy)]
+struct Before {
+    was_live: bool,
+    /// Whether it was about the same process as the claim.
+    is_same: bool,
+}
+
 impl Gossip {
     pub(crate) fn join(&mut self, addresses: &[Bytes], out: &mut OutboxOf<Self>) -> Result<(), Refusal> {
         let is_long = |address: &Bytes| address.len() > ADDRESS_BYTES_MAX;
         if addresses.len() > ADDRESSES_MAX || addresses.iter().any(is_long) {
             return Err(Refusal::Addresses);
         }
+
         for (nth, address) in (0..).zip(addresses) {
             if *address != self.config.address {
                 remember(&mut self.seed_addresses, address.clone(), &mut self.rng);
@@ -69,13 +79,17 @@ impl Gossip {
             self.counters.nonsense += 1;
             return;
         }
+
         if claim.node == self.config.id {
-            return self.on_claim_about_self(now, &claim, out);
+            self.on_claim_about_self(now, &claim, out);
+            return;
         }
         let Some(row) = self.table.get(claim.node) else {
-            return self.add_node(now, source, &claim, is_update, out);
+            self.add_node(now, source, &claim, is_update, out);
+            return;
         };
-        let (version, status) = (row.version, row.status);
+
+        let Row { version, status, .. } = *row;
         // A process never changes its address, so another address means another process even if it has reused
         // the seed.
         let is_same = version.life == claim.version.life && row.address == claim.address;
@@ -85,15 +99,18 @@ impl Gossip {
             }
             return;
         }
+
         if !is_update && claim.status == Status::Down && status.is_live() {
             // After a partition, each side considers the other dead. Give live nodes time to refute that.
-            (claim.status, claim.by) = (Status::Suspect, source);
+            claim.status = Status::Suspect;
+            claim.by = source;
             if !claim.replaces(version, status) {
                 return;
             }
         }
+
         self.table.update(&claim);
-        self.on_changed(now, &claim, Some((is_same, status)), out);
+        self.on_changed(now, &claim, Before { was_live: status.is_live(), is_same }, out);
         self.propagate(now, source, &claim, is_update || claim.status == Status::Suspect, out);
     }
 
@@ -110,20 +127,27 @@ impl Gossip {
         out: &mut OutboxOf<Self>,
     ) {
         if !is_update && !claim.status.is_live() {
-            return self.remember_address(claim.status, &claim.address);
+            self.remember_address(claim.status, &claim.address);
+            return;
         }
         if !claim.status.is_live() && claim.address == self.config.address {
             return; // a ping for the dead previous owner of this address
         }
-        if self.table.len() >= self.config.members_max && !self.forget_one() {
-            if !core::mem::replace(&mut self.is_full, true) {
-                out.emit(Event::Full);
-            }
-            return;
+
+        if self.table.len() >= self.config.members_max {
+            let Some(oldest) = self.longest_gone() else {
+                if !self.is_full {
+                    self.is_full = true;
+                    out.emit(Event::Full);
+                }
+                return;
+            };
+            self.forget(oldest);
         }
+
         self.is_full = false;
         self.table.insert(claim);
-        self.on_changed(now, claim, None, out);
+        self.on_changed(now, claim, Before { was_live: false, is_same: false }, out);
         self.propagate(now, source, claim, is_update, out);
     }
 
@@ -141,20 +165,14 @@ impl Gossip {
         self.want_keys(now, source, claim.node, out);
     }
 
-    /// Reports a change to the caller, and starts or ends the suspicion. `before` says whether the previous
-    /// row was about the same process, and has its status.
-    fn on_changed(
-        &mut self,
-        now: Time,
-        claim: &Claim,
-        before: Option<(bool, Status)>,
-        out: &mut OutboxOf<Self>,
-    ) {
+    /// Reports a change to the caller, and starts or ends the suspicion.
+    fn on_changed(&mut self, now: Time, claim: &Claim, before: Before, out: &mut OutboxOf<Self>) {
         let id = claim.node;
-        let was_live = before.is_some_and(|(_, status)| status.is_live());
-        let is_same = before.is_some_and(|(is_same, _)| is_same);
+        let Before { was_live, is_same } = before;
         self.reset_keys(claim, was_live, is_same);
-        if was_live && !(is_same && claim.status.is_live()) {
+
+        let stays_up = was_live && is_same && claim.status.is_live();
+        if was_live && !stays_up {
             self.newest.retain(|known| *known != id);
             let why = match claim.status {
                 _ if !is_same => Why::Restarted,
@@ -163,13 +181,14 @@ impl Gossip {
             };
             out.emit(Event::Gone { id, why });
         }
-        if claim.status.is_live() && !(was_live && is_same) {
+        if claim.status.is_live() && !stays_up {
             self.gone.remove(&id);
             self.note_newest(id);
             if let Some(row) = self.table.get(id) {
                 out.emit(Event::Up(row.member()));
             }
         }
+
         self.end_suspicion(id);
         if claim.status == Status::Suspect {
             self.suspect(now, claim);
@@ -186,6 +205,7 @@ impl Gossip {
         if !is_same {
             self.published.remove(&claim.node);
         }
+
         // A publisher may come up with its initial version, and announce its keys only afterwards.
         let is_first = !(was_live && self.published.contains_key(&claim.node));
         if !claim.status.is_live() {
@@ -202,18 +222,18 @@ impl Gossip {
         }
     }
 
-    fn forget_one(&mut self) -> bool {
-        let oldest = self.gone.iter().min_by_key(|(_, gone)| gone.since).map(|(id, _)| *id);
-        oldest.inspect(|id| self.forget(*id)).is_some()
+    fn longest_gone(&self) -> Option<NodeId> {
+        self.gone.iter().min_by_key(|(_, gone)| gone.since).map(|(id, _)| *id)
     }
 
     /// Removes a node that is gone. Its address is kept, since it may only be partitioned away.
     fn forget(&mut self, id: NodeId) {
         self.gone.remove(&id);
-        self.updates.drop(id);
+        self.updates.remove(id);
         self.broadcast_progress.remove(&id);
         self.received.remove(&id);
         self.published.remove(&id);
+
         if let Some((status, address)) = self.table.get(id).map(|row| (row.status, row.address.clone())) {
             self.remember_address(status, &address);
         }

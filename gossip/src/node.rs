@@ -169,9 +169,11 @@ impl Gossip {
             keys: 0,
             address: config.address.clone(),
         };
+
         let mut timers = Agenda::default();
         timers.add(now, Timer::Probe);
         timers.add(now + config.heal_every, Timer::Heal);
+
         Self {
             config,
             tuning,
@@ -247,6 +249,7 @@ impl Gossip {
         if self.contact == Some(to) || self.table.get(to).is_some_and(|row| row.status != Status::Up) {
             claims.extend(self.claim_about(to).filter(|claim| claim.bytes() <= capacity));
         }
+
         self.take_updates(capacity, &mut claims);
         self.send_claims(to, body, claims, out);
     }
@@ -267,7 +270,8 @@ impl Gossip {
     /// sent only a few times.
     pub(crate) fn ping_at(&mut self, id: NodeId, address: Bytes, sender: Claim, out: &mut OutboxOf<Self>) {
         out.emit(Event::Contact { id, address });
-        let (body, claims) = (Body::Ping(self.next_number()), self.claim_about(id).into_iter().collect());
+        let body = Body::Ping(self.next_number());
+        let claims = self.claim_about(id).into_iter().collect();
         out.send(id, Message { sender, sum: self.table.sum(), body, claims });
     }
 
@@ -280,8 +284,9 @@ impl Gossip {
     /// Ends the effect of [`reach`](Self::reach). A driver keeps only the latest address of each id, so a
     /// live member gets its own back.
     pub(crate) fn restore_route(&mut self, address: &Bytes, out: &mut OutboxOf<Self>) {
-        let row = self.contact.take().and_then(|id| self.table.get(id));
-        if let Some(row) = row.filter(|row| row.status.is_live() && row.address != address) {
+        let Some(id) = self.contact.take() else { return };
+        let Some(row) = self.table.get(id) else { return };
+        if row.status.is_live() && row.address != address {
             out.emit(Event::Contact { id: row.id, address: row.address.clone() });
         }
     }

@@ -44,11 +44,16 @@ impl Gossip {
     pub(crate) fn on_probe_due(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.evaluate_probe(now, out);
         self.timers.add(now + self.scaled_by_health(self.config.probe_every), Timer::Probe);
+
         let Some(target) = self.next_target() else {
             self.note_absence(); // no live member is left
-            self.is_isolated |= !self.seed_addresses.is_empty(); // no seed node has responded either
-            return self.reconnect(out);
+            if !self.seed_addresses.is_empty() {
+                self.is_isolated = true; // no seed node has responded either
+            }
+            self.reconnect(out);
+            return;
         };
+
         let version = self.table.get(target).map(|row| row.version).unwrap_or_default();
         let number = self.next_number();
         self.probe = Some(Probe {
@@ -61,16 +66,21 @@ impl Gossip {
             is_displaced: false,
             missing_nacks: 0,
         });
-        self.timers
-            .add(now + self.scaled_by_health(self.config.probe_timeout), Timer::ProbeTimeout { number });
+
+        let timeout = self.scaled_by_health(self.config.probe_timeout);
+        self.timers.add(now + timeout, Timer::ProbeTimeout { number });
         self.send(target, Body::Ping(number), out);
     }
 
     /// An isolated node skips its suspects: no refutation can reach it, and its probes are far apart.
     fn next_target(&mut self) -> Option<NodeId> {
-        let skips = self.is_isolated && self.suspicions.len() < self.table.live();
-        let mut targets = core::iter::from_fn(|| self.table.next_to_probe(&mut self.rng));
-        targets.find(|target| !skips || !self.suspicions.contains_key(target))
+        let skips_suspects = self.is_isolated && self.suspicions.len() < self.table.live();
+        loop {
+            let target = self.table.next_to_probe(&mut self.rng)?;
+            if !skips_suspects || !self.suspicions.contains_key(&target) {
+                return Some(target);
+            }
+        }
     }
 
     /// Notes that this node can receive, and announces the writes that it has held back.
@@ -78,16 +88,22 @@ impl Gossip {
         if let Some(probe) = &mut self.probe {
             probe.has_received = true;
         }
-        if core::mem::take(&mut self.is_isolated) {
+        if self.is_isolated {
+            self.is_isolated = false;
             self.announce_keys(now);
         }
     }
 
     fn evaluate_probe(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let Some(probe) = self.probe.take().filter(|probe| !probe.is_acked) else { return };
+        let Some(probe) = self.probe.take() else { return };
+        if probe.is_acked {
+            return;
+        }
+
         self.is_isolated = !probe.has_received;
         // Missing nacks suggest that the problem is local.
         self.worsen_health(probe.missing_nacks);
+
         let Some(row) = self.table.get(probe.target) else { return };
         if row.status.is_live() && row.version == probe.version {
             let suspicion = Claim { status: Status::Suspect, ..row.claim(self.config.id) };
@@ -101,12 +117,16 @@ impl Gossip {
     /// acknowledge them.
     pub(crate) fn on_probe_timeout(&mut self, number: u64, out: &mut OutboxOf<Self>) {
         let indirect = self.next_number();
-        let open = |probe: &&mut Probe| probe.number == number && !probe.is_acked && !probe.is_displaced;
-        let Some(probe) = self.probe.as_mut().filter(open) else { return };
+        let Some(probe) = &mut self.probe else { return };
+        if probe.number != number || probe.is_acked || probe.is_displaced {
+            return;
+        }
+
         let target = probe.target;
         let relays = self.table.sample(&mut self.rng, self.tuning.indirect_probes, Some(target));
         probe.missing_nacks = u32::try_from(relays.len()).unwrap_or(0);
         probe.indirect = Some(indirect);
+
         for relay in relays {
             self.send(relay, Body::Relay { number: indirect, target }, out);
         }
@@ -118,7 +138,8 @@ impl Gossip {
         &mut self,
         now: Time,
         requester: NodeId,
-        (number, target): (u64, NodeId),
+        number: u64,
+        target: NodeId,
         out: &mut OutboxOf<Self>,
     ) {
         if self.indirect_probes.len() >= INDIRECT_PROBES_MAX
@@ -127,6 +148,7 @@ impl Gossip {
         {
             return;
         }
+
         let own = self.next_number();
         self.indirect_probes.insert(own, IndirectProbe { requester, target, number });
         // The requester waits for at least another `probe_timeout`.
@@ -142,9 +164,13 @@ impl Gossip {
 
     pub(crate) fn on_pong(&mut self, from: NodeId, number: u64, out: &mut OutboxOf<Self>) {
         let is_for_other = self.indirect_probes.get(&number).is_some_and(|probe| probe.target == from);
-        if let Some(probe) = is_for_other.then(|| self.indirect_probes.remove(&number)).flatten() {
-            return self.send(probe.requester, Body::Pong(probe.number), out);
+        if is_for_other {
+            if let Some(probe) = self.indirect_probes.remove(&number) {
+                self.send(probe.requester, Body::Pong(probe.number), out);
+            }
+            return;
         }
+
         let Some(probe) = self.probe.as_mut().filter(|probe| !probe.is_acked) else { return };
         let is_direct = probe.number == number;
         if is_direct && from != probe.target {

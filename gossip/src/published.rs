@@ -9,7 +9,11 @@
 //! A member accepts only versions above those that it has. So a stale member cannot bring a key back, and
 //! safety does not depend on timing.
 
-use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
+use alloc::{
+    boxed::Box,
+    collections::{BTreeMap, btree_map},
+    vec::Vec,
+};
 
 use bytes::Bytes;
 
@@ -18,9 +22,9 @@ use crate::message::Entry;
 /// The keys and values of one process.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Published {
-    /// The version and value of each key's latest known change. Only values are ever at or below the
-    /// watermark: those are outdated, but stay visible until their next change arrives or the resync ends.
-    entries: BTreeMap<Bytes, (u64, Option<Bytes>)>,
+    /// Each key's latest known change. Only values are ever at or below the watermark: those are outdated,
+    /// but stay visible until their next change arrives or the resync ends.
+    entries: BTreeMap<Bytes, Change>,
     /// Every key whose latest change is above the watermark and up to this version has its entry. At least
     /// the watermark.
     upto: u64,
@@ -33,6 +37,19 @@ pub(crate) struct Published {
     visible_from: u64,
     /// Set from when the publisher was considered dead until its keys are fetched as far as before.
     former: Option<Box<Former>>,
+}
+
+/// An [`Entry`] without its key.
+#[derive(Clone, Debug, Hash)]
+struct Change {
+    at: u64,
+    value: Option<Bytes>,
+}
+
+impl Change {
+    fn to_entry(&self, key: &Bytes) -> Entry {
+        Entry { at: self.at, key: key.clone(), value: self.value.clone() }
+    }
 }
 
 /// The latest expiry that a member has missed.
@@ -87,7 +104,7 @@ impl Published {
 
     /// The latest change of a key.
     pub(crate) fn get(&self, key: &Bytes) -> Option<Entry> {
-        self.entries.get(key).map(|(at, value)| Entry { at: *at, key: key.clone(), value: value.clone() })
+        self.entries.get(key).map(|change| change.to_entry(key))
     }
 
     /// By how many bytes a change would grow the state.
@@ -97,8 +114,8 @@ impl Published {
 
     /// The visible values, by key.
     pub(crate) fn values(&self) -> impl Iterator<Item = (&Bytes, &Bytes)> {
-        let visible = self.is_visible().then_some(&self.entries).into_iter().flatten();
-        visible.filter_map(|(key, (_, value))| Some((key, value.as_ref()?)))
+        let visible = if self.is_visible() { self.entries.iter() } else { btree_map::Iter::default() };
+        visible.filter_map(|(key, change)| Some((key, change.value.as_ref()?)))
     }
 
     /// The changes that a member lacks if it has all changes up to `after`.
@@ -109,10 +126,8 @@ impl Published {
 
     /// The changes with the wanted versions, oldest first.
     fn changes(&self, is_wanted: impl Fn(u64) -> bool) -> Vec<Entry> {
-        let wanted = self.entries.iter().filter(|(_, (at, _))| is_wanted(*at));
-        let mut changes: Vec<Entry> = wanted
-            .map(|(key, (at, value))| Entry { at: *at, key: key.clone(), value: value.clone() })
-            .collect();
+        let wanted = self.entries.iter().filter(|(_, change)| is_wanted(change.at));
+        let mut changes: Vec<Entry> = wanted.map(|(key, change)| change.to_entry(key)).collect();
         changes.sort_unstable_by_key(|entry| entry.at);
         changes
     }
@@ -120,11 +135,11 @@ impl Published {
     fn insert(&mut self, entry: Entry) {
         self.remove(&entry.key);
         self.bytes += entry.bytes();
-        self.entries.insert(entry.key, (entry.at, entry.value));
+        self.entries.insert(entry.key, Change { at: entry.at, value: entry.value });
     }
 
     fn remove(&mut self, key: &Bytes) {
-        if let Some((key, (at, value))) = self.entries.remove_entry(key) {
+        if let Some((key, Change { at, value })) = self.entries.remove_entry(key) {
             self.bytes -= Entry { at, key, value }.bytes();
         }
     }
@@ -187,8 +202,8 @@ impl Published {
     /// Whether a value from a stale member is known to be replaced. The key's latest change may be on a page
     /// after those that make the keys visible, so hiding them is not enough.
     fn is_replaced(&self, entry: &Entry) -> bool {
-        let lacks = |it: &Former| entry.at <= it.upto && it.versions.binary_search(&entry.at).is_err();
-        entry.value.is_some() && self.former.as_deref().is_some_and(lacks)
+        let Some(former) = &self.former else { return false };
+        entry.value.is_some() && entry.at <= former.upto && former.versions.binary_search(&entry.at).is_err()
     }
 
     /// Whether a page has new changes, and leaves no gap before them.
@@ -208,10 +223,13 @@ impl Published {
         if self.is_visible() {
             return self.apply(page, latest, bytes_max, notify);
         }
+
         let result = self.apply(page, latest, bytes_max, &mut |_, _| {});
         if self.is_visible() {
             self.delete_outdated(self.watermark, &mut |_, _| {});
-            self.changes(|_| true).into_iter().for_each(|entry| notify(entry.key, entry.value));
+            for entry in self.changes(|_| true) {
+                notify(entry.key, entry.value);
+            }
         }
         result
     }
@@ -232,16 +250,16 @@ impl Published {
         if page.watermark > self.watermark {
             self.raise_watermark(page.watermark);
         }
+
         let mut new: Vec<_> = page.entries.into_iter().filter(|entry| entry.at > self.upto).collect();
         new.retain(|entry| !self.is_replaced(entry));
-        let fits =
-            |it: &Self| it.bytes + new.iter().map(|entry| it.growth(entry)).sum::<usize>() <= bytes_max;
-        if !fits(self) {
+        if self.bytes_with(&new) > bytes_max {
             self.delete_outdated(self.watermark, notify);
-            if !fits(self) {
+            if self.bytes_with(&new) > bytes_max {
                 return Err(Overflow);
             }
         }
+
         for entry in new {
             let is_rewrite = |old: Entry| old.at <= self.watermark && old.value == entry.value;
             if !self.get(&entry.key).is_some_and(is_rewrite) {
@@ -249,12 +267,22 @@ impl Published {
             }
             self.insert(entry);
         }
+
         self.upto = page.upto;
-        self.former.take_if(|former| former.upto <= page.upto);
-        if let Some(resync) = self.resync.filter(|_| self.upto >= latest || is_overdue) {
-            self.delete_outdated(resync.watermark, notify);
+        if self.former.as_ref().is_some_and(|former| former.upto <= page.upto) {
+            self.former = None;
+        }
+        if let Some(resync) = self.resync {
+            if self.upto >= latest || is_overdue {
+                self.delete_outdated(resync.watermark, notify);
+            }
         }
         Ok(())
+    }
+
+    /// An upper bound of the size after these changes.
+    fn bytes_with(&self, changes: &[Entry]) -> usize {
+        self.bytes + changes.iter().map(|entry| self.growth(entry)).sum::<usize>()
     }
 
     /// Ends a resync. If one of these keys still exists, its change is above `upto`, and brings it back.
@@ -280,19 +308,27 @@ impl Page {
 
     /// The entries of a message. Nodes before 0.1.1 skip the watermark, as a change that they already have.
     pub(crate) fn encode(self) -> Vec<Entry> {
-        let watermark = Entry { at: self.watermark, key: Bytes::new(), value: None };
-        (self.watermark > 0).then_some(watermark).into_iter().chain(self.entries).collect()
+        let mut entries = Vec::with_capacity(self.entries.len() + 1);
+        if self.watermark > 0 {
+            entries.push(Entry { at: self.watermark, key: Bytes::new(), value: None });
+        }
+        entries.extend(self.entries);
+        entries
     }
 
     /// Keeps the oldest changes that fit into `capacity` bytes with the watermark, but at least `min` of
     /// them.
     pub(crate) fn truncate(&mut self, capacity: usize, min: usize) {
         let mut bytes = if self.watermark > 0 { Self::WATERMARK_BYTES_MAX } else { 0 };
-        let fits = |entry: &&Entry| {
+        let mut count = 0;
+        for entry in &self.entries {
             bytes += entry.bytes();
-            bytes <= capacity
-        };
-        let count = self.entries.iter().take_while(fits).count().max(min);
+            if bytes > capacity && count >= min {
+                break;
+            }
+            count += 1;
+        }
+
         if count < self.entries.len() {
             self.entries.truncate(count);
             self.upto = self.entries.last().map_or(self.after, |entry| entry.at);

@@ -16,8 +16,10 @@ impl Gossip {
             return;
         }
         if claim.version.life != own.version.life {
-            return self.on_id_conflict(now, claim, out);
+            self.on_id_conflict(now, claim, out);
+            return;
         }
+
         let number = claim.version.number;
         self.counters.objections += 1;
         self.worsen_health(1);

@@ -26,6 +26,7 @@ impl Machine for Gossip {
         if is_overdue && matches!(input, Input::Receive { .. } | Input::Wake) {
             self.note_absence(); // the process was frozen
         }
+
         match input {
             Input::Receive { from, message } => self.on_message(now, from, message, out),
             Input::Submit { tag, command } => self.on_command(now, tag, command, out),
@@ -52,11 +53,14 @@ impl Machine for Gossip {
         (self.is_isolated, self.is_gossip_scheduled, self.comparison).hash(&mut hasher);
         (self.differs_since.is_some(), self.fruitless_comparisons).hash(&mut hasher);
         (&self.seed_addresses, &self.forgotten).hash(&mut hasher);
-        self.key_requests.keys().for_each(|node| node.hash(&mut hasher));
+        for node in self.key_requests.keys() {
+            node.hash(&mut hasher);
+        }
         (self.is_joining, self.probation, self.predecessor, self.joined_by).hash(&mut hasher);
         (&self.presence, self.is_full).hash(&mut hasher);
         (&self.published, self.broadcast_number, &self.broadcasts, &self.received, &self.newest)
             .hash(&mut hasher);
+
         for (node, suspicion) in &self.suspicions {
             (node, suspicion.suspected_by()).hash(&mut hasher);
         }
@@ -74,28 +78,34 @@ impl Gossip {
             return;
         }
         if from == self.config.id {
-            return self.on_message_from_own_id(&sender, &body, out);
+            self.on_message_from_own_id(&sender, &body, out);
+            return;
         }
         if matches!(self.presence, Presence::Gone) {
             return;
         }
+
         self.end_isolation(now);
         let is_quiet = claims.is_empty();
-        let (version, address) = (sender.version, sender.address.clone());
+        let version = sender.version;
+        let address = sender.address.clone();
         self.apply_claim(now, from, sender, true, out);
+
         let is_known = |row: &Row| row.version == version && row.status.is_live();
         if !self.table.get(from).is_none_or(is_known) {
             // The sender does not know the latest claim about itself. It may have restarted, so use its
             // address.
             self.reach(from, address.clone(), out);
         }
+
         let is_update = !matches!(body, Body::Compared { .. });
         for claim in claims {
             self.apply_claim(now, from, claim, is_update, out);
         }
+
         if self.table.get(from).is_some() {
             self.on_body(now, from, body, out);
-            self.compare(now, from, (sum, is_quiet), out);
+            self.compare(now, from, sum, is_quiet, out);
         }
         self.restore_route(&address, out);
     }
@@ -108,13 +118,13 @@ impl Gossip {
                 self.on_leave_ack(number, out);
                 self.on_pong(from, number, out);
             }
-            Body::Relay { number, target } => self.on_relay(now, from, (number, target), out),
+            Body::Relay { number, target } => self.on_relay(now, from, number, target, out),
             Body::Silent(number) => self.on_silent(number),
             Body::Compare(sums) => self.on_compare(from, &sums, out),
             Body::Compared { more } => self.on_compared(now, from, more, out),
-            Body::Want { node, after } => self.on_want(from, (node, after), out),
+            Body::Want { node, after } => self.on_want(from, node, after, out),
             Body::Keys { node, life, after, upto, entries } => {
-                self.on_keys(now, from, (node, life), Page::decode(after, upto, entries), out);
+                self.on_keys(now, from, node, life, Page::decode(after, upto, entries), out);
             }
             Body::Tell { errand, message } => self.on_tell(now, from, errand, message, out),
             Body::Told(subrange) => self.on_told(now, from, subrange, out),
@@ -123,21 +133,26 @@ impl Gossip {
 
     fn on_command(&mut self, now: Time, tag: Tag, command: Command, out: &mut OutboxOf<Self>) {
         if !matches!(self.presence, Presence::Member) {
-            return out.emit(Event::Refused { tag, command, refusal: Refusal::Gone });
+            out.emit(Event::Refused { tag, command, refusal: Refusal::Gone });
+            return;
         }
+
+        let is_immediate = matches!(command, Command::Join(_) | Command::Set { .. });
         let result = match &command {
             Command::Join(addresses) => self.join(addresses, out),
             Command::Set { key, value } => self.set(now, key, value.as_ref()),
-            Command::Tell(message) => match self.broadcast(now, tag, message.clone(), out) {
-                Ok(()) => return, // completes once it is acknowledged
-                Err(refusal) => Err(refusal),
-            },
-            Command::Leave => return self.leave(now, tag, out),
+            Command::Tell(message) => self.broadcast(now, tag, message.clone(), out),
+            Command::Leave => {
+                self.leave(now, tag, out);
+                Ok(())
+            }
         };
-        out.emit(match result {
-            Ok(()) => Event::Done { tag },
-            Err(refusal) => Event::Refused { tag, command, refusal },
-        });
+
+        match result {
+            Ok(()) if is_immediate => out.emit(Event::Done { tag }),
+            Ok(()) => {} // completes once it is acknowledged
+            Err(refusal) => out.emit(Event::Refused { tag, command, refusal }),
+        }
     }
 
     fn on_due(&mut self, now: Time, timer: Timer, out: &mut OutboxOf<Self>) {

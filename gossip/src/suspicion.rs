@@ -108,19 +108,26 @@ impl Gossip {
     /// Declares a suspect dead, or waits longer if this node's own health is poor. The suspect is first
     /// pinged directly: its refutation may have been lost, or have arrived while this node was paused.
     pub(crate) fn on_suspicion_due(&mut self, now: Time, node: NodeId, out: &mut OutboxOf<Self>) {
-        let (due, local_health) = (self.verdict_at(node), self.local_health);
+        let due = self.verdict_at(node);
+        let local_health = self.local_health;
         let limit = self.suspicion_timeout_max().saturating_mul(EXTENSION_MAX);
         let Some(suspicion) = self.suspicions.get_mut(&node) else { return };
+
         let timeout = due.map_or(Duration::ZERO, |due| due.since(suspicion.since));
-        if now.since(suspicion.since) < timeout.saturating_mul(1 + local_health).min(limit) {
-            return self.set_verdict_timer(node, now + self.config.probe_every);
+        let extended = timeout.saturating_mul(1 + local_health).min(limit);
+        if now.since(suspicion.since) < extended {
+            self.set_verdict_timer(node, now + self.config.probe_every);
+            return;
         }
+
         if suspicion.final_pings < FINAL_PINGS {
             suspicion.final_pings += 1;
             self.set_verdict_timer(node, now + self.config.probe_timeout);
             let number = self.next_number();
-            return self.send(node, Body::Ping(number), out);
+            self.send(node, Body::Ping(number), out);
+            return;
         }
+
         let by = self.config.id;
         if let Some(row) = self.table.get(node) {
             let verdict = Claim { status: Status::Down, ..row.claim(by) };
@@ -128,7 +135,7 @@ impl Gossip {
         }
         // The fault may well be this node's, so the others must reach their own verdicts.
         if local_health >= EXTENSION_MAX || self.is_isolated {
-            self.updates.drop(node);
+            self.updates.remove(node);
         }
     }
 }

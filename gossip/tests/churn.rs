@@ -9,7 +9,8 @@ use super::fleet::{Fleet, Process, SECOND};
 
 /// Crashes the newest member, and starts one with another id at its address.
 fn reuse_an_address(fleet: &mut Fleet) -> Process {
-    let (dead, id) = (fleet.members[fleet.members.len() - 1], fleet.unused());
+    let dead = fleet.members[fleet.members.len() - 1];
+    let id = fleet.unused();
     fleet.crash(dead);
     fleet.start(id, dead.address);
     dead
@@ -49,7 +50,8 @@ pub(crate) fn an_indirect_probe_of_a_reused_address_is_not_acknowledged() {
     let acknowledges = |responder: Process| {
         let mut gossip = fleet.gossip(relay).clone();
         let mut receive = |from: Process, body| {
-            let (node, version) = (NodeId(from.id), fleet.gossip(from).summary().version);
+            let node = NodeId(from.id);
+            let version = fleet.gossip(from).summary().version;
             let address = from.address.to_string().into();
             let sender = Claim { node, version, status: Status::Up, by: NodeId(0), keys: 0, address };
             let message = Message { sender, sum: gossip.summary().sum, body, claims: Vec::new() };
@@ -82,7 +84,8 @@ pub(crate) fn a_response_from_another_id_fails_the_probe_without_indirect_probes
 #[test]
 pub(crate) fn the_dead_are_forgotten_although_their_addresses_are_reused() {
     let mut fleet = Fleet::new(1, 4, |config| config.forget_after = 100 * SECOND);
-    let (dead, id) = (fleet.members[3], fleet.unused());
+    let dead = fleet.members[3];
+    let id = fleet.unused();
     fleet.crash(dead);
     fleet.run(60);
     fleet.start(id, dead.address);
@@ -264,9 +267,11 @@ pub(crate) fn a_freeze_long_ago_does_not_count_against_a_process() {
     let first = fleet.members[2];
     fleet.crowd.pause(first.number, 30 * SECOND);
     fleet.run(120);
-    let (name, address) = (fleet.unused(), fleet.unused());
+    let name = fleet.unused();
+    let address = fleet.unused();
     let join = |address: u64| Command::Join(vec![address.to_string().into()]);
-    let (other, duplicate) = (fleet.start_alone(name, name), fleet.start_alone(first.id, address));
+    let other = fleet.start_alone(name, name);
+    let duplicate = fleet.start_alone(first.id, address);
     fleet.crowd.submit(duplicate.number, Tag(0), join(other.address));
     fleet.run(5);
     fleet.crowd.submit(other.number, Tag(0), join(fleet.members[0].address));

@@ -53,13 +53,15 @@ impl History {
     }
 
     fn churn(&mut self) {
-        let (batches, leave) = (self.below(40), self.flip());
+        let batches = self.below(40);
+        let leave = self.flip();
         self.fleet.churn(batches.into(), leave);
     }
 
     /// The successor keeps the id, the address, both or neither.
     fn replace(&mut self) {
-        let (old, leave) = (self.fleet.any_member(), self.below(4) == 0);
+        let old = self.fleet.any_member();
+        let leave = self.below(4) == 0;
         self.fleet.stop(&[old], leave);
         let [id, address] =
             [old.id, old.address].map(|it| if self.flip() { it } else { self.fleet.unused() });
@@ -87,7 +89,9 @@ impl History {
 
     /// A member is frozen or isolated, declared dead and replaced, and then returns.
     fn zombie(&mut self) {
-        let (zombie, freeze, restart) = (self.fleet.any_member(), self.flip(), self.flip());
+        let zombie = self.fleet.any_member();
+        let freeze = self.flip();
+        let restart = self.flip();
         let overlap = 2 + self.below(40);
         self.fleet.lose(zombie, 200 + overlap, freeze);
         let start = self.fleet.crowd.now();
@@ -113,7 +117,8 @@ impl History {
     fn write_keys(&mut self) {
         let member = self.fleet.any_member();
         for _ in 0..self.below(100) {
-            let (key, bytes) = (self.below(200).to_string(), self.below(20) as usize);
+            let key = self.below(200).to_string();
+            let bytes = self.below(20) as usize;
             if self.fleet.set(member, &key, Some(&"a".repeat(bytes))) == Err(Refusal::Full) {
                 self.marks.insert(Mark::StateFull);
                 continue;

@@ -12,7 +12,8 @@ use quorate_machine::Rng;
 const SECOND: Duration = Duration::from_secs(1);
 
 fn claim(id: u64, number: u64, address: &str) -> Claim {
-    let (version, address) = (Version { number, life: 1 }, address.to_owned().into());
+    let version = Version { number, life: 1 };
+    let address = address.to_owned().into();
     Claim { node: NodeId(id), version, status: Status::Up, by: NodeId(0), keys: 0, address }
 }
 
@@ -169,7 +170,8 @@ pub(crate) fn a_node_that_leaves_while_joining_notifies_its_seeds() {
 #[test]
 pub(crate) fn the_route_of_a_member_survives_a_message_from_its_old_address() {
     let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
-    let (mut routes, mut pongs) = (BTreeMap::new(), Vec::new());
+    let mut routes = BTreeMap::new();
+    let mut pongs = Vec::new();
     for sender in [claim(2, 0, "old"), claim(2, 9, "new"), claim(2, 0, "old"), claim(2, 9, "new")] {
         receive(&mut node, sender, Body::Ping(1), Vec::new());
         while let Some(effect) = node.poll(Time::ZERO) {
@@ -187,7 +189,8 @@ pub(crate) fn the_route_of_a_member_survives_a_message_from_its_old_address() {
 /// claim if it fits.
 #[test]
 pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
-    let (id, address) = (u64::MAX - 100, "x".repeat(260));
+    let id = u64::MAX - 100;
+    let address = "x".repeat(260);
     let builder = Builder::lan(NodeId(id), address.clone()).configure(|it| it.message_bytes_max = 1_100);
     let mut node = Stepper::new(builder.start(1, Time::ZERO).expect("valid settings"));
     assert!((0..1_100).rev().any(|bytes| {
@@ -212,7 +215,8 @@ pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
 #[test]
 pub(crate) fn each_page_of_keys_is_sent_once_despite_jitter() {
     let mut lab = lab(2, Builder::lan);
-    let (mut rng, pages) = (Rng::new(1), Rc::new(Cell::new(0)));
+    let mut rng = Rng::new(1);
+    let pages = Rc::new(Cell::new(0));
     let sent = Rc::clone(&pages);
     lab.delay(move |_, _, message| {
         sent.set(sent.get() + usize::from(matches!(message.body, Body::Keys { .. })));
@@ -247,7 +251,9 @@ pub(crate) fn a_comparison_continues_only_while_it_finds_members() {
 /// It would block the broadcasts of the others. Its writes arrive once it can receive again.
 #[test]
 pub(crate) fn a_member_that_cannot_receive_is_dead_although_it_writes_keys() {
-    let (mut lab, healthy, deaf) = (lab(5, Builder::lan), NodeId(1), NodeId(5));
+    let mut lab = lab(5, Builder::lan);
+    let healthy = NodeId(1);
+    let deaf = NodeId(5);
     lab.run(10 * SECOND);
     lab.lose(move |_, to, _| to == deaf);
     for second in 0..200 {
@@ -296,7 +302,9 @@ pub(crate) fn the_verdicts_of_an_isolated_member_do_not_spread() {
 /// Its caller repeats the `Join`, since no member responds.
 #[test]
 pub(crate) fn a_member_that_never_could_receive_is_not_revived_by_joining_again() {
-    let (mut lab, seed, deaf) = (lab(2, Builder::lan), NodeId(1), NodeId(2));
+    let mut lab = lab(2, Builder::lan);
+    let seed = NodeId(1);
+    let deaf = NodeId(2);
     lab.lose(move |_, to, _| to == deaf);
     for second in 0..30 {
         lab.submit(deaf, Command::Set { key: "load".into(), value: Some(second.to_string().into()) });
@@ -313,7 +321,9 @@ pub(crate) fn a_member_that_never_could_receive_is_not_revived_by_joining_again(
 /// The seed node first learns of the publisher from a ping with its initial version.
 #[test]
 pub(crate) fn the_first_keys_are_complete_although_the_join_was_retried() {
-    let (mut lab, seed, publisher) = (lab(2, Builder::lan), NodeId(1), NodeId(2));
+    let mut lab = lab(2, Builder::lan);
+    let seed = NodeId(1);
+    let publisher = NodeId(2);
     lab.lose(|_, _, _| true);
     for key in ["a", "b", "c"] {
         lab.submit(publisher, Command::Set { key: key.into(), value: Some(vec![0; 1_000].into()) });

@@ -41,7 +41,8 @@ impl Peer {
     }
 
     fn step(&mut self, input: InputOf<Gossip>) -> Vec<Message> {
-        let (mut out, mut sent) = (Outbox::new(), Vec::new());
+        let mut out = Outbox::new();
+        let mut sent = Vec::new();
         self.gossip.step(self.now, input, &mut out);
         for effect in out.drain() {
             if let Effect::Send { message, .. } = effect {
@@ -453,7 +454,8 @@ pub(crate) fn a_resync_keeps_the_values_of_a_later_expiry() {
 #[test]
 pub(crate) fn the_goal_of_a_resync_travels_with_the_watermark() {
     let [mut publisher, mut member, mut third] = group_with_three_pages();
-    let (key, mut fourth) = (publisher.fill(), Peer::new(4, 2_600));
+    let key = publisher.fill();
+    let mut fourth = Peer::new(4, 2_600);
     third.fetch_all(&mut publisher);
     publisher.set(&["job"], Some(0));
     for peer in [&mut member, &mut third] {
@@ -478,7 +480,8 @@ pub(crate) fn the_goal_of_a_resync_travels_with_the_largest_value() {
     let largest = (1_200..1_350).rev().find(|bytes| publisher.try_set("large", Some(*bytes)).is_ok());
     member.fetch_all(&mut publisher);
     member.take_changes();
-    let (key, mut fourth) = (publisher.fill(), Peer::new(4, 4_000));
+    let key = publisher.fill();
+    let mut fourth = Peer::new(4, 4_000);
     third.fetch_all(&mut publisher);
     publisher.set(&["large"], largest.map(|it| it - 1));
     for peer in [&mut member, &mut third] {
@@ -531,7 +534,9 @@ pub(crate) fn members_report_only_what_the_publisher_did() {
         let mut deleted = [(); 4].map(|()| BTreeSet::new());
         peers[0].set(&["a", "b", "c"], Some(700));
         for step in 0..150 {
-            let (at, from, keys) = (1 + below(3), below(4), peers[0].keys());
+            let at = 1 + below(3);
+            let from = below(4);
+            let keys = peers[0].keys();
             let mut member = peers[at].clone();
             match below(16) {
                 0 if keys.len() < 7 => _ = peers[0].try_set(&format!("job{step}"), Some(1)),

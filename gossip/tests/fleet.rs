@@ -178,7 +178,8 @@ impl Fleet {
     fn has_full_view(&self, member: Process) -> bool {
         let gossip = self.gossip(member);
         let knows = |other: &Process| {
-            let (id, it) = (NodeId(other.id), self.gossip(*other));
+            let id = NodeId(other.id);
+            let it = self.gossip(*other);
             let is_it =
                 |known: quorate_gossip::Member| (known.id, known.life) == (id, it.summary().version.life);
             gossip.members().any(is_it) && gossip.published(id).eq(it.published(id))

@@ -280,7 +280,8 @@ pub(crate) fn a_frozen_process_gives_way_to_its_replacement() {
 pub(crate) fn one_of_two_processes_with_one_id_stays() {
     let mut rng = Rng::new(1);
     for _ in 0..depth::scaled(40) {
-        let (before, after) = (rng.span(Duration::ZERO..40 * SECOND), rng.span(Duration::ZERO..40 * SECOND));
+        let before = rng.span(Duration::ZERO..40 * SECOND);
+        let after = rng.span(Duration::ZERO..40 * SECOND);
         let mut lab = Lab::of(5);
         lab.0.pause(3, before + after);
         lab.lose(|_, to| to == 3);

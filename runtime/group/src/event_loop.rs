@@ -216,8 +216,14 @@ impl EventLoop {
                 Event::Replaced { by }
             }
             From::Full => Event::Full,
-            From::Done { tag } => return self.reply(tag, Ok(())),
-            From::Refused { tag, refusal, .. } => return self.reply(tag, Err(refusal)),
+            From::Done { tag } => {
+                self.reply(tag, Ok(()));
+                return;
+            }
+            From::Refused { tag, refusal, .. } => {
+                self.reply(tag, Err(refusal));
+                return;
+            }
             From::Contact { .. } => return, // `step` keeps it
         };
         self.unread.push_back(event);
@@ -235,7 +241,10 @@ impl EventLoop {
             match self.events.try_send(event) {
                 Ok(()) => {}
                 Err(TrySendError::Closed(_)) => self.unread.clear(),
-                Err(TrySendError::Full(event)) => return self.unread.push_front(event),
+                Err(TrySendError::Full(event)) => {
+                    self.unread.push_front(event);
+                    break;
+                }
             }
         }
     }

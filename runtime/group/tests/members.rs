@@ -31,7 +31,8 @@ async fn start(id: u64, secret: &str) -> (Member, Receiver<Event>) {
 
 /// Two members that have joined each other.
 async fn pair() -> [(Member, Receiver<Event>); 2] {
-    let (mut one, mut two) = (start(1, "secret").await, start(2, "secret").await);
+    let mut one = start(1, "secret").await;
+    let mut two = start(2, "secret").await;
     two.0.join([one.0.address().to_string()]).await.unwrap();
     assert_eq!(one.1.recv().await, Some(Event::Up { id: NodeId(2), address: two.0.address() }));
     assert_eq!(two.1.recv().await, Some(Event::Up { id: NodeId(1), address: one.0.address() }));
@@ -54,7 +55,8 @@ async fn members_find_each_other_through_any_of_them() {
 
 #[tokio::test]
 async fn a_host_is_found_by_its_name() {
-    let ((one, mut events), (two, _)) = (start(1, "secret").await, start(2, "secret").await);
+    let (one, mut events) = start(1, "secret").await;
+    let (two, _) = start(2, "secret").await;
     two.join([format!("localhost:{}", one.address().port())]).await.unwrap();
     assert_eq!(events.recv().await, Some(Event::Up { id: NodeId(2), address: two.address() }));
 }
@@ -133,7 +135,8 @@ fn debug_output_does_not_depend_on_the_keys() {
 
 #[tokio::test]
 async fn a_group_with_another_secret_is_ignored() {
-    let ((one, mut events), (stranger, _)) = (start(1, "secret").await, start(2, "another").await);
+    let (one, mut events) = start(1, "secret").await;
+    let (stranger, _) = start(2, "another").await;
     stranger.join([one.address().to_string()]).await.unwrap();
     one.watch().wait_for(|view| view.datagrams.wrong_tag > 0).await.unwrap();
     let (friend, _) = start(3, "secret").await;
@@ -159,8 +162,9 @@ async fn of_two_with_the_same_id_the_second_ends() {
 
 #[tokio::test]
 async fn who_joins_learns_how_many_there_are_or_why_nobody_answers() {
-    let ((one, _), (two, _), (stranger, _)) =
-        (start(1, "secret").await, start(2, "secret").await, start(3, "another").await);
+    let (one, _) = start(1, "secret").await;
+    let (two, _) = start(2, "secret").await;
+    let (stranger, _) = start(3, "another").await;
     let at = [one.address().to_string()];
     assert_eq!(two.join_within(Duration::from_secs(60), &at).await.unwrap(), 1);
     let error = stranger.join_within(Duration::from_secs(60), &at).await;
@@ -180,8 +184,9 @@ async fn who_joins_learns_how_many_there_are_or_why_nobody_answers() {
 
 #[tokio::test]
 async fn an_address_of_another_group_does_not_fail_the_join() {
-    let ((stranger, _), (friend, _), (new, _)) =
-        (start(1, "another").await, start(2, "secret").await, start(3, "secret").await);
+    let (stranger, _) = start(1, "another").await;
+    let (friend, _) = start(2, "secret").await;
+    let (new, _) = start(3, "secret").await;
     // The member of the right group gets the request only after the other group has responded.
     let proxy = tokio::net::UdpSocket::bind(LOOPBACK).await.unwrap();
     let addresses = [stranger.address(), proxy.local_addr().unwrap()].map(|address| address.to_string());
@@ -197,7 +202,8 @@ async fn an_address_of_another_group_does_not_fail_the_join() {
 
 #[tokio::test]
 async fn another_secret_is_reported_at_the_timeout_if_other_addresses_do_not_respond() {
-    let ((stranger, _), (new, _)) = (start(1, "another").await, start(2, "secret").await);
+    let (stranger, _) = start(1, "another").await;
+    let (new, _) = start(2, "secret").await;
     let unresponsive = UdpSocket::bind(LOOPBACK).unwrap();
     let addresses =
         [stranger.address(), unresponsive.local_addr().unwrap()].map(|address| address.to_string());
@@ -219,10 +225,12 @@ async fn each_phase_of_a_secret_rotation_works_with_the_next() {
         Member::start(accepted.into_iter().fold(config(id, secret), Config::accept_secret))
     };
     for phase in 0..3 {
-        let ((one, _), (two, _)) = (start(1, phase).await.unwrap(), start(2, phase + 1).await.unwrap());
+        let (one, _) = start(1, phase).await.unwrap();
+        let (two, _) = start(2, phase + 1).await.unwrap();
         assert_eq!(two.join_within(Duration::from_secs(60), [one.address().to_string()]).await.unwrap(), 1);
     }
-    let ((done, _), (late, _)) = (start(1, 3).await.unwrap(), start(2, 1).await.unwrap());
+    let (done, _) = start(1, 3).await.unwrap();
+    let (late, _) = start(2, 1).await.unwrap();
     let joined = late.join_within(Duration::from_secs(60), [done.address().to_string()]).await;
     assert!(
         matches!(joined, Err(Error::OtherSecret)),
@@ -271,7 +279,8 @@ struct Flood(Arc<AtomicBool>, Option<JoinHandle<()>>);
 
 impl Flood {
     fn begin(to: SocketAddr) -> Self {
-        let (socket, is_over) = (UdpSocket::bind(LOOPBACK).unwrap(), Arc::new(AtomicBool::new(false)));
+        let socket = UdpSocket::bind(LOOPBACK).unwrap();
+        let is_over = Arc::new(AtomicBool::new(false));
         let over = Arc::clone(&is_over);
         let thread = thread::spawn(move || {
             while !over.load(Ordering::Relaxed) {

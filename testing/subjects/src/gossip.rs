@@ -188,7 +188,8 @@ impl App<Driven> for Member {
             self.broadcasts.insert(tag, message.clone());
         } else if self.has_jobs && matches!(command, Command::Set { .. }) {
             for nth in 0..6 {
-                let (key, start) = (keys::job(k, nth), Duration::from_millis(120 * nth));
+                let key = keys::job(k, nth);
+                let start = Duration::from_millis(120 * nth);
                 let end = start + Duration::from_millis(40 + 100 * (k % 3));
                 answers.submit_after(start, Command::Set { key: key.clone(), value: Some("runs".into()) });
                 answers.submit_after(end, Command::Set { key, value: None });

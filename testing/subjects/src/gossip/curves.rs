@@ -35,8 +35,8 @@ const LIMIT: Duration = Duration::from_secs(300);
 /// Measures a cluster of at least three nodes.
 #[expect(clippy::cast_precision_loss, reason = "figures for a table")]
 pub fn measure(nodes: u32, loss: u32, seed: u64) -> Measured {
-    let (latency, chance) =
-        (Duration::from_micros(200)..Duration::from_millis(2), Chance::ppm(loss * 10_000));
+    let latency = Duration::from_micros(200)..Duration::from_millis(2);
+    let chance = Chance::ppm(loss * 10_000);
     let mut crowd = Crowd::new(seed, latency, chance, Watch::default());
     for (id, member) in (1..).map(NodeId).zip(group(nodes, seed)) {
         crowd.start(id, member);
@@ -89,7 +89,9 @@ fn group(nodes: u32, seed: u64) -> Vec<Gossip> {
 
 fn claim(member: &Gossip) -> Claim {
     let summary = member.summary();
-    let (node, version, status) = (summary.id, summary.version, Status::Up);
+    let node = summary.id;
+    let version = summary.version;
+    let status = Status::Up;
     Claim { node, version, status, by: NodeId(0), keys: 0, address: "10.0.0.1:7000".into() }
 }
 

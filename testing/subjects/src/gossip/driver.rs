@@ -99,7 +99,8 @@ impl Durable for Driven {
         let builder = super::options::builder(config);
         let address = builder.config().address.clone();
         let gossip = builder.start(seed, now)?;
-        let (routes, addresses) = (LiteMap::new(), LiteMap::new());
+        let routes = LiteMap::new();
+        let addresses = LiteMap::new();
         Ok(Self { gossip, own: number(&address), routes, addresses })
     }
 

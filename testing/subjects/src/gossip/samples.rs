@@ -20,7 +20,8 @@ impl Scripted for Group {
         let mut sender = some_claim(g, gossip);
         if below(g, 4) > 0 {
             // The sender is usually up.
-            (sender.status, sender.by) = (Status::Up, NodeId(0));
+            sender.status = Status::Up;
+            sender.by = NodeId(0);
         }
         let claims = (0..below(g, 6)).map(|_| some_claim(g, gossip)).collect();
         Message { sender, sum: some_sum(g, gossip), body: some_body(g, gossip), claims }
@@ -89,7 +90,8 @@ impl Scripted for Group {
     }
 
     fn golden(&self) -> Option<Golden> {
-        let (node, version) = (NodeId(300), Version { number: 5, life: 70_000 });
+        let node = NodeId(300);
+        let version = Version { number: 5, life: 70_000 };
         let claim =
             |node, status| Claim { node, version, status, by: NodeId(2), keys: 4, address: "b:1".into() };
         let errand = Errand { origin: node, life: 70_000, number: 9, first: 1, last: u64::MAX };
@@ -160,7 +162,8 @@ fn some_sum(g: &mut Gen, gossip: &Gossip) -> u64 {
 }
 
 fn some_body(g: &mut Gen, gossip: &Gossip) -> Body {
-    let (number, node) = (below(g, 20), some_node(g, 5));
+    let number = below(g, 20);
+    let node = some_node(g, 5);
     let life = gossip.members().find(|member| member.id == node).map_or(7, |member| member.life);
     let errand = Errand { origin: node, life, number, first: u64::arbitrary(g), last: u64::arbitrary(g) };
     match below(g, 14) {

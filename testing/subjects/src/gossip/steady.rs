@@ -68,7 +68,8 @@ impl Steady {
 
     /// Submits all writes of a node for the time `span`.
     pub(super) fn write(self, span: Duration, answers: &mut Answers<'_, Command, ()>) {
-        let (node, every) = (answers.node().0, if self == Self::OneWay { 70 } else { 25 } * MILLISECOND);
+        let node = answers.node().0;
+        let every = if self == Self::OneWay { 70 } else { 25 } * MILLISECOND;
         let ticks = (0_u32..).map(|tick| (u64::from(tick), tick * every)).take_while(|(_, at)| *at < span);
         let mut set = |at, key: Bytes, bytes: Option<usize>| {
             answers.submit_after(at, Command::Set { key, value: bytes.map(|n| vec![b'x'; n].into()) });
