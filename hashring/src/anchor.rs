@@ -140,11 +140,10 @@ impl Anchor {
     /// Returns the first node whose weight is not 1, or the last node if there are more than the capacity.
     pub fn with_nodes(self, nodes: Nodes) -> Result<Self, AddError> {
         check_unweighted(&nodes)?;
+
         let mut table = Self::of_capacity(self.hashing, self.capacity);
-        let max = table.nodes_max();
-        if let Some((_, last)) = nodes.iter().next_back().filter(|_| nodes.len() > max as usize) {
-            return Err(AddError { node: last.clone(), reason: AddReason::TooManyNodes { max } });
-        }
+        nodes.check_count(table.nodes_max())?;
+
         table.bucket_of_node.resize(nodes.span(), u32::MAX);
         for (index, _) in nodes.iter() {
             let bucket = table.append(index);
@@ -185,6 +184,7 @@ impl Anchor {
         if self.removed.len() == self.buckets.len() {
             return None;
         }
+
         let bucket = self.entry(self.first(hash, &mut read)?)?;
         read();
         if bucket.entry.remaining == 0 {
@@ -214,6 +214,7 @@ impl Anchor {
     fn first(&self, hash: KeyHash, mut read: impl FnMut()) -> Option<u32> {
         let count = u32::try_from(self.buckets.len()).ok()?;
         let Some(capacity) = self.capacity else { return jump_back(hash, count) };
+
         let mut bucket = hash.scaled(capacity);
         // Buckets that have never been used count as removed, the last one first. So `n` buckets remained
         // after the removal of bucket `n`, in their initial order.
@@ -235,10 +236,12 @@ impl Anchor {
             }
             holder = self.entry(holder.entry.link)?;
         }
+
         if holder.entry.remaining < remaining {
             read();
             return Some(holder);
         }
+
         match self.chains.holder(position, remaining, &mut read)? {
             Holder::Itself(number) => self.entry(number),
             Holder::SuccessorOf(number) => self.entry(self.entry(number)?.entry.link),
@@ -269,10 +272,12 @@ impl Anchor {
         let remaining = u32::try_from(self.buckets.len() - self.removed.len()).ok()?.checked_sub(1)?;
         let position = *self.positions.get(bucket as usize)?;
         let successor = *self.order.get(remaining as usize)?;
+
         *self.order.get_mut(position as usize)? = successor;
         *self.positions.get_mut(successor as usize)? = position;
         *self.buckets.get_mut(bucket as usize)? = Bucket { remaining, link: successor };
         self.removed.push(bucket);
+
         let mut chains = core::mem::take(&mut self.chains);
         chains.push(position, RemovedHolder { bucket, remaining }, self.removed_holders(position));
         self.chains = chains;
@@ -285,6 +290,7 @@ impl Anchor {
         let used = self.buckets.len() - self.removed.len() - 1;
         let position = *self.positions.get(bucket as usize)?;
         let successor = *self.order.get(used)?;
+
         *self.positions.get_mut(successor as usize)? = u32::try_from(used).ok()?;
         *self.order.get_mut(position as usize)? = bucket;
         *self.positions.get_mut(bucket as usize)? = position;
@@ -375,8 +381,12 @@ impl Elastic for Anchor {
         if self.is_full() && self.nodes.find(node.name()).is_none() {
             return Err(AddError { node, reason: AddReason::TooManyNodes { max: self.nodes_max() } });
         }
+
         let index = self.nodes.add_avoiding(node, is_reserved)?;
-        let bucket = self.restore_bucket(index).unwrap_or_else(|| self.append(index));
+        let bucket = match self.restore_bucket(index) {
+            Some(restored) => restored,
+            None => self.append(index),
+        };
         self.bucket_of_node.resize(self.nodes.span(), u32::MAX);
         self.set_bucket(index, bucket);
         Ok(index)
@@ -386,13 +396,16 @@ impl Elastic for Anchor {
     fn remove(&mut self, name: &str) -> Result<Node, UnknownNode> {
         let (index, node) = self.nodes.remove(name)?;
         let bucket = self.bucket_of_node.get(index.index()).copied().ok_or(UnknownNode)?;
-        if self.removed.is_empty() && bucket as usize + 1 == self.buckets.len() {
+
+        let is_last = bucket as usize + 1 == self.buckets.len();
+        if is_last && self.removed.is_empty() {
             self.buckets.pop();
             self.order.pop();
             self.positions.pop();
         } else {
             self.remove_bucket(bucket);
         }
+
         self.set_bucket(index, u32::MAX);
         self.bucket_of_node.truncate(self.nodes.span());
         Ok(node)

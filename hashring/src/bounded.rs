@@ -48,11 +48,10 @@ impl LoadFactor {
         if whole == 0 {
             return 0;
         }
+
         // 64 bits of total, 32 of factor and 32 of weight fit into 128.
-        let (full, rest) = (total as u128 / whole, total as u128 % whole);
-        let (Some(full), Some(rest)) = (full.checked_mul(share), rest.checked_mul(share)) else {
-            return u64::MAX;
-        };
+        let Some(full) = (total as u128 / whole).checked_mul(share) else { return u64::MAX };
+        let Some(rest) = (total as u128 % whole).checked_mul(share) else { return u64::MAX };
         let Some(capacity) = full.checked_add(rest.div_ceil(whole)) else { return u64::MAX };
         if capacity >> 64 == 0 { capacity as u64 } else { u64::MAX }
     }
@@ -117,9 +116,14 @@ pub struct Bounded<P> {
     /// By index.
     loads: Vec<u64>,
     total: u64,
-    /// Removed nodes with the number of their loads that were not released, oldest first. New nodes get other
-    /// indexes.
-    removed: VecDeque<(NodeIx, u64)>,
+    /// The removed nodes with unreleased loads, oldest first. New nodes get other indexes.
+    removed: VecDeque<Removed>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Removed {
+    index: NodeIx,
+    unreleased: u64,
 }
 
 /// How many removed nodes keep their indexes. Callers need not release the loads of a removed node, so there
@@ -202,16 +206,25 @@ impl<P: Place> Bounded<P> {
     ///
     /// The node has no load, or was [removed](Bounded::remove). No load has changed.
     pub fn release(&mut self, node: NodeIx) -> Result<(), NoLoad> {
-        if self.load(node) == 0 {
-            self.removed.retain_mut(|(index, left)| {
-                *left -= u64::from(*index == node);
-                *left > 0
-            });
-        }
-        let load = self.loads.get_mut(node.index()).filter(|load| **load > 0).ok_or(NoLoad { node })?;
+        let Some(load) = self.loads.get_mut(node.index()).filter(|load| **load > 0) else {
+            self.release_removed(node);
+            return Err(NoLoad { node });
+        };
+
         *load -= 1;
         self.total -= 1;
         Ok(())
+    }
+
+    /// Frees the index of a removed node with its last load.
+    #[cold]
+    fn release_removed(&mut self, node: NodeIx) {
+        self.removed.retain_mut(|removed| {
+            if removed.index == node {
+                removed.unreleased -= 1;
+            }
+            removed.unreleased > 0
+        });
     }
 }
 
@@ -222,7 +235,7 @@ impl<P: Elastic> Bounded<P> {
     ///
     /// The error of the underlying table; nothing has changed.
     pub fn add(&mut self, node: Node) -> Result<NodeIx, AddError> {
-        let is_reserved = |index| self.removed.iter().any(|(removed, _)| *removed == index);
+        let is_reserved = |index| self.removed.iter().any(|removed| removed.index == index);
         let index = self.place.add_avoiding(node, &is_reserved)?;
         self.loads.resize(self.place.nodes().span(), 0);
         self.weights = self.place.nodes().weight();
@@ -244,12 +257,14 @@ impl<P: Elastic> Bounded<P> {
         let node = self.place.remove(name)?;
         let load = self.loads.get_mut(index.index()).map_or(0, core::mem::take);
         self.total -= load;
+
         if load > 0 {
-            self.removed.push_back((index, load));
+            self.removed.push_back(Removed { index, unreleased: load });
         }
         if self.removed.len() > REMOVED_MAX {
             self.removed.pop_front();
         }
+
         self.loads.truncate(self.place.nodes().span());
         self.weights = self.place.nodes().weight();
         Ok((node, load))

@@ -211,6 +211,7 @@ impl Hashing {
         if let Some(token) = self.foreign_token(name, number) {
             return token;
         }
+
         let length = u32::try_from(name.len()).unwrap_or(u32::MAX);
         self.of_node(&[&length.to_le_bytes(), name.as_bytes(), &number.to_le_bytes()])
     }
@@ -235,6 +236,7 @@ impl Hashing {
     fn of_node(&self, parts: &[&[u8]]) -> u64 {
         /// Modifies the key for nodes, so that nodes and keys hash independently.
         const NODES: u64 = GOLDEN;
+
         match *self {
             Self::Sip13 { key: [k0, k1] } => {
                 let mut hasher = SipHasher13::new_with_keys(k0 ^ NODES, k1);

@@ -32,10 +32,12 @@ pub fn jump(hash: KeyHash, buckets: u32) -> Option<u32> {
     /// The multiplier of the paper's generator.
     const MULTIPLIER: u64 = 2_862_933_555_777_941_757;
     const TWO_TO_31: f64 = 2_147_483_648.0;
+
     let mut state = hash.get();
     let mut bucket = None;
     // Processors convert between floats and signed integers in one instruction.
     let mut next = 0_i64;
+
     // Each step increases `next` by at least one, since the divisor is at most 2³¹.
     while next < i64::from(buckets) {
         bucket = Some(next as u32);

@@ -22,6 +22,7 @@ pub fn jump_back(hash: KeyHash, buckets: u32) -> Option<u32> {
     if buckets <= 1 {
         return if buckets == 1 { Some(0) } else { None };
     }
+
     // Buckets form octaves: 1, 2 to 3, 4 to 7, and so on. The paper visits the octaves whose bit is set, the
     // highest first, and draws again if a bucket is out of range. Only the highest octave can contain buckets
     // that are out of range. So the paper's nested loops reduce to one attempt in the highest octave,
@@ -31,17 +32,20 @@ pub fn jump_back(hash: KeyHash, buckets: u32) -> Option<u32> {
     let first = draw(hash, 1);
     let bits = (upper(first) ^ lower(first)) & mask;
     let mut bucket = in_octave(first, bits);
+
     // If more than three eighths of the highest octave are in range, this branch is mostly taken. Otherwise
     // it is unpredictable, and computing the other case too is faster than a mispredicted branch.
     if buckets - highest > highest / 2 - highest / 8 && bucket < buckets {
         return Some(bucket);
     }
+
     let second = draw(hash, 2);
     bucket = select(bucket < buckets, bucket, lower(second) & mask);
     bucket = select(bucket < buckets, bucket, upper(second) & mask);
     if bucket >= buckets {
         bucket = redraw(hash, buckets, mask);
     }
+
     // A redrawn bucket below the highest octave has left that octave, so take the next one.
     Some(select(bucket >= highest, bucket, in_octave(first, bits & !highest)))
 }
@@ -51,7 +55,7 @@ pub fn jump_back(hash: KeyHash, buckets: u32) -> Option<u32> {
 const fn in_octave(draw: u64, bits: u32) -> u32 {
     let octave = 1 << (bits | 1).ilog2();
     let half = lower(draw >> ((bits.count_ones() & 1) << 5));
-    octave & bits | half & (octave - 1)
+    (octave & bits) | (half & (octave - 1))
 }
 
 /// Selects without a branch, with most compilers.
@@ -65,11 +69,12 @@ const fn select(is_first: bool, first: u32, second: u32) -> u32 {
 fn redraw(hash: KeyHash, buckets: u32, mask: u32) -> u32 {
     /// An upper bound for the loop. The chance that it is reached is 2⁻²⁵².
     const DRAWS_MAX: u64 = 128;
-    let halves = (3..=DRAWS_MAX).flat_map(|number| {
+
+    let mut halves = (3..=DRAWS_MAX).flat_map(|number| {
         let draw = draw(hash, number);
         [lower(draw) & mask, upper(draw) & mask]
     });
-    halves.into_iter().find(|&half| half < buckets).unwrap_or(0)
+    halves.find(|&half| half < buckets).unwrap_or(0)
 }
 
 /// The `number`-th draw, counted from 1, of SplitMix64 seeded with the hash.

@@ -125,10 +125,8 @@ impl Maglev {
     ///
     /// Returns the last node if there are more nodes than slots.
     pub fn with_nodes(self, nodes: Nodes) -> Result<Self, AddError> {
-        let max = self.size.get();
-        if let Some((_, last)) = nodes.iter().next_back().filter(|_| nodes.len() > max as usize) {
-            return Err(AddError { node: last.clone(), reason: AddReason::TooManyNodes { max } });
-        }
+        nodes.check_count(self.size.get())?;
+
         let mut table = Self { nodes, ..self };
         table.refill();
         Ok(table)
@@ -159,6 +157,7 @@ impl Maglev {
             self.slots = Slots::none();
             return;
         }
+
         // Nodes take turns in the order of their names, so that the result does not depend on their indexes.
         let permutations = self.nodes.by_name().map(|(index, node)| self.permutation(index, node)).collect();
         self.slots = Slots::new(match self.dialect {
@@ -172,8 +171,8 @@ impl Maglev {
         let size = self.size.get();
         let (offset, skip) = match self.dialect {
             Dialect::Native => {
-                let [first, second] =
-                    [0, 1].map(|number| KeyHash::new(self.hashing.token(node.name(), number)));
+                let first = KeyHash::new(self.hashing.token(node.name(), 0));
+                let second = KeyHash::new(self.hashing.token(node.name(), 1));
                 (first.scaled(size), second.scaled(size - 1) + 1)
             }
             #[cfg(feature = "compat")]
@@ -240,6 +239,7 @@ impl Elastic for Maglev {
         if self.nodes.len() >= max as usize && self.nodes.find(node.name()).is_none() {
             return Err(AddError { node, reason: AddReason::TooManyNodes { max } });
         }
+
         let index = self.nodes.add_avoiding(node, is_reserved)?;
         self.refill();
         Ok(index)

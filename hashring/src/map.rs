@@ -251,6 +251,7 @@ impl<T, P: Elastic> NodeMap<T, P> {
             Ok(index) => index,
             Err(error) => return Err(InsertError { error, value }),
         };
+
         self.values.resize_with(self.table.nodes().span(), || None);
         if let Some(slot) = self.values.get_mut(index.index()) {
             *slot = Some(value);
@@ -281,11 +282,12 @@ impl<T, P: Elastic> NodeMap<T, P> {
 /// The names of the nodes with their values, and what [`NodeMap::take_rejected`] would return.
 impl<T: fmt::Debug, P: Place> fmt::Debug for NodeMap<T, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let rejected = (!self.rejected.is_empty()).then_some(("(rejected)", &self.rejected));
-        f.debug_map()
-            .entries(self.iter().map(|(node, value)| (node.name(), value)))
-            .entries(rejected)
-            .finish()
+        let mut map = f.debug_map();
+        map.entries(self.iter().map(|(node, value)| (node.name(), value)));
+        if !self.rejected.is_empty() {
+            map.entry(&"(rejected)", &self.rejected);
+        }
+        map.finish()
     }
 }
 

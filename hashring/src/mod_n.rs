@@ -23,10 +23,11 @@ use crate::{
 /// for name in ["a", "b", "c", "d"] {
 ///     table.add(Node::new(name))?;
 /// }
-/// let hashes: Vec<_> = (0..10_000).map(KeyHash::mixed).collect();
-/// let before: Vec<_> = hashes.iter().map(|&hash| table.locate(hash)).collect();
+/// let before = table.clone();
 /// table.add(Node::new("e"))?;
-/// let moved = hashes.iter().zip(before).filter(|&(&hash, before)| table.locate(hash) != before).count();
+///
+/// let hashes = (0..10_000).map(KeyHash::mixed);
+/// let moved = hashes.filter(|&hash| table.locate(hash) != before.locate(hash)).count();
 /// assert!((7_900..8_100).contains(&moved)); // four of five
 /// # Ok::<(), quorate_hashring::AddError>(())
 /// ```
@@ -98,6 +99,7 @@ impl Elastic for ModN {
             let reason = AddReason::Weighted { weight: node.weight() };
             return Err(AddError { node, reason });
         }
+
         let index = self.nodes.add_avoiding(node, is_reserved)?;
         self.rebuild();
         Ok(index)
@@ -126,8 +128,11 @@ pub(crate) fn unweighted(nodes: &Nodes, name: &str, weight: Weight) -> Result<We
 
 /// Checks that all nodes have weight 1, for tables without weights.
 pub(crate) fn check_unweighted(nodes: &Nodes) -> Result<(), AddError> {
-    let heavy = nodes.iter().map(|(_, node)| node).find(|node| node.weight() != Weight::ONE);
-    heavy.map_or(Ok(()), |node| {
-        Err(AddError { node: node.clone(), reason: AddReason::Weighted { weight: node.weight() } })
-    })
+    for (_, node) in nodes.iter() {
+        let weight = node.weight();
+        if weight != Weight::ONE {
+            return Err(AddError { node: node.clone(), reason: AddReason::Weighted { weight } });
+        }
+    }
+    Ok(())
 }

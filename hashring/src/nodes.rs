@@ -151,11 +151,13 @@ impl Nodes {
         if self.by_name.contains_key(node.name()) {
             return Err(AddError { node, reason: AddReason::Duplicate });
         }
+
         let span = u32::try_from(self.slots.len()).unwrap_or(u32::MAX);
         let mut free = self.vacant.iter().copied().chain(span..u32::MAX).map(NodeIx);
         let Some(index) = free.find(|index| !is_reserved(*index)) else {
             return Err(AddError { node, reason: AddReason::TooManyNodes { max: u32::MAX } });
         };
+
         self.by_name.insert(node.shared_name(), index);
         self.vacant.remove(&index.0);
         if let Some(slot) = self.slots.get_mut(index.index()) {
@@ -176,6 +178,7 @@ impl Nodes {
     pub fn remove(&mut self, name: &str) -> Result<(NodeIx, Node), UnknownNode> {
         let index = self.by_name.remove(name).ok_or(UnknownNode)?;
         let node = self.slots.get_mut(index.index()).and_then(Option::take).ok_or(UnknownNode)?;
+
         self.vacant.insert(index.0);
         while let Some(None) = self.slots.last() {
             self.slots.pop();
@@ -186,7 +189,18 @@ impl Nodes {
 
     /// Changes the weight of a node and returns the old one; `None` if there is no such node.
     pub fn set_weight(&mut self, index: NodeIx, weight: Weight) -> Option<Weight> {
-        Some(self.slots.get_mut(index.index())?.as_mut()?.set_weight(weight))
+        let node = self.slots.get_mut(index.index())?.as_mut()?;
+        Some(node.set_weight(weight))
+    }
+
+    /// Rejects the last node if there are more than `max`.
+    pub(crate) fn check_count(&self, max: u32) -> Result<(), AddError> {
+        match self.iter().next_back() {
+            Some((_, last)) if self.len() > max as usize => {
+                Err(AddError { node: last.clone(), reason: AddReason::TooManyNodes { max } })
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The entry of each index, from 0 on. The last one is a node.
@@ -204,13 +218,15 @@ impl Nodes {
         if let Some(None) = slots.last() {
             return Err(InvalidNodes::VacantEnd);
         }
+
         let mut nodes = Self { slots, ..Self::default() };
         for (slot, index) in nodes.slots.iter().zip(0..) {
             let Some(node) = slot else {
                 nodes.vacant.insert(index);
                 continue;
             };
-            if nodes.by_name.insert(node.shared_name(), NodeIx(index)).is_some() {
+            let previous = nodes.by_name.insert(node.shared_name(), NodeIx(index));
+            if previous.is_some() {
                 return Err(InvalidNodes::Duplicate(node.shared_name()));
             }
         }

@@ -21,7 +21,10 @@ pub struct ParseError {
 
 /// Decimal digits without a sign.
 fn number<N: FromStr>(text: &str) -> Option<N> {
-    text.parse().ok().filter(|_| !text.starts_with('+'))
+    if text.starts_with('+') {
+        return None;
+    }
+    text.parse().ok()
 }
 
 fn range_epoch(text: &str) -> Option<RangeEpoch> {
@@ -31,8 +34,10 @@ fn range_epoch(text: &str) -> Option<RangeEpoch> {
 
 /// Requires all 16 digits, so that a truncated fingerprint is not read as another one.
 fn fingerprint(text: &str) -> Option<Fingerprint> {
-    let is_whole = text.len() == 16 && !text.starts_with('+');
-    u64::from_str_radix(text, 16).ok().filter(|_| is_whole).map(Fingerprint::new)
+    if text.len() != 16 || text.starts_with('+') {
+        return None;
+    }
+    u64::from_str_radix(text, 16).ok().map(Fingerprint::new)
 }
 
 macro_rules! from_str {

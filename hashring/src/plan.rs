@@ -7,7 +7,8 @@
 //! resume the plan. For tables without regions, [`moved_keys`] compares individual keys.
 //!
 //! ```
-//! use quorate_hashring::{Node, Nodes, Plan, SlotSpec, Slots, plan::{MoveLimits, Progress, Schedule}};
+//! use quorate_hashring::plan::{MoveLimits, Progress, Schedule};
+//! use quorate_hashring::{Node, Nodes, Plan, SlotSpec, Slots};
 //!
 //! let spec = SlotSpec { count: 1_000, copies: 2, ..SlotSpec::default() };
 //! let mut old = Slots::new(spec)?.with_nodes(Nodes::of(["a", "b", "c", "d"].map(Node::new))?);
@@ -15,7 +16,8 @@
 //! let new = old.rebalanced();
 //!
 //! let plan = Plan::between(&old, &new, 2)?;
-//! assert_eq!((plan.moved().to_string(), plan.minimum().to_string()), ("1/5".into(), "1/5".into()));
+//! assert_eq!(plan.moved().to_string(), "1/5");
+//! assert_eq!(plan.moved(), plan.minimum());
 //!
 //! let limits = MoveLimits { per_source: 50, per_target: 50, ..MoveLimits::default() };
 //! let schedule = Schedule::new(&plan, limits, |_slot| 1)?;

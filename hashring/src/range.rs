@@ -178,6 +178,7 @@ impl<K: Ord + Clone, V> RangeMap<K, V> {
             }
             _ => true,
         };
+
         let begins_within = move |start: &K| match bounds.end_bound() {
             Bound::Unbounded => true,
             Bound::Included(end) => start <= end,
@@ -206,15 +207,19 @@ impl<K: Ord + Clone, V> RangeMap<K, V> {
         let (None, id, epoch, value) = ranges.next()? else { return None };
         let first = Entry { id, epoch, value };
         let mut map = Self { first, rest: BTreeMap::new(), starts: [(id, None)].into(), next };
+
         for (start, id, epoch, value) in ranges {
             let start = start?;
             let is_next = map.rest.last_key_value().is_none_or(|(last, _)| *last < start);
-            if !is_next || map.starts.insert(id, Some(start.clone())).is_some() {
+            let is_duplicate = map.starts.insert(id, Some(start.clone())).is_some();
+            if !is_next || is_duplicate {
                 return None;
             }
             map.rest.insert(start, Entry { id, epoch, value });
         }
-        map.starts.keys().all(|&id| id < next).then_some(map)
+
+        let has_valid_ids = map.starts.keys().all(|&id| id < next);
+        has_valid_ids.then_some(map)
     }
 
     fn after(&self, start: &K) -> Option<&K> {

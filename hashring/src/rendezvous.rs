@@ -160,11 +160,13 @@ impl Hrw {
             let (mut most, mut best) = nodes.next()?;
             for (mixed, place) in nodes {
                 if mixed > most {
-                    (most, best) = (mixed, place);
+                    most = mixed;
+                    best = place;
                 }
             }
             Some((most, best, weight))
         });
+
         let (mixed, mut best, weight) = candidates.next()?;
         if let Some(second) = candidates.next() {
             let mut best_score = Score::new(mixed, weight);
@@ -174,7 +176,8 @@ impl Hrw {
                 }
                 let score = Score::new(mixed, weight);
                 if score > best_score {
-                    (best, best_score) = (place, score);
+                    best = place;
+                    best_score = score;
                 }
             }
         }
@@ -188,6 +191,7 @@ impl Hrw {
             self.raw_scores(hash).map(|(weight, nodes)| (weight, top_scores(nodes, &is_eligible)));
         let Some((weight, first)) = of_weights.next() else { return [NO_NODE; BATCH] };
         let Some(second) = of_weights.next() else { return first.map(|(_, place)| place) };
+
         let mut best = [(Score::NONE, NO_NODE); BATCH];
         for (weight, few) in [(weight, first), second].into_iter().chain(of_weights) {
             for (mixed, place) in few {
@@ -271,12 +275,14 @@ impl Place for Hrw {
         /// The number of preferences that are found in batches. Beyond that it is cheaper to sort the rest,
         /// which allocates.
         const BATCHED_MAX: usize = 2 * BATCH;
+
         if walk.len() >= self.nodes.len() {
             return None;
         }
         if let Some(node) = walk.next_in_batch() {
             return Some(node);
         }
+
         if walk.len() < BATCHED_MAX && walk.ranked.is_empty() {
             let node = |place: usize| self.order.get(place).copied();
             let few = self.best_batch(hash, |place| node(place).is_some_and(|node| !walk.has_seen(node)));
@@ -285,6 +291,7 @@ impl Place for Hrw {
                 return Some(node);
             }
         }
+
         if walk.ranked.is_empty() {
             walk.rank_scored(&self.nodes, self.scores(hash).zip(self.order.iter().copied()));
         }
@@ -327,6 +334,7 @@ impl Elastic for Hrw {
         if before == weight {
             return Ok(before);
         }
+
         self.remove_node_at(index);
         if let Some(node) = self.nodes.get(index).cloned() {
             self.insert_node(index, &node);

@@ -84,8 +84,11 @@ pub struct Ring {
 impl PartialEq for Ring {
     fn eq(&self, other: &Self) -> bool {
         let Self { hashing, points, nodes, given, tokens, rejected: _ } = self;
-        (hashing, points, nodes, given, tokens)
-            == (&other.hashing, &other.points, &other.nodes, &other.given, &other.tokens)
+        *hashing == other.hashing
+            && *points == other.points
+            && *nodes == other.nodes
+            && *given == other.given
+            && *tokens == other.tokens
     }
 }
 
@@ -231,6 +234,7 @@ impl Ring {
         if matches!(points, Points::Like(_)) && !given.is_empty() {
             return Err(InvalidRing::Dialect);
         }
+
         for (index, tokens) in &given {
             let name = nodes.get(*index).ok_or(InvalidRing::Unknown { index: *index })?.name();
             if tokens.is_empty() || !tokens.is_sorted_by(|a, b| a < b) {
@@ -240,6 +244,7 @@ impl Ring {
         if !given.is_sorted_by(|a, b| a.0 < b.0) {
             return Err(InvalidRing::UnsortedNodes);
         }
+
         Ok(Self::build(hashing, points, nodes, given.into_iter().collect())?)
     }
 }
@@ -272,11 +277,14 @@ impl Place for Ring {
         if walk.len() >= self.nodes.len() {
             return None;
         }
+
+        // The cursor has the number of steps in its upper half, and the next position in its lower half.
         let mut steps = walk.cursor >> 32;
         let mut position = match steps {
             0 => self.tokens.position(hash.get()),
             _ => usize::try_from(walk.cursor & u64::from(u32::MAX)).ok()?,
         };
+
         while steps < self.tokens.slots() as u64 {
             let owner = self.tokens.owner(position)?;
             position = if position >= self.tokens.slots() { 1 } else { position + 1 };
@@ -287,6 +295,7 @@ impl Place for Ring {
                 return Some(owner);
             }
         }
+
         walk.cursor = steps << 32 | position as u64;
         if walk.ranked.is_empty() {
             walk.rank(&self.nodes, |_| ());

@@ -38,10 +38,10 @@ use crate::{
 ///
 /// let spec = SlotSpec { count: 1_024, copies: 2, ..SlotSpec::default() };
 /// let mut slots = Slots::new(spec)?.with_nodes(Nodes::of(["a", "b", "c"].map(Node::new))?);
-/// let before = slots.owner(b"user:17").map(|node| node.name().to_owned());
+/// let before = slots.owner(b"user:17").cloned();
 ///
 /// slots.add(Node::new("d"))?; // has no slots yet
-/// assert_eq!(slots.owner(b"user:17").map(|node| node.name().to_owned()), before);
+/// assert_eq!(slots.owner(b"user:17"), before.as_ref());
 ///
 /// let after = slots.rebalanced();
 /// assert_eq!(after.load("d"), Some(512)); // a quarter of all replicas, and nothing else has moved
@@ -107,9 +107,12 @@ impl SlotSpec {
         if self.copies == 0 || self.copies > Slots::COPIES_MAX {
             return Err(SlotsError::Copies { copies: self.copies });
         }
+
         let entries = u64::from(self.count) * u64::from(self.copies);
-        let list = usize::try_from(entries).ok().filter(|_| entries <= Slots::ENTRIES_MAX);
-        list.ok_or(SlotsError::Entries { entries })
+        match usize::try_from(entries) {
+            Ok(length) if entries <= Slots::ENTRIES_MAX => Ok(length),
+            _ => Err(SlotsError::Entries { entries }),
+        }
     }
 
     /// The slots of Redis Cluster: 16,384, with hash tags.
@@ -249,11 +252,11 @@ impl Slots {
     /// The number of missing replicas. Replicas are missing if there are too few nodes or failure domains, or
     /// if nodes were added but the table was not rebalanced.
     pub fn shortfall(&self) -> u64 {
-        self.replicas.iter().map(|&node| u64::from(node == NO_NODE)).sum()
+        self.held(NO_NODE)
     }
 
     fn held(&self, node: NodeIx) -> u64 {
-        self.replicas.iter().map(|&other| u64::from(other == node)).sum()
+        self.replicas.iter().filter(|&&other| other == node).count() as u64
     }
 
     /// The entries of a slot.

@@ -31,7 +31,7 @@ use crate::{hash::KeyHash, nodes::NodeIx, place::Place};
 /// ninth node on.
 ///
 /// ```
-/// use quorate_hashring::{Elastic as _, Hashing, ModN, Node, PlaceExt as _, Rule, Spread};
+/// use quorate_hashring::{Elastic as _, Hashing, ModN, Node, Rule, Spread};
 ///
 /// const ZONE: usize = 0;
 /// let mut table = ModN::new(Hashing::default()); // or any other table
@@ -58,8 +58,16 @@ pub struct Spread<P> {
     rule: Rule,
     /// The domains if all nodes are up.
     all_domains: Domains,
-    /// The nodes that are down, by index, and the domains without them.
-    down: Option<(Vec<bool>, Domains)>,
+    /// `None` while all nodes are up.
+    down: Option<Outage>,
+}
+
+#[derive(Clone, Debug)]
+struct Outage {
+    /// By node index.
+    is_down: Vec<bool>,
+    /// The domains without the nodes that are down.
+    live: Domains,
 }
 
 impl<P: Place> Spread<P> {
@@ -106,8 +114,9 @@ impl<P: Place> Spread<P> {
                 *is_down = true;
             }
         }
-        let domains = Domains::new(self.place.nodes(), &self.rule, |node| !is_set(&is_down, node))?;
-        self.down = is_down.contains(&true).then_some((is_down, domains));
+
+        let live = Domains::new(self.place.nodes(), &self.rule, |node| !is_set(&is_down, node))?;
+        self.down = if is_down.contains(&true) { Some(Outage { is_down, live }) } else { None };
         Ok(())
     }
 
@@ -119,19 +128,22 @@ impl<P: Place> Spread<P> {
     /// The replicas of a hash.
     pub fn replicas_of(&self, hash: KeyHash) -> Replicas {
         let mut preferences = CachedPreferences::new(&self.place, hash);
-        let Some((is_down, live)) = &self.down else {
+        let Some(Outage { is_down, live }) = &self.down else {
             let nodes =
                 choose(&self.all_domains, &mut preferences, |_| true, &Preset::new(), self.rule.copies);
             return Replicas::new(nodes.into_iter().map(Some).collect(), self.rule.copies);
         };
+
         let is_up = |node| !is_set(is_down, node);
         if !self.rule.positional {
             let nodes = choose(live, &mut preferences, is_up, &Preset::new(), self.rule.copies);
             return Replicas::new(nodes.into_iter().map(Some).collect(), self.rule.copies);
         }
+
         let ideal = choose(&self.all_domains, &mut preferences, |_| true, &Preset::new(), self.rule.copies);
         let survivors: Preset = ideal.iter().copied().filter(|&node| is_up(node)).collect();
         let mut others = choose(live, &mut preferences, is_up, &survivors, self.rule.copies).into_iter();
+
         let mut places: replicas::Places =
             ideal.into_iter().map(|node| is_up(node).then_some(node)).collect();
         places.resize(usize::from(self.rule.copies), None);

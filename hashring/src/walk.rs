@@ -69,9 +69,11 @@ impl Walk {
         const MISSES_MAX: u64 = 64;
         /// The value of the cursor after switching to scores.
         const BY_SCORE: u64 = u64::MAX;
+
         if self.len() >= nodes.len() {
             return None;
         }
+
         if self.cursor != BY_SCORE {
             for _ in 0..MISSES_MAX {
                 let node = locate(hash.salted(self.cursor))?;
@@ -95,28 +97,45 @@ impl Walk {
         if let Some(node) = self.next_in_batch() {
             return Some(node);
         }
+
         if self.ranked.is_empty() && self.len() < Seen::LISTED {
-            let mut batch = [None; Self::BATCH];
-            for (index, node) in nodes.iter().filter(|&(index, _)| !self.seen.contains(index)) {
-                let mut falling = Some((score(node), index));
-                for slot in &mut batch {
-                    let is_before = |(this, of): (Score, NodeIx), (held, by)| {
-                        this > held || this == held && nodes.cmp_names(of, by).is_lt()
-                    };
-                    if falling.is_some_and(|falling| slot.is_none_or(|held| is_before(falling, held))) {
-                        core::mem::swap(slot, &mut falling);
-                    }
-                }
-            }
-            self.set_batch(batch.into_iter().map_while(|slot| slot.map(|(_, index)| index)));
+            let best = self.best_unseen(nodes, score);
+            self.set_batch(best.into_iter().flatten().map(|(_, index)| index));
             if let Some(node) = self.next_in_batch() {
                 return Some(node);
             }
         }
+
         if self.ranked.is_empty() {
             self.rank(nodes, |node| nodes.get(node).map(score));
         }
         self.next_ranked()
+    }
+
+    /// The unseen nodes with the highest scores, in order. Ties are broken by name.
+    fn best_unseen(
+        &self,
+        nodes: &Nodes,
+        score: impl Fn(&Node) -> Score,
+    ) -> [Option<(Score, NodeIx)>; Self::BATCH] {
+        let is_before = |(score, index): (Score, NodeIx), (other_score, other)| {
+            score.cmp(&other_score).then_with(|| nodes.cmp_names(other, index)).is_gt()
+        };
+
+        let mut best = [None; Self::BATCH];
+        for (index, node) in nodes.iter().filter(|&(index, _)| !self.seen.contains(index)) {
+            let mut falling = (score(node), index);
+            for slot in &mut best {
+                let Some(held) = slot else {
+                    *slot = Some(falling);
+                    break;
+                };
+                if is_before(falling, *held) {
+                    core::mem::swap(held, &mut falling);
+                }
+            }
+        }
+        best
     }
 
     /// Sorts the remaining nodes: the highest score comes next, and ties are broken by name.
@@ -208,7 +227,9 @@ impl Seen {
     #[cold]
     fn insert_marked(&mut self, node: NodeIx) {
         if self.count == Self::LISTED {
-            self.first.into_iter().for_each(|node| self.mark(node));
+            for listed in self.first {
+                self.mark(listed);
+            }
         }
         self.mark(node);
     }
@@ -253,7 +274,7 @@ impl<P: Place + ?Sized> Iterator for Preferences<'_, P> {
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        (0, Some(self.place.nodes().len() - self.walk.len().min(self.place.nodes().len())))
+        (0, Some(self.place.nodes().len().saturating_sub(self.walk.len())))
     }
 }
 

@@ -36,8 +36,10 @@ impl Chains {
         chain: impl Iterator<Item = RemovedHolder>,
     ) {
         if let Some(list) = self.by_position.get_mut(&position) {
-            return list.push(held);
+            list.push(held);
+            return;
         }
+
         let list: Vec<_> = chain.take(Self::FOLLOWED + 1).collect();
         if list.len() > Self::FOLLOWED {
             self.by_position.insert(position, list);
@@ -62,6 +64,7 @@ impl Chains {
     /// removed later, or else the successor of the last. Calls `read` for each entry that it looks at.
     pub(crate) fn holder(&self, position: u32, remaining: u32, mut read: impl FnMut()) -> Option<Holder> {
         let list = self.by_position.get(&position)?;
+
         // All values below `remaining` are different, so at most `remaining` entries of the list have one.
         let skipped = list.len().saturating_sub(remaining as usize);
         let tail = list.get(skipped..)?;
@@ -69,6 +72,7 @@ impl Chains {
             read();
             held.remaining >= remaining
         });
+
         match tail.get(later) {
             Some(held) => Some(Holder::Itself(held.bucket)),
             None => list.last().map(|held| Holder::SuccessorOf(held.bucket)),

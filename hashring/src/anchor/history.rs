@@ -38,21 +38,25 @@ impl Anchor {
         if buckets.len() > self.nodes_max() as usize {
             return Err(InvalidAnchor::TooManyBuckets { max: self.nodes_max() });
         }
+
         self.bucket_of_node.resize(nodes.span(), u32::MAX);
         for (bucket, &node) in (0..).zip(buckets) {
             // A removed bucket gets its entry when it is removed below.
             self.append(node.unwrap_or(NodeIx::new(u32::MAX)));
             let Some(node) = node else { continue };
-            match self.bucket_of_node.get_mut(node.index()) {
-                Some(bucket_of_node @ &mut u32::MAX) if nodes.get(node).is_some() => *bucket_of_node = bucket,
-                _ => return Err(InvalidAnchor::NotItsNode { bucket }),
+            let is_unplaced = self.bucket_of_node.get(node.index()) == Some(&u32::MAX);
+            if !is_unplaced || nodes.get(node).is_none() {
+                return Err(InvalidAnchor::NotItsNode { bucket });
             }
+            self.set_bucket(node, bucket);
         }
-        let removed_holders =
+
+        let unplaced =
             nodes.iter().find(|(index, _)| self.bucket_of_node.get(index.index()) == Some(&u32::MAX));
-        if let Some((_, node)) = removed_holders {
+        if let Some((_, node)) = unplaced {
             return Err(InvalidAnchor::Nowhere { node: node.clone() });
         }
+
         // If the last bucket had been removed first, it would no longer exist.
         if let Some(&last) = removed.first().filter(|&&first| first as usize + 1 == buckets.len()) {
             return Err(InvalidAnchor::NotRemoved { bucket: last });
@@ -60,13 +64,15 @@ impl Anchor {
         for &bucket in removed {
             let is_vacant = buckets.get(bucket as usize).is_some_and(Option::is_none);
             let is_there = self.buckets.get(bucket as usize).is_some_and(|bucket| bucket.remaining == 0);
-            if !is_vacant || !is_there || self.remove_bucket(bucket).is_none() {
+            if !is_vacant || !is_there {
                 return Err(InvalidAnchor::NotRemoved { bucket });
             }
+            self.remove_bucket(bucket).ok_or(InvalidAnchor::NotRemoved { bucket })?;
         }
         if self.buckets.len() - self.removed.len() != nodes.len() {
             return Err(InvalidAnchor::Unaccounted);
         }
+
         self.nodes = nodes;
         Ok(self)
     }

@@ -23,6 +23,7 @@ pub(super) fn fill(size: MaglevSize, mut permutations: Vec<Permutation>) -> Vec<
     let mut slots = Slots { size: size.get(), taken: vec![VACANT; size.get() as usize] };
     let mut free = slots.taken.len();
     let heaviest = permutations.iter().map(|permutation| permutation.weight).max().unwrap_or(0);
+
     if permutations.iter().all(|permutation| permutation.weight == heaviest) {
         while free > 0 && !permutations.is_empty() {
             for permutation in permutations.iter_mut().take(free) {
@@ -32,20 +33,33 @@ pub(super) fn fill(size: MaglevSize, mut permutations: Vec<Permutation>) -> Vec<
         }
         return slots.taken;
     }
+
     // In each round, a node takes a slot if `rounds · weight ≥ slots taken · heaviest weight`. So the next
     // round of each node is known in advance, and a heap of these rounds avoids asking every node in every
     // round.
-    let mut turns: BinaryHeap<_> =
-        (0..permutations.len()).map(|permutation| Reverse((1_u64, permutation, 0_u64))).collect();
+    let first_turn = |index| Reverse(Turn { round: 1, index, claimed: 0 });
+    let mut turns: BinaryHeap<_> = (0..permutations.len()).map(first_turn).collect();
     while free > 0 {
-        let Some(Reverse((round, index, had))) = turns.pop() else { break };
-        let Some(permutation) = permutations.get_mut(index) else { break };
+        let Some(Reverse(turn)) = turns.pop() else { break };
+        let Some(permutation) = permutations.get_mut(turn.index) else { break };
         slots.claim_next(permutation);
         free -= 1;
-        let due = ((had + 1) * u64::from(heaviest)).div_ceil(u64::from(permutation.weight));
-        turns.push(Reverse((due.max(round + 1), index, had + 1)));
+
+        let claimed = turn.claimed + 1;
+        let due = (claimed * u64::from(heaviest)).div_ceil(u64::from(permutation.weight));
+        turns.push(Reverse(Turn { round: due.max(turn.round + 1), index: turn.index, claimed }));
     }
     slots.taken
+}
+
+/// When a node claims its next slot.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    round: u64,
+    /// The position of the node's permutation.
+    index: usize,
+    /// The number of slots that the node has so far.
+    claimed: u64,
 }
 
 /// Like [`fill`], but with sums and products of floats as Envoy computes them: rounding gives some nodes
@@ -56,6 +70,7 @@ pub(super) fn fill_as_envoy(size: MaglevSize, mut permutations: Vec<Permutation>
     let total: f64 = permutations.iter().map(|permutation| f64::from(permutation.weight)).sum();
     let heaviest =
         permutations.iter().map(|permutation| f64::from(permutation.weight) / total).fold(0.0, f64::max);
+
     // The share of a node times the round must reach this before it takes its next slot.
     let mut due = vec![0.0; permutations.len()];
     let mut free = slots.taken.len();
@@ -89,6 +104,7 @@ impl Slots {
             if permutation.offset >= self.size {
                 permutation.offset -= self.size;
             }
+
             if let Some(taken @ &mut VACANT) = self.taken.get_mut(slot) {
                 *taken = permutation.node;
                 return;

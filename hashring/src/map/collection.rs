@@ -47,9 +47,14 @@ impl<T, P: Elastic> NodeMap<T, P> {
     /// assert!(ports.names().eq(["b"]));
     /// ```
     pub fn retain(&mut self, mut keep: impl FnMut(&Node, &mut T) -> bool) {
-        let gone =
-            self.iter_mut().filter_map(|(node, value)| (!keep(node, value)).then(|| node.shared_name()));
-        for name in gone.collect::<Vec<_>>() {
+        let mut gone = Vec::new();
+        for (node, value) in self.iter_mut() {
+            if !keep(node, value) {
+                gone.push(node.shared_name());
+            }
+        }
+
+        for name in gone {
             self.remove(&name);
         }
     }
@@ -96,10 +101,13 @@ impl<T, P: Place> IntoIterator for NodeMap<T, P> {
     type Item = (Node, T);
 
     fn into_iter(mut self) -> Self::IntoIter {
-        let nodes = self.table.nodes().by_name();
-        let all = nodes
-            .filter_map(|(index, node)| Some((node.clone(), self.values.get_mut(index.index())?.take()?)));
-        all.collect::<Vec<_>>().into_iter()
+        let mut entries = Vec::new();
+        for (index, node) in self.table.nodes().by_name() {
+            if let Some(value) = self.values.get_mut(index.index()).and_then(Option::take) {
+                entries.push((node.clone(), value));
+            }
+        }
+        entries.into_iter()
     }
 }
 
@@ -118,8 +126,12 @@ impl<'a, T, P: Place> IntoIterator for &'a mut NodeMap<T, P> {
 
     fn into_iter(self) -> Self::IntoIter {
         let mut values: Vec<_> = self.values.iter_mut().map(Option::as_mut).collect();
-        let nodes = self.table.nodes().by_name();
-        let all = nodes.filter_map(|(index, node)| Some((node, values.get_mut(index.index())?.take()?)));
-        all.collect::<Vec<_>>().into_iter()
+        let mut entries = Vec::new();
+        for (index, node) in self.table.nodes().by_name() {
+            if let Some(value) = values.get_mut(index.index()).and_then(Option::take) {
+                entries.push((node, value));
+            }
+        }
+        entries.into_iter()
     }
 }

@@ -34,8 +34,13 @@ pub enum PlanError {
     },
 }
 
-/// Lists the nodes that have a replica of a hash.
-type ListReplicas<'a> = &'a dyn Fn(KeyHash, &mut Vec<NodeIx>);
+/// The old or the new table of a plan.
+struct Side<'a, P> {
+    table: &'a P,
+    fingerprint: Fingerprint,
+    /// Appends the nodes that have a replica of a hash.
+    list_replicas: &'a dyn Fn(KeyHash, &mut Vec<NodeIx>),
+}
 
 impl<R: Region> Plan<R> {
     /// Computes the plan between two tables, with a replication factor of `copies` (at most 65,535): each
@@ -46,14 +51,17 @@ impl<R: Region> Plan<R> {
     /// See [`PlanError`].
     pub fn between<P: Regions<Region = R>>(old: &P, new: &P, copies: usize) -> Result<Self, PlanError> {
         let copies = copies.min(COPIES_MAX);
-        let of =
-            |table: &P, hash, list: &mut Vec<NodeIx>| list.extend(table.preferences_of(hash).take(copies));
-        let fingerprints = (Fingerprint::of(old, copies)?, Fingerprint::of(new, copies)?);
-        Self::build(
-            (old, &|hash, list| of(old, hash, list)),
-            (new, &|hash, list| of(new, hash, list)),
-            fingerprints,
-        )
+        let before = Side {
+            table: old,
+            fingerprint: Fingerprint::of(old, copies)?,
+            list_replicas: &|hash, list| list.extend(old.preferences_of(hash).take(copies)),
+        };
+        let after = Side {
+            table: new,
+            fingerprint: Fingerprint::of(new, copies)?,
+            list_replicas: &|hash, list| list.extend(new.preferences_of(hash).take(copies)),
+        };
+        Self::build(&before, &after)
     }
 
     /// Computes the plan between two tables with placement rules.
@@ -65,37 +73,39 @@ impl<R: Region> Plan<R> {
         old: &Spread<P>,
         new: &Spread<P>,
     ) -> Result<Self, PlanError> {
-        let of =
-            |table: &Spread<P>, hash, list: &mut Vec<NodeIx>| list.extend(table.replicas_of(hash).nodes());
-        let fingerprints = (Fingerprint::of_spread(old)?, Fingerprint::of_spread(new)?);
-        Self::build(
-            (old.place(), &|hash, list| of(old, hash, list)),
-            (new.place(), &|hash, list| of(new, hash, list)),
-            fingerprints,
-        )
+        let before = Side {
+            table: old.place(),
+            fingerprint: Fingerprint::of_spread(old)?,
+            list_replicas: &|hash, list| list.extend(old.replicas_of(hash).nodes()),
+        };
+        let after = Side {
+            table: new.place(),
+            fingerprint: Fingerprint::of_spread(new)?,
+            list_replicas: &|hash, list| list.extend(new.replicas_of(hash).nodes()),
+        };
+        Self::build(&before, &after)
     }
 
-    fn build<P: Regions<Region = R>>(
-        (old, old_replicas): (&P, ListReplicas<'_>),
-        (new, new_replicas): (&P, ListReplicas<'_>),
-        (before, after): (Fingerprint, Fingerprint),
-    ) -> Result<Self, PlanError> {
+    fn build<P: Regions<Region = R>>(old: &Side<'_, P>, new: &Side<'_, P>) -> Result<Self, PlanError> {
         let mut diff = Diff::new();
-        let numbers = [old.nodes(), new.nodes()].map(|nodes| diff.number(nodes));
-        let mut lists = (vec![], vec![]);
-        old.beside(new, &mut |region| {
-            lists.0.clear();
-            lists.1.clear();
-            old_replicas(old.sample(&region), &mut lists.0);
-            new_replicas(new.sample(&region), &mut lists.1);
-            let [old, new] = &numbers;
-            let named = |list: &[NodeIx], numbers: &[u32]| -> Vec<u32> {
-                list.iter().filter_map(|node| numbers.get(node.index()).copied()).collect()
-            };
-            diff.visit(region, &named(&lists.0, old), &named(&lists.1, new));
+        let old_numbers = diff.number(old.table.nodes());
+        let new_numbers = diff.number(new.table.nodes());
+
+        let mut list = vec![];
+        let mut replicas = |side: &Side<'_, P>, numbers: &[u32], region: &R| -> Vec<u32> {
+            list.clear();
+            (side.list_replicas)(side.table.sample(region), &mut list);
+            list.iter().filter_map(|node| numbers.get(node.index()).copied()).collect()
+        };
+        old.table.beside(new.table, &mut |region| {
+            let before = replicas(old, &old_numbers, &region);
+            let after = replicas(new, &new_numbers, &region);
+            diff.visit(region, &before, &after);
         })?;
-        let minimum = if P::ASSIGNED { diff.minimum(new.nodes()) } else { minimum(old.nodes(), new.nodes()) };
-        diff.finish(before, after, minimum)
+
+        let nodes = new.table.nodes();
+        let minimum = if P::ASSIGNED { diff.minimum(nodes) } else { minimum(old.table.nodes(), nodes) };
+        diff.finish(old.fingerprint, new.fingerprint, minimum)
     }
 }
 
@@ -116,12 +126,17 @@ impl<K: Ord + Clone + Debug> Plan<KeySpan<K>> {
         starts.sort_unstable();
         starts.dedup();
         let ends = starts.iter().skip(1).copied().chain([None]);
+
         for (&start, end) in starts.iter().zip(ends) {
             let owners = |map: &RangeMap<K, V>| {
-                let range = start.map_or_else(|| map.iter().next(), |start| Some(map.locate(start)));
+                let range = match start {
+                    Some(start) => Some(map.locate(start)),
+                    None => map.iter().next(),
+                };
                 range.map(|range| range.value.as_ref().to_vec()).unwrap_or_default()
             };
-            let [before, after] = [owners(old), owners(new)].map(|names| diff.named(&names));
+            let before = diff.named(&owners(old));
+            let after = diff.named(&owners(new));
             diff.visit(KeySpan { start: start.cloned(), end: end.cloned() }, &before, &after);
         }
         diff.finish(fingerprint_of(old), fingerprint_of(new), Fraction::ZERO)
@@ -148,10 +163,16 @@ fn fingerprint_of<K: Ord + Clone, V: AsRef<[Arc<str>]>>(map: &RangeMap<K, V>) ->
 struct Diff<R> {
     names: Vec<Arc<str>>,
     numbers: BTreeMap<Arc<str>, u32>,
-    /// The load of each node before and after.
-    loads: Vec<(u128, u128)>,
+    loads: Vec<Load>,
     all: u128,
     changes: Vec<Change<R>>,
+}
+
+/// The extent of all regions that a node has.
+#[derive(Default)]
+struct Load {
+    before: u128,
+    after: u128,
 }
 
 impl<R: Region> Diff<R> {
@@ -164,7 +185,9 @@ impl<R: Region> Diff<R> {
         let mut numbers = vec![u32::MAX; nodes.span()];
         for (index, node) in nodes.iter() {
             let number = self.number_of(&node.shared_name());
-            numbers.get_mut(index.index()).into_iter().for_each(|place| *place = number);
+            if let Some(place) = numbers.get_mut(index.index()) {
+                *place = number;
+            }
         }
         numbers
     }
@@ -184,9 +207,10 @@ impl<R: Region> Diff<R> {
         if let Some(&number) = self.numbers.get(name) {
             return number;
         }
+
         let number = u32::try_from(self.names.len()).unwrap_or(u32::MAX);
         self.names.push(Arc::clone(name));
-        self.loads.push((0, 0));
+        self.loads.push(Load::default());
         self.numbers.insert(Arc::clone(name), number);
         number
     }
@@ -194,13 +218,17 @@ impl<R: Region> Diff<R> {
     fn visit(&mut self, region: R, old: &[u32], new: &[u32]) {
         let extent = region.extent();
         self.all = self.all.saturating_add(extent.saturating_mul(new.len() as u128));
-        for (list, side) in [(old, false), (new, true)] {
-            for &number in list {
-                if let Some((before, after)) = self.loads.get_mut(number as usize) {
-                    *if side { after } else { before } += extent;
-                }
+        for &number in old {
+            if let Some(load) = self.loads.get_mut(number as usize) {
+                load.before += extent;
             }
         }
+        for &number in new {
+            if let Some(load) = self.loads.get_mut(number as usize) {
+                load.after += extent;
+            }
+        }
+
         if old == new {
             return;
         }
@@ -210,38 +238,43 @@ impl<R: Region> Diff<R> {
             old: old.iter().filter_map(name).collect(),
             new: new.iter().filter_map(name).collect(),
         };
-        let joined = self.changes.last().and_then(|last| joined(last, &change));
-        match (joined, self.changes.last_mut()) {
-            (Some(joined), Some(last)) => *last = joined,
-            _ => self.changes.push(change),
+
+        if let Some(last) = self.changes.last_mut() {
+            if let Some(joined) = joined(last, &change) {
+                *last = joined;
+                return;
+            }
         }
+        self.changes.push(change);
     }
 
     /// The minimum fraction that moves from the current loads to shares by weight, among the nodes that get
     /// any load.
     fn minimum(&self, nodes: &Nodes) -> Fraction {
         let known = || self.names.iter().map(AsRef::as_ref).zip(&self.loads);
-        let before = known().map(|(name, &(before, _))| (name, before)).collect();
+        let before = known().map(|(name, load)| (name, load.before)).collect();
+
         let weight = |name: &str| nodes.get(nodes.find(name)?).map(|node| u128::from(node.weight().get()));
-        let after = known().filter(|(_, (_, after))| *after > 0);
-        total_variation(&before, &after.filter_map(|(name, _)| Some((name, weight(name)?))).collect())
+        let loaded = known().filter(|(_, load)| load.after > 0);
+        let after = loaded.filter_map(|(name, _)| Some((name, weight(name)?))).collect();
+        total_variation(&before, &after)
     }
 
     fn finish(mut self, old: Fingerprint, new: Fingerprint, minimum: Fraction) -> Result<Plan<R>, PlanError> {
         // The last and the first arc of a ring are adjacent, too.
-        if self.changes.len() > 1 {
-            let around =
-                self.changes.last().zip(self.changes.first()).and_then(|(last, first)| joined(last, first));
-            if let Some((around, first)) = around.zip(self.changes.first_mut()) {
+        if let [first, .., last] = self.changes.as_mut_slice() {
+            if let Some(around) = joined(last, first) {
                 *first = around;
                 self.changes.pop();
             }
         }
+
         let moves = self.changes.iter().map(|change| change.moves().count() as u64).sum::<u64>();
         let max = Plan::<R>::MOVES_MAX;
         let moves = u32::try_from(moves).ok().filter(|&moves| moves <= max);
         let moves = moves.ok_or(PlanError::TooManyMoves { max })?;
-        let unavoidable = self.loads.iter().map(|&(before, after)| after.saturating_sub(before)).sum();
+
+        let unavoidable = self.loads.iter().map(|load| load.after.saturating_sub(load.before)).sum();
         let fingerprint = Fingerprint::of_plan(old, new, &self.changes);
         Ok(Plan { old, new, all: self.all, unavoidable, minimum, changes: self.changes, moves, fingerprint })
     }
@@ -259,6 +292,7 @@ fn joined<R: Region>(first: &Change<R>, second: &Change<R>) -> Option<Change<R>>
 pub(super) fn minimum(old: &Nodes, new: &Nodes) -> Fraction {
     /// Keeps the products of sums of weights below 2¹²⁸.
     const BITS: u32 = 60;
+
     let [before, after] = [old, new].map(|nodes| {
         let too_many = (u64::BITS - nodes.weight().leading_zeros()).saturating_sub(BITS);
         let weight = |node: &Node| u128::from(node.weight().get() >> too_many);
@@ -269,10 +303,12 @@ pub(super) fn minimum(old: &Nodes, new: &Nodes) -> Fraction {
 
 /// Half of the sum of all differences between shares: the sum of all increases.
 fn total_variation(before: &BTreeMap<&str, u128>, after: &BTreeMap<&str, u128>) -> Fraction {
-    let (old_sum, new_sum): (u128, u128) = (before.values().sum(), after.values().sum());
+    let old_sum: u128 = before.values().sum();
+    let new_sum: u128 = after.values().sum();
     if old_sum == 0 {
         return Fraction::new(new_sum, new_sum);
     }
+
     let more = |(name, weight): (&&str, &u128)| {
         let before = before.get(name).copied().unwrap_or(0);
         (weight * old_sum).saturating_sub(before * new_sum)

@@ -76,27 +76,27 @@ impl<R: Region> Change<R> {
     /// In this order, the number of replicas never falls below the smaller of the old and new numbers. Empty
     /// if only the order changes, since no data has to move then.
     pub fn moves(&self) -> impl Iterator<Item = Move<R>> {
-        let place =
-            |list: &[Arc<str>], name: &Arc<str>| list.iter().position(|other| other == name).unwrap_or(0);
         let dropped: Vec<_> = self.dropped().collect();
         let added: Vec<_> = self.added().collect();
-        let fresh = added.len().saturating_sub(dropped.len());
-        let (owned, more) = added.split_at(added.len() - fresh);
-        let pairs = owned.iter().zip(&dropped).map(|(to, from)| (Some(*from), Some(*to)));
-        let spare = dropped.iter().skip(owned.len()).map(|from| (Some(*from), None));
-        let all: Vec<_> = more.iter().map(|to| (None, Some(*to))).chain(pairs).chain(spare).collect();
-        all.into_iter().map(move |(from, to)| {
-            let replica = match (from, to) {
-                (_, Some(to)) => place(&self.new, to),
-                (Some(from), None) => place(&self.old, from),
-                (None, None) => 0,
-            };
-            Move {
-                region: self.region.clone(),
-                replica: u32::try_from(replica).unwrap_or(u32::MAX),
-                from: from.cloned(),
-                to: to.cloned(),
-            }
-        })
+        let (replacements, fresh) = added.split_at(added.len().min(dropped.len()));
+
+        let creations = fresh.iter().map(|to| (None, Some(*to)));
+        let transfers = dropped.iter().zip(replacements).map(|(from, to)| (Some(*from), Some(*to)));
+        let drops = dropped.iter().skip(replacements.len()).map(|from| (Some(*from), None));
+        let all: Vec<_> = creations.chain(transfers).chain(drops).collect();
+        all.into_iter().map(|(from, to)| self.move_between(from, to))
+    }
+
+    fn move_between(&self, from: Option<&Arc<str>>, to: Option<&Arc<str>>) -> Move<R> {
+        let position = match to {
+            Some(to) => self.new.iter().position(|name| name == to),
+            None => self.old.iter().position(|name| Some(name) == from),
+        };
+        Move {
+            region: self.region.clone(),
+            replica: u32::try_from(position.unwrap_or(0)).unwrap_or(u32::MAX),
+            from: from.cloned(),
+            to: to.cloned(),
+        }
     }
 }

@@ -1,7 +1,5 @@
 //! Counts the keys that move between tables without regions.
 
-use core::cmp::Ordering;
-
 use super::{build::minimum, fraction::Fraction};
 use crate::{hash::KeyHash, node::Node, place::Place};
 
@@ -48,16 +46,16 @@ impl Moved {
 /// # Ok::<(), quorate_hashring::AddError>(())
 /// ```
 pub fn moved_keys(old: &dyn Place, new: &dyn Place, hashes: impl IntoIterator<Item = KeyHash>) -> Moved {
-    let mut moved = Moved { keys: 0, moved: 0, needless: 0, minimum: minimum(old.nodes(), new.nodes()) };
-    let (before, after) = (u128::from(old.nodes().weight()), u128::from(new.nodes().weight()));
+    let old_total = u128::from(old.nodes().weight());
+    let new_total = u128::from(new.nodes().weight());
     // Cross-multiplies to compare the shares `w' / W'` and `w / W`.
-    let share = |name: &str| {
-        let weight = |place: &dyn Place| {
-            let node = place.nodes().find(name).and_then(|node| place.nodes().get(node));
-            node.map_or(0, |node| u128::from(node.weight().get()))
-        };
-        (weight(old) * after, weight(new) * before)
+    let share_change = |node: &Node| {
+        let before = weight_in(old, node.name()) * new_total;
+        let after = weight_in(new, node.name()) * old_total;
+        after.cmp(&before)
     };
+
+    let mut moved = Moved { keys: 0, moved: 0, needless: 0, minimum: minimum(old.nodes(), new.nodes()) };
     for hash in hashes {
         let from = old.locate(hash).and_then(|node| old.nodes().get(node));
         let to = new.locate(hash).and_then(|node| new.nodes().get(node));
@@ -66,14 +64,19 @@ pub fn moved_keys(old: &dyn Place, new: &dyn Place, hashes: impl IntoIterator<It
             continue;
         }
         moved.moved += 1;
+
         // A key that had no node, or has none now, had to move.
         let Some((from, to)) = from.zip(to) else { continue };
-        let has = |node: &Node, order| {
-            let (before, after) = share(node.name());
-            after.cmp(&before) == order
-        };
-        let is_needed = has(from, Ordering::Less) && has(to, Ordering::Greater);
-        moved.needless += u64::from(!is_needed);
+        let is_needed = share_change(from).is_lt() && share_change(to).is_gt();
+        if !is_needed {
+            moved.needless += 1;
+        }
     }
     moved
+}
+
+/// The weight of the node with this name; 0 if there is none.
+fn weight_in(place: &dyn Place, name: &str) -> u128 {
+    let node = place.nodes().find(name).and_then(|index| place.nodes().get(index));
+    node.map_or(0, |node| u128::from(node.weight().get()))
 }

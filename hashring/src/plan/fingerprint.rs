@@ -26,9 +26,6 @@ pub struct Fingerprint(u64);
 /// The maximum number of replicas that are considered.
 pub(super) const COPIES_MAX: usize = u16::MAX as usize;
 
-/// Lists the nodes that have a replica of a hash.
-type ListReplicas<'a> = &'a dyn Fn(KeyHash, &mut dyn FnMut(NodeIx));
-
 impl Fingerprint {
     /// The fingerprint with this number.
     pub const fn new(fingerprint: u64) -> Self {
@@ -47,7 +44,11 @@ impl Fingerprint {
     /// The regions of the table cannot be listed.
     pub fn of<P: Regions>(table: &P, copies: usize) -> Result<Self, Incomparable> {
         let copies = copies.min(COPIES_MAX);
-        Self::by(table, &|hash, each| table.preferences_of(hash).take(copies).for_each(each))
+        Self::by(table, |hash, hasher| {
+            for node in table.preferences_of(hash).take(copies) {
+                hasher.node(table.nodes(), node);
+            }
+        })
     }
 
     /// The fingerprint of a table with a placement rule.
@@ -56,7 +57,11 @@ impl Fingerprint {
     ///
     /// The regions of the table cannot be listed.
     pub fn of_spread<P: Regions>(spread: &Spread<P>) -> Result<Self, Incomparable> {
-        Self::by(spread.place(), &|hash, each| spread.replicas_of(hash).nodes().for_each(each))
+        Self::by(spread.place(), |hash, hasher| {
+            for node in spread.replicas_of(hash).nodes() {
+                hasher.node(spread.place().nodes(), node);
+            }
+        })
     }
 
     /// The fingerprint of a plan.
@@ -64,6 +69,7 @@ impl Fingerprint {
         let mut hasher = Fingerprinter::new(b"plan/1");
         hasher.number(old.get());
         hasher.number(new.get());
+
         for change in changes {
             hasher.number(u64::try_from(change.region().extent()).unwrap_or(0));
             for names in [change.old(), change.new()] {
@@ -76,14 +82,18 @@ impl Fingerprint {
         hasher.finish()
     }
 
-    fn by<P: Regions>(table: &P, copies: ListReplicas<'_>) -> Result<Self, Incomparable> {
+    fn by<P: Regions>(
+        table: &P,
+        add_replicas: impl Fn(KeyHash, &mut Fingerprinter),
+    ) -> Result<Self, Incomparable> {
         let mut hasher = Fingerprinter::new(b"table/1");
         hasher.place(table);
+
         table.beside(table, &mut |region| {
             let sample = table.sample(&region);
             hasher.number(sample.get());
             hasher.number(u64::try_from(region.extent() - 1).unwrap_or(u64::MAX));
-            copies(sample, &mut |node| hasher.node(table.nodes(), node));
+            add_replicas(sample, &mut hasher);
             hasher.number(u64::MAX);
         })?;
         Ok(hasher.finish())
@@ -120,13 +130,18 @@ impl Fingerprinter {
     }
 
     fn place(&mut self, place: &dyn Place) {
-        probes(place).for_each(|hash| self.number(hash.get()));
+        for hash in probes(place) {
+            self.number(hash.get());
+        }
+
         self.number(place.nodes().len() as u64);
         for (_, node) in place.nodes().by_name() {
             self.bytes(node.name().as_bytes());
             self.number(node.weight().get().into());
             self.number(node.path().len() as u64);
-            node.path().iter().for_each(|domain| self.bytes(domain.as_bytes()));
+            for domain in node.path() {
+                self.bytes(domain.as_bytes());
+            }
         }
     }
 

@@ -18,9 +18,13 @@ impl Fraction {
         if part == 0 || whole == 0 {
             return Self::ZERO;
         }
-        let (mut divisor, mut rest) = (whole, part % whole);
+
+        let mut divisor = whole;
+        let mut rest = part % whole;
         while rest > 0 {
-            (divisor, rest) = (rest, divisor % rest);
+            let next = divisor % rest;
+            divisor = rest;
+            rest = next;
         }
         Self { part: part / divisor, whole: whole / divisor }
     }
@@ -46,19 +50,24 @@ impl Ord for Fraction {
     /// Compares the integer parts and, if they are equal, the reciprocals of the remainders (Euclid's
     /// algorithm). Takes fewer than 200 steps for 128-bit numbers.
     fn cmp(&self, other: &Self) -> Ordering {
-        let (mut a, mut b) = ((self.part, self.whole), (other.part, other.whole));
-        let mut order = Ordering::Less;
+        let mut left = *self;
+        let mut right = *other;
         loop {
-            let (left, right) = (a.0 / a.1, b.0 / b.1);
-            if left != right {
-                return if order == Ordering::Less { left.cmp(&right) } else { right.cmp(&left) };
+            let by_integer = (left.part / left.whole).cmp(&(right.part / right.whole));
+            if by_integer.is_ne() {
+                return by_integer;
             }
-            let (left, right) = (a.0 % a.1, b.0 % b.1);
-            if left == 0 || right == 0 {
-                return if order == Ordering::Less { left.cmp(&right) } else { right.cmp(&left) };
+
+            let left_rest = left.part % left.whole;
+            let right_rest = right.part % right.whole;
+            if left_rest == 0 || right_rest == 0 {
+                return left_rest.cmp(&right_rest);
             }
-            (a, b) = ((a.1, left), (b.1, right));
-            order = order.reverse();
+
+            // Reciprocals have the reverse order, so they change sides.
+            let left_reciprocal = Self { part: left.whole, whole: left_rest };
+            left = Self { part: right.whole, whole: right_rest };
+            right = left_reciprocal;
         }
     }
 }

@@ -187,6 +187,7 @@ impl Progress {
             Action::Drop => (Stage::Dropping, Stage::Fading),
         };
         self.advance(step.number, |stage| stage == now, next)?;
+
         let times = self.failures.entry(step.number).or_default();
         *times = times.saturating_add(1);
         Ok(())
@@ -210,6 +211,7 @@ impl Progress {
         if !may(*stage) {
             return Err(StepError::OutOfTurn { stage: *stage });
         }
+
         *stage = next;
         Ok(())
     }

@@ -83,18 +83,24 @@ impl Region for HashSpan {
 
     fn joined(&self, next: &Self) -> Option<Self> {
         let is_whole = self.after == self.to || next.after == next.to;
-        (self.to == next.after && !is_whole).then_some(Self { after: self.after, to: next.to })
+        if is_whole || self.to != next.after {
+            return None;
+        }
+        Some(Self { after: self.after, to: next.to })
     }
 
     /// Checks a full turn from the start of the first span.
     fn are_in_order(regions: &[&Self]) -> bool {
-        let mut around = None;
-        regions.iter().all(|span| {
-            let (start, end) = *around.get_or_insert((span.after, 0_u128));
-            let begins = u128::from(span.after.wrapping_sub(start));
-            around = Some((start, begins + span.extent()));
-            begins >= end && begins + span.extent() <= 1 << 64
-        })
+        let Some(first) = regions.first() else { return true };
+        let mut end = 0;
+        for span in regions {
+            let start = u128::from(span.after.wrapping_sub(first.after));
+            if start < end {
+                return false;
+            }
+            end = start + span.extent();
+        }
+        end <= 1 << 64
     }
 }
 
@@ -102,7 +108,7 @@ impl HashSpan {
     /// Whether the span contains a hash.
     pub const fn contains(&self, hash: KeyHash) -> bool {
         let distance = hash.get().wrapping_sub(self.after);
-        self.after == self.to || 0 < distance && distance <= self.to.wrapping_sub(self.after)
+        self.after == self.to || (0 < distance && distance <= self.to.wrapping_sub(self.after))
     }
 }
 
@@ -111,7 +117,9 @@ impl Regions for Ring {
 
     fn beside(&self, new: &Self, visit: &mut dyn FnMut(HashSpan)) -> Result<(), Incomparable> {
         check_same_hashing(self, new)?;
-        let (mut old, mut new) = (self.tokens().peekable(), new.tokens().peekable());
+
+        let mut old = self.tokens().peekable();
+        let mut new = new.tokens().peekable();
         // The tokens of both rings in ascending order, without duplicates.
         let mut borders = core::iter::from_fn(|| {
             let next = [old.peek(), new.peek()].into_iter().flatten().map(|&(token, _)| token).min()?;
@@ -119,11 +127,13 @@ impl Regions for Ring {
             while new.next_if(|&(token, _)| token == next).is_some() {}
             Some(next)
         });
+
         let Some(first) = borders.next() else { return Ok(()) };
-        let last = borders.fold(first, |after, to| {
-            visit(HashSpan { after, to });
-            to
-        });
+        let mut last = first;
+        for to in borders {
+            visit(HashSpan { after: last, to });
+            last = to;
+        }
         visit(HashSpan { after: last, to: first });
         Ok(())
     }
@@ -154,8 +164,11 @@ impl Regions for Slots {
             return Err(Incomparable);
         }
         check_same_hashing(self, new)?;
+
         if !self.nodes().is_empty() || !new.nodes().is_empty() {
-            (0..self.count()).for_each(visit);
+            for slot in 0..self.count() {
+                visit(slot);
+            }
         }
         Ok(())
     }
@@ -182,12 +195,7 @@ impl<K: Clone + Debug + Ord> Region for KeySpan<K> {
     }
 
     fn are_in_order(regions: &[&Self]) -> bool {
-        let mut before: Option<&&Self> = None;
-        regions.iter().all(|span| {
-            let is_after =
-                before.replace(span).is_none_or(|before| before.end.is_some() && before.end <= span.start);
-            is_after
-                && span.end.as_ref().is_none_or(|end| span.start.as_ref().is_none_or(|start| start < end))
-        })
+        let has_keys = |span: &&Self| span.end.is_none() || span.start < span.end;
+        regions.iter().all(has_keys) && regions.is_sorted_by(|a, b| a.end.is_some() && a.end <= b.start)
     }
 }

@@ -28,6 +28,7 @@ impl<R: Region> Plan<R> {
         let moves = u32::try_from(count).ok().filter(|&moves| moves <= Self::MOVES_MAX)?;
         let fingerprint = Fingerprint::of_plan(old, new, &changes);
         let plan = Self { old, new, all, unavoidable, minimum, changes, moves, fingerprint };
+
         let made = plan.created();
         let is_valid = plan.changes.iter().all(Change::is_valid)
             && R::are_in_order(&plan.changes.iter().map(Change::region).collect::<Vec<_>>())
@@ -45,8 +46,11 @@ impl Progress {
 
     /// Restores progress; `None` if the parts do not fit together.
     pub(crate) fn restored(plan: Fingerprint, stages: Vec<Stage>, failures: Vec<(u32, u32)>) -> Option<Self> {
-        let is_rising = failures.windows(2).all(|two| matches!(two, [(a, _), (b, _)] if a < b));
+        let is_rising = failures.is_sorted_by(|(a, _), (b, _)| a < b);
         let is_valid = failures.iter().all(|&(number, times)| (number as usize) < stages.len() && times > 0);
-        (is_rising && is_valid).then(|| Self { plan, stages, failures: failures.into_iter().collect() })
+        if !is_rising || !is_valid {
+            return None;
+        }
+        Some(Self { plan, stages, failures: failures.into_iter().collect() })
     }
 }

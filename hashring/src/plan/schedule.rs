@@ -83,6 +83,7 @@ pub struct Schedule<'a, R> {
     names: Vec<Arc<str>>,
 }
 
+/// A move. Nodes are positions in [`Schedule::names`].
 #[derive(Clone, Debug)]
 struct Task {
     change: usize,
@@ -93,6 +94,11 @@ struct Task {
 }
 
 impl Task {
+    /// The number of steps: one to create a replica, and one to drop a replica.
+    fn steps(&self) -> usize {
+        self.to.iter().chain(&self.from).count()
+    }
+
     fn allows(&self, stage: Stage) -> bool {
         match stage {
             Stage::Waiting | Stage::Done => true,
@@ -112,6 +118,13 @@ impl Task {
     }
 }
 
+/// The number of replicas that are read from a node and written to it.
+#[derive(Clone, Copy, Default)]
+struct Degree {
+    reads: u32,
+    writes: u32,
+}
+
 impl<'a, R: Region> Schedule<'a, R> {
     /// Schedules the moves of a plan. `size` returns the size of a region.
     ///
@@ -126,21 +139,29 @@ impl<'a, R: Region> Schedule<'a, R> {
         if [limits.per_source, limits.per_target, limits.in_all].contains(&0) || limits.size_in_all == 0 {
             return Err(MoveLimitsError);
         }
+
         let mut schedule = Self { plan, limits, tasks: vec![], order: vec![], names: vec![] };
         let mut numbers: BTreeMap<Arc<str>, u32> = BTreeMap::new();
+        let mut number = |name: Arc<str>| {
+            *numbers.entry(name).or_insert_with_key(|name| {
+                schedule.names.push(Arc::clone(name));
+                u32::try_from(schedule.names.len() - 1).unwrap_or(u32::MAX)
+            })
+        };
+
         for (i, change) in plan.changes().iter().enumerate() {
             let size = size(change.region());
             let mut keeper = change.kept().next().or(change.old().first()).cloned();
             for step in change.moves() {
-                let mut number = |name: Arc<str>| {
-                    *numbers.entry(name).or_insert_with_key(|name| {
-                        schedule.names.push(Arc::clone(name));
-                        u32::try_from(schedule.names.len() - 1).unwrap_or(u32::MAX)
-                    })
+                let source = match step.to {
+                    Some(_) => step.from.clone().or_else(|| keeper.clone()),
+                    None => None,
                 };
-                let source = step.to.as_ref().and(step.from.clone().or_else(|| keeper.clone()));
                 // If no node had the region, the first new replica is the source of the others.
-                keeper = keeper.or_else(|| step.to.clone());
+                if keeper.is_none() {
+                    keeper.clone_from(&step.to);
+                }
+
                 let task = Task {
                     change: i,
                     from: step.from.map(&mut number),
@@ -151,6 +172,7 @@ impl<'a, R: Region> Schedule<'a, R> {
                 schedule.tasks.push(task);
             }
         }
+
         schedule.prioritize();
         Ok(schedule)
     }
@@ -159,9 +181,11 @@ impl<'a, R: Region> Schedule<'a, R> {
     fn prioritize(&mut self) {
         let degrees = self.degrees();
         let waves_needed = |node: Option<u32>| {
-            self.waves_needed(node.and_then(|node| degrees.get(node as usize).copied()).unwrap_or_default())
+            let degree = node.and_then(|node| degrees.get(node as usize));
+            self.waves_needed(degree.copied().unwrap_or_default())
         };
         let urgency = |task: &Task| (waves_needed(task.source).max(waves_needed(task.to)), task.size);
+
         let mut order: Vec<_> =
             self.tasks.iter().zip(0..).map(|(task, i)| (Reverse(urgency(task)), i)).collect();
         order.sort_unstable();
@@ -188,13 +212,17 @@ impl<'a, R: Region> Schedule<'a, R> {
 
     /// Whether these stages are possible: the moves of each region are made one after the other.
     fn allows(&self, stages: &[Stage]) -> bool {
-        let mut before = None;
-        self.tasks.iter().zip(stages).all(|(task, &stage)| {
-            let is_blocked =
-                before.is_some_and(|(change, stage)| change == task.change && stage != Stage::Done);
-            before = Some((task.change, stage));
-            task.allows(stage) && (!is_blocked || stage == Stage::Waiting)
-        })
+        let mut unfinished_change = None;
+        for (task, &stage) in self.tasks.iter().zip(stages) {
+            let is_blocked = unfinished_change == Some(task.change);
+            if !task.allows(stage) || (is_blocked && stage != Stage::Waiting) {
+                return false;
+            }
+            if stage != Stage::Done {
+                unfinished_change = Some(task.change);
+            }
+        }
+        true
     }
 
     /// Groups all steps into waves. The steps of a wave can run concurrently, in any order. A wave can start
@@ -208,31 +236,37 @@ impl<'a, R: Region> Schedule<'a, R> {
     pub fn waves_min(&self) -> usize {
         let mut steps = vec![0_usize; self.plan.changes().len()];
         for task in &self.tasks {
-            let ends = usize::from(task.from.is_some()) + usize::from(task.to.is_some());
-            steps.get_mut(task.change).into_iter().for_each(|steps| *steps += ends);
+            if let Some(steps) = steps.get_mut(task.change) {
+                *steps += task.steps();
+            }
         }
         let of_regions = steps.into_iter().max().unwrap_or(0);
+
         let adds = || self.tasks.iter().filter(|task| task.to.is_some());
         let of_all = u32::try_from(adds().count()).unwrap_or(u32::MAX).div_ceil(self.limits.in_all);
         let of_nodes = self.degrees().into_iter().map(|degree| self.waves_needed(degree)).max().unwrap_or(0);
+
         // After the last replica is created, the one that it replaces still has to be dropped.
-        let has_last = of_all > 0 && adds().all(|task| task.from.is_some());
-        of_regions.max(of_nodes.max(of_all) as usize + usize::from(has_last))
+        let mut waves = of_nodes.max(of_all) as usize;
+        if of_all > 0 && adds().all(|task| task.from.is_some()) {
+            waves += 1;
+        }
+        waves.max(of_regions)
     }
 
-    /// The number of replicas that are read from each node and written to it.
-    fn degrees(&self) -> Vec<(u32, u32)> {
-        let mut degrees = vec![(0, 0); self.names.len()];
+    fn degrees(&self) -> Vec<Degree> {
+        let mut degrees = vec![Degree::default(); self.names.len()];
         for task in self.tasks.iter().filter(|task| task.to.is_some()) {
-            bump(&mut degrees, task.source, |(sources, _)| *sources += 1);
-            bump(&mut degrees, task.to, |(_, targets)| *targets += 1);
+            count_transfer(&mut degrees, task);
         }
         degrees
     }
 
     /// The number of waves that such a node needs.
-    fn waves_needed(&self, (sources, targets): (u32, u32)) -> u32 {
-        sources.div_ceil(self.limits.per_source).max(targets.div_ceil(self.limits.per_target))
+    fn waves_needed(&self, degree: Degree) -> u32 {
+        let for_reads = degree.reads.div_ceil(self.limits.per_source);
+        let for_writes = degree.writes.div_ceil(self.limits.per_target);
+        for_reads.max(for_writes)
     }
 
     fn choose(&self, stages: &[Stage], order: &[u32]) -> Vec<Step<R>> {
@@ -242,11 +276,15 @@ impl<'a, R: Region> Schedule<'a, R> {
             if stage == Stage::Adding {
                 busy.begin(task);
             }
+            if stage == Stage::Done {
+                continue;
+            }
             // The moves of a region are made one after the other.
-            if let Some(current @ None) = current.get_mut(task.change).filter(|_| stage != Stage::Done) {
+            if let Some(current @ None) = current.get_mut(task.change) {
                 *current = Some(i);
             }
         }
+
         let mut steps = vec![];
         for &i in order {
             let Some((task, &stage)) = self.tasks.get(i as usize).zip(stages.get(i as usize)) else {
@@ -255,6 +293,7 @@ impl<'a, R: Region> Schedule<'a, R> {
             if current.get(task.change) != Some(&Some(i)) {
                 continue;
             }
+
             match task.next(stage) {
                 Some(Action::Add) if busy.has_capacity(task, &self.limits) => {
                     busy.begin(task);
@@ -286,40 +325,38 @@ impl<'a, R: Region> Schedule<'a, R> {
 
 /// The steps that are running.
 struct InFlight {
-    sources: Vec<u32>,
-    targets: Vec<u32>,
+    degrees: Vec<Degree>,
     count: u32,
     size: u64,
 }
 
 impl InFlight {
     fn new<R>(schedule: &Schedule<'_, R>) -> Self {
-        let none = vec![0; schedule.names.len()];
-        Self { sources: none.clone(), targets: none, count: 0, size: 0 }
+        Self { degrees: vec![Degree::default(); schedule.names.len()], count: 0, size: 0 }
     }
 
     fn has_capacity(&self, task: &Task, limits: &MoveLimits) -> bool {
-        let is_below = |counts: &[u32], node: Option<u32>, most: u32| {
-            node.is_none_or(|node| counts.get(node as usize).is_some_and(|&count| count < most))
-        };
+        let degree = |node: Option<u32>| self.degrees.get(node? as usize);
         let size = self.size.saturating_add(task.size);
-        is_below(&self.sources, task.source, limits.per_source)
-            && is_below(&self.targets, task.to, limits.per_target)
+        degree(task.source).is_none_or(|source| source.reads < limits.per_source)
+            && degree(task.to).is_none_or(|target| target.writes < limits.per_target)
             && self.count < limits.in_all
             && (size <= limits.size_in_all || self.count == 0)
     }
 
     fn begin(&mut self, task: &Task) {
-        bump(&mut self.sources, task.source, |count| *count += 1);
-        bump(&mut self.targets, task.to, |count| *count += 1);
+        count_transfer(&mut self.degrees, task);
         self.count += 1;
         self.size = self.size.saturating_add(task.size);
     }
 }
 
-fn bump<T>(counts: &mut [T], node: Option<u32>, by: impl Fn(&mut T)) {
-    if let Some(count) = node.and_then(|node| counts.get_mut(node as usize)) {
-        by(count);
+fn count_transfer(degrees: &mut [Degree], task: &Task) {
+    if let Some(source) = task.source.and_then(|node| degrees.get_mut(node as usize)) {
+        source.reads += 1;
+    }
+    if let Some(target) = task.to.and_then(|node| degrees.get_mut(node as usize)) {
+        target.writes += 1;
     }
 }
 
@@ -337,15 +374,19 @@ impl<R: Region> Iterator for Waves<'_, '_, R> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let steps = self.schedule.choose(&self.stages, &self.order);
+        if steps.is_empty() {
+            return None;
+        }
+
         for step in &steps {
             let stage = if step.action == Action::Add && !step.is_whole { Stage::Added } else { Stage::Done };
             if let Some(place) = self.stages.get_mut(step.number as usize) {
                 *place = stage;
             }
         }
-        let stages = &self.stages;
-        self.order.retain(|&i| stages.get(i as usize).is_some_and(|&stage| stage != Stage::Done));
-        (!steps.is_empty()).then_some(steps)
+
+        self.order.retain(|&i| self.stages.get(i as usize).is_some_and(|&stage| stage != Stage::Done));
+        Some(steps)
     }
 }
 

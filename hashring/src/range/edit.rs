@@ -114,22 +114,21 @@ impl<K: Ord + Clone + Debug, V: Clone + PartialEq + Debug> RangeMap<K, V> {
         at: K,
         seen: RangeEpoch,
     ) -> Result<(RangeId, RangeId), SplitError<K>> {
-        let new = self.next;
-        let right = self.check_split(id, &at, seen).and_then(|(epoch, next)| {
-            let left = self.entry_mut(id).ok_or(SplitReason::Unknown { id })?;
-            left.epoch = epoch;
-            let value = left.value.clone();
-            self.next = next;
-            Ok(Entry { id: new, epoch, value })
-        });
-        match right {
-            Err(reason) => Err(SplitError { at, reason }),
-            Ok(right) => {
-                self.starts.insert(new, Some(at.clone()));
-                self.rest.insert(at, right);
-                Ok((id, new))
-            }
-        }
+        let (epoch, next) = match self.check_split(id, &at, seen) {
+            Ok(checked) => checked,
+            Err(reason) => return Err(SplitError { at, reason }),
+        };
+        let Some(left) = self.entry_mut(id) else {
+            return Err(SplitError { at, reason: SplitReason::Unknown { id } });
+        };
+        left.epoch = epoch;
+        let value = left.value.clone();
+
+        let right = self.next;
+        self.next = next;
+        self.starts.insert(right, Some(at.clone()));
+        self.rest.insert(at, Entry { id: right, epoch, value });
+        Ok((id, right))
     }
 
     /// Merges two adjacent ranges. The result has the id of the first, and a higher version than both.
@@ -149,16 +148,19 @@ impl<K: Ord + Clone + Debug, V: Clone + PartialEq + Debug> RangeMap<K, V> {
                 return Err(MergeError::StaleEpoch { id: range.id, current: range.epoch });
             }
         }
-        let is_adjacent = first.end.is_some() && first.end == second.start;
-        let Some(border) = second.start.filter(|_| is_adjacent).cloned() else {
+
+        if first.end != second.start {
             return Err(MergeError::NotAdjacent);
-        };
+        }
+        let border = second.start.cloned().ok_or(MergeError::NotAdjacent)?;
         if first.value != second.value {
             return Err(MergeError::DifferentOwners);
         }
+
         let version = first.epoch.version.max(second.epoch.version).checked_add(1);
         let version = version.ok_or(MergeError::Exhausted)?;
         let epoch = RangeEpoch { version, conf: first.epoch.conf.max(second.epoch.conf) };
+
         self.rest.remove(&border);
         self.starts.remove(&right);
         if let Some(entry) = self.entry_mut(left) {
@@ -187,10 +189,13 @@ impl<K: Ord + Clone + Debug, V: Clone + PartialEq + Debug> RangeMap<K, V> {
         let Some(conf) = entry.epoch.conf.checked_add(1) else {
             return Err(ReassignError { value, reason: ReassignReason::Exhausted });
         };
+
         entry.epoch.conf = conf;
-        Ok((entry.epoch, core::mem::replace(&mut entry.value, value)))
+        let old = core::mem::replace(&mut entry.value, value);
+        Ok((entry.epoch, old))
     }
 
+    /// Returns the epoch of both parts, and the next unused id after the split.
     fn check_split(
         &self,
         id: RangeId,
@@ -207,6 +212,7 @@ impl<K: Ord + Clone + Debug, V: Clone + PartialEq + Debug> RangeMap<K, V> {
         if range.start.is_some_and(|start| at < start) || range.end.is_some_and(|end| at >= end) {
             return Err(SplitReason::Outside);
         }
+
         let version = range.epoch.version.checked_add(1).ok_or(SplitReason::Exhausted)?;
         let next = self.next.0.checked_add(1).ok_or(SplitReason::Exhausted)?;
         Ok((RangeEpoch { version, conf: range.epoch.conf }, RangeId(next)))

@@ -29,7 +29,8 @@ use crate::{
 /// }
 /// let (key, times) = keys.top().next().expect("something was recorded");
 /// assert_eq!(key, "home");
-/// assert!(times.at_least <= 334 && 334 <= times.at_most && times.at_most - times.at_least <= 100);
+/// assert!((times.at_least..=times.at_most).contains(&334));
+/// assert!(times.at_most - times.at_least <= 100);
 /// # Ok::<(), quorate_hashring::HotKeysError>(())
 /// ```
 #[doc(alias("HeavyHitters", "TopK", "SpaceSaving"))]
@@ -107,6 +108,7 @@ impl<K: Ord + Clone> HotKeys<K> {
         if cost == 0 {
             return;
         }
+
         self.total = self.total.saturating_add(cost);
         if let Some(&counter) = self.counter.get(key) {
             self.increment(counter, cost);
@@ -168,13 +170,16 @@ impl<K: Ord + Clone> HotKeys<K> {
         if fan_out.copies <= 1 || !self.is_hot(key, fan_out.parts) {
             return place.locate(hash);
         }
+
         let skipped = usize::try_from(turn % u64::from(fan_out.copies)).unwrap_or(0);
         let mut nodes = place.preferences_of(hash).take(fan_out.copies as usize);
-        // If there are fewer nodes, use all of them.
-        nodes.nth(skipped).or_else(|| {
-            let all: Vec<_> = place.preferences_of(hash).take(fan_out.copies as usize).collect();
-            all.get(skipped.checked_rem(all.len())?).copied()
-        })
+        if let Some(node) = nodes.nth(skipped) {
+            return Some(node);
+        }
+
+        // There are fewer nodes, so use all of them.
+        let all: Vec<_> = place.preferences_of(hash).take(fan_out.copies as usize).collect();
+        all.get(skipped.checked_rem(all.len())?).copied()
     }
 
     /// Resets all counts.
@@ -211,10 +216,14 @@ impl<K: Ord + Clone> HotKeys<K> {
             self.counters.push(Counter { key, count, error });
             self.by_count.insert((count, index));
         }
+
         // A reused counter keeps its count, so the counts always add up to the total.
         let has_errors = self.counters.iter().any(|counter| counter.error > 0);
         let is_full = self.counters.len() == self.capacity;
-        (sum == total && (is_full || !has_errors)).then_some(self)
+        if sum != total || (has_errors && !is_full) {
+            return None;
+        }
+        Some(self)
     }
 
     fn increment(&mut self, index: usize, cost: u64) {

@@ -84,13 +84,19 @@ pub enum Decision<K> {
 pub struct LoadSplit<K> {
     limits: LoadLimits,
     now: Duration,
-    /// The start of the current window, and its load so far.
-    window: Option<(Duration, u64)>,
+    window: Option<Window>,
     /// When the range became hot and sampling started.
     hot_since: Option<Duration>,
     cold_since: Option<Duration>,
     finder: SplitFinder<K>,
     keys: HotKeys<K>,
+}
+
+/// The current window, with its load so far.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Window {
+    began: Duration,
+    load: u64,
 }
 
 impl<K: Ord + Clone> LoadSplit<K> {
@@ -125,9 +131,10 @@ impl<K: Ord + Clone> LoadSplit<K> {
     /// Records a request of this cost.
     pub fn record(&mut self, touched: Touched<'_, K>, cost: u64, now: Duration) {
         self.advance(now);
-        if let Some((_, had)) = &mut self.window {
-            *had = had.saturating_add(cost);
+        if let Some(window) = &mut self.window {
+            window.load = window.load.saturating_add(cost);
         }
+
         if self.hot_since.is_some() && cost > 0 {
             self.finder.record(&touched, cost, self.limits.samples);
             if let Touched::Key(key) = touched {
@@ -152,13 +159,15 @@ impl<K: Ord + Clone> LoadSplit<K> {
         if self.now.saturating_sub(since) < self.limits.sustained || self.finder.total() == 0 {
             return Decision::Keep;
         }
-        let half = |had: u64| u128::from(had) * 2 > u128::from(self.finder.total());
-        let hottest = self.keys.top().next().map(|(key, had)| (key.clone(), had));
+
+        let exceeds_half = |load: u64| u128::from(load) * 2 > u128::from(self.finder.total());
+        let hottest = self.keys.top().next().map(|(key, load)| (key.clone(), load));
         match hottest {
-            Some((key, had)) if half(had.at_least) => return Decision::HotKey(key),
-            Some((_, had)) if half(had.at_most) => return self.resample(),
+            Some((key, load)) if exceeds_half(load.at_least) => return Decision::HotKey(key),
+            Some((_, load)) if exceeds_half(load.at_most) => return self.resample(),
             _ => {}
         }
+
         match self.finder.best(&self.limits) {
             Some(key) => Decision::Split(key.clone()),
             None => self.resample(),
@@ -180,36 +189,45 @@ impl<K: Ord + Clone> LoadSplit<K> {
     /// Closes the windows that have ended.
     fn advance(&mut self, now: Duration) {
         self.now = self.now.max(now);
-        let Some((began, had)) = self.window else {
-            self.window = Some((self.now, 0));
+        let Some(Window { began, load }) = self.window else {
+            self.window = Some(Window { began: self.now, load: 0 });
             return;
         };
-        let windows = self.now.saturating_sub(began).as_nanos() / self.limits.window.as_nanos().max(1);
-        if windows == 0 {
+
+        let elapsed = self.now.saturating_sub(began).as_nanos();
+        let length = self.limits.window.as_nanos().max(1);
+        if elapsed < length {
             return;
         }
+
         let ended = began.saturating_add(self.limits.window);
-        self.record_window(began, ended, had);
-        if windows > 1 {
+        self.record_window(began, ended, load);
+        if elapsed >= 2 * length {
             self.record_window(ended, self.now, 0);
         }
-        let into = self.now.saturating_sub(began).as_nanos() % self.limits.window.as_nanos().max(1);
-        self.window = Some((self.now.saturating_sub(nanoseconds(into)), 0));
+
+        let began = self.now.saturating_sub(nanoseconds(elapsed % length));
+        self.window = Some(Window { began, load: 0 });
     }
 
     /// Updates the hot and cold periods with the load of a window.
-    fn record_window(&mut self, began: Duration, ended: Duration, had: u64) {
+    fn record_window(&mut self, began: Duration, ended: Duration, load: u64) {
         const SECOND: u128 = 1_000_000_000;
         let window = self.limits.window.as_nanos();
-        let reaches = |rate: u64| u128::from(had) * SECOND >= u128::from(rate).saturating_mul(window);
+        let reaches = |rate: u64| u128::from(load) * SECOND >= u128::from(rate).saturating_mul(window);
+
         if !reaches(self.limits.split_rate) {
             self.hot_since = None;
             self.reset_sample();
         } else if self.hot_since.is_none() {
             self.hot_since = Some(ended);
         }
-        self.cold_since =
-            if reaches(self.limits.merge_rate) { None } else { self.cold_since.or(Some(began)) };
+
+        if reaches(self.limits.merge_rate) {
+            self.cold_since = None;
+        } else if self.cold_since.is_none() {
+            self.cold_since = Some(began);
+        }
     }
 }
 

@@ -42,15 +42,17 @@ impl<K: Ord + Clone> SplitFinder<K> {
             candidate.count(touched, cost);
         }
         self.total = self.total.saturating_add(cost);
+
         let key = touched.first();
         if self.candidates.len() < samples {
-            return self.candidates.push(Candidate::new(key));
+            self.candidates.push(Candidate::new(key));
+            return;
         }
+
         // Replaces a random entry with probability `samples · cost / total`.
         let drawn = self.draw(self.total);
-        if let Some(place) =
-            usize::try_from(drawn / cost.max(1)).ok().and_then(|i| self.candidates.get_mut(i))
-        {
+        let Ok(position) = usize::try_from(drawn / cost.max(1)) else { return };
+        if let Some(place) = self.candidates.get_mut(position) {
             *place = Candidate::new(key);
         }
     }
@@ -95,6 +97,7 @@ impl<K: Ord + Clone> Candidate<K> {
         let [left, right, spanning] = [self.left, self.right, self.spanning].map(u128::from);
         let sides = left + right;
         let imbalance = (left.abs_diff(right) * 1_000).checked_div(sides)?;
+
         let is_good = sides + spanning >= u128::from(limits.seen_min)
             && spanning * 1_000 <= (sides + spanning) * u128::from(limits.spanning_max)
             && left.abs_diff(right) * 1_000 <= sides * u128::from(limits.imbalance_max);

@@ -67,7 +67,9 @@ pub(super) fn cost(mixed: u64) -> u64 {
     let number = mixed | 1;
     let zeros = number.leading_zeros();
     let fraction = number << zeros << 1;
-    let [step, rest] = [fraction >> 56, fraction >> 24 & 0xffff_ffff];
+    let step = fraction >> 56;
+    let rest = (fraction >> 24) & 0xffff_ffff;
+
     // An index of 8 bits is always in range.
     let Knot { height, rise, bulge } = KNOTS.get(step as usize).copied().unwrap_or(KNOTS[0]);
     // Linear interpolation between two steps, plus a parabola for the curvature.
@@ -97,7 +99,9 @@ pub(super) const KNOTS: [Knot; 256] = {
     let mut knots = [Knot { height: 0, rise: 0, bulge: 0 }; 256];
     let mut step = 0;
     while step < knots.len() {
-        let [from, middle, to] = [log2(step * 2), log2(step * 2 + 1), log2(step * 2 + 2)];
+        let from = log2(step * 2);
+        let middle = log2(step * 2 + 1);
+        let to = log2(step * 2 + 2);
         knots[step] = Knot { height: from, rise: to - from, bulge: 2 * (2 * middle - from - to) };
         step += 1;
     }
@@ -109,6 +113,7 @@ const fn log2(part: usize) -> u64 {
     if part == 512 {
         return ONE;
     }
+
     let mut number = (512 + part as u128) << 54; // 63 fractional bits
     let mut log = 0;
     let mut digit = ONE;

@@ -7,10 +7,7 @@ use core::{
 };
 
 use super::Ring;
-use crate::{
-    node::{Node, Weight},
-    nodes::NodeIx,
-};
+use crate::node::Weight;
 
 impl Ring {
     /// Token allocation: computes tokens that give a new node about its share by weight, taken from the nodes
@@ -44,9 +41,11 @@ impl Ring {
         if self.nodes.is_empty() {
             return (1..=u128::from(count)).map(|end| end_of(end, count)).collect();
         }
+
         let mut owners = self.owners();
         let whole = u128::from(self.nodes.weight()) + u128::from(weight.get());
         let mut wanted = (u128::from(weight.get()) << 64) / whole;
+
         let mut tokens = Vec::new();
         for left in (1..=u128::from(count)).rev() {
             let Some((token, length)) = cut(&mut owners, wanted / left) else { break };
@@ -60,15 +59,17 @@ impl Ring {
         let mut arcs = vec![BinaryHeap::new(); self.nodes.span()];
         for arc in self.arcs() {
             if let Some(arcs) = arcs.get_mut(arc.owner.index()) {
-                arcs.push((arc.len(), Reverse(arc.after)));
+                arcs.push(OwnedArc { length: arc.len(), after: Reverse(arc.after) });
             }
         }
-        let owner = |(rank, (index, node)): (u32, (NodeIx, &Node))| {
+
+        let mut owners = Vec::new();
+        for (rank, (index, node)) in (0..).zip(self.nodes.by_name()) {
             let arcs = arcs.get_mut(index.index()).map(mem::take).unwrap_or_default();
-            let share = arcs.iter().map(|&(length, _)| length).sum();
-            Owner { share, weight: node.weight(), rank: Reverse(rank), arcs }
-        };
-        (0..).zip(self.nodes.by_name()).map(owner).collect()
+            let share = arcs.iter().map(|arc| arc.length).sum();
+            owners.push(Owner { share, weight: node.weight(), rank: Reverse(rank), arcs });
+        }
+        owners.into()
     }
 }
 
@@ -83,21 +84,28 @@ struct Owner {
     weight: Weight,
     /// Among equal nodes, the first by name comes first.
     rank: Reverse<u32>,
-    /// Length and preceding token of each arc. Among arcs of equal length, the first comes first.
-    arcs: BinaryHeap<(u128, Reverse<u64>)>,
+    arcs: BinaryHeap<OwnedArc>,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct OwnedArc {
+    length: u128,
+    /// The preceding token. Among arcs of equal length, the first comes first.
+    after: Reverse<u64>,
 }
 
 /// Cuts off the front of the longest arc of the node with the largest share. Takes at most three quarters of
 /// the arc, so that something remains for later nodes. Returns the new token and the length.
 fn cut(owners: &mut BinaryHeap<Owner>, wanted: u128) -> Option<(u64, u128)> {
     while let Some(mut owner) = owners.pop() {
-        let Some((length, Reverse(after))) = owner.arcs.pop() else { continue };
+        let Some(OwnedArc { length, after: Reverse(after) }) = owner.arcs.pop() else { continue };
         if length < 2 {
             continue;
         }
+
         let cut = wanted.clamp(1, length * 3 / 4);
         let token = after.wrapping_add(u64::try_from(cut).unwrap_or(1));
-        owner.arcs.push((length - cut, Reverse(token)));
+        owner.arcs.push(OwnedArc { length: length - cut, after: Reverse(token) });
         owner.share = owner.share.saturating_sub(cut);
         owners.push(owner);
         return Some((token, cut));
@@ -108,8 +116,9 @@ fn cut(owners: &mut BinaryHeap<Owner>, wanted: u128) -> Option<(u64, u128)> {
 impl Ord for Owner {
     /// By share divided by weight.
     fn cmp(&self, other: &Self) -> Ordering {
-        let by_share =
-            (self.share * u128::from(other.weight.get())).cmp(&(other.share * u128::from(self.weight.get())));
+        let own = self.share * u128::from(other.weight.get());
+        let others = other.share * u128::from(self.weight.get());
+        let by_share = own.cmp(&others);
         by_share.then(self.rank.cmp(&other.rank))
     }
 }

@@ -10,8 +10,7 @@ use crate::{
 };
 
 /// The hashes between two tokens, which all belong to one node. For the other replicas, pass [`RingArc::to`]
-/// to
-/// [`PlaceExt::preferences_of`]: all hashes of an arc have the same preferences.
+/// to [`PlaceExt::preferences_of`]: all hashes of an arc have the same preferences.
 ///
 /// [`PlaceExt::preferences_of`]: crate::PlaceExt::preferences_of
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -43,7 +42,7 @@ impl RingArc {
     /// Whether the arc contains a hash.
     pub const fn contains(&self, hash: KeyHash) -> bool {
         let from_start = hash.get().wrapping_sub(self.after);
-        self.after == self.to || 0 < from_start && from_start <= self.to.wrapping_sub(self.after)
+        self.after == self.to || (0 < from_start && from_start <= self.to.wrapping_sub(self.after))
     }
 }
 

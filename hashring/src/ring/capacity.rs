@@ -27,20 +27,22 @@ pub(super) const fn check_limit(tokens: u64) -> Result<(), TooLarge> {
 /// several smaller ones and later kill the process.
 pub(super) fn check(tokens: u64, changed: u64) -> Result<(), TooLarge> {
     check_limit(tokens)?;
+
     let buckets = tokens.next_power_of_two();
     // The new table with its free slots, its index, the changed tokens, and two counters per bucket.
     let bytes = 11 * tokens + buckets + 8 * changed + 8 * buckets;
-    let can_allocate = |bytes| {
-        let mut probe = Vec::<u8>::new();
-        let is_granted = probe.try_reserve_exact(bytes).is_ok();
-        black_box(&probe); // otherwise the optimizer removes the allocation
-        is_granted
-    };
     if bytes <= BYTES_UNCHECKED || usize::try_from(bytes).is_ok_and(can_allocate) {
         Ok(())
     } else {
         Err(TooLarge::Memory(tokens))
     }
+}
+
+fn can_allocate(bytes: usize) -> bool {
+    let mut probe = Vec::<u8>::new();
+    let is_granted = probe.try_reserve_exact(bytes).is_ok();
+    black_box(&probe); // otherwise the optimizer removes the allocation
+    is_granted
 }
 
 impl From<TooLarge> for AddReason {

@@ -49,6 +49,7 @@ impl<N: Display> Extend<N> for Ring {
         if added.is_empty() {
             return;
         }
+
         if let Err(AddError { reason, .. }) = self.points.check_capacity(&nodes, &self.given) {
             let added = added.into_iter().filter_map(|index| nodes.get(index).cloned());
             self.rejected.extend(added.map(|node| AddError { node, reason }));

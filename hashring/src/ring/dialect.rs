@@ -127,6 +127,7 @@ impl RingDialect {
                 let tokens = (0..100_u32).map(|number| hashing.key(text(number).as_bytes()).get());
                 return (index, tokens.collect());
             }
+
             let counted = || self.hashes(node.weight().get(), total, nodes.len());
             let hashes = if self == Self::Spymemcached && is_equal { 40 } else { counted() };
             let points = |number| memcached::points(text(number).as_bytes()).map(upper);
@@ -140,8 +141,10 @@ impl RingDialect {
         if self == Self::Spymemcached {
             return format!("/{name}");
         }
-        let ported = if self == Self::Libketama { None } else { name.strip_suffix(":11211") };
-        ported.unwrap_or(name).into()
+        if self == Self::Libketama {
+            return name.into();
+        }
+        name.strip_suffix(":11211").unwrap_or(name).into()
     }
 
     /// The number of texts per node; each gives four tokens. Uses the types and the order of operations of
@@ -188,8 +191,11 @@ fn envoy_tokens<'a>(
     let least = nodes.iter().map(|(_, node)| share(node)).fold(1.0, f64::min);
     let of_least = ceil(least * f64::from(size_min.max(1)));
     let scale = f64::min(of_least / least, ENVOY_MAX as f64);
-    let (mut wanted, mut made) = (0.0, 0.0);
-    let tokens = |(index, node): (NodeIx, &Node)| {
+
+    let mut wanted = 0.0;
+    let mut made = 0.0;
+    let mut all = Vec::new();
+    for (index, node) in in_order {
         wanted += scale * share(node);
         let mut tokens = Vec::new();
         while made < wanted {
@@ -197,9 +203,9 @@ fn envoy_tokens<'a>(
             tokens.push(hash(envoy::token_text(node.name(), number).as_bytes()));
             made += 1.0;
         }
-        (index, tokens)
-    };
-    in_order.map(tokens).collect()
+        all.push((index, tokens));
+    }
+    all
 }
 
 /// Rounds up a number that is small and not negative.

@@ -34,42 +34,56 @@ impl Ring {
     pub fn add_at(&mut self, node: Node, tokens: Vec<u64>) -> Result<NodeIx, PlaceTokensError> {
         let mut sorted = tokens.clone();
         sorted.sort_unstable();
-        let duplicate = sorted.windows(2).find_map(|pair| match pair {
-            [a, b] if a == b => Some(*a),
-            _ => None,
-        });
-        let is_dialect = self.points.count(node.weight()).is_none();
-        let reason = match duplicate {
-            _ if is_dialect => Some(PlaceTokensReason::Dialect),
-            Some(token) => Some(PlaceTokensReason::Twice { token }),
-            None if sorted.is_empty() => Some(PlaceTokensReason::None),
-            None => self
-                .check_capacity(sorted.len() as u64, 0)
-                .err()
-                .map(|error| PlaceTokensReason::Node(error.into())),
-        };
-        if let Some(reason) = reason {
+        if let Err(reason) = self.check_given(&node, &sorted) {
             return Err(PlaceTokensError { node, tokens, reason });
         }
+
         let index = match self.nodes.add(node) {
             Ok(index) => index,
             Err(AddError { node, reason }) => {
                 return Err(PlaceTokensError { node, tokens, reason: PlaceTokensReason::Node(reason) });
             }
         };
+
         self.tokens = self.tokens.merged(index, 0, &sorted, &self.nodes);
         self.given.insert(index, sorted);
         Ok(index)
     }
 
+    /// Checks the explicit tokens of a new node.
+    fn check_given(&self, node: &Node, sorted: &[u64]) -> Result<(), PlaceTokensReason> {
+        let is_dialect = self.points.count(node.weight()).is_none();
+        if is_dialect {
+            return Err(PlaceTokensReason::Dialect);
+        }
+        if sorted.is_empty() {
+            return Err(PlaceTokensReason::None);
+        }
+        for (&token, &next) in sorted.iter().zip(sorted.iter().skip(1)) {
+            if token == next {
+                return Err(PlaceTokensReason::Twice { token });
+            }
+        }
+
+        self.check_capacity(sorted.len() as u64, 0).map_err(|error| PlaceTokensReason::Node(error.into()))
+    }
+
     /// Replaces the tokens of a node, or recomputes the tokens of all nodes if they depend on each other.
     fn change(&mut self, node: NodeIx, old: Option<Vec<u64>>, new: Option<Vec<u64>>) {
-        let (Some(old), Some(mut new)) = (old, new) else { return self.rebuild() };
+        let Some((old, mut new)) = old.zip(new) else {
+            self.rebuild();
+            return;
+        };
+
         if !self.given.is_empty() {
             // Explicit tokens may be clustered, which an edit in place does not allow.
             new.sort_unstable();
             self.tokens = self.tokens.merged(node, old.len(), &new, &self.nodes);
-        } else if self.tokens.edit(node, &old, &mut new, &self.nodes).is_none() {
+            return;
+        }
+
+        let edited = self.tokens.edit(node, &old, &mut new, &self.nodes);
+        if edited.is_none() {
             self.rebuild();
         }
     }
@@ -95,6 +109,7 @@ impl Elastic for Ring {
         if let Err(error) = fits {
             return Err(AddError { node, reason: error.into() });
         }
+
         let tokens = self.points.of(&self.hashing, &node);
         let index = self.nodes.add_avoiding(node, is_reserved)?;
         self.change(index, Some(Vec::new()), tokens);
@@ -118,6 +133,7 @@ impl Elastic for Ring {
         if self.given.contains_key(&index) {
             return Err(error(WeightReason::Given));
         }
+
         let node = self.nodes.get(index).ok_or(error(WeightReason::Unknown))?;
         if node.weight() == weight {
             return Ok(weight);
@@ -125,6 +141,7 @@ impl Elastic for Ring {
         if let (Some(new), Some(old)) = (self.points.count(weight), self.points.count(node.weight())) {
             self.check_capacity(new, old).map_err(|reason| error(reason.into()))?;
         }
+
         let old = self.points.of(&self.hashing, node);
         let new = self.points.of(&self.hashing, &node.clone().weighing(weight));
         let before = self.nodes.set_weight(index, weight).ok_or(error(WeightReason::Unknown))?;

@@ -14,7 +14,13 @@ pub(crate) struct Index {
     groups: Vec<u64>,
     /// The start of each bucket in groups that have a bucket with more tokens than 4 bits can count, in
     /// order.
-    overflow: Vec<(u32, u32)>,
+    overflow: Vec<BucketStart>,
+}
+
+#[derive(Clone)]
+struct BucketStart {
+    bucket: u32,
+    start: u32,
 }
 
 /// The number of buckets in a group.
@@ -29,21 +35,24 @@ impl Index {
         let mut groups = Vec::with_capacity(counts.len().div_ceil(GROUP));
         let mut overflow = Vec::new();
         let mut start = 0;
+
         for (number, counts) in (0..).step_by(GROUP).zip(counts.chunks(GROUP)) {
             let mut group = u64::from(start) << 32;
             if counts.iter().all(|&count| count <= COUNT_MAX) {
-                let places = counts.iter().zip((0..).step_by(4));
-                group |= places.fold(0, |group, (&count, place)| group | u64::from(count) << place);
+                for (place, &count) in counts.iter().enumerate() {
+                    group |= u64::from(count) << (4 * place);
+                }
                 start += counts.iter().sum::<u32>();
             } else {
                 group |= OVERFLOW;
                 for (bucket, count) in (number..).zip(counts) {
-                    overflow.push((bucket, start));
+                    overflow.push(BucketStart { bucket, start });
                     start += count;
                 }
             }
             groups.push(group);
         }
+
         overflow.shrink_to_fit();
         Self { groups, overflow }
     }
@@ -55,19 +64,21 @@ impl Index {
         if group >= OVERFLOW {
             return self.overflow_range(bucket, all);
         }
+
         let place = bucket % GROUP * 4;
         #[expect(clippy::cast_possible_truncation, reason = "the lower half has the counts")]
         let counts = group as u32;
         let start = (group >> 32) as usize + sum(counts & ((1 << place) - 1)) as usize;
-        start..start + (counts >> place & COUNT_MAX) as usize
+        let count = (counts >> place) & COUNT_MAX;
+        start..start + count as usize
     }
 
     #[cold]
     fn overflow_range(&self, bucket: usize, all: usize) -> Range<usize> {
-        let at = self.overflow.partition_point(|&(other, _)| (other as usize) < bucket);
-        let start = self.overflow.get(at).map_or(all, |&(_, start)| start as usize);
+        let at = self.overflow.partition_point(|entry| (entry.bucket as usize) < bucket);
+        let start = self.overflow.get(at).map_or(all, |entry| entry.start as usize);
         let end = match self.overflow.get(at + 1) {
-            Some(&(_, end)) if (bucket + 1) % GROUP != 0 => end as usize,
+            Some(next) if (bucket + 1) % GROUP != 0 => next.start as usize,
             _ => self.groups.get(bucket / GROUP + 1).map_or(all, |&next| start_of(next)),
         };
         start..end
@@ -80,12 +91,14 @@ impl Index {
         if self.range(own, all).contains(&position) {
             return Some(own);
         }
+
         // Usually it is the next non-empty bucket of the same group.
         let counts = self.groups.get(own / GROUP).copied().filter(|&group| group < OVERFLOW).unwrap_or(0);
         let later = (counts & u64::from(u32::MAX)) >> (own % GROUP * 4 + 4);
         if later != 0 {
             return Some(own + 1 + later.trailing_zeros() as usize / 4);
         }
+
         self.bucket_from(position, all).or_else(|| self.bucket_from(0, all))
     }
 
@@ -125,14 +138,19 @@ impl Index {
             if start_of(group) > free {
                 break;
             }
-            (free, moved) = (range_of(group).end, moved + 1);
+            free = range_of(group).end;
+            moved += 1;
         }
+
         let full = one(bucket) * u64::from(COUNT_MAX);
         if free == all || *own & full == full {
             return None;
         }
+
         *own += one(bucket);
-        later.iter_mut().take(moved).for_each(|group| *group += 1 << 32);
+        for group in later.iter_mut().take(moved) {
+            *group += 1 << 32;
+        }
         Some(free)
     }
 
@@ -160,7 +178,9 @@ impl Index {
     /// Calls `start` with the positions of each group in order, and moves the group to the result.
     pub(crate) fn move_groups(&mut self, mut start: impl FnMut(Range<usize>) -> usize) {
         for group in &mut self.groups {
-            *group = (start(range_of(*group)) as u64) << 32 | *group & u64::from(u32::MAX);
+            let new_start = start(range_of(*group)) as u64;
+            let counts = *group & u64::from(u32::MAX);
+            *group = new_start << 32 | counts;
         }
     }
 
@@ -171,7 +191,7 @@ impl Index {
 
     /// The allocated memory in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.groups.capacity() * size_of::<u64>() + self.overflow.capacity() * size_of::<(u32, u32)>()
+        self.groups.capacity() * size_of::<u64>() + self.overflow.capacity() * size_of::<BucketStart>()
     }
 }
 

@@ -22,6 +22,7 @@ impl Ring {
             if nearest.is_some_and(|(least, _)| least < distance) {
                 continue;
             }
+
             let node = self.tokens.owner(position)?;
             // Nodes at the same distance are usually the same node.
             let is_nearer = |&(least, other): &(u64, NodeIx)| {
@@ -31,7 +32,7 @@ impl Ring {
                 nearest = Some((distance, node));
             }
         }
-        Some(nearest?.1)
+        nearest.map(|(_, node)| node)
     }
 
     /// Looks up a batch of hashes and writes their nodes in the same order, as [`Place::locate`] would return
@@ -42,6 +43,7 @@ impl Ring {
     pub fn locate_many(&self, hashes: &[KeyHash], nodes: &mut [Option<NodeIx>]) {
         /// Larger batches are not faster.
         const BATCH: usize = 16;
+
         for (hashes, nodes) in hashes.chunks(BATCH).zip(nodes.chunks_mut(BATCH)) {
             let mut ranges = [const { 0..0 }; BATCH];
             for (range, hash) in ranges.iter_mut().zip(hashes) {

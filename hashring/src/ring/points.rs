@@ -68,9 +68,13 @@ impl Points {
             capacity::check_limit(wanted)
                 .map_err(|error| AddError { node: node.clone(), reason: error.into() })?;
         }
+
         // For a dialect, `wanted` is only an upper bound, which no weight can raise.
         let heaviest = nodes.iter().map(|(_, node)| node).max_by_key(|node| node.weight());
-        let Some(node) = heaviest.filter(|node| self.count(node.weight()).is_some()) else { return Ok(()) };
+        let Some(node) = heaviest else { return Ok(()) };
+        if self.count(node.weight()).is_none() {
+            return Ok(());
+        }
         capacity::check(wanted, wanted).map_err(|error| AddError { node: node.clone(), reason: error.into() })
     }
 

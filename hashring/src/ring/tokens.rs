@@ -52,7 +52,12 @@ impl Tokens {
         let count = owned.iter().map(|(_, tokens)| tokens.len()).sum();
         let mut builder = Builder::new(count, nodes.span());
         let bits = builder.bits;
-        owned.iter().flat_map(|(_, tokens)| tokens).for_each(|&token| builder.count(token));
+        for (_, tokens) in owned {
+            for &token in tokens {
+                builder.count(token);
+            }
+        }
+
         // First distribute the tokens over the buckets, then sort each bucket.
         let mut next: Vec<_> = starts(&builder.counts).collect();
         builder.packed.resize(count, 0);
@@ -65,6 +70,7 @@ impl Tokens {
                 *next += 1;
             }
         }
+
         let mut rest = builder.packed.as_mut_slice();
         for &count in &builder.counts {
             let Some((bucket, others)) = rest.split_at_mut_checked(count as usize) else { break };
@@ -85,6 +91,7 @@ impl Tokens {
         let mut position = self.position(token);
         let bucket = self.range(token);
         let low = (token << self.bits) >> self.bits;
+
         while bucket.contains(&position) {
             let Some(&packed) = self.packed.get(position) else { break };
             let is_before = packed >> self.bits == low
@@ -103,6 +110,8 @@ impl Tokens {
         let others = self.len - gone;
         let mut builder = Builder::new(others + with.len(), nodes.span());
         let mut with = with.iter().copied().peekable();
+
+        // `for_each` compiles to nested loops over the buckets, which is faster than `for`.
         self.iter().filter(|&(_, owner)| owner != node).for_each(|(token, owner)| {
             let comes_first =
                 |new: &u64| new.cmp(&token).then_with(|| nodes.cmp_names(node, owner)) == Ordering::Less;
@@ -111,7 +120,10 @@ impl Tokens {
             }
             builder.push(token, owner);
         });
-        with.for_each(|new| builder.push(new, node));
+
+        for new in with {
+            builder.push(new, node);
+        }
         builder.finish()
     }
 
@@ -147,16 +159,20 @@ impl Tokens {
     /// Like [`Tokens::position`], given the positions of the tokens in the bucket of the hash.
     #[inline]
     pub(crate) fn position_in(&self, range: Range<usize>, hash: u64) -> usize {
-        let (start, count) = (range.start, range.len());
+        let start = range.start;
+        let count = range.len();
         // Packed like a token whose owner is 0, so that a hash that equals a token belongs to that token's
         // owner (Karger et al. 1997, section 4; ketama).
         let target = hash << self.bits;
+
         let next = self.packed.get(start..).and_then(<[u64]>::first_chunk::<PADDING>);
         match next {
             Some(&[first, second, third]) if count <= PADDING => {
+                // One bit per token, to count those below the target without a branch.
                 let is_below = |packed| u32::from(packed < target);
                 let below = is_below(first) | is_below(second) << 1 | is_below(third) << 2;
-                start + (below & !(u32::MAX << count)).trailing_ones() as usize
+                let in_bucket = !(u32::MAX << count);
+                start + (below & in_bucket).trailing_ones() as usize
             }
             _ => self.search(range, target),
         }

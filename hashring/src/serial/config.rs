@@ -70,27 +70,44 @@ impl<'de> Visitor<'de> for NodeVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Node, A::Error> {
-        let (mut name, mut weight, mut path) = (None::<Arc<str>>, None::<Weight>, None::<Vec<Arc<str>>>);
+        let mut name: Option<Arc<str>> = None;
+        let mut weight: Option<Weight> = None;
+        let mut path: Option<Vec<Arc<str>>> = None;
         let mut unknown = None;
+
         while let Some(field) = fields.next_key()? {
-            let duplicate = match field {
-                Field::Name => name.replace(fields.next_value()?).and(Some("name")),
-                Field::Weight => weight.replace(fields.next_value()?).and(Some("weight")),
-                Field::Path => path.replace(fields.next_value()?).and(Some("path")),
+            match field {
+                Field::Name => read_once(&mut fields, "name", &mut name)?,
+                Field::Weight => read_once(&mut fields, "weight", &mut weight)?,
+                Field::Path => read_once(&mut fields, "path", &mut path)?,
                 Field::Unknown(field) => {
                     fields.next_value::<IgnoredAny>()?;
                     unknown.get_or_insert(field);
-                    None
                 }
-            };
-            if let Some(field) = duplicate {
-                return Err(A::Error::duplicate_field(field));
             }
         }
-        if let Some(field) = unknown.filter(|_| weight.is_none() || path.is_none()) {
-            return Err(A::Error::unknown_field(&field, FIELDS));
+
+        if let Some(field) = unknown {
+            if weight.is_none() || path.is_none() {
+                return Err(A::Error::unknown_field(&field, FIELDS));
+            }
         }
+
         let node = Node::new(name.ok_or_else(|| A::Error::missing_field("name"))?);
         Ok(node.weighing(weight.unwrap_or_default()).within(path.unwrap_or_default()))
     }
+}
+
+/// Reads the value of a field into `slot`, which must still be empty.
+fn read_once<'de, A: MapAccess<'de>, T: Deserialize<'de>>(
+    fields: &mut A,
+    name: &'static str,
+    slot: &mut Option<T>,
+) -> Result<(), A::Error> {
+    let value = fields.next_value()?;
+    if slot.is_some() {
+        return Err(A::Error::duplicate_field(name));
+    }
+    *slot = Some(value);
+    Ok(())
 }

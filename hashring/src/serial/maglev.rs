@@ -38,8 +38,14 @@ struct Parts<N> {
 
 impl Serialize for Maglev {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let (dialect, hashing, size, nodes) = (self.dialect(), *self.hashing(), self.size(), self.nodes());
-        Parts { version: Version::THIS, dialect, hashing, size, nodes }.serialize(serializer)
+        let parts = Parts {
+            version: Version::THIS,
+            dialect: self.dialect(),
+            hashing: *self.hashing(),
+            size: self.size(),
+            nodes: self.nodes(),
+        };
+        parts.serialize(serializer)
     }
 }
 

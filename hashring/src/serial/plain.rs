@@ -21,14 +21,15 @@ struct Parts<T: Versioned, N> {
 }
 
 macro_rules! plain {
-    ($($table:ident: $version:literal, $gaps:expr;)*) => {$(
+    ($($table:ident: $version:literal, allows_gaps: $gaps:expr;)*) => {$(
         impl Versioned for $table {
             const VERSION: &'static str = $version;
         }
 
         impl Serialize for $table {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let (hashing, nodes) = (*self.hashing(), self.nodes());
+                let hashing = *self.hashing();
+                let nodes = self.nodes();
                 Parts::<Self, _> { version: Version::THIS, hashing, nodes }.serialize(serializer)
             }
         }
@@ -46,8 +47,8 @@ macro_rules! plain {
 }
 
 plain! {
-    ModN: "remainder/1", true;
-    Hrw: "rendezvous/1", true;
-    Jump: "jump/1", false;
-    JumpBack: "jump-back/1", false;
+    ModN: "remainder/1", allows_gaps: true;
+    Hrw: "rendezvous/1", allows_gaps: true;
+    Jump: "jump/1", allows_gaps: false;
+    JumpBack: "jump-back/1", allows_gaps: false;
 }

@@ -62,16 +62,21 @@ mod sum {
 impl<R: Region + Serialize> Serialize for Plan<R> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Parts { old, new, all, unavoidable, minimum } = self.parts();
-        let (version, changes) = (Version::THIS, self.changes());
+        let version = Version::THIS;
+        let changes = self.changes();
         if !serializer.is_human_readable() {
             return Stored { version, old, new, all, unavoidable, minimum, changes }.serialize(serializer);
         }
-        let (all, unavoidable, sums) = if all.max(unavoidable) > u64::MAX.into() {
-            (None, None, Some([all.to_string(), unavoidable.to_string()]))
+
+        let mut plan =
+            Readable { version, old, new, all: None, unavoidable: None, minimum, changes, sums: None };
+        if all.max(unavoidable) > u64::MAX.into() {
+            plan.sums = Some([all.to_string(), unavoidable.to_string()]);
         } else {
-            (Some(all), Some(unavoidable), None)
-        };
-        Readable { version, old, new, all, unavoidable, minimum, changes, sums }.serialize(serializer)
+            plan.all = Some(all);
+            plan.unavoidable = Some(unavoidable);
+        }
+        plan.serialize(serializer)
     }
 }
 
@@ -85,6 +90,7 @@ impl<'de, R: Region + Deserialize<'de>> Deserialize<'de> for Plan<R> {
         } else {
             Stored::deserialize(deserializer)?
         };
+
         let Stored { old, new, all, unavoidable, minimum, changes, .. } = stored;
         let parts = Parts { old, new, all, unavoidable, minimum };
         Self::restored(parts, changes).ok_or(D::Error::custom("this plan is impossible for any two tables"))
@@ -120,7 +126,9 @@ struct StoredProgress<S> {
 
 impl Serialize for Progress {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let (plan, stages, failures) = (self.plan(), self.stages(), self.failures().collect());
+        let plan = self.plan();
+        let stages = self.stages();
+        let failures = self.failures().collect();
         StoredProgress { version: Version::THIS, plan, stages, failures }.serialize(serializer)
     }
 }

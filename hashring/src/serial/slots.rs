@@ -44,6 +44,7 @@ impl Serialize for Slots {
                 _ => runs.push((1, replicas)),
             }
         }
+
         let parts = Parts {
             version: Version::THIS,
             hashing,

@@ -49,6 +49,7 @@ impl<'de> Deserialize<'de> for Fraction {
         } else {
             Deserialize::deserialize(deserializer)?
         };
+
         let fraction = Self::new(part, whole);
         if [fraction.part(), fraction.whole()] == [part, whole] {
             return Ok(fraction);
@@ -73,8 +74,8 @@ impl<'de> Visitor<'de> for WideVisitor {
     }
 
     fn visit_seq<S: SeqAccess<'de>>(self, mut seq: S) -> Result<[u128; 2], S::Error> {
-        let mut next =
-            |nth| seq.next_element::<Number>()?.ok_or_else(|| S::Error::invalid_length(nth, &self));
-        Ok([next(0)?.0, next(1)?.0])
+        let Number(part) = seq.next_element()?.ok_or_else(|| S::Error::invalid_length(0, &self))?;
+        let Number(whole) = seq.next_element()?.ok_or_else(|| S::Error::invalid_length(1, &self))?;
+        Ok([part, whole])
     }
 }

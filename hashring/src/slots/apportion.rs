@@ -1,7 +1,7 @@
 //! Divides a total by weight into whole numbers.
 
 use alloc::{vec, vec::Vec};
-use core::cmp::Ordering;
+use core::cmp::{Ordering, Reverse};
 
 /// A recipient. Ties go to the first in the list.
 #[derive(Clone, Copy, Debug)]
@@ -26,36 +26,37 @@ pub(crate) fn apportion(total: u64, claims: &[Claim]) -> Vec<u64> {
     let most: u64 = claims.iter().map(|claim| claim.max).sum();
     let total = total.clamp(least, most.max(least));
     let level = level(total, claims);
-    // A claim that is neither at its minimum nor at its maximum gets exactly `weight · left / weights`.
-    let exact: Vec<(u128, u128)> = claims
-        .iter()
-        .map(|claim| match level.side(claim) {
-            Side::Min => (u128::from(claim.min), 0),
-            Side::Max => (u128::from(claim.max), 0),
-            Side::Between => {
-                let product = u128::from(claim.weight) * u128::from(level.left);
-                (product / level.weights, product % level.weights)
-            }
-        })
-        .collect();
-    let mut given: Vec<u64> =
-        exact.iter().map(|&(whole, _)| u64::try_from(whole).unwrap_or(u64::MAX)).collect();
-    let mut left = total.saturating_sub(given.iter().sum());
-    let mut order: Vec<usize> = (0..claims.len()).filter(|&i| remainder(&exact, i) > 0).collect();
-    order.sort_by_key(|&i| {
-        let keeps = claims.get(i).is_some_and(|claim| given.get(i).is_some_and(|&given| claim.have > given));
-        (!keeps, core::cmp::Reverse(remainder(&exact, i)), i)
-    });
-    for i in order {
-        let Some(given) = given.get_mut(i).filter(|_| left > 0) else { break };
-        *given += 1;
-        left -= 1;
+
+    let mut given = Vec::with_capacity(claims.len());
+    let mut inexact = vec![];
+    for (position, claim) in claims.iter().enumerate() {
+        let (whole, remainder) = level.share(claim);
+        given.push(whole);
+        if remainder > 0 {
+            inexact.push(RoundUp {
+                needs_move: claim.have <= whole,
+                remainder: Reverse(remainder),
+                position,
+            });
+        }
+    }
+
+    inexact.sort_unstable();
+    let left = total.saturating_sub(given.iter().sum());
+    for candidate in inexact.iter().take(usize::try_from(left).unwrap_or(usize::MAX)) {
+        if let Some(given) = given.get_mut(candidate.position) {
+            *given += 1;
+        }
     }
     given
 }
 
-fn remainder(exact: &[(u128, u128)], i: usize) -> u128 {
-    exact.get(i).map_or(0, |&(_, remainder)| remainder)
+/// A claim whose share can be rounded up. The least one is rounded up first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RoundUp {
+    needs_move: bool,
+    remainder: Reverse<u128>,
+    position: usize,
 }
 
 /// Each claim gets `weight · left / weights`, within its bounds.
@@ -64,23 +65,19 @@ struct Level {
     weights: u128,
 }
 
-enum Side {
-    Min,
-    Max,
-    Between,
-}
-
 impl Level {
-    fn side(&self, claim: &Claim) -> Side {
-        if self.weights == 0
-            || u128::from(claim.weight) * u128::from(self.left) <= u128::from(claim.min) * self.weights
-        {
-            return Side::Min;
+    /// The share of a claim, rounded down, and the remainder of that division.
+    fn share(&self, claim: &Claim) -> (u64, u128) {
+        let product = u128::from(claim.weight) * u128::from(self.left);
+        if self.weights == 0 || product <= u128::from(claim.min) * self.weights {
+            return (claim.min, 0);
         }
-        if u128::from(claim.weight) * u128::from(self.left) >= u128::from(claim.max) * self.weights {
-            return Side::Max;
+        if product >= u128::from(claim.max) * self.weights {
+            return (claim.max, 0);
         }
-        Side::Between
+
+        let whole = u64::try_from(product / self.weights).unwrap_or(u64::MAX);
+        (whole, product % self.weights)
     }
 }
 
@@ -88,20 +85,23 @@ impl Level {
 /// and is full at `max / weight`. Between two such events the total is linear in the level, so visiting the
 /// events in order takes O(n log n).
 fn level(total: u64, claims: &[Claim]) -> Level {
-    let mut events: Vec<(u64, u64, bool)> = vec![];
+    let mut events = vec![];
     for claim in claims.iter().filter(|claim| claim.weight > 0 && claim.min < claim.max) {
-        events.push((claim.min, claim.weight, true));
-        events.push((claim.max, claim.weight, false));
+        events.push(Event { bound: claim.min, weight: claim.weight, opens: true });
+        events.push(Event { bound: claim.max, weight: claim.weight, opens: false });
     }
-    events.sort_by(|a, b| ratio(*a, *b).then(b.2.cmp(&a.2)));
-    let (mut weights, mut fixed) = (0_u128, claims.iter().map(|claim| i128::from(claim.min)).sum::<i128>());
-    for (bound, weight, opens) in events {
+    events.sort_by(|a, b| a.cmp_level(b).then(b.opens.cmp(&a.opens)));
+
+    let mut weights = 0_u128;
+    let mut fixed: i128 = claims.iter().map(|claim| i128::from(claim.min)).sum();
+    for Event { bound, weight, opens } in events {
         // At the level `bound / weight` the total is `fixed + weights · bound / weight`.
         let there = i128::from(total) - fixed;
         let filled = i128::try_from(weights * u128::from(bound)).unwrap_or(i128::MAX);
         if weights > 0 && filled >= there.saturating_mul(i128::from(weight)) {
             break;
         }
+
         if opens {
             weights += u128::from(weight);
             fixed -= i128::from(bound);
@@ -113,6 +113,17 @@ fn level(total: u64, claims: &[Claim]) -> Level {
     Level { left: u64::try_from(i128::from(total) - fixed).unwrap_or(0), weights }
 }
 
-fn ratio(a: (u64, u64, bool), b: (u64, u64, bool)) -> Ordering {
-    (u128::from(a.0) * u128::from(b.1)).cmp(&(u128::from(b.0) * u128::from(a.1)))
+/// At the level `bound / weight`, a claim begins to fill (`opens`) or is full.
+struct Event {
+    bound: u64,
+    weight: u64,
+    opens: bool,
+}
+
+impl Event {
+    fn cmp_level(&self, other: &Self) -> Ordering {
+        let own = u128::from(self.bound) * u128::from(other.weight);
+        let others = u128::from(other.bound) * u128::from(self.weight);
+        own.cmp(&others)
+    }
 }

@@ -123,7 +123,9 @@ impl Slots {
     pub fn add(&mut self, node: Node) -> Result<NodeIx, AddError> {
         let index = self.nodes.add(node)?;
         if self.nodes.len() == 1 {
-            (0..self.count()).for_each(|slot| self.write(slot, [index]));
+            for slot in 0..self.count() {
+                self.write(slot, [index]);
+            }
         }
         self.epoch = self.epoch.next();
         Ok(index)
@@ -139,6 +141,7 @@ impl Slots {
         if copies > 0 {
             return Err(HasSlots { copies }.into());
         }
+
         let (_, node) = self.nodes.remove(name)?;
         self.epoch = self.epoch.next();
         Ok(node)
@@ -244,6 +247,7 @@ impl Slots {
         if replicas.len() > copies as usize {
             return Err(AssignReason::TooMany { copies });
         }
+
         for (i, &second) in replicas.iter().enumerate() {
             if self.nodes.get(second).is_none() {
                 return Err(AssignReason::UnknownNode { node: second });
@@ -268,6 +272,7 @@ impl Slots {
             changed |= self.replicas(slot) != replicas;
             self.write(slot, replicas);
         }
+
         if changed {
             self.epoch = self.epoch.next();
         }

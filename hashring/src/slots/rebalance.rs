@@ -9,6 +9,7 @@
 
 mod assignment;
 mod augment;
+mod deficits;
 mod owners;
 
 use alloc::{
@@ -18,14 +19,13 @@ use alloc::{
     vec::Vec,
 };
 
-use self::assignment::Assignment;
+use self::{assignment::Assignment, deficits::Deficits};
 use super::{
     Slots,
     apportion::{Claim, apportion},
     assign::domain,
 };
 use crate::{
-    hash::mix,
     node::Node,
     nodes::{NodeIx, Nodes},
 };
@@ -126,6 +126,7 @@ impl Slots {
                 return Err(failed(DrainReason::NobodyLeft));
             }
         }
+
         let mut new = self.clone();
         new.rewrite(Rebalancer::new(self, &leaving).run());
         Ok(new)
@@ -143,15 +144,18 @@ impl Slots {
         if self.nodes.is_empty() {
             return Ok(new.with_nodes(nodes.clone()));
         }
+
         for (_, node) in nodes.by_name() {
             match self.nodes.find(node.name()).and_then(|index| self.nodes.get(index)) {
                 Some(known) if known.path() != node.path() => {
                     return Err(RetargetError::OtherDomain { name: node.name().into() });
                 }
-                Some(_) => drop(new.set_weight(node.name(), node.weight())),
-                None => drop(new.add(node.clone())),
+                // Neither can fail: the name was just looked up.
+                Some(_) => _ = new.set_weight(node.name(), node.weight()),
+                None => _ = new.add(node.clone()),
             }
         }
+
         let gone = self.nodes.by_name().map(|(_, node)| node.name());
         let gone: Vec<&str> = gone.filter(|name| nodes.find(name).is_none()).collect();
         match new.drained(&gone) {
@@ -197,58 +201,59 @@ struct Rebalancer {
 impl Rebalancer {
     fn new(table: &Slots, leaving: &BTreeSet<NodeIx>) -> Self {
         let nodes: Vec<(NodeIx, &Node)> = table.nodes.by_name().collect();
+        let indexes: Vec<NodeIx> = nodes.iter().map(|&(index, _)| index).collect();
+        let weight = |(index, node): &(NodeIx, &Node)| {
+            if leaving.contains(index) { 0 } else { u64::from(node.weight().get()) }
+        };
+        let weights: Vec<u64> = nodes.iter().map(weight).collect();
+
         let group = groups(&nodes, table.spec.apart);
-        let staying = |rank: usize| nodes.get(rank).is_some_and(|(index, _)| !leaving.contains(index));
-        let open: BTreeSet<u32> =
-            group.iter().enumerate().filter(|&(rank, _)| staying(rank)).map(|(_, &group)| group).collect();
-        let copies = open.len().min(table.spec.copies as usize);
-        let ranks: BTreeMap<NodeIx, Rank> =
-            nodes.iter().zip(0..).map(|(&(index, _), rank)| (index, rank)).collect();
-        let list = |slot| -> Vec<Rank> {
-            let has: Vec<_> =
-                table.replicas(slot).iter().filter_map(|node| ranks.get(node).copied()).collect();
-            shortened(has, copies, table.pinned.contains(&slot), |rank| staying(rank as usize))
-        };
-        let mut slots = Assignment::new(table.count() as usize, table.spec.copies as usize);
-        for slot in 0..table.count() {
-            for rank in list(slot) {
-                slots.put(slot as usize, None, rank);
-            }
-        }
-        let mut have = vec![0; nodes.len()];
-        let mut fixed = vec![0; nodes.len()];
-        for (slot, replicas) in (0..).zip(slots.iter()) {
-            for &rank in replicas {
-                add(&mut have, rank, 1);
-                add(&mut fixed, rank, u64::from(table.pinned.contains(&slot)));
-            }
-        }
-        let free = u64::from(table.count()) - table.pinned.len() as u64;
-        let total = free * copies as u64 + fixed.iter().sum::<u64>();
-        let weight = |(rank, (_, node)): (usize, &(NodeIx, &Node))| {
-            if staying(rank) { u64::from(node.weight().get()) } else { 0 }
-        };
-        let weights: Vec<u64> = nodes.iter().enumerate().map(weight).collect();
-        let claims = weights.iter().zip(&fixed).zip(&have).map(|((&weight, &fixed), &have)| {
-            let free = if weight > 0 { free } else { 0 };
-            Claim { weight, min: fixed, max: fixed + free, have }
-        });
-        let want = wanted(total, free, &claims.collect::<Vec<_>>(), &group);
+        let staying = group.iter().zip(&weights).filter(|&(_, &weight)| weight > 0);
+        let open_groups: BTreeSet<u32> = staying.map(|(&group, _)| group).collect();
+        let copies = open_groups.len().min(table.spec.copies as usize);
+        let slots = current_assignment(table, &indexes, &weights, copies);
+
         let mut balance = Self {
             seeds: nodes.iter().map(|(_, node)| table.spec.hashing.seed(node)).collect(),
-            indexes: nodes.iter().map(|&(index, _)| index).collect(),
             deficits: Deficits::default(),
             before: slots.clone(),
             pinned: table.pinned.clone(),
+            have: vec![0; nodes.len()],
+            want: vec![],
+            indexes,
             weights,
             group,
-            have,
-            want,
             copies,
             slots,
         };
-        balance.deficits = Deficits::new(&balance);
+        balance.compute_targets();
         balance
+    }
+
+    /// Counts the replicas of each node, and decides how many it should have.
+    fn compute_targets(&mut self) {
+        let mut fixed = vec![0; self.indexes.len()];
+        for (slot, replicas) in self.slots.iter().enumerate() {
+            let is_pinned = self.is_pinned(slot);
+            for &rank in replicas {
+                add(&mut self.have, rank, 1);
+                if is_pinned {
+                    add(&mut fixed, rank, 1);
+                }
+            }
+        }
+
+        let free = (self.slots.len() - self.pinned.len()) as u64;
+        let mut claims = Vec::with_capacity(self.weights.len());
+        for (rank, &weight) in (0..).zip(&self.weights) {
+            let min = get(&fixed, rank);
+            let max = if weight > 0 { min + free } else { min };
+            claims.push(Claim { weight, min, max, have: get(&self.have, rank) });
+        }
+
+        let total = free * self.copies as u64 + fixed.iter().sum::<u64>();
+        self.want = wanted(total, free, &claims, &self.group);
+        self.deficits = Deficits::new(self);
     }
 
     /// The replicas of each slot.
@@ -258,6 +263,7 @@ impl Rebalancer {
             self.chains();
             self.owners();
         }
+
         (0..self.slots.len()).map(move |slot| {
             let index = |rank: &Rank| self.indexes.get(*rank as usize).copied();
             self.slots.of(slot).iter().filter_map(index).collect()
@@ -276,6 +282,7 @@ impl Rebalancer {
                 if from.is_some_and(|rank| !self.has_excess(rank)) {
                     continue;
                 }
+
                 if let Some(to) = self.deficits.pick(|group| self.has_group(slot, group, from)) {
                     self.slots.put(slot, from, to);
                     if let Some(from) = from {
@@ -311,7 +318,7 @@ impl Rebalancer {
     /// Updates the balance of a node after it has gained or lost replicas.
     fn adjust(&mut self, rank: Rank, by: i64) {
         let old_deficit = self.deficit_of(rank);
-        add_signed(&mut self.have, rank, by);
+        add(&mut self.have, rank, by);
         let new_deficit = self.deficit_of(rank);
         self.deficits.update(rank, self.group_of(rank), get(&self.seeds, rank), old_deficit, new_deficit);
     }
@@ -321,67 +328,22 @@ impl Rebalancer {
     }
 }
 
-/// The nodes with a deficit, ordered by the deficit of their failure domain and then by their own. Giving
-/// each slot to the neediest nodes never leaves a node with a larger deficit than there are slots (Gale 1957;
-/// Ryser 1957). Ties are broken by a number that changes with the deficit, so that each node shares slots
-/// with all others equally.
-#[derive(Default)]
-struct Deficits {
-    groups: BTreeSet<(u64, u64, u32)>,
-    members: Vec<Members>,
-}
-
-#[derive(Clone, Default)]
-struct Members {
-    deficit: u64,
-    nodes: BTreeSet<(u64, u64, Rank)>,
-}
-
-impl Deficits {
-    fn new(balance: &Rebalancer) -> Self {
-        let groups = balance.group.iter().max().map_or(0, |&last| last as usize + 1);
-        let mut deficits = Self { groups: BTreeSet::new(), members: vec![Members::default(); groups] };
-        for (rank, &seed) in (0..).zip(&balance.seeds) {
-            deficits.update(rank, balance.group_of(rank), seed, 0, balance.deficit_of(rank));
-        }
-        deficits
-    }
-
-    fn update(&mut self, rank: Rank, group: u32, seed: u64, old_deficit: u64, new_deficit: u64) {
-        let Some(members) = self.members.get_mut(group as usize) else { return };
-        let key = |deficit: u64, seed: u64| mix(seed ^ mix(deficit));
-        let group_seed = u64::from(group);
-        self.groups.remove(&(members.deficit, key(members.deficit, group_seed), group));
-        members.nodes.remove(&(old_deficit, key(old_deficit, seed), rank));
-        members.deficit = members.deficit - old_deficit + new_deficit;
-        if new_deficit > 0 {
-            members.nodes.insert((new_deficit, key(new_deficit, seed), rank));
-        }
-        if members.deficit > 0 {
-            self.groups.insert((members.deficit, key(members.deficit, group_seed), group));
-        }
-    }
-
-    /// The neediest node outside of the failure domains that are taken.
-    fn pick(&self, is_taken: impl Fn(u32) -> bool) -> Option<Rank> {
-        let &(_, _, group) = self.groups.iter().rev().find(|&&(_, _, group)| !is_taken(group))?;
-        self.members.get(group as usize)?.nodes.last().map(|&(_, _, rank)| rank)
-    }
-}
-
 /// The failure domain of each node, numbered by the first name in it.
 fn groups(nodes: &[(NodeIx, &Node)], apart: Option<u32>) -> Vec<u32> {
     let mut known = BTreeMap::new();
     let mut next = 0;
-    let mut fresh = || {
-        next += 1;
-        next - 1
-    };
-    let number = |(_, node): &(NodeIx, &Node)| match domain(node, apart) {
-        None => fresh(),
-        Some(path) => *known.entry(path.to_vec()).or_insert_with(&mut fresh),
-    };
-    nodes.iter().map(number).collect()
+    let mut groups = Vec::with_capacity(nodes.len());
+    for (_, node) in nodes {
+        let group = match domain(node, apart) {
+            Some(path) => *known.entry(path).or_insert(next),
+            None => next,
+        };
+        if group == next {
+            next += 1;
+        }
+        groups.push(group);
+    }
+    groups
 }
 
 /// The number of replicas for each node: first divides them among failure domains, then among the nodes of
@@ -391,43 +353,62 @@ fn wanted(total: u64, free: u64, claims: &[Claim], group: &[u32]) -> Vec<u64> {
     for (i, &group) in group.iter().enumerate() {
         of_group.entry(group).or_default().push(i);
     }
+
     let members =
         |list: &[usize]| -> Vec<Claim> { list.iter().filter_map(|&i| claims.get(i).copied()).collect() };
-    let together = |list: &Vec<usize>| {
-        let claims = members(list);
-        let sum = |of: fn(&Claim) -> u64| claims.iter().map(of).sum::<u64>();
-        let min = sum(|claim| claim.min);
-        Claim { weight: sum(|c| c.weight), min, max: sum(|c| c.max).min(min + free), have: sum(|c| c.have) }
-    };
-    let shares = apportion(total, &of_group.values().map(together).collect::<Vec<_>>());
+    let group_claims: Vec<Claim> = of_group.values().map(|list| group_claim(&members(list), free)).collect();
+    let shares = apportion(total, &group_claims);
+
     let mut want = vec![0; claims.len()];
     for (list, share) in of_group.values().zip(shares) {
         for (&i, given) in list.iter().zip(apportion(share, &members(list))) {
-            want.get_mut(i).into_iter().for_each(|want| *want = given);
+            if let Some(want) = want.get_mut(i) {
+                *want = given;
+            }
         }
     }
     want
 }
 
-/// Drops replicas that no other node can take, because fewer failure domains remain than replicas.
-fn shortened(has: Vec<Rank>, copies: usize, is_pinned: bool, stays: impl Fn(Rank) -> bool) -> Vec<Rank> {
-    let mut spare = if is_pinned { 0 } else { has.len().saturating_sub(copies) };
-    let mut keeps = |&rank: &Rank| {
-        let goes = spare > 0 && !stays(rank);
-        spare -= usize::from(goes);
-        !goes
-    };
-    has.into_iter().filter(|rank| keeps(rank)).collect()
+/// The claim of a failure domain, which can have one replica of each of the `free` slots.
+fn group_claim(members: &[Claim], free: u64) -> Claim {
+    let mut sum = Claim { weight: 0, min: 0, max: 0, have: 0 };
+    for member in members {
+        sum.weight += member.weight;
+        sum.min += member.min;
+        sum.max += member.max;
+        sum.have += member.have;
+    }
+    sum.max = sum.max.min(sum.min + free);
+    sum
+}
+
+/// The replicas of the table, except those of leaving nodes that no other node can take, because fewer
+/// failure domains remain than replicas.
+fn current_assignment(table: &Slots, indexes: &[NodeIx], weights: &[u64], copies: usize) -> Assignment {
+    let ranks: BTreeMap<NodeIx, Rank> = indexes.iter().copied().zip(0..).collect();
+    let mut slots = Assignment::new(table.count() as usize, table.spec.copies as usize);
+
+    for slot in 0..table.count() {
+        let replicas = table.replicas(slot);
+        let mut spare = if table.pinned.contains(&slot) { 0 } else { replicas.len().saturating_sub(copies) };
+        for &rank in replicas.iter().filter_map(|node| ranks.get(node)) {
+            if spare > 0 && get(weights, rank) == 0 {
+                spare -= 1;
+            } else {
+                slots.put(slot as usize, None, rank);
+            }
+        }
+    }
+    slots
 }
 
 fn get(list: &[u64], rank: Rank) -> u64 {
     list.get(rank as usize).copied().unwrap_or(0)
 }
 
-fn add(list: &mut [u64], rank: Rank, by: u64) {
-    list.get_mut(rank as usize).into_iter().for_each(|count| *count += by);
-}
-
-fn add_signed(list: &mut [u64], rank: Rank, by: i64) {
-    list.get_mut(rank as usize).into_iter().for_each(|count| *count = count.saturating_add_signed(by));
+fn add(list: &mut [u64], rank: Rank, by: i64) {
+    if let Some(count) = list.get_mut(rank as usize) {
+        *count = count.saturating_add_signed(by);
+    }
 }

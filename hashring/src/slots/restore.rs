@@ -32,6 +32,7 @@ impl Slots {
         pinned: Vec<u32>,
     ) -> Result<Self, InvalidSlots> {
         const EPOCH_MAX: u64 = 1 << 63;
+
         let count = self.count();
         if epoch.get() > EPOCH_MAX {
             return Err(InvalidSlots::Epoch { epoch });
@@ -40,17 +41,26 @@ impl Slots {
         if slots != u64::from(count) {
             return Err(InvalidSlots::Slots { slots, count });
         }
-        (self.epoch, self.nodes) = (epoch, nodes);
-        let (mut slot, mut before) = (0, None);
+
+        self.epoch = epoch;
+        self.nodes = nodes;
+
+        let mut slot = 0;
+        let mut before = None;
         for (length, replicas) in runs {
             if *length == 0 || before == Some(replicas) {
                 return Err(InvalidSlots::Run { slot });
             }
             self.check_restored(slot, replicas)?;
+
             let end = slot.saturating_add(*length);
-            (slot..end).for_each(|slot| self.write(slot, replicas.iter().copied()));
-            (slot, before) = (end, Some(replicas));
+            for slot in slot..end {
+                self.write(slot, replicas.iter().copied());
+            }
+            slot = end;
+            before = Some(replicas);
         }
+
         for slot in pinned {
             let is_next = self.pinned.last().is_none_or(|&last| last < slot);
             if !is_next || self.replicas(slot).is_empty() {

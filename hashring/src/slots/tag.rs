@@ -11,11 +11,12 @@
 /// assert_eq!(hash_tag(b"foo{}{bar}"), b"foo{}{bar}");
 /// ```
 pub fn hash_tag(key: &[u8]) -> &[u8] {
-    let tag = || {
-        let open = key.iter().position(|&byte| byte == b'{')?;
-        let rest = key.get(open + 1..)?;
-        let close = rest.iter().position(|&byte| byte == b'}')?;
-        rest.get(..close).filter(|tag| !tag.is_empty())
-    };
-    tag().unwrap_or(key)
+    find_tag(key).unwrap_or(key)
+}
+
+fn find_tag(key: &[u8]) -> Option<&[u8]> {
+    let open = key.iter().position(|&byte| byte == b'{')?;
+    let rest = key.get(open + 1..)?;
+    let close = rest.iter().position(|&byte| byte == b'}')?;
+    rest.get(..close).filter(|tag| !tag.is_empty())
 }

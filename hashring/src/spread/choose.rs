@@ -46,11 +46,16 @@ pub(super) fn choose<P: Place>(
     for level in &domains.levels {
         let mut round = Round::new(level, &got, preset);
         chosen.clear();
+
         let mut rank = 0;
         while chosen.len() + preset.len() < usize::from(copies) {
             let Some(node) = preferences.get(rank) else { break };
             rank += 1;
-            if is_up(node) && !preset.contains(&node) && round.take(node) {
+            if !is_up(node) || preset.contains(&node) {
+                continue;
+            }
+            let fits = round.take(node);
+            if fits {
                 chosen.push(node);
             }
         }
@@ -104,7 +109,11 @@ impl<'a> Round<'a> {
     /// Counts a replica on a node if it fits into the share of the node's domain, and returns whether it did.
     fn take(&mut self, node: NodeIx) -> bool {
         let domain = self.level.domain(node);
-        let fits = self.taken.get(domain) < self.level.capacity(domain) && self.spend(domain);
+        if self.taken.get(domain) >= self.level.capacity(domain) {
+            return false;
+        }
+
+        let fits = self.spend(domain);
         if fits {
             self.taken.increment(domain);
         }
@@ -117,6 +126,7 @@ impl<'a> Round<'a> {
         let Some((_, share)) = self.shares.iter_mut().find(|(other, _)| *other == parent) else {
             return false;
         };
+
         let taken = self.taken.get(domain);
         if taken < share.base {
             return true;

@@ -34,11 +34,18 @@ pub(super) struct Share {
     pub(super) extras: u32,
 }
 
+/// A node or a narrower domain within `domain`, and the number of replicas that it can take.
+struct Content {
+    domain: u32,
+    capacity: u32,
+}
+
 impl Domains {
     pub(super) fn new(nodes: &Nodes, rule: &Rule, is_up: impl Fn(NodeIx) -> bool) -> Result<Self, RuleError> {
         if rule.copies == 0 {
             return Err(RuleError::NoCopies);
         }
+
         let mut levels: Vec<Level> = vec![];
         let mut limits = vec![];
         for &(depth, limit) in &rule.limits {
@@ -52,10 +59,12 @@ impl Domains {
             levels.push(Level::of_all(nodes));
             limits.push(Limit::Even);
         }
+
         // From the narrowest level to the widest: sum up the capacities.
         let narrowest = levels.last().map_or(&[][..], |level| level.domain.as_slice());
         let up = nodes.iter().map(|(node, _)| node).filter(|&node| is_up(node));
-        let mut contents: Vec<(u32, u32)> = up.map(|node| (lookup(narrowest, node.get()), 1)).collect();
+        let mut contents: Vec<_> =
+            up.map(|node| Content { domain: lookup(narrowest, node.get()), capacity: 1 }).collect();
         for (level, limit) in levels.iter_mut().zip(limits).rev() {
             contents = level.fill(&contents, limit, u32::from(rule.copies));
         }
@@ -79,6 +88,7 @@ impl Level {
         let mut ids = BTreeMap::new();
         let mut parent = vec![];
         let mut domain = vec![0; nodes.span()];
+
         for (index, node) in nodes.by_name() {
             let Some(path) = node.path().get(..=depth) else {
                 return Err(RuleError::NoSuchLevel { node: node.shared_name(), level: depth });
@@ -94,26 +104,31 @@ impl Level {
         Ok(Self { domain, parent, capacity: vec![], domains_with_capacity: vec![] })
     }
 
-    /// Computes the capacity of each domain from its contents, and returns it with the parent of each domain
-    /// for the next level.
-    fn fill(&mut self, contents: &[(u32, u32)], limit: Limit, copies: u32) -> Vec<(u32, u32)> {
+    /// Computes the capacity of each domain from its contents, and returns the contents of the level above.
+    fn fill(&mut self, contents: &[Content], limit: Limit, copies: u32) -> Vec<Content> {
         let most = if limit == Limit::Strict { 1 } else { copies };
         self.capacity = vec![0; self.parent.len()];
-        for &(domain, capacity) in contents {
+        for &Content { domain, capacity } in contents {
             if let Some(sum) = self.capacity.get_mut(domain as usize) {
                 *sum = most.min(*sum + capacity);
             }
         }
+
         let parents = self.parent.iter().max().map_or(1, |&parent| parent as usize + 1);
         self.domains_with_capacity = vec![vec![]; parents];
         for (&parent, &capacity) in self.parent.iter().zip(&self.capacity) {
-            let Some(domains_with_capacity) = self.domains_with_capacity.get_mut(parent as usize) else {
-                continue;
-            };
-            domains_with_capacity.resize(domains_with_capacity.len().max(capacity as usize), 0);
-            domains_with_capacity.iter_mut().take(capacity as usize).for_each(|count| *count += 1);
+            let Some(counts) = self.domains_with_capacity.get_mut(parent as usize) else { continue };
+            counts.resize(counts.len().max(capacity as usize), 0);
+            for count in counts.iter_mut().take(capacity as usize) {
+                *count += 1;
+            }
         }
-        self.parent.iter().copied().zip(self.capacity.iter().copied()).collect()
+
+        self.parent
+            .iter()
+            .zip(&self.capacity)
+            .map(|(&domain, &capacity)| Content { domain, capacity })
+            .collect()
     }
 
     pub(super) fn domain(&self, node: NodeIx) -> u32 {

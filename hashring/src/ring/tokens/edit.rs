@@ -25,16 +25,19 @@ impl Tokens {
             *self = self.merged(node, old.len(), new, nodes);
             return Some(());
         }
+
         for &token in old {
             self.remove(token, node)?;
         }
+
         if !new.is_empty() && self.slots() < count + count / 10 {
             self.spread(count);
         }
         for batch in new.chunks(BATCH) {
             self.prefetch(batch);
             for &token in batch {
-                if self.insert(token, node, nodes).is_none() {
+                let inserted = self.insert(token, node, nodes);
+                if inserted.is_none() {
                     self.spread(count);
                     self.insert(token, node, nodes)?;
                 }
@@ -56,9 +59,10 @@ impl Tokens {
             let tokens = self.packed.get(tokens).unwrap_or_default();
             tokens.iter().map(|packed| packed >> 63).sum()
         });
+
         let owner = (1 << self.bits) - 1;
         for packed in &mut self.packed {
-            *packed = (*packed & !owner) << 1 | *packed & owner;
+            *packed = ((*packed & !owner) << 1) | (*packed & owner);
         }
         self.bits += 1;
     }
@@ -72,13 +76,16 @@ impl Tokens {
     }
 
     fn remove(&mut self, token: u64, node: NodeIx) -> Option<()> {
-        let (bucket, wanted) = (bucket_of(token, self.bits), packed(token, node, self.bits));
+        let bucket = bucket_of(token, self.bits);
+        let wanted = packed(token, node, self.bits);
         let position = self.range(token).find(|&position| self.packed.get(position) == Some(&wanted))?;
         let group = self.index.group_range(bucket / GROUP)?;
+
         // The slot that becomes free keeps a copy of the next token.
         self.packed.get_mut(position..=group.end)?.copy_within(1.., 0);
         self.index.decrement(bucket)?;
         self.len -= 1;
+
         if position == group.start {
             self.fill_before(bucket / GROUP)?;
         }
@@ -88,12 +95,15 @@ impl Tokens {
     /// Shifts the following tokens up to the next free slot. `None` if there is none, or if the bucket is
     /// full; nothing has changed then.
     fn insert(&mut self, token: u64, node: NodeIx, nodes: &Nodes) -> Option<()> {
-        let (bucket, position) = (bucket_of(token, self.bits), self.insertion_point(token, node, nodes));
+        let bucket = bucket_of(token, self.bits);
+        let position = self.insertion_point(token, node, nodes);
         let free = self.index.increment(bucket, self.slots())?;
+
         let shifted = self.packed.get_mut(position..=free)?;
         shifted.copy_within(..free - position, 1);
         *shifted.first_mut()? = packed(token, node, self.bits);
         self.len += 1;
+
         if position == self.index.group_range(bucket / GROUP)?.start {
             self.fill_before(bucket / GROUP)?;
         }
@@ -105,6 +115,7 @@ impl Tokens {
         let mut end = self.index.group_range(group)?.start;
         let next = *self.packed.get(end)?;
         let groups = self.index.len() / GROUP;
+
         for earlier in (0..group).rev().chain((group..groups).rev()) {
             if earlier == groups - 1 {
                 end = self.packed.len();
@@ -121,15 +132,20 @@ impl Tokens {
 
     /// Makes space for a third more than `count` tokens, and distributes the free slots evenly.
     fn spread(&mut self, count: usize) {
-        let (free, tail) = (count + count / 3 - self.len, count / 64 + TAIL_MIN);
+        let free = count + count / 3 - self.len;
+        let tail = count / 64 + TAIL_MIN;
         let end = self.len + free + tail + PADDING;
         let mut spread = Vec::with_capacity(end);
         let group_bits = (self.index.len() / GROUP).ilog2();
-        let (mut start, mut copied, mut due) = (0, 0, 0);
+
+        let mut start = 0;
+        let mut copied = 0;
+        let mut due = 0;
         self.index.move_groups(|tokens| {
             copied += tokens.len();
             due += free as u64;
             let next_start = copied + usize::try_from(due >> group_bits).unwrap_or(free);
+
             // The slot after a group has the next token, or a copy of it.
             let next = self.packed.get(tokens.end).copied().unwrap_or(0);
             // Fixed lengths avoid unpredictable branches. The excess is truncated.
@@ -142,6 +158,7 @@ impl Tokens {
             spread.resize(next_start, next);
             mem::replace(&mut start, next_start)
         });
+
         spread.resize(end, self.packed.first().copied().unwrap_or(0));
         self.packed = spread;
     }

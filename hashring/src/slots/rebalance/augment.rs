@@ -12,11 +12,20 @@ use super::{Rank, Rebalancer};
 struct Reached {
     cost: i64,
     moves: u32,
-    /// The node that gives it a replica, and the slot. The node is `None` if the replica was missing.
-    by: Option<(Option<Rank>, usize)>,
+    by: Option<Hop>,
+}
+
+/// The move that gives a node a replica.
+#[derive(Clone, Copy, Debug)]
+struct Hop {
+    /// `None` if the replica was missing.
+    from: Option<Rank>,
+    slot: usize,
 }
 
 impl Reached {
+    const START: Self = Self { cost: 0, moves: 0, by: None };
+
     fn is_better_than(self, other: Option<Self>) -> bool {
         other.is_none_or(|other| (self.cost, self.moves) < (other.cost, other.moves))
     }
@@ -28,8 +37,7 @@ impl Rebalancer {
     /// replicas of a slot where one move is enough.
     pub(super) fn chains(&mut self) {
         // Each round places one replica.
-        let lacking: u64 =
-            (0..self.want.len()).filter_map(|rank| Some(self.deficit_of(Rank::try_from(rank).ok()?))).sum();
+        let lacking: u64 = (0..).take(self.want.len()).map(|rank| self.deficit_of(rank)).sum();
         for _ in 0..lacking {
             let reached = self.reach();
             let ends = (0..).zip(&reached).filter(|&(rank, _)| self.deficit_of(rank) > 0);
@@ -46,15 +54,16 @@ impl Rebalancer {
         let mut reached: Vec<Option<Reached>> = vec![None; self.want.len()];
         for (rank, place) in (0..).zip(&mut reached) {
             if self.has_excess(rank) {
-                *place = Some(Reached { cost: 0, moves: 0, by: None });
+                *place = Some(Reached::START);
             }
         }
+
         for _ in 0..=self.want.len() {
             // Nodes with the highest cost, or without a path, come first.
             let before = reached.clone();
-            let rank_of = |rank: &Rank| before.get(*rank as usize).copied().flatten();
             let mut order: Vec<Rank> = (0..).take(before.len()).collect();
-            order.sort_by_key(|rank| rank_of(rank).map(|path| Reverse((path.cost, path.moves))));
+            order.sort_by_key(|&rank| path_to(&before, rank).map(|path| Reverse((path.cost, path.moves))));
+
             let mut has_changed = false;
             for slot in (0..self.slots.len()).filter(|&slot| !self.is_pinned(slot)) {
                 has_changed |= self.relax(slot, &mut reached, &before, &order);
@@ -76,29 +85,23 @@ impl Rebalancer {
         order: &[Rank],
     ) -> bool {
         let replicas = self.slots.of(slot);
-        let missing =
-            (replicas.len() < self.copies).then_some((None, Reached { cost: 0, moves: 0, by: None }));
-        let held = replicas.iter().filter_map(|&rank| Some((Some(rank), (*before.get(rank as usize)?)?)));
+        let missing = if replicas.len() < self.copies { Some((None, Reached::START)) } else { None };
+        let held = replicas.iter().filter_map(|&rank| Some((Some(rank), path_to(before, rank)?)));
+
         let mut has_changed = false;
         for (from, path) in missing.into_iter().chain(held) {
-            let cost = path.cost - from.map_or(0, |rank| self.is_new(slot, rank));
-            let by = |to| Reached {
-                cost: cost + self.is_new(slot, to),
-                moves: path.moves + 1,
-                by: Some((from, slot)),
-            };
-            let most = Reached { cost: cost + 1, moves: path.moves + 1, by: None };
-            let worse = order
-                .iter()
-                .take_while(|&&to| before.get(to as usize).is_some_and(|&path| most.is_better_than(path)));
+            let cost = path.cost - from.map_or(0, |rank| self.cost_on(slot, rank));
+            let to_new_node = Reached { cost: cost + 1, moves: path.moves + 1, by: Some(Hop { from, slot }) };
+            let worse = order.iter().take_while(|&&to| to_new_node.is_better_than(path_to(before, to)));
+
             for &to in self.before.of(slot).iter().chain(worse) {
                 if self.has_group(slot, self.group_of(to), from) || Some(to) == from || self.is_draining(to) {
                     continue;
                 }
-                if let Some(place) =
-                    reached.get_mut(to as usize).filter(|place| by(to).is_better_than(**place))
-                {
-                    *place = Some(by(to));
+                let Some(known) = reached.get_mut(to as usize) else { continue };
+                let candidate = Reached { cost: cost + self.cost_on(slot, to), ..to_new_node };
+                if candidate.is_better_than(*known) {
+                    *known = Some(candidate);
                     has_changed = true;
                 }
             }
@@ -111,22 +114,28 @@ impl Rebalancer {
         super::get(&self.want, rank) == 0
     }
 
-    fn is_new(&self, slot: usize, rank: Rank) -> i64 {
+    /// The cost of a replica on a node: 0 if the node had it before, and otherwise 1.
+    fn cost_on(&self, slot: usize, rank: Rank) -> i64 {
         i64::from(!self.before.of(slot).contains(&rank))
     }
 
+    /// Makes the moves of the path to `end`, the last one first.
     fn walk_back(&mut self, reached: &[Option<Reached>], end: Rank) {
         self.adjust(end, 1);
         let mut to = end;
         for _ in 0..=reached.len() {
-            match reached.get(to as usize).copied().flatten().and_then(|reached| reached.by) {
-                Some((Some(from), slot)) => {
-                    self.slots.put(slot, Some(from), to);
-                    to = from;
-                }
-                Some((None, slot)) => return self.slots.put(slot, None, to),
-                None => return self.adjust(to, -1),
-            }
+            let Some(Hop { from, slot }) = path_to(reached, to).and_then(|path| path.by) else {
+                self.adjust(to, -1);
+                return;
+            };
+            self.slots.put(slot, from, to);
+
+            let Some(from) = from else { return };
+            to = from;
         }
     }
+}
+
+fn path_to(reached: &[Option<Reached>], rank: Rank) -> Option<Reached> {
+    reached.get(rank as usize).copied().flatten()
 }

@@ -24,12 +24,17 @@ impl Rebalancer {
     /// between two replicas, then along chains of slots. A slot keeps its owner unless that owns too many.
     pub(super) fn owners(&mut self) {
         let mut owners = self.owned();
+        self.promote_directly(&mut owners);
+        self.promote_along_chains(&mut owners);
+    }
+
+    fn promote_directly(&mut self, owners: &mut Owners) {
         for slot in 0..self.slots.len() {
-            let Some(from) =
-                self.at(slot, 0).filter(|&rank| owners.owns_too_many(rank) && !self.is_pinned(slot))
-            else {
+            let Some(from) = self.at(slot, 0) else { continue };
+            if !owners.owns_too_many(from) || self.is_pinned(slot) {
                 continue;
-            };
+            }
+
             let replicas = self.slots.of(slot).iter().copied();
             let most = replicas.max_by_key(|&rank| (owners.deficit_of(rank), core::cmp::Reverse(rank)));
             if let Some(to) = most.filter(|&rank| owners.deficit_of(rank) > 0) {
@@ -37,10 +42,14 @@ impl Rebalancer {
                 owners.transfer(from, to);
             }
         }
+    }
+
+    fn promote_along_chains(&mut self, owners: &mut Owners) {
         let lacking: u64 = (0..).take(owners.want.len()).map(|rank| owners.deficit_of(rank)).sum();
         let mut owned = self.lists();
+
         for _ in 0..lacking {
-            let Some((by, end)) = self.nearest(&owners, &owned) else { return };
+            let Some((by, end)) = self.nearest(owners, &owned) else { return };
             let mut to = end;
             for _ in 0..by.len() {
                 let Some(&Reached::By { from, slot }) = by.get(to as usize) else { break };
@@ -65,15 +74,21 @@ impl Rebalancer {
 
     fn owned(&self) -> Owners {
         let nodes = self.want.len();
-        let (mut have, mut fixed, mut copies) = (vec![0; nodes], vec![0; nodes], vec![0; nodes]);
+        let mut have = vec![0; nodes];
+        let mut fixed = vec![0; nodes];
+        let mut copies = vec![0; nodes];
         for (slot, replicas) in self.slots.iter().enumerate() {
-            let is_pinned = self.is_pinned(slot);
-            for (place, &rank) in replicas.iter().enumerate() {
-                add(&mut have, rank, u64::from(place == 0));
-                add(&mut fixed, rank, u64::from(place == 0 && is_pinned));
-                add(&mut copies, rank, u64::from(!is_pinned));
+            let Some(&owner) = replicas.first() else { continue };
+            add(&mut have, owner, 1);
+            if self.is_pinned(slot) {
+                add(&mut fixed, owner, 1);
+            } else {
+                for &rank in replicas {
+                    add(&mut copies, rank, 1);
+                }
             }
         }
+
         let claim = |(rank, &weight): (Rank, &u64)| {
             let min = get(&fixed, rank);
             Claim { weight, min, max: min + get(&copies, rank), have: get(&have, rank) }
@@ -88,8 +103,11 @@ impl Rebalancer {
         let mut by = vec![Reached::Not; owners.want.len()];
         let mut queue: Vec<Rank> = (0..).take(by.len()).filter(|&rank| owners.owns_too_many(rank)).collect();
         for &rank in &queue {
-            by.get_mut(rank as usize).into_iter().for_each(|place| *place = Reached::Start);
+            if let Some(place) = by.get_mut(rank as usize) {
+                *place = Reached::Start;
+            }
         }
+
         // Each node enters the queue once.
         let mut next = 0;
         while let Some(&from) = queue.get(next) {
@@ -134,7 +152,7 @@ impl Owners {
     }
 
     fn transfer(&mut self, from: Rank, to: Rank) {
-        super::add_signed(&mut self.have, from, -1);
+        add(&mut self.have, from, -1);
         add(&mut self.have, to, 1);
     }
 }
